@@ -15,7 +15,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Best makes Choose pick the donor.
+// Best is the --from value that lets Choose select the node to back up.
 const Best = "best"
 
 // surveyTimeout limits how long an agent may take to report its node's state.
@@ -36,7 +36,7 @@ func Choose(ctx context.Context, client *http.Client, addrs []string, from strin
 	return chooseBest(&s, &v)
 }
 
-// survey collects the reports of the agents that answer, and the newest of their states.
+// survey asks every agent for its node's report, and returns the reports with the newest cluster state that any agent has.
 func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm.State, v raftfsm.View) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
@@ -45,11 +45,11 @@ func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm
 	for i, addr := range addrs {
 		wg.Go(func() {
 			one := api.Client{HTTP: client, Addrs: []string{addr}}
-			_, _ = one.Get(ctx, api.PathSelf, &selves[i]) // a node without a report is not fit
+			_, _ = one.Get(ctx, api.PathSelf, &selves[i]) // a node that sends no report is not chosen
 		})
 	}
 	wg.Wait()
-	var checkpoints []raftfsm.Checkpoint // from each node itself: another node's may be newer than the report
+	var checkpoints []raftfsm.Checkpoint // use each node's own copy of its checkpoint: another node's copy may be newer than the report
 	for _, self := range selves {
 		if self.State.Version > s.Version {
 			s = self.State

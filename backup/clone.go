@@ -11,15 +11,15 @@ import (
 	"ha/xtra"
 )
 
-// RecipientOptions are for an empty temporary server that only runs CLONE. With encrypted logs it
-// would need a keyring to be initialised, and would create a master key. The copy stays encrypted.
+// RecipientOptions turn off redo and undo log encryption for the empty temporary server that runs CLONE.
+// Otherwise it would need a keyring to initialize, and would create a master key. The cloned data stays encrypted.
 var RecipientOptions = []string{"--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF"}
 
 // recipient returns the data directory of the temporary server that runs CLONE.
 func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") }
 
-// copy clones the data. mysqld normally does that itself. If its data directory is a mount point,
-// the copy must go inside it, which CLONE refuses, so a temporary server clones the data instead.
+// copy clones the data, normally with CLONE LOCAL. If the data directory is a mount point, the clone
+// must be stored inside it. CLONE LOCAL refuses that, so a temporary server clones the data instead.
 func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(mysqlctl.CloneProgress)) (err error) {
 	if !d.place().IsMountPoint() {
 		return live.CloneLocal(ctx, d.data(), progress)
@@ -52,8 +52,8 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	return md.Clone(ctx, d.Self(), d.data(), 0, progress)
 }
 
-// copyDirs returns the directories in which a copy may be left. Earlier releases always used a
-// sibling of DataDir, even for a mount point or a link.
+// copyDirs returns the directories in which an interrupted backup may have left files. Earlier
+// releases always used DataDir + ".backup", even if DataDir was a mount point or a symbolic link.
 func (d *Donor) copyDirs() []string {
 	now, then := d.dir(), filepath.Clean(d.Server.DataDir)+".backup"
 	if now == then {

@@ -29,7 +29,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 	// Sort by time, because an operator may have renamed a backup.
 	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
 	out := []Deleted{}
-	whole := map[string]int{} // by cluster
+	whole := map[string]int{} // number of complete backups seen for each cluster
 	for _, b := range all {
 		path := filepath.Join(dir, b.Name)
 		why := ""

@@ -34,7 +34,7 @@ import (
 const (
 	// stopTimeout limits the shutdown of a temporary server.
 	stopTimeout = 30 * time.Second
-	// tidyTries limits the attempts to remove an earlier agent's files. The next backup reports what remains.
+	// tidyTries limits the attempts to remove the files of an interrupted backup. If they remain, the next backup reports the error.
 	tidyTries = 120
 	// copyStall is how long a clone may make no progress before mysqld or the disk is considered hung.
 	copyStall = 5 * time.Minute
@@ -44,14 +44,14 @@ const (
 type Donor struct {
 	// Server is the configuration of the agent's mysqld.
 	Server  mysqlctl.Config
-	Node    string // name
+	Node    string // name of this node
 	Cluster func() string
-	Version string // of the agent
-	// StartTimeout bounds the start of a server on the copy.
+	Version string // version of the agent
+	// StartTimeout limits how long the temporary server may take to start on the cloned data.
 	StartTimeout time.Duration
-	// Self returns the address and account with which a server on this host can clone this one.
+	// Self returns the address and account that a temporary server on this host uses to clone the agent's mysqld.
 	Self func() mysqlctl.Source
-	// Busy, if set, returns the reason why no copy may be made now, or "".
+	// Busy, if set, returns why this node cannot be backed up now, or "" if it can.
 	Busy func() string
 	Log  *slog.Logger
 
@@ -65,13 +65,13 @@ type Donor struct {
 	}
 }
 
-// Given counts the backups that were taken here.
+// Given counts the successful and failed backups of this node.
 type Given struct {
 	Done, Failed uint64
 	Last         time.Time // when the last successful backup finished
 }
 
-// Stats returns the counters. It is safe for concurrent use.
+// Stats returns the counts of this node's backups. It is safe for concurrent use.
 func (d *Donor) Stats() Given {
 	d.given.Lock()
 	defer d.given.Unlock()
@@ -97,11 +97,11 @@ func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
 	return TemporaryServer(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
-// TemporaryServer returns a server for a copy of the data. It has no network port, and suffix keeps its
-// socket and pid file apart from those of the live server.
+// TemporaryServer returns a mysqld, not yet started, for a copy of the data. It has no network port.
+// suffix is added to its socket and pid file names, so that they differ from the live server's.
 func TemporaryServer(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
 	inside := mysqlctl.InsideOptions(data)
-	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // not a copy, so the configured paths apply
+	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // this is the real data directory, so the configured paths apply
 		inside = []string{"--init-file=/dev/null"}
 	}
 	c.DataDir, c.Host, c.Port = data, "", 0
@@ -122,10 +122,10 @@ func PrivateSocket(socket, suffix string) string {
 // ThrowawayOptions isolate a temporary server and keep it small, because the live server may be running.
 var ThrowawayOptions = []string{
 	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
-	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // it would add keys for logs that are thrown away
+	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // binary log encryption would create keys for logs that are discarded
 }
 
-// Tidy stops temporary servers and removes files left by an earlier agent. No backup starts meanwhile.
+// Tidy stops the temporary servers and removes the files that a backup left when the agent exited. No backup starts meanwhile.
 func (d *Donor) Tidy(ctx context.Context) {
 	d.running.Lock()
 	defer d.running.Unlock()
@@ -143,7 +143,7 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
-	// The live mysqld may still be cloning: the node kills an earlier agent's statements, but not at once.
+	// The live mysqld may still be running the previous agent's CLONE statement, which takes a moment to kill.
 	for gone, tries := 0, 0; gone < 6 && tries < tidyTries && ctx.Err() == nil; gone, tries = gone+1, tries+1 {
 		if _, err := os.Lstat(dir); err == nil {
 			gone = 0
@@ -188,7 +188,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.count(err)
 	if err != nil {
 		d.Log.Warn("backup failed", "err", err)
-		_ = s.Note(stream.NoteError, coded.From(err)) // the client may be gone
+		_ = s.Note(stream.NoteError, coded.From(err)) // the client may have disconnected
 		return
 	}
 	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)
@@ -215,7 +215,7 @@ func (d *Donor) roomHint() string {
 	return "free disk space on " + d.Node + ", or choose another donor with --from"
 }
 
-// numbered matches binary and relay logs with any base name.
+// numbered matches the numeric suffix of binary log and relay log file names.
 var numbered = regexp.MustCompile(`\.[0-9]{6,}$`)
 
 // dirSize estimates the size of a clone of dir, which excludes binary and relay logs.
@@ -239,13 +239,13 @@ func dirSize(dir string) (uint64, error) {
 	return n, err
 }
 
-// take makes the copy, sends it and removes it.
+// take clones the data, sends the cloned files to the client and then deletes them.
 func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
 	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
 	if err := os.RemoveAll(d.dir()); err != nil {
 		return m, err
 	}
-	defer d.remove(os.RemoveAll) // without pauses: the client is waiting for the error
+	defer d.remove(os.RemoveAll) // delete at full speed, because the client is waiting for the error
 	if _, err := d.place().MakeWorkParent(); err != nil {
 		return m, err
 	}
@@ -266,14 +266,14 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		return m, fmt.Errorf("send: %w", err)
 	}
 	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
-	// Remove the copy before reporting success. That takes minutes for a large copy.
+	// Delete the cloned files before reporting success. This can take minutes for a large database.
 	return m, runPhase(ctx, s, "clean up", func(ctx context.Context, _ func(done, total int64)) error {
 		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
 		return nil
 	})
 }
 
-// make copies the data and prepares the copy.
+// make clones the data and prepares the cloned files for sending.
 func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
 	err := runPhase(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
 		m.Without, err = d.clone(ctx, req.WithoutRows, report)
@@ -292,7 +292,7 @@ func (d *Donor) remove(all func(dir string) error) {
 	}
 }
 
-// makeDir creates dir with the owner of like.
+// makeDir creates dir and gives it the same owner as the directory named by like.
 func makeDir(dir, like string) error {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return err
@@ -356,7 +356,7 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	return d.omittedTables(ctx, live, withoutRows) // a non-InnoDB table may have gained rows meanwhile
 }
 
-// prepare opens the copy, fills in the manifest and removes the donor's identity and logs.
+// prepare starts a server on the cloned data to fill in the manifest, then removes the donor's UUID, TLS keys and logs from that data.
 func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, filepath.Join(d.dir(), "keyring"))
 	if err == nil {
@@ -379,7 +379,7 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	return err
 }
 
-// open starts md on the copy, records its GTID set, version and options, and stops it.
+// open starts the temporary server md, records its GTID set, version and options in the manifest, and stops it.
 func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest) (err error) {
 	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
@@ -422,7 +422,7 @@ func StopTemporary(md *mysqlctl.Server, kill bool) error {
 	return md.Close()
 }
 
-// strip removes the identity, TLS keys and logs from a stopped server's data directory. The
+// strip removes the server UUID, TLS keys and logs from a stopped server's data directory. The
 // executed GTID set survives in mysql.gtid_executed.
 func strip(dir string) error {
 	entries, err := os.ReadDir(dir)

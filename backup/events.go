@@ -7,8 +7,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// saveEventStates stores the state of the scheduled events for the new cluster's first primary. The
-// evidence for it is in the schema ha and in the binary logs, and a restore removes both. It
+// saveEventStates stores which scheduled events were enabled, for the new cluster's first primary.
+// That is known only from the ha schema and the binary logs, and a restore removes both. It
 // returns the events whose state is unknown, which stay disabled.
 func saveEventStates(ctx context.Context, md *mysqlctl.Server) (unknown []string, err error) {
 	states, err := md.EventStates(ctx)

@@ -57,7 +57,7 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	return m, nil
 }
 
-// noteFunc handles the notes in a stream.
+// noteFunc handles the progress and error messages in a backup stream.
 type noteFunc = func(kind string, text []byte) error
 
 // Receiver stores backups somewhere other than a directory.
@@ -79,14 +79,14 @@ func FetchTo(ctx context.Context, client *http.Client, addr, cluster string, to 
 	if err == nil {
 		err = to.Finish(ctx, m)
 	}
-	if err != nil && ctx.Err() == nil { // after a cancellation it is removed later, by age
+	if err != nil && ctx.Err() == nil { // the remains of a canceled backup are removed later, once they are old enough
 		err = errors.Join(err, to.Remove(ctx, name))
 	}
 	return m, err
 }
 
-// makePartial creates a locked directory for a backup in progress. It is locked before it gets
-// its name, so an unlocked partial directory is always a leftover.
+// makePartial creates a directory for a backup in progress, and locks it before giving it its visible
+// name. An unlocked partial directory therefore always belongs to an interrupted backup.
 func makePartial(dir string) (path string, release func(), err error) {
 	hidden, err := os.MkdirTemp(dir, "."+xtra.PartialName)
 	if err != nil {
@@ -151,7 +151,7 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 	return m, nil
 }
 
-// publish makes the backup durable and gives it its name.
+// publish syncs the backup to disk, writes its manifest and renames its directory to the final name.
 func publish(dir, part string, m xtra.Manifest) (string, error) {
 	if err := xtra.Sync(part); err != nil {
 		return "", coded.Failed("sync the backup: %w", err)

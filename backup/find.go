@@ -14,10 +14,10 @@ import (
 	"ha/xtra"
 )
 
-// moment returns the latest time that the backup's data can be from.
+// moment returns when the backup finished copying data. The backup has no transaction that was committed later.
 func (k *Stored) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
-// reachesFrom returns the first full second after moment.
+// reachesFrom returns the earliest whole second that can be restored from this backup.
 func (k *Stored) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
 
 // earlier reports whether a has older data than b.
@@ -25,15 +25,15 @@ func earlier(a, b Stored) bool {
 	return schedule.Earlier(schedule.Backup{Set: a.Executed, At: a.moment()}, schedule.Backup{Set: b.Executed, At: b.moment()})
 }
 
-// Window is the window for point-in-time recovery. If it is zero, only the backups themselves can be restored.
+// Window is the period to which point-in-time recovery is possible. If it is zero, backups can be restored only without binary logs.
 type Window struct {
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
-	// Except are the gaps in the window.
+	// Except lists the periods within the window that cannot be restored.
 	Except []archive.Span `json:"except,omitempty"`
 }
 
-// String describes a window, which must not be zero.
+// String lists the periods that can be restored. The window must not be zero.
 func (r Window) String() string {
 	text, from := "any moment", r.From
 	for _, gap := range r.Except {
@@ -90,8 +90,8 @@ func WindowOf(ctx context.Context, all []Stored, logs archive.Logs) (Window, err
 	return r, nil
 }
 
-// Find returns the backups from which a replay up to until can start, newest first. begin is the
-// GTID set that precedes the oldest log, or nil if there are no logs.
+// Find returns the backups that can be rolled forward to until with the binary logs, newest first.
+// begin is the GTID set that precedes the oldest log, or nil if there are no logs.
 func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 	out := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool {
 		return k.State != xtra.BackupWhole ||
@@ -111,8 +111,8 @@ func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 	return out
 }
 
-// FindIn applies Find to a backup store. If no backup fits, the error describes what can be
-// restored instead. logs may be nil.
+// FindIn returns the backups in store that can be rolled forward to until, newest first. If there
+// is none, the error describes what can be restored instead. logs may be nil.
 func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Until) ([]Stored, error) {
 	all, err := store.Backups(ctx)
 	if err != nil {

@@ -22,8 +22,8 @@ func without(keys, have []string) []string {
 	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return slices.Contains(have, k) })
 }
 
-// reuseKey makes a CLONE recipient encrypt the copy with a key of the live server. A recipient
-// uses the first key of its own UUID and creates it if necessary; a new key would be lost.
+// reuseKey gives a CLONE recipient a server UUID for which the live server's keyring has a master key.
+// Otherwise the recipient would encrypt the data with a new key, which is lost with its temporary keyring.
 func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) error {
 	keys, err := live.KeyringKeys(ctx)
 	if err != nil {
@@ -45,7 +45,7 @@ func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) erro
 	return os.WriteFile(filepath.Join(recipient, "auto.cnf"), []byte("[auto]\nserver-uuid="+uuid+"\n"), 0o640)
 }
 
-// neededKeys lists the keys of the prepared copy, and fails if only a temporary keyring had one.
+// neededKeys lists the master keys that the cloned data is encrypted with. It fails if the live server's keyring lacks any of them.
 func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string, error) {
 	keys, err := datadir.MasterKeys(d.data())
 	if err != nil || len(keys) == 0 || !ring.Private {
@@ -64,9 +64,9 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	return keys, err
 }
 
-// checkKeys checks that the server on the copy has its keys. started is the result of its start,
-// which fails without the keys of the redo log or the mysql tablespace. A rescue continues
-// without keys, because the other tables can be read.
+// checkKeys checks that the temporary server has the backup's encryption keys. started is the error
+// from starting that server, which cannot start without the keys of the redo log and mysql tablespace.
+// `ha restore --rescue` tolerates other missing keys, because the remaining tables can still be read.
 func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restored, started error) error {
 	if len(m.Keys) == 0 {
 		return nil

@@ -39,7 +39,7 @@ func List(dir string) ([]Entry, error) {
 	return Entries(all), nil
 }
 
-// Entries describes backups.
+// Entries converts stored backups to the entries that `ha backup list` shows.
 func Entries(all []Stored) []Entry {
 	out := []Entry{}
 	for _, b := range all {

@@ -9,11 +9,11 @@ import (
 	"ha/mysqlctl"
 )
 
-// tablesNamed is how many tables an error names; the manifest has all.
+// tablesNamed is the maximum number of tables that an error message lists. The manifest lists all of them.
 const tablesNamed = 5
 
-// omittedTables returns the non-empty tables that CLONE copies without rows, and fails if there are
-// any unless allowed. MEMORY tables do not count, because they are empty after any start.
+// omittedTables returns the non-empty tables whose rows CLONE does not copy. Unless allowed is true,
+// any such table is an error. MEMORY tables are ignored, because every restart empties them anyway.
 func (d *Donor) omittedTables(ctx context.Context, live *mysqlctl.Server, allowed bool) ([]string, error) {
 	tables, err := live.Uncloned(ctx)
 	if err != nil {

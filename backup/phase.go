@@ -10,8 +10,8 @@ import (
 	"ha/xtra"
 )
 
-// runPhase runs one phase of a backup and sends progress notes, which also let the client and
-// the donor detect that the other has gone.
+// runPhase runs one phase of a backup and sends progress messages. The messages also let the client
+// and the donor each detect that the other has disconnected.
 func runPhase(ctx context.Context, s *xtra.Sender, phase string, run func(ctx context.Context, report func(done, total int64)) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -21,10 +21,10 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Until is where a replay ends.
+// Until is the time or GTID at which the replay of binary logs stops.
 type Until = binlog.Until
 
-// PhaseReplay is the phase of a restore whose progress is in transactions.
+// PhaseReplay is the restore phase that applies binary logs. Its progress counts transactions, not bytes.
 const PhaseReplay = "replay"
 
 // ParseUntil parses --until: a time with its zone, a GTID, or "" for the end of the logs. It
@@ -46,7 +46,7 @@ func ParseUntil(text, logs string) (binlog.Until, error) {
 		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
-// logs returns the local binary logs to replay on top of have, in order, and their total size.
+// logs returns the local binary logs that follow the GTID set have, in order, and their total size.
 func (r *Restore) logs(have gtid.Set) (names []string, size int64, err error) {
 	if r.Logs == "" || r.Archive != nil {
 		return nil, 0, nil
@@ -66,7 +66,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 		ext := filepath.Ext(plain)
 		stem := strings.TrimSuffix(plain, ext)
 		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
-		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // a dot marks a truncated tail
+		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // a hidden file holds bytes that were cut off the end of a log
 			continue
 		}
 		info, err := os.Stat(filepath.Join(dir, e.Name())) // follows links
@@ -90,7 +90,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	if len(names) == 0 {
 		return nil, 0, coded.Usage("%s has no binary logs", dir).WithHint("name the directory with files like binlog.000001")
 	}
-	// By name binlog.1000000 is before binlog.999999.
+	// Sort by number, because sorting by name would put binlog.1000000 before binlog.999999.
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(numbers[a], numbers[b]) })
 	first := firstNeeded(len(names), have, r.Until, func(i int) (binlog.Head, error) { return headOf(names[i]) })
 	names = names[first:]
@@ -104,8 +104,8 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	return names, size, nil
 }
 
-// firstNeeded returns the index of the first log with a transaction that is not in have, or that
-// is at or after until. An archive may hold many earlier logs.
+// firstNeeded returns the index of the first log that a replay must read. It skips the older logs
+// whose transactions are all in the GTID set have and were all committed before until.
 func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (binlog.Head, error)) int {
 	i := sort.Search(logs, func(i int) bool {
 		h, err := head(i)
@@ -115,7 +115,7 @@ func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (
 	return max(i-1, 0)
 }
 
-// stageLogs returns the logs to replay, as files that will not disappear during the replay.
+// stageLogs returns the binary log files to replay. It first downloads remote logs, and copies local logs that an agent might remove.
 func (r *Restore) stageLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
 	if r.Archive != nil {
 		return r.fetchLogs(ctx, have, progress)
@@ -157,7 +157,7 @@ func (r *Restore) copyUncompressed(names []string) error {
 	return nil
 }
 
-// fetchLogs downloads the logs that follow have, up to the log in which the replay ends.
+// fetchLogs downloads the binary logs that follow the GTID set have, up to the log in which the replay ends.
 func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
 	dir := filepath.Join(r.dir(), "logs")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -183,7 +183,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	if err != nil {
 		return nil, err
 	}
-	return logs, needRoom(dir, 2*size, restoreRoomHint) // the server writes binary logs of what it replays
+	return logs, needRoom(dir, 2*size, restoreRoomHint) // twice the size, because the server writes the replayed transactions to its own binary log
 }
 
 func headOf(name string) (binlog.Head, error) {
@@ -195,7 +195,7 @@ func headOf(name string) (binlog.Head, error) {
 	return binlog.ReadHead(f, strings.HasSuffix(name, binlog.CompressedSuffix))
 }
 
-// prepare writes the transactions to replay next to the data, or explains why it cannot.
+// prepare extracts the transactions to replay from the binary logs and stores them next to the restored data.
 func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
@@ -218,7 +218,7 @@ func tooLate(err error) error {
 	return coded.Refused(coded.CodeTooLate, "the backup is later than --until: %w", err).WithHint("use an older backup: `ha backup list`")
 }
 
-// replay makes the server on the copy apply the prepared transactions.
+// replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
 func (r *Restore) replay(ctx context.Context, md *mysqlctl.Server, m *Restored, progress func(Progress)) error {
 	all := m.Set.Minus(m.Executed).Count()
 	err := md.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {

@@ -17,9 +17,9 @@ import (
 // rescuePoll is the interval for checking that the rescue server is still running.
 const rescuePoll = 200 * time.Millisecond
 
-// Rescue restores the backup next to the node's data, leaving those untouched, and serves it
-// read-only on a separate socket with the event scheduler off. It then calls Opened. When ctx is
-// done or the server is shut down, Rescue removes the copy; neither is an error.
+// Rescue restores the backup to a temporary directory without touching the node's data, starts a read-only
+// server there on a separate socket with the event scheduler off, and calls Opened. It removes the
+// directory when ctx is done or that server is shut down. Neither case is an error.
 func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.Member = true
 	out, need, err := r.plan(ctx)

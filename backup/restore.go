@@ -26,35 +26,35 @@ import (
 
 const restoreRoomHint = "free disk space there, or restore on another host"
 
-// RestoredFile marks data that were restored for a new cluster, and allows a node to bootstrap on
-// them. The agent removes it once the data belong to a cluster.
+// RestoredFile is the marker file in a data directory that was restored for a new cluster. It allows
+// the node to bootstrap a cluster from that data. The agent removes it once the data belongs to a cluster.
 const RestoredFile = "ha.restored"
 
 // Restore restores a backup to a node's data directory. Set its fields before calling Run.
 type Restore struct {
 	// Server is the configuration of the node's mysqld, which must not be running.
 	Server mysqlctl.Config
-	// StartTimeout limits the server's start on the copy, and how long a replay may stall.
+	// StartTimeout limits how long the temporary server may take to start, and how long a binary log replay may stall.
 	StartTimeout time.Duration
 	Backup       string // directory of the backup
-	// Member keeps the data in their original cluster, which the node rejoins. Otherwise they
-	// bootstrap a new cluster.
+	// Member is true if the node will rejoin the cluster that the backup came from. Otherwise the
+	// restored data is used to bootstrap a new cluster.
 	Member bool
 	// Logs is a directory of binary logs to replay on top of the backup, or "".
 	Logs  string
 	Until binlog.Until
 	Log   *slog.Logger
-	// From and Archive, if set, supply a remote backup and remote logs.
+	// From and Archive, if set, supply the backup and the binary logs from a remote store instead of local directories.
 	From    Source
 	Archive Remote
-	// Opened is for Rescue, which calls it when clients can connect.
+	// Opened is called by Rescue when its temporary server accepts connections.
 	Opened func(Restored) error
 
-	trial bool // a restore test: the copy is discarded, and the live server may be running
+	trial bool // true for a restore test, whose data is discarded and during which the live server may be running
 	end   logsEnd
 }
 
-// Source supplies one backup.
+// Source gives access to the manifest and files of one backup.
 type Source interface {
 	Manifest(ctx context.Context) (xtra.Manifest, error)
 	// CopyTo writes the data to an empty directory and verifies them against the manifest.
@@ -92,17 +92,17 @@ type Restored struct {
 	xtra.Manifest
 	// Set is the GTID set of the backup plus the replayed transactions.
 	Set gtid.Set `json:"restored_gtid_executed"`
-	// Reached means that the logs contain the transaction before which the replay was to stop.
+	// Reached is true if the replay found the stopping point given by --until in the binary logs.
 	Reached bool `json:"reached"`
-	// Torn names the last log if it ends within a transaction, which is left out.
+	// Torn is the name of the last binary log if it ends in the middle of a transaction. That transaction is not replayed.
 	Torn string `json:"torn,omitempty"`
 	// Moment is when the last replayed transaction was committed, or else when the backup was copied.
 	Moment time.Time `json:"moment,omitzero"`
-	// Unlogged is when the primary got data without the binary log, which the restore lacks.
+	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
 	// UnknownEvents are scheduled events that stay disabled because their state is not known.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
-	// Socket and MissingKeys are set by Rescue: its server's socket, and the keys that it lacks.
+	// Socket and MissingKeys are set only by Rescue. They are the temporary server's socket and the encryption keys that it lacks.
 	Socket      string   `json:"socket,omitempty"`
 	MissingKeys []string `json:"missing_keys,omitempty"`
 }
@@ -141,10 +141,10 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	if err != nil {
 		return out, 0, err
 	}
-	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out, logs) // the server writes binary logs of what it replays
+	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out, logs) // twice the logs' size, because the server writes the replayed transactions to its own binary log
 }
 
-// clear removes what an interrupted run left in the directory, which is locked.
+// clear removes the files that an interrupted restore left in the work directory. The caller holds the directory's lock.
 func (r *Restore) clear() error {
 	left, err := os.ReadDir(r.dir())
 	for _, e := range left {
@@ -158,25 +158,25 @@ func (r *Restore) clear() error {
 	return nil
 }
 
-// remove undoes an unfinished Fill and removes the temporary files.
+// remove undoes an unfinished move of files into the data directory, and deletes the temporary files.
 func (r *Restore) remove() error {
 	if err := r.place().UndoFill(); err != nil {
 		return err
 	}
 	err := os.RemoveAll(r.dir())
 	if r.place().IsMountPoint() {
-		_ = os.Remove(filepath.Dir(r.dir())) // succeeds only if it is empty
+		_ = os.Remove(filepath.Dir(r.dir())) // succeeds only if the parent directory is empty
 	}
 	return err
 }
 
-// begin checks the preconditions, cleans up after an interrupted restore, and creates and locks
-// the directory for the copy.
+// begin checks that the restore can run, cleans up after an interrupted restore, and creates and
+// locks the work directory.
 func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if r.place().IsMountPoint() { // a new disk belongs to root, and mysqld must reach the copy on it
+	if r.place().IsMountPoint() { // a new disk belongs to root, but mysqld must be able to read the files restored there
 		if err := chownOne(r.Server.DataDir, r.Server.User); err != nil {
 			return nil, coded.Failed("change the owner of %s to %s: %w", r.Server.DataDir, r.Server.User, err)
 		}
@@ -225,7 +225,7 @@ func (r *Restore) check() error {
 	case err != nil:
 		return coded.Failed("inspect %s: %w", dir, err)
 	}
-	if !r.place().Interrupted() { // otherwise begin checks after UndoFill
+	if !r.place().Interrupted() { // after an interrupted restore, begin makes this check once it has cleaned up
 		if err := r.checkEmpty(); err != nil {
 			return err
 		}
@@ -275,8 +275,8 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	return nil
 }
 
-// open starts a private mysqld on the copy and replays the logs. A copy that does not start is
-// never installed.
+// open starts a temporary mysqld on the restored files and replays the binary logs. If that mysqld
+// does not start, the files are never moved into the data directory.
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
 	logs, err := r.stageLogs(ctx, m.Executed, progress)
 	if err != nil {
@@ -286,7 +286,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
-	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // older manifests do not list them
+	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
 		return coded.Failed("look for encrypted files: %w", err)
 	}
 	m.Set = m.Executed
@@ -302,7 +302,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 			m.Moment = found.Last.UTC()
 		}
 		if m.Unlogged != nil && m.Reached && m.Moment.Before(m.Unlogged.From) {
-			m.Unlogged = nil // the replay ends before the load
+			m.Unlogged = nil // the replay ends before any data bypassed the binary log
 		}
 	}
 	progress(Progress{Phase: "open"})
@@ -328,8 +328,8 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	return cmp.Or(errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
-// server returns the mysqld for the copy. A permanent restore uses the host's own keyring, which
-// must receive the keys that a replay creates.
+// server returns the temporary mysqld for the restored files. A permanent restore uses the host's own
+// keyring, so that the keys created during the binary log replay are kept.
 func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
 	var ring mysqlctl.Keyring
 	var err error
@@ -349,15 +349,15 @@ func (r *Restore) start(ctx context.Context, md *mysqlctl.Server) error {
 	return md.Start(ctx)
 }
 
-// mark records whether the data belong to their original cluster or to a new one.
+// mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.
 func (r *Restore) mark(m xtra.Manifest) error {
-	if err := datadir.PersistReadOnly(r.data()); err != nil { // also if no agent starts the server
+	if err := datadir.PersistReadOnly(r.data()); err != nil { // the server must be read-only even if it is started without an agent
 		return err
 	}
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.Backup))
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
-		if len(m.Without) > 0 { // replication will not supply rows that the GTID set already covers
+		if len(m.Without) > 0 { // replication will not send the omitted rows, because their transactions are already in the GTID set
 			if err := r.writeMarker(xtra.UnverifiedFile, "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
 				return err
 			}

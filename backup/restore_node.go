@@ -13,10 +13,10 @@ import (
 	"ha/raftnode"
 )
 
-// RestoreNode restores a backup into this node's empty data directory. The agent's data directory must be
-// new or emptied too. The data become a new cluster's, unless the configuration names agents to join. r
-// selects the backup and the logs to replay; its other fields are set here. With r.Opened it is a rescue,
-// which works on any node and leaves its data alone.
+// RestoreNode restores a backup into this node's empty MySQL data directory. The agent's data directory
+// must be empty too. The restored data starts a new cluster, unless the configuration names agents to join.
+// r selects the backup and the binary logs to replay. If r.Opened is set, RestoreNode calls
+// [Restore.Rescue] instead, which works on any data node and does not touch the node's data.
 func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress func(Progress)) (Restored, error) {
 	cfg.SetDefaults()
 	if err := cfg.Validate(); err != nil {

@@ -17,7 +17,7 @@ func needRoom(dir string, need int64, hint string) error {
 	return noSpace(xtra.CheckSpace(dir, need), hint)
 }
 
-// watchRoom runs write and stops it when dir reaches its reserve.
+// watchRoom calls write, and cancels it when the free space in dir drops to the reserved minimum.
 func watchRoom(ctx context.Context, dir, hint string, write func(context.Context) error) error {
 	err := xtra.Watch(ctx, dir, write)
 	if errors.Is(err, xtra.ErrNoSpace) && coded.Word(err) == "" {

@@ -18,7 +18,7 @@ import (
 
 // Store is a backup store: a directory or an object store.
 type Store interface {
-	fmt.Stringer // the location as an operator writes it
+	fmt.Stringer // returns the location in the form used on the command line
 	// Backups lists the backups, oldest first.
 	Backups(ctx context.Context) ([]Stored, error)
 	Remove(ctx context.Context, name string) error
@@ -30,8 +30,8 @@ type Store interface {
 type Stored struct {
 	xtra.Backup
 	Where    string       // the location that `ha restore` accepts
-	At       time.Time    // when it was completed, by the store's clock
-	LastTest *RestoreTest // nil if it was never tested
+	At       time.Time    // when the backup was completed, by the store's clock
+	LastTest *RestoreTest // nil if the backup has had no restore test
 }
 
 // RestoreTestFile, next to a backup's manifest, holds the result of its last restore test.
@@ -83,7 +83,7 @@ func (d Dir) Backups(context.Context) ([]Stored, error) {
 	return out, nil
 }
 
-// Remove removes a backup gradually, to spare other users of the disk.
+// Remove deletes a backup gradually, so that the deletion does not stall other I/O on the disk.
 func (d Dir) Remove(ctx context.Context, name string) error {
 	return remove(d.Path(name), func(path string) error { return xtra.RemoveGently(ctx, path) })
 }
@@ -126,8 +126,8 @@ func Copies(all []Stored) []schedule.Backup {
 	return out
 }
 
-// Prune removes a cluster's backups that are not needed to restore any time since now minus keep.
-// left are the backups whose logs are still needed: the remaining ones and their ancestors.
+// Prune removes a cluster's backups that are not needed to restore any time in the last keep. left lists
+// the backups that still need binary logs: those that remain, and those of the cluster it was restored from.
 func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Backup, err error) {
 	all, err := s.Backups(ctx)
 	if err != nil {
@@ -147,8 +147,8 @@ func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep tim
 	return removed, append(left, before...), nil
 }
 
-// ancestors returns the backups of a cluster's predecessor that the retention window still needs.
-// They matter after a restore, whose target time may turn out to be wrong.
+// ancestors returns the unexpired backups of the cluster from which this cluster was restored. They
+// are still useful, because the operator may have restored to the wrong point in time.
 func ancestors(all []Stored, own []schedule.Backup, now time.Time, keep time.Duration) []schedule.Backup {
 	out := slices.DeleteFunc(Copies(slices.DeleteFunc(slices.Clone(all), func(k Stored) bool { return k.State != xtra.BackupWhole })), func(c schedule.Backup) bool {
 		later := func(o schedule.Backup) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups

@@ -11,10 +11,10 @@ import (
 	"ha/xtra"
 )
 
-// Data that were loaded with sql_log_bin=0 are in no archive. From the start of such a load until
-// the next backup, no moment can be reproduced.
+// Data that is loaded with sql_log_bin=0 never reaches the binary log archive. Point-in-time recovery
+// is therefore impossible from the start of such a load until the next backup.
 
-// Without removes from the window the times that cannot be restored because of unlogged loads.
+// Without removes from the window the periods that cannot be restored because data bypassed the binary log.
 func (r Window) Without(loads []archive.Span, all []Stored) Window {
 	loads = slices.SortedFunc(slices.Values(loads), func(a, b archive.Span) int { return a.From.Compare(b.From) })
 	for _, load := range loads {
@@ -50,7 +50,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// firstAfter returns the first restorable time in a backup that includes the load, or zero.
+// firstAfter returns the earliest time that can be restored from a backup begun after the load ended, or zero if there is no such backup.
 func firstAfter(load archive.Span, all []Stored) (first time.Time) {
 	for _, k := range all {
 		if at := k.reachesFrom(); k.State == xtra.BackupWhole && !k.Began.Before(load.To) && (first.IsZero() || at.Before(first)) {
@@ -60,7 +60,7 @@ func firstAfter(load archive.Span, all []Stored) (first time.Time) {
 	return first
 }
 
-// checkUnlogged finds the first load that the backup lacks, and refuses a time after its start.
+// checkUnlogged looks for data that bypassed the binary log after the backup began, and refuses an --until time after such a write.
 func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	if r.Logs == "" && r.Archive == nil {
 		return nil
@@ -83,7 +83,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	return nil
 }
 
-// DescribeLoad describes what a restore lacks because of an unlogged load.
+// DescribeLoad explains that a restore lacks the changes that bypassed the binary log in the given period.
 func DescribeLoad(load archive.Span) string {
 	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by a dump with sql_log_bin=0, or a reset), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))

@@ -12,13 +12,13 @@ import (
 	"ha/mysqlctl/binlog"
 )
 
-// logsEnd describes the end of the logs before they are replayed.
+// logsEnd describes how far the binary logs reach, as determined before the replay.
 type logsEnd struct {
 	// last is when the last transaction was committed; zero if that is not known.
 	last time.Time
-	// complete is a time up to which no transaction is missing, which can be after the last one.
+	// complete is a time up to which the logs have every transaction. It may be later than the last commit.
 	complete time.Time
-	// idle is the archive's completeness record, if it reaches --until. It applies to logs that contain its GTID set.
+	// idle is the archive's record of a GTID set that was complete at the --until time. It is zero if there is no such record.
 	idle archive.Complete
 }
 
@@ -30,7 +30,7 @@ func (r *Restore) archive() archive.Logs {
 	return archive.Dir(r.Logs)
 }
 
-// endOf inspects the last log. Errors are left to the replay, which reads the same file.
+// endOf determines how far the binary logs reach. It ignores errors, because the replay reads the same file and reports them.
 func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	if r.Archive != nil {
 		logs, _ = r.Archive.Names(ctx)
@@ -43,7 +43,7 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	}
 	name := logs[len(logs)-1]
 	switch packed := strings.HasSuffix(name, binlog.CompressedSuffix); {
-	case r.Archive != nil && packed: // recorded as the start of the next file
+	case r.Archive != nil && packed: // the end time of a compressed remote log is the start time of the next log
 		_, end.complete, _ = r.Archive.End(ctx, name)
 	case r.Archive != nil:
 		_, end.last, _ = r.Archive.End(ctx, name)
@@ -55,7 +55,7 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	return end
 }
 
-// checkUntil refuses, before anything is copied, a time that is known to be out of reach.
+// checkUntil refuses an --until time that the backup and logs clearly cannot reach, before any data is copied.
 func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) error {
 	if r.Until.Time.IsZero() {
 		return nil
@@ -70,8 +70,8 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	return nil
 }
 
-// checkReached fails unless the logs prove that nothing before --until is missing. Their last
-// transaction does not: an idle cluster and a lost log look the same.
+// checkReached fails unless the logs provably have every transaction before --until. Logs that simply
+// end earlier prove nothing, because a period without writes looks the same as a missing log file.
 func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 	switch {
 	case found.Reached:

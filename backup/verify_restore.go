@@ -21,11 +21,11 @@ func (r *Restore) suffix() string {
 	return ".restore"
 }
 
-// temporary reports whether the copy will be discarded. The live server may then be running.
+// temporary reports whether the restored data will be discarded afterwards, in which case the live server may be running.
 func (r *Restore) temporary() bool { return r.trial || r.Opened != nil }
 
-// Try runs a restore test: it restores the backup and logs next to the live data, opens the copy
-// with a temporary server and removes it. The result is the same as from Run.
+// Try tests a backup: it restores the backup and binary logs to a temporary directory, starts a
+// temporary server there, and deletes the directory. It returns the same result as Run.
 func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.trial, r.Member = true, true
 	out, need, err := r.plan(ctx)
@@ -48,7 +48,7 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, e
 	return out, err
 }
 
-// runTemporary copies, opens and removes the backup, pacing its I/O for the live server's sake.
+// runTemporary copies the backup, starts a server on it and deletes the copy. It paces its I/O so as not to slow the live server.
 func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func(Progress)) error {
 	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
 		if err := xtra.WithWriteback(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) }); err != nil {
@@ -56,10 +56,10 @@ func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func
 		}
 		return r.open(ctx, out, progress)
 	})
-	if errors.Is(err, xtra.ErrNoSpace) { // the live server needs the space now
+	if errors.Is(err, xtra.ErrNoSpace) { // delete at full speed, because the live server needs the disk space
 		return errors.Join(err, os.RemoveAll(r.dir()))
 	}
-	if r.Opened != nil { // an interrupt is how a rescue ends
+	if r.Opened != nil { // `ha restore --rescue` normally ends with an interrupt, which must not cancel the cleanup
 		ctx = context.WithoutCancel(ctx)
 	}
 	return errors.Join(err, xtra.RemoveGently(ctx, r.dir()))

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Advise recommends cluster settings for a host whose disk takes syncTime for a sync.
-// A syncTime of 0 means that it has not been measured yet.
+// Advise recommends cluster settings for a host on which an fsync takes syncTime.
+// A syncTime of 0 means that fsync has not been measured yet.
 func Advise(s *raftfsm.State, syncTime time.Duration) []api.Finding {
 	byMysqld := s.Policy.AcksBy != raftfsm.AcksByAgent && s.Policy.AcksBy != raftfsm.AcksByAuto
 	if !byMysqld || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < mysqlctl.SlowSync {

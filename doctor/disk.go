@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// fewInodes is fewer inodes than a clone of a small server needs.
+	// fewInodes is the number of free inodes below which even a small server cannot be cloned.
 	fewInodes = 1000
-	// longLog is a size that a rotated log file does not reach.
+	// longLog is the size above which a log file is assumed not to be rotated.
 	longLog = 2 << 30
 )
 
@@ -36,7 +36,7 @@ func (h *Host) mounted() []finding {
 // dataDirLayout reports what would prevent replacing the data directory in a rebuild.
 func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
 	if h.mounted() != nil {
-		return nil // the directory is on the wrong disk
+		return nil // the real disk is not mounted, so checking this directory would mislead
 	}
 	dir := h.Config.MySQL.DataDir
 	p := xtra.Place{DataDir: dir}
@@ -87,7 +87,7 @@ func (h *Host) mountOf(dir string) (best fsutil.Mount) {
 		dir = real
 	}
 	for _, m := range fsutil.ParseMounts(h.read(fsutil.MountInfo)) {
-		if config.Within(m.Point, dir) && len(m.Point) >= len(best.Point) { // the last mount hides earlier ones
+		if config.Within(m.Point, dir) && len(m.Point) >= len(best.Point) { // a later mount on the same mount point hides earlier ones
 			best = m
 		}
 	}

@@ -22,7 +22,7 @@ type Host struct {
 	Mysqld mysqlctl.Config
 	// Agent is true if an agent with this configuration is running.
 	Agent bool
-	// Missing reports a disk that the configuration needs but is not mounted.
+	// Missing returns an error if a disk that the configuration needs is not mounted.
 	Missing func() error
 	// Locked returns the process that holds a lock on a file.
 	Locked func(file string) (pid int, locked bool)

@@ -10,8 +10,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// idleEvents reports that enabled events would not run on this server as the primary. MySQL does not
-// replicate event_scheduler, so a switchover may stop them.
+// idleEvents warns if event_scheduler is off, so that enabled events would not run if this server were the
+// primary. MySQL does not replicate that variable, so a switchover may stop the events.
 func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })
 	if byRole || h.Config.Role == config.RoleFollower {
@@ -21,7 +21,7 @@ func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	if err != nil || v["event_scheduler"] == "ON" {
 		return nil
 	}
-	events, _ := s.EventStates(ctx) // Hazards reads events too, and reports the error
+	events, _ := s.EventStates(ctx) // ignore the error: Server.Hazards runs the same query and reports it
 	events = slices.DeleteFunc(events, func(e mysqlctl.EventState) bool { return !e.Enabled })
 	if len(events) == 0 {
 		return nil

@@ -38,7 +38,7 @@ func (h *Host) units() (out []finding) {
 		if _, ours := h.mysqld(); !ours {
 			f.do = "ha takeover, which disables it"
 		}
-		if _, ours := h.mysqld(); ours && h.Agent && len(h.enabledUnits("ha.service")) > 0 { // otherwise nothing would start mysqld
+		if _, ours := h.mysqld(); ours && h.Agent && len(h.enabledUnits("ha.service")) > 0 { // disable the unit only if the agent will start mysqld at boot instead
 			f.fix = func(context.Context) (string, error) { return disable(name) }
 		}
 		out = append(out, f)
@@ -115,7 +115,7 @@ func (h *Host) appArmor() []finding {
 	}
 	rules := h.read(profile) + h.read(local)
 	dir := filepath.Clean(h.Config.MySQL.DataDir)
-	if strings.Contains(rules, dir+"**") { // copies, logs and sockets are siblings of the data directory
+	if strings.Contains(rules, dir+"**") { // this wildcard also covers the clones, logs and sockets that ha keeps next to the data directory
 		return nil
 	}
 	more := dir + "** rwk,"
@@ -153,7 +153,7 @@ func appendLine(path, line string) error {
 	return errors.Join(err, f.Close())
 }
 
-// overrides reports the user's options that ha overrides.
+// overrides reports the mysqld options from the operator's configuration that ha replaces with its own values.
 func (h *Host) overrides(ctx context.Context) (out []finding) {
 	c := &h.Config.MySQL
 	pairs, err := mysqlctl.New(h.Mysqld, nil).Overridden(ctx)

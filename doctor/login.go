@@ -37,7 +37,7 @@ func (h *Host) LogInAs(account mysqlctl.Account) {
 	}
 }
 
-// Client reads the account from the operator's my.cnf. The default is root without a password.
+// Client reads the MySQL user and password from the [client] section of an option file. The default is root without a password.
 func Client(file string) mysqlctl.Account {
 	account := mysqlctl.Account{User: "root"}
 	text, err := os.ReadFile(file)

@@ -15,8 +15,8 @@ import (
 	"ha/coded"
 )
 
-// ports reports whether another program uses the agent's or MySQL's port. If neither is running,
-// it binds each port briefly, which is more reliable than reading the socket tables.
+// ports reports other programs that use the agent's or mysqld's port. It tests the port of a stopped
+// agent or mysqld by binding it briefly, which is more reliable than reading the socket tables.
 func (h *Host) ports() (out []finding) {
 	look := func(network, addr, whose string, open func() (interface{ Close() error }, error)) {
 		l, err := open()

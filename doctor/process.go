@@ -52,7 +52,7 @@ func (h *Host) openFiles(pid int) uint64 {
 	return l.Max
 }
 
-// kilobytes reads a line like "VmSwap: 12 kB", in bytes; 0 if there is none.
+// kilobytes finds a line like "VmSwap: 12 kB" in a /proc file and returns its value in bytes, or 0 if the line is missing.
 func (h *Host) kilobytes(file, key string) int64 {
 	for line := range strings.Lines(h.read(file)) {
 		if rest, ok := strings.CutPrefix(line, key); ok {

@@ -38,8 +38,8 @@ func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding
 	return h.CheckHost(ctx, false)
 }
 
-// Run checks this host and its mysqld. It logs in through the agent, or else with the account in the
-// option file login.
+// Run checks this host and its mysqld. A running agent performs the mysqld checks. Otherwise Run logs
+// in to mysqld with the account from the option file named by login.
 func Run(ctx context.Context, c *config.Config, file string, login string, fix bool) (api.Diagnosis, error) {
 	for _, dir := range []string{c.DataDir, c.MySQL.DataDir} {
 		if _, err := os.ReadDir(dir); errors.Is(err, fs.ErrPermission) {

@@ -13,7 +13,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// queryTimeout limits all queries to mysqld together. A server with 100,000 tables needs 10 s.
+// queryTimeout limits the total time of all checks that query mysqld. They take 10 s on a server with 100,000 tables.
 const queryTimeout = time.Minute
 
 // CheckServer checks the running mysqld, using the account in h.Mysqld. The error describes the checks
@@ -33,11 +33,11 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 	_, ours := h.mysqld()
 	var found []finding
 	for _, p := range st.Problems {
-		if !ours && mysqlctl.FixedByRestart(p.Code) { // the agent corrects this when it starts mysqld
+		if !ours && mysqlctl.FixedByRestart(p.Code) { // the agent corrects this problem when it restarts mysqld
 			continue
 		}
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
-			continue // durability is relaxed on purpose on a receiver that does not acknowledge
+			continue // a replica that sends no semisynchronous acknowledgements need not sync its relay log
 		}
 		f := finding{code: p.Code, text: p.Text}
 		if ours && mysqlctl.Settable(p.Code) {

@@ -9,8 +9,8 @@ import (
 	"ha/coded"
 )
 
-// requiredSettings lists the settings that the agent's unit requires because systemd's defaults are harmful.
-// The first value is the recommended one.
+// requiredSettings lists the systemd settings that the agent's unit must set because the defaults are harmful.
+// The first of each setting's accepted values is the recommended one.
 var requiredSettings = []struct {
 	key    string
 	values []string
@@ -21,7 +21,7 @@ var requiredSettings = []struct {
 	{"Restart", []string{"always", "on-failure"}, "an agent that exits stays down, and its mysqld stops serving when the lease expires"},
 }
 
-// unitFile checks the agent's unit, if any, and the unit that switches over at shutdown.
+// unitFile checks the agent's systemd unit, if any, and that the unit that moves the primary away at host shutdown is enabled.
 func (h *Host) unitFile() (out []finding) {
 	file, set := h.unit("ha.service")
 	if file == "" || !strings.Contains(set["ExecStart"], " agent") {

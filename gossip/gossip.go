@@ -19,12 +19,12 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Config is what [Start] needs. All fields are required unless noted.
+// Config configures [Start]. All fields are required unless noted.
 type Config struct {
-	// Meta is this agent's metadata. Meta.ID is its name among peers, and is never reused.
+	// Meta is this agent's metadata. Meta.ID identifies the agent to its peers, and is never reused.
 	Meta Meta
-	// Advertise is the address, TCP and UDP, by which peers reach this agent. It is never guessed: a
-	// guess could be a virtual IP.
+	// Advertise is the TCP and UDP address at which peers reach this agent. It must be given explicitly,
+	// because automatic detection could pick a virtual IP.
 	Advertise netip.AddrPort
 	// Packets sends and receives the UDP packets. It stays open after [Gossip.Stop].
 	Packets net.PacketConn
@@ -35,9 +35,9 @@ type Config struct {
 	// Key encrypts packets and streams (AES-256, 32 bytes). Further keys may be appended; they are
 	// used only to decrypt. Peers with any other key are ignored.
 	Key []byte
-	// Seeds returns addresses (host:port) of agents that should be peers: configured seeds, members of
-	// the Raft group. It is called once a second, and missing seeds are joined. Only this heals
-	// a partition; memberlist does not. May be nil.
+	// Seeds returns the addresses (host:port) of the configured seeds and the Raft members. It is called
+	// once a second, and any of those agents that is not a live peer is contacted. This is needed because
+	// memberlist does not reconnect by itself after a network partition. May be nil.
 	Seeds func() []string
 	// Logger receives peer changes as info and problems as warnings. May be nil.
 	Logger *slog.Logger
@@ -47,14 +47,14 @@ type Config struct {
 
 const keySize = 32
 
-// label keeps other programs' memberlist traffic out.
+// label is added to every memberlist message, so that messages from other programs are ignored.
 const label = "ha"
 
 // streamTimeout is the timeout of each exchange over a stream.
 const streamTimeout = 2 * time.Second
 
-// memberlistConfig is tuned so that a dead peer is noticed within about 4 s; the defaults take 6. No
-// failover waits for that, and each probe and round of gossip wakes two idle agents.
+// memberlistConfig returns settings that detect a dead peer in about 4 s instead of the default 6 s.
+// Faster settings would cost idle agents CPU time for no gain, because failover does not wait for gossip.
 func (c Config) memberlistConfig() *memberlist.Config {
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = c.Meta.ID
@@ -76,7 +76,7 @@ func (c Config) memberlistConfig() *memberlist.Config {
 	return mc
 }
 
-// Gossip is one agent's membership. Its methods may be used from any goroutine.
+// Gossip is one agent's view of its peers. Its methods may be used from any goroutine.
 type Gossip struct {
 	cfg      Config
 	list     *memberlist.Memberlist
@@ -90,7 +90,7 @@ type Gossip struct {
 	stopOnce sync.Once
 	wg       sync.WaitGroup
 
-	update sync.Mutex // one SetMeta at a time
+	update sync.Mutex // serializes calls to SetMeta
 
 	mu         sync.Mutex
 	meta       Meta
@@ -98,7 +98,7 @@ type Gossip struct {
 	duplicates map[netip.AddrPort]time.Time
 }
 
-// Start begins to listen and to join the seeds. It does not wait for them.
+// Start starts listening for peers, and joins the seed agents in the background.
 func Start(cfg Config) (*Gossip, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -158,7 +158,7 @@ func splitKeys(key []byte) ([][]byte, error) {
 	return slices.Collect(slices.Chunk(key, keySize)), nil
 }
 
-// UseKey replaces [Config].Key.
+// UseKey replaces the encryption keys. key has the same format as [Config].Key.
 func (g *Gossip) UseKey(key []byte) error {
 	keys, err := splitKeys(key)
 	if err != nil {
@@ -195,7 +195,7 @@ func (g *Gossip) SetMeta(m Meta) error {
 	g.mu.Unlock()
 	if !same && g.ctx.Err() == nil {
 		_ = g.list.UpdateNode(time.Millisecond) // an error only means that the update is not sent yet
-		g.changed()                             // a new cluster id changes which peers are foreign
+		g.changed()                             // a new cluster id changes which peers count as members of another cluster
 	}
 	return nil
 }

@@ -15,14 +15,14 @@ import (
 
 const (
 	rejoinInterval = time.Second
-	// skipFor is how long a redundant address is not contacted: a second interface of a peer or of
-	// this host, or another address of a seed that is reachable.
+	// skipFor is how long a redundant address is not contacted. An address is redundant if it belongs to
+	// this host, or to a peer or seed that is already reachable at another address.
 	skipFor = 30 * time.Second
 )
 
-// Join contacts the agents at addrs (host:port, all addresses of a name) at once. It returns nil if one
-// of them answered; otherwise the errors of all, in which errors of Config.Dial can be found by
-// errors.Is.
+// Join contacts the agents at addrs (host:port) concurrently, trying every address of each host name.
+// It returns nil if any agent answers. Otherwise it returns all the errors joined, and errors.Is finds
+// the errors of Config.Dial among them.
 func (g *Gossip) Join(ctx context.Context, addrs ...string) error {
 	if len(addrs) == 0 {
 		return errors.New("join: no addresses")
@@ -89,7 +89,7 @@ func (g *Gossip) resolve(ctx context.Context, hostport string) ([]netip.AddrPort
 	}
 	ips, err := g.cfg.lookup(ctx, "ip", host)
 	if err != nil {
-		return nil, err // already includes the host
+		return nil, err // the error already names the host
 	}
 	addrs := make([]netip.AddrPort, 0, len(ips))
 	for _, ip := range ips {
@@ -98,7 +98,7 @@ func (g *Gossip) resolve(ctx context.Context, hostport string) ([]netip.AddrPort
 	return addrs, nil
 }
 
-// rejoin joins the seeds that are missing, now and every second.
+// rejoin contacts the seed agents that are not live peers, immediately and then every second.
 func (g *Gossip) rejoin() {
 	r := rejoiner{g: g, resolved: map[string][]netip.AddrPort{}, skipped: map[netip.AddrPort]time.Time{}, failing: map[string]bool{}}
 	tick := time.NewTicker(rejoinInterval)
@@ -113,19 +113,19 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// rejoiner is the state of the rejoin loop. In a healthy cluster a pass sends nothing.
+// rejoiner holds the state of the loop that reconnects to seed agents. In a healthy cluster the loop sends nothing.
 type rejoiner struct {
 	g        *Gossip
 	resolved map[string][]netip.AddrPort  // what a seed's name resolved to
-	skipped  map[netip.AddrPort]time.Time // see skipFor
+	skipped  map[netip.AddrPort]time.Time // when each address was found to be redundant; see skipFor
 	failing  map[string]bool              // seeds whose last join failed
 }
 
 func (r *rejoiner) pass() {
 	alive := r.g.aliveAddrs()
 	if due := r.g.duplicatesDue(); len(due) > 0 {
-		// Check whether the duplicate still exists. If it was this agent's old address, peers that
-		// rejected this agent as a duplicate must learn of it again.
+		// Check whether another agent still uses this agent's ID. If that address was only this agent's old
+		// one, the peers that rejected this agent as a duplicate must be contacted again.
 		r.g.contact(r.g.ctx, slices.AppendSeq(due, maps.Keys(alive)))
 	}
 	if r.g.cfg.Seeds == nil {
@@ -139,7 +139,7 @@ func (r *rejoiner) pass() {
 			delete(r.failing, seed)
 		}
 	}
-	var mu sync.Mutex // guards r from here on
+	var mu sync.Mutex // guards the rejoiner's maps while the goroutines below run
 	var wg sync.WaitGroup
 	for _, seed := range missing {
 		wg.Go(func() { r.join(seed, alive, &mu) })
@@ -174,8 +174,8 @@ func (r *rejoiner) join(seed string, alive map[netip.AddrPort]bool, mu *sync.Mut
 	errs := r.g.contact(ctx, targets)
 	mu.Lock()
 	defer mu.Unlock()
-	// One live or local address per name is enough: "localhost" has two, and one answers.
-	// Gossip finds any agents at the other addresses, so those are contacted rarely.
+	// A seed is reachable if any one of its addresses is: "localhost" has two, and only one may answer.
+	// Its other addresses are contacted rarely, because gossip finds any agents there anyway.
 	ok := slices.ContainsFunc(r.resolved[seed], func(a netip.AddrPort) bool { return alive[a] }) ||
 		slices.Contains(errs, nil)
 	if ok {
@@ -198,7 +198,7 @@ func (r *rejoiner) logChange(seed string, ok bool, err error) {
 	}
 }
 
-// aliveAddrs returns the addresses of this agent and all live peers, including foreign ones.
+// aliveAddrs returns the addresses of this agent and all live peers, including peers of other clusters.
 func (g *Gossip) aliveAddrs() map[netip.AddrPort]bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

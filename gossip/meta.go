@@ -12,13 +12,13 @@ import (
 type Meta struct {
 	ID      string `json:"i"`           // node id: random, kept with the Raft log
 	Name    string `json:"n,omitempty"` // display name
-	Addr    string `json:"a,omitempty"` // host:port of the agent's one port
+	Addr    string `json:"a,omitempty"` // host:port on which the agent listens
 	Cluster string `json:"c,omitempty"` // cluster id; empty until the agent belongs to one
-	Version string `json:"v,omitempty"` // of the program
-	Witness bool   `json:"w,omitempty"` // has no MySQL server
-	// Lineage is the newest recovery generation that the agent has seen; empty if there is none.
+	Version string `json:"v,omitempty"` // version of the ha program
+	Witness bool   `json:"w,omitempty"` // true if the node has no MySQL server
+	// Lineage identifies the latest recovery from a lost Raft majority that the agent knows of. It is empty if there was none.
 	Lineage string `json:"r,omitempty"`
-	// MACs are the space-separated link-layer addresses that the agent announces virtual IPs with.
+	// MACs lists, separated by spaces, the MAC addresses with which the agent announces virtual IPs.
 	MACs string `json:"m,omitempty"`
 }
 
@@ -39,7 +39,7 @@ func (m Meta) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
-	if len(b) > memberlist.MetaMaxSize { // memberlist panics on it
+	if len(b) > memberlist.MetaMaxSize { // memberlist would panic on larger metadata
 		return nil, fmt.Errorf("%w: %d bytes, more than %d", ErrMeta, len(b), memberlist.MetaMaxSize)
 	}
 	return b, nil

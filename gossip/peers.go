@@ -30,8 +30,8 @@ type peer struct {
 	at netip.AddrPort
 }
 
-// Peers returns the other agents of our cluster, dead ones included for an hour, sorted by ID. Peers
-// that name another cluster are in [Gossip.Foreign].
+// Peers returns the other agents of this cluster, sorted by ID. A dead agent stays listed for an hour.
+// Agents that belong to another cluster are returned by [Gossip.Foreign] instead.
 func (g *Gossip) Peers() []Peer { return g.listed(false) }
 
 // Foreign returns the peers that share the secret but belong to another cluster, sorted by ID. It is
@@ -60,7 +60,7 @@ func (g *Gossip) foreign(m Meta) bool {
 	return m.Cluster != "" && g.meta.Cluster != "" && m.Cluster != g.meta.Cluster
 }
 
-// Events signals that [Gossip.Peers] or [Gossip.Foreign] may have changed; many changes may be one signal.
+// Events signals that [Gossip.Peers] or [Gossip.Foreign] may have changed. Several changes may produce only one signal.
 func (g *Gossip) Events() <-chan struct{} { return g.events }
 
 func (g *Gossip) changed() {
@@ -133,7 +133,7 @@ func (g *Gossip) recordDuplicate(n *memberlist.Node) {
 	}
 }
 
-// duplicatesDue returns the duplicates to check again, and forgets expired ones.
+// duplicatesDue returns the addresses at which this agent's ID was seen and that should be checked again. It forgets old sightings.
 func (g *Gossip) duplicatesDue() []netip.AddrPort {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -154,13 +154,13 @@ func nodeAddr(n *memberlist.Node) netip.AddrPort {
 	return netip.AddrPortFrom(ip.Unmap(), n.Port)
 }
 
-// delegate receives memberlist's callbacks. Some run under its locks, so none may call memberlist.
+// delegate receives memberlist's callbacks. Its methods must not call memberlist, which holds its own locks during some callbacks.
 type delegate struct{ g *Gossip }
 
 func (d delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
-	b, _ := d.g.meta.encode() // validated when it was set
+	b, _ := d.g.meta.encode() // cannot fail: the metadata was validated when it was set
 	return b
 }
 

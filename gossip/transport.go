@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport carries memberlist's packets and streams over the agent's one port.
+// transport carries memberlist's UDP packets and TCP streams over the agent's port.
 type transport struct {
 	cfg     Config
 	ctx     context.Context
@@ -21,7 +21,7 @@ type transport struct {
 	wg      sync.WaitGroup
 
 	mu     sync.Mutex
-	failed map[string]error // the last error of dialling an address
+	failed map[string]error // the last dial error for each address
 }
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
@@ -86,7 +86,7 @@ func (t *transport) acceptStreams() {
 	}
 }
 
-// pause keeps a loop whose errors repeat from spinning.
+// pause sleeps briefly, so that a loop does not spin on a repeating error.
 func (t *transport) pause() {
 	select {
 	case <-time.After(50 * time.Millisecond):
@@ -103,7 +103,7 @@ func (t *transport) stopped() bool {
 	}
 }
 
-// Shutdown ends the loops and leaves the socket open.
+// Shutdown stops reading packets and accepting streams, but leaves the UDP socket open.
 func (t *transport) Shutdown() error {
 	if t.stopped() {
 		return nil
@@ -153,7 +153,7 @@ func (t *transport) DialAddressTimeout(addr memberlist.Address, timeout time.Dur
 	return t.DialTimeout(addr.Addr, timeout)
 }
 
-// cause returns the error of dialling addr if there was one: memberlist keeps only its text.
+// cause returns the last dial error for addr, or else err. It is needed because memberlist keeps only the text of a dial error.
 func (t *transport) cause(addr string, err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,8 +25,8 @@ func (n *Node) Apply(ctx context.Context, cmd []byte) (index uint64, resp any, e
 	}
 }
 
-// Barrier returns when the FSM has seen everything that was committed before. Call it once after
-// winning leadership. Errors as for [Node.Apply].
+// Barrier waits until the FSM has applied all entries committed so far. Call it once after this node
+// becomes the leader. It returns the same errors as [Node.Apply].
 func (n *Node) Barrier(ctx context.Context) error {
 	_, err := await(ctx, n.stop, func() raft.Future { return n.raft.Barrier(enqueueTimeout(ctx)) })
 	n.watchTransfer(err)
@@ -40,7 +40,7 @@ func (n *Node) VerifyLeader(ctx context.Context) error {
 	return n.Leads(ctx)
 }
 
-// Leads is like [Node.VerifyLeader], but waits for the next regular heartbeats.
+// Leads confirms leadership like [Node.VerifyLeader], but waits for the next regular heartbeats instead of sending extra ones.
 func (n *Node) Leads(ctx context.Context) error {
 	_, err := await(ctx, n.stop, n.raft.VerifyLeader)
 	if errors.Is(err, raft.ErrLeadershipLost) {
@@ -59,7 +59,7 @@ func enqueueTimeout(ctx context.Context) time.Duration {
 }
 
 // await starts a Raft operation and waits until it completes, ctx ends or stopped is closed.
-// Raft's futures have no timeout, and even start can block if Raft's main loop is stuck.
+// Raft's futures have no timeout, and even starting the operation can block if Raft's main loop is stuck.
 func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func() F) (F, error) {
 	type result struct {
 		f   F
@@ -80,9 +80,9 @@ func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func
 	}
 }
 
-// cancelOn makes f.Error return once stopped is closed. On shutdown Raft abandons its queued
-// futures (hashicorp/raft#498). It sets ShutdownCh in only a few of them, and that field can be
-// reached only by reflection.
+// cancelOn makes f.Error return once stopped is closed. On shutdown Raft never completes its queued
+// futures (hashicorp/raft#498) unless their ShutdownCh field is set. Raft sets that field in only a
+// few futures, so cancelOn sets it by reflection.
 func cancelOn(f raft.Future, stopped chan struct{}) {
 	v := reflect.Indirect(reflect.ValueOf(f))
 	if v.Kind() != reflect.Struct {

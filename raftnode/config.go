@@ -26,17 +26,17 @@ var (
 )
 
 // Timing holds Raft's timeouts. A zero field takes the default. The defaults tolerate a 300 ms round
-// trip, and a lost packet on a busy CPU. A needless step-down costs more than electing a leader half
-// a second later: the coordinator is not on the primary's host, so clients seldom wait for an election.
+// trip, and a lost packet on a busy CPU. They favor a stable leader over a fast election, because the
+// leader is kept off the primary's host, so MySQL clients seldom have to wait for an election.
 type Timing struct {
-	Heartbeat time.Duration // a follower starts an election after 1–2 times this without contact; 600 ms
-	Election  time.Duration // a candidate that did not win tries again after 1–2 times this; 600 ms, ≥ Heartbeat
-	Lease     time.Duration // a leader that reaches no majority for this long steps down; 600 ms, ≤ Heartbeat
-	Commit    time.Duration // followers learn of a commit within 1–2 times this; 400 ms: agents act on orders, not on their copy
-	RPC       time.Duration // an unresponsive peer is redialled after this; 1 s
-	DiskCheck time.Duration // a leader probes its disk about this often; 600 ms
-	DiskMute  time.Duration // a leader whose probe takes longer stops sending, to force an election; 2 s
-	DiskBound time.Duration // a probe that takes longer is fatal; 5 s, because a busy shared disk can stall for 2 s
+	Heartbeat time.Duration // a follower starts an election after 1 to 2 times this long without contact; default 600 ms
+	Election  time.Duration // a candidate that did not win tries again after 1 to 2 times this long; default 600 ms, at least Heartbeat
+	Lease     time.Duration // a leader that reaches no majority for this long steps down; default 600 ms, at most Heartbeat
+	Commit    time.Duration // followers learn of a commit within 1 to 2 times this long; default 400 ms, as agents get their orders directly
+	RPC       time.Duration // an unresponsive peer is redialed after this long; default 1 s
+	DiskCheck time.Duration // a leader tests its disk with a write about this often; default 600 ms
+	DiskMute  time.Duration // if the disk test takes longer, the leader stops sending, to force an election; default 2 s
+	DiskBound time.Duration // if the disk test takes longer, the process exits; default 5 s, because a busy shared disk can stall for 2 s
 }
 
 func (t Timing) withDefaults() Timing {
@@ -52,7 +52,7 @@ func (t Timing) withDefaults() Timing {
 	}
 }
 
-// Config is what [Open] needs. All fields are required unless noted.
+// Config configures [Open]. All fields are required unless noted.
 type Config struct {
 	// Dir holds raft.db, the snapshots and the node id ([LoadOrCreateID]).
 	Dir string
@@ -70,12 +70,12 @@ type Config struct {
 	// in the Raft configuration is used.
 	Resolve func(id string) (addr string, ok bool)
 	// Fatal is called at most once, in its own goroutine, when the process must exit because this
-	// node would block the group: the leader's disk hangs, the store cannot be written
+	// node would block the Raft group, for example if the leader's disk hangs or the store cannot be written.
 	Fatal func(reason error)
-	// Marks are files outside Dir, ideally on other file systems, that record the store's position.
-	// [Open] returns [ErrOldStore] if a mark is ahead of the store.
+	// Marks are files outside Dir, ideally on other file systems, that record the store's term and last index.
+	// If one of them is ahead of the store, the store was restored from a copy, and [Open] returns [ErrOldStore].
 	Marks []MarkFile
-	// Logger receives Raft's log: each warning at most once a minute, the rest as debug. May be nil.
+	// Logger receives Raft's log. Each warning is logged at most once a minute, and other messages at debug level. May be nil.
 	Logger *slog.Logger
 	// Timing overrides the default timeouts.
 	Timing Timing
@@ -100,7 +100,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.CommitTimeout = c.Timing.Commit
 	rc.SnapshotThreshold = snapshotThreshold
 	rc.TrailingLogs = trailingLogs
-	rc.ShutdownOnRemove = false // it fires on a leader only; the caller handles removal
+	rc.ShutdownOnRemove = false // Raft would shut down only a removed leader, so the caller handles the removal of any node
 	rc.NoLegacyTelemetry = true
 	// Open has already restored the snapshot and the committed entries; see replay.
 	rc.NoSnapshotRestoreOnStart = true

@@ -24,15 +24,15 @@ import (
 // and disk may now differ, so the process must restart.
 var ErrDisk = errors.New("the Raft store cannot be written")
 
-// errFull is the reason for refusing to vote.
+// errFull is the error with which a node whose disk is full refuses to vote or to request votes.
 var errFull = errors.New("the disk of the Raft store is full")
 
-// errHangs is the reason why a muted leader sends nothing.
+// errHangs is returned instead of sending an RPC while the leader's disk hangs.
 var errHangs = errors.New("the disk of the Raft store hangs")
 
 const (
-	lowSpace      = 1 << 20  // below this much free space, test with a real write
-	testWriteSize = 64 << 10 // size of the test write: larger than a command
+	lowSpace      = 1 << 20  // with less free space than this, a test write decides whether the disk is full
+	testWriteSize = 64 << 10 // size of the test write, which is larger than any Raft command
 )
 
 // The keys that Raft writes when the term changes.
@@ -45,9 +45,9 @@ const (
 // disk wraps the Raft store to handle write errors, which Raft ignores: a follower that cannot write
 // keeps answering heartbeats and voting, and a leader that cannot write runs for election again.
 //
-//   - On a full disk the node keeps running and reports [Node.DiskFull]. Once an entry has failed, it
-//     neither leads nor votes until there is free space. Withholding the vote costs nothing: a commit
-//     needs a majority that can write, and that majority can also elect.
+//   - On a full disk the node keeps running and reports [Node.DiskFull]. Once it has failed to store an
+//     entry, it neither leads nor votes until there is free space. Its vote is not needed, because a
+//     commit requires a majority that can write, and that majority can also elect a leader.
 //   - Any other error is fatal.
 type disk struct {
 	*raftboltdb.BoltStore
@@ -55,11 +55,11 @@ type disk struct {
 	log            *slog.Logger
 	fatal          func(error)
 	beforeTruncate func(last uint64) (cut func()) // called before the entries after last are deleted; may be nil
-	replaced       func() bool                    // see IsMonotonic
+	replaced       func() bool                    // reports whether a recovery snapshot has superseded the log; see IsMonotonic
 
 	mu    sync.Mutex
 	full  error // non-nil while the disk is full
-	stuck bool  // an entry has failed since the disk filled up
+	stuck bool  // true if an entry could not be stored since the disk filled up
 }
 
 // StoreLog and StoreLogs append entries.
@@ -73,7 +73,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// DeleteRange removes old entries after a snapshot, or new ones that another leader does not have.
+// DeleteRange removes log entries: old entries after a snapshot, or recent entries that conflict with a new leader's log.
 func (d *disk) DeleteRange(first, last uint64) error {
 	if end, err := d.LastIndex(); err == nil && first > 0 && last >= end && d.beforeTruncate != nil {
 		defer d.beforeTruncate(first - 1)()
@@ -88,11 +88,11 @@ func (d *disk) Set(key, value []byte) error {
 		return errFull
 	}
 	if old, err := d.Get(key); err == nil && bytes.Equal(old, value) {
-		return nil // Raft writes its term at each start, also on a full disk
+		return nil // skip the unchanged value: Raft rewrites its term at every start, even on a full disk
 	}
 	err := d.checkWrite(d.BoltStore.Set(key, value))
 	if err != nil && string(key) == keyTerm {
-		// Raft would panic. End its goroutine instead, and let Config.Fatal stop the process.
+		// Raft would panic if it cannot store its term. End its goroutine instead, and let Config.Fatal stop the process.
 		if !errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // otherwise the node is already stopping
 			d.fatal(diskError(d.dir, err))
 		}
@@ -101,12 +101,12 @@ func (d *disk) Set(key, value []byte) error {
 	return err
 }
 
-// SetUint64 is Set for a number.
+// SetUint64 stores a number, with the same error handling as Set.
 func (d *disk) SetUint64(key []byte, value uint64) error {
 	return d.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// checkWrite handles the result of a write and returns err.
+// checkWrite records a full disk, treats any other write error as fatal, and returns err.
 func (d *disk) checkWrite(err error) error {
 	switch {
 	case err == nil, errors.Is(err, bolterrors.ErrDatabaseNotOpen): // the node is being stopped

@@ -19,7 +19,7 @@ var errNotMember = errors.New("this node has no record of being a member of the 
 // ReplacedPeer is a peer whose address now belongs to another node, for example after its disks were wiped.
 type ReplacedPeer struct{ ID, Addr string }
 
-// mismatches reports identity mismatches caused by wiped hosts. Reading the channels is optional.
+// mismatches reports cases in which a wiped host is mistaken for the node that it used to be. Reading the channels is optional.
 type mismatches struct {
 	replaced chan ReplacedPeer
 	callers  chan string
@@ -33,8 +33,8 @@ func newMismatches() mismatches {
 // ReplacedPeers delivers, repeatedly, the peers at whose address a different node answers.
 func (n *Node) ReplacedPeers() <-chan ReplacedPeer { return n.mismatches.replaced }
 
-// Callers delivers the addresses of nodes that treat this node as a member while it has no group:
-// nodes that do not verify the peer's id, and those passed to [Node.Called].
+// Callers delivers the addresses of nodes that treat this node as a member although it is in no Raft group.
+// These are nodes that sent it an RPC without verifying its id, and addresses passed to [Node.Called].
 func (n *Node) Callers() <-chan string { return n.mismatches.callers }
 
 // Called records that the node at addr treats this node as a member of its group.
@@ -102,7 +102,7 @@ func (p *transport) accepts(ctx context.Context, rpc raft.RPC) bool {
 	switch rpc.Command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
 	default:
-		// A survivor's first RPC from a recovered group is a snapshot that does not list it.
+		// After a recovery, the first RPC that a surviving node receives is a snapshot that does not list it as a member.
 		if p.n.mismatches.joining.Load() || p.n.generation.get().Number > 0 {
 			return true
 		}
@@ -121,8 +121,8 @@ func (p *transport) refuse(rpc raft.RPC, why error) {
 	rpc.Respond(nil, why)
 }
 
-// isMember reports whether this node is in the newest configuration that it has. That is always
-// true of a voter, because [Node.Promote] waits for it.
+// isMember reports whether this node is listed in its own latest Raft configuration. A voter always
+// is, because [Node.Promote] waits until the node has received that configuration.
 func (p *transport) isMember(ctx context.Context) bool {
 	select {
 	case <-p.n.started:

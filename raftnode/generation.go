@@ -23,10 +23,10 @@ import (
 // node must not run: the excluded nodes could form a majority of the old group and elect a second primary.
 var ErrGivenUp = errors.New("this node was declared lost when its group was recovered")
 
-// Generation identifies a recovery generation of a group. It changes when an operator recovers the group
-// from the loss of its majority. Each node stores the newest generation that it has seen.
+// Generation identifies the latest recovery of a Raft group. It changes when an operator recovers the
+// group after the loss of its majority. Each node stores the newest generation that it has seen.
 type Generation struct {
-	// Number counts the recoveries; 0: there was none.
+	// Number counts the recoveries of the group. It is 0 if there were none.
 	Number uint64 `json:"number,omitempty"`
 	// ID is random. It breaks the tie between two independent recoveries.
 	ID string `json:"id,omitempty"`
@@ -34,13 +34,13 @@ type Generation struct {
 	GivenUp []GivenUp `json:"given_up,omitempty"`
 }
 
-// GivenUp is a node excluded by a recovery. Its id is never reused: an empty directory gets a new id.
+// GivenUp is a node that an operator declared lost when recovering the group. The host can rejoin only with an empty directory and a new id.
 type GivenUp struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
-// After reports whether l supersedes o.
+// After reports whether l is a newer recovery than o.
 func (l Generation) After(o Generation) bool {
 	return cmp.Or(cmp.Compare(l.Number, o.Number), strings.Compare(l.ID, o.ID)) > 0
 }
@@ -70,7 +70,7 @@ func ParseGeneration(s string) Generation {
 // generationFile is the file in the Raft directory that holds the recovery generation.
 const generationFile = "lineage.json"
 
-// generationStore holds this node's recovery generation and persists it in generationFile.
+// generationStore holds the latest recovery of the Raft group that this node knows of, and persists it in generationFile.
 type generationStore struct {
 	dir, id string
 
@@ -84,7 +84,7 @@ type generationStore struct {
 type pendingRecovery struct {
 	// Index is the index of the first snapshot, above any that the old group can have used.
 	Index uint64 `json:"index"`
-	// Note is for the FSM.
+	// Note is passed to [FormedFSM.Formed].
 	Note json.RawMessage `json:"note,omitempty"`
 }
 
@@ -115,7 +115,7 @@ func openGenerationStore(dir, id string) (*generationStore, error) {
 	return a, nil
 }
 
-// write has to be called with the lock held.
+// write replaces generationFile durably. The caller holds a.mu.
 func (a *generationStore) write(s generationRecord) error {
 	b, err := json.Marshal(s)
 	if err != nil {
@@ -130,7 +130,8 @@ func (a *generationStore) get() Generation {
 	return a.current
 }
 
-// learn stores l if it is newer. It ignores l while a local recovery is pending; peers send it again later.
+// learn stores the generation l if it is newer, and reports whether l excludes this node.
+// While this node has its own recovery pending, l is ignored; peers send it again later.
 func (a *generationStore) learn(l Generation) (ended bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -159,12 +160,12 @@ func (a *generationStore) checkPeer(id string) error {
 	return nil
 }
 
-// refusal is the error sent to an excluded node. Raft transmits only its text, which all releases parse.
+// refusal is the error sent to a node that a recovery excluded. Raft transmits only the error text, which every release parses.
 type refusal struct{ by Generation }
 
 func (r refusal) Error() string { return fmt.Sprintf(raftfsm.LeftBehindFormat, r.by) }
 
-// refusedBy extracts the recovery generation from a peer's refusal.
+// refusedBy reports whether err says that a recovery excluded this node, and returns the generation of that recovery.
 func refusedBy(err error) (l Generation, ok bool) {
 	if err == nil {
 		return l, false
@@ -191,7 +192,7 @@ func (n *Node) Learn(l Generation) error {
 	return err
 }
 
-// call runs an RPC unless a recovery excluded either node. It also handles the peer's refusal.
+// call runs an RPC unless a recovery excluded this node or the peer. If the peer replies that this node was excluded, this node stops.
 func (p *transport) call(id raft.ServerID, rpc func() error) error {
 	if err := p.n.generation.checkPeer(string(id)); err != nil {
 		return err
@@ -199,7 +200,7 @@ func (p *transport) call(id raft.ServerID, rpc func() error) error {
 	err := rpc()
 	if l, ok := refusedBy(err); ok {
 		l.GivenUp = []GivenUp{{ID: p.n.cfg.ID}}
-		_ = p.n.Learn(l) // the node stops even if the write fails
+		_ = p.n.Learn(l) // the node stops even if the exclusion cannot be written to disk
 	}
 	return err
 }

@@ -9,9 +9,9 @@ import (
 	"ha/internal/wait"
 )
 
-// heartbeatLimiter limits the heartbeat rate per peer. Raft sends one every 60 to 120 ms, and one for
-// each leadership check. Five a second suffice to detect a lost host, and make up a quarter of an
-// idle coordinator's work.
+// heartbeatLimiter limits heartbeats to five a second per peer, which is enough to detect a lost host.
+// Raft would send one every 60 to 120 ms. Even at the lower rate, heartbeats are a quarter of an idle
+// coordinator's work. Heartbeats for a leadership check are not delayed.
 type heartbeatLimiter struct {
 	interval time.Duration
 
@@ -29,7 +29,7 @@ func newHeartbeatLimiter(apart time.Duration) *heartbeatLimiter {
 func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
 	s.mu.Lock()
 	left, asked := s.interval-time.Since(s.last[id]), s.checkStarted
-	left = wait.Within(left) // send to all peers together
+	left = wait.Within(left) // align the timers, so that the heartbeats to all peers are sent together
 	if s.checks > 0 {
 		left = 0
 	}
@@ -50,7 +50,7 @@ func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
 	return true
 }
 
-// bypass lifts the limit until the returned function is called.
+// bypass suspends the heartbeat rate limit until the returned function is called.
 func (s *heartbeatLimiter) bypass() (answered func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,9 +16,9 @@ import (
 // IDFile is the file in the Raft directory that holds the node id.
 const IDFile = "node-id"
 
-// LoadOrCreateID returns the node id stored in dir; fresh reports whether it was just created. An
-// id without a store is replaced: a node that lost its log must not vote again under the old id. A
-// store without an id, or snapshots without a store, are [ErrIncomplete].
+// LoadOrCreateID returns the node id stored in dir; fresh reports whether it was just created. If the
+// Raft store is missing, the id is replaced, because a node that lost its log must not vote under its old
+// id. It returns [ErrIncomplete] if dir has a store but no id, or snapshots but no store.
 func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", false, fmt.Errorf("raft directory: %w", err)
@@ -50,7 +50,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 // newID returns 16 hex digits: enough to avoid collisions, few enough to read aloud.
 func newID() string {
 	b := make([]byte, 8)
-	rand.Read(b) // never fails: it ends the process instead
+	rand.Read(b) // never returns an error: crypto/rand crashes the process instead
 	return hex.EncodeToString(b)
 }
 

@@ -48,18 +48,18 @@ func checkFile(path string) error {
 const (
 	boltMagic   = 0xED0CDAED
 	pageHeader  = 16 // id (8), flags (2), count (2), overflow (4)
-	elementSize = 16 // of a branch or leaf element
+	elementSize = 16 // size of a branch or leaf element
 	bucketSize  = 16 // root page (8), sequence (8); an inline page follows if the root is 0
 	metaSize    = 64 // including the checksum (8) at its end
 	branchFlag  = 0x01
 	leafFlag    = 0x02
 	metaFlag    = 0x04
-	bucketFlag  = 0x01 // of a leaf element
+	bucketFlag  = 0x01 // flag of a leaf element that holds a bucket
 )
 
 var native = binary.NativeEndian
 
-// boltMeta is what the check needs of a meta page.
+// boltMeta holds the fields of a bbolt meta page that checkPages needs.
 type boltMeta struct{ pageSize, root, pages, txid uint64 }
 
 func readMeta(data []byte, offset uint64) (boltMeta, bool) {
@@ -121,7 +121,7 @@ func (w *pageWalker) page(id uint64, low, high []byte) error {
 	return w.elements(id, page[:(end-id)*w.meta.pageSize], low, high)
 }
 
-// elements checks the content of page id, or of an inline page in it.
+// elements checks the keys and values in page id, or in an inline bucket that is stored in that page.
 func (w *pageWalker) elements(id uint64, page, low, high []byte) error {
 	corrupt := fmt.Errorf("page %d has corrupt content", id)
 	flags, count := native.Uint16(page[8:]), int(native.Uint16(page[10:]))
@@ -168,7 +168,7 @@ func (w *pageWalker) elements(id uint64, page, low, high []byte) error {
 	return nil
 }
 
-// checkEntries reads everything in the store that Raft would panic on later.
+// checkEntries decodes the store's terms and log entries, to find corruption that would later make Raft panic.
 func checkEntries(d *disk) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // the decoders panic on short or malformed values
@@ -188,7 +188,7 @@ func checkEntries(d *disk) (err error) {
 	if err != nil || last == 0 {
 		return err
 	}
-	// From the end down to the first gap: installing a snapshot may leave older entries before one.
+	// Check from the last entry back to the first gap. Installing a snapshot may leave obsolete entries before a gap.
 	for index := last; index >= max(first, 1); index-- {
 		var entry raft.Log
 		switch err := d.GetLog(index, &entry); {

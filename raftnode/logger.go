@@ -19,7 +19,7 @@ type logger struct {
 	to    *slog.Logger
 	args  []any
 	name  string
-	limit slog.Level // the highest level used
+	limit slog.Level // messages above this level are logged at this level
 	seen  *repeats   // shared with loggers derived by With and Named
 }
 

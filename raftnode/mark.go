@@ -16,11 +16,11 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// ErrOldStore means that the store is behind this node's marks, so it was restored from a copy.
-// Running on it would forget votes, and entries whose commit depended on this node.
+// ErrOldStore means that the Raft store is behind the position recorded in a [MarkFile], so it was restored
+// from a copy. A node that ran on it would forget its votes and the entries that it had acknowledged.
 var ErrOldStore = errors.New("the Raft store is an old copy")
 
-// MarkFile is a file outside the Raft store that records the store's position.
+// MarkFile is a file outside the Raft store that records the store's term and last entry, so that a restored copy of the store is detected.
 type MarkFile struct {
 	Path string
 	// Ready, if not nil, reports whether the file may be written now.
@@ -28,10 +28,10 @@ type MarkFile struct {
 }
 
 const (
-	markSize    = 128 // written with a single call
+	markSize    = 128 // fixed size of a position file, which is written with a single system call
 	markEvery   = time.Second
-	markRecheck = 10 * time.Second       // recheck interval: a file may vanish with its directory
-	putWait     = 200 * time.Millisecond // mysqld's disk may hang, which must not block Raft
+	markRecheck = 10 * time.Second       // how often unchanged position files are checked, because a file may vanish with its directory
+	putWait     = 200 * time.Millisecond // timeout for writing the position files: mysqld's disk may hang, which must not block Raft
 	readWait    = 2 * time.Second
 )
 
@@ -40,7 +40,7 @@ const (
 type mark struct {
 	id          string
 	term        uint64
-	index, last uint64 // the last entry and its term
+	index, last uint64 // index and term of the last entry
 }
 
 // ahead reports whether m is ahead of the store's position.
@@ -54,14 +54,14 @@ func (m mark) String() string {
 
 const markFormat = "ha raft mark 1 %s %d %d %d"
 
-// encode returns a readable, padded line with a checksum.
+// encode formats the position as a padded line of text with a checksum.
 func (m mark) encode() []byte {
 	s := fmt.Sprintf(markFormat, m.id, m.term, m.index, m.last)
 	s = fmt.Sprintf("%s %08x", s, crc32.ChecksumIEEE([]byte(s)))
 	return fmt.Appendf(nil, "%-*s\n", markSize-1, s)
 }
 
-// decodeMark parses a mark. It rejects an incomplete or corrupt one.
+// decodeMark parses the content of a position file. ok is false if the content is incomplete or corrupt.
 func decodeMark(b []byte) (m mark, ok bool) {
 	s := strings.TrimRight(string(b), " \n")
 	i := strings.LastIndexByte(s, ' ')
@@ -72,8 +72,8 @@ func decodeMark(b []byte) (m mark, ok bool) {
 	return m, err == nil
 }
 
-// checkMarks returns [ErrOldStore] if one of this node's marks is ahead of the store. It ignores
-// corrupt marks, and marks of other nodes, which arrive with a cloned directory.
+// checkMarks returns [ErrOldStore] if a file in Config.Marks records a position ahead of the store. It
+// ignores corrupt files, and files of other nodes, which can arrive with a cloned data directory.
 func (s *store) checkMarks(cfg Config) error {
 	have, err := s.mark(cfg.ID)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *store) checkMarks(cfg Config) error {
 	return nil
 }
 
-// readMark reads with a timeout: the mark may be on mysqld's disk, which can hang on its own.
+// readMark reads a position file with a timeout, because the file may be on mysqld's disk, which can hang while Raft's disk works.
 func readMark(path string) ([]byte, error) {
 	type result struct {
 		b   []byte
@@ -110,7 +110,7 @@ func readMark(path string) ([]byte, error) {
 	}
 }
 
-// mark returns the store's current position.
+// mark returns the store's current term, and the index and term of its last entry.
 func (s *store) mark(id string) (mark, error) {
 	m := mark{id: id}
 	var err error
@@ -136,15 +136,15 @@ func (s *store) termOf(index uint64) (uint64, error) {
 	return entry.Term, err
 }
 
-// marks maintains the mark files.
+// marks keeps the files that record the Raft store's position (see [MarkFile]) up to date.
 type marks struct {
 	store *store
 	id    string
 	files []*markFile
 
-	mu   sync.Mutex // prevents writing a mark for an entry that is being deleted
+	mu   sync.Mutex // prevents recording the position of an entry that is being deleted
 	last mark
-	at   time.Time // when all files were last confirmed to hold last
+	at   time.Time // when all files were last confirmed to contain the position in last
 }
 
 type markFile struct {
@@ -160,7 +160,7 @@ func newMarks(s *store, cfg Config) *marks {
 	return m
 }
 
-// runMarks updates the marks once a second.
+// runMarks writes the Raft store's position to the files in Config.Marks once a second.
 func (n *Node) runMarks() {
 	for n.sleep(markEvery) {
 		n.marks.update(n.raft.CurrentTerm(), n.raft.LastIndex())
@@ -185,8 +185,8 @@ func (m *marks) update(term, index uint64) {
 	}
 }
 
-// beforeTruncate rewinds the marks to the last remaining entry and holds them there until done is
-// called. After a crash between the truncation and the next append, the store must still be accepted.
+// beforeTruncate sets the position files back to the last entry that will remain, until done is called.
+// Otherwise a crash just after the log is truncated would make the store look like an old copy.
 func (m *marks) beforeTruncate(last uint64) (done func()) {
 	m.mu.Lock()
 	now, err := m.store.mark(m.id)
@@ -201,7 +201,7 @@ func (m *marks) beforeTruncate(last uint64) (done func()) {
 	return m.mu.Unlock
 }
 
-// put writes a mark to every file that lacks it, and reports whether all had it within putWait.
+// put writes the position to every file that does not contain it yet, and reports whether all succeeded within putWait.
 func (m *marks) put(now mark) bool {
 	there := make(chan bool, len(m.files))
 	for _, f := range m.files {
@@ -219,9 +219,9 @@ func (m *marks) put(now mark) bool {
 	return all
 }
 
-// put writes in place and without fsync: a mark must survive a restart of the process and a restore
-// of the Raft directory, not a crash of the host. It reopens the file each time, because a rebuild
-// swaps the directory, which may then hold another node's mark or none.
+// put overwrites the position file without fsync. The file has to survive a restart of the process and
+// a restore of the Raft directory, but not a crash of the host. It is reopened each time, because
+// rebuilding the MySQL server replaces the directory that contains it.
 func (f *markFile) put(text []byte) bool {
 	if !f.mu.TryLock() {
 		return false // an earlier write is hanging
@@ -235,7 +235,7 @@ func (f *markFile) put(text []byte) bool {
 	}
 	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
-		return false // the next tick tries again
+		return false // the next periodic update tries again
 	}
 	defer file.Close()
 	if _, err := file.WriteAt(text, 0); err != nil {

@@ -14,7 +14,7 @@ type Server struct {
 
 // Servers returns the members of the group's latest configuration, which may not be committed yet.
 func (n *Node) Servers() []Server {
-	conf := n.raft.GetConfiguration().Configuration() // a local copy: no error, no wait
+	conf := n.raft.GetConfiguration().Configuration() // reads a local copy, so it neither fails nor blocks
 	servers := make([]Server, 0, len(conf.Servers))
 	for _, s := range conf.Servers {
 		servers = append(servers, Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter})
@@ -23,9 +23,9 @@ func (n *Node) Servers() []Server {
 }
 
 // AddNonvoter adds a member without a vote, or changes the address of a member (which keeps its vote).
-// An address that another member has is refused: remove that one first. Like the other changes of
-// membership it works on the leader only and returns when the change is committed; errors are
-// [ErrNotLeader], [ErrOutcomeUnknown], or Raft's reason to refuse.
+// If another member has that address, remove that member first. Like all membership changes, it works
+// only on the leader and returns when the change is committed. It returns [ErrNotLeader],
+// [ErrOutcomeUnknown], or the error with which Raft refused the change.
 func (n *Node) AddNonvoter(ctx context.Context, id, addr string) error {
 	_, err := await(ctx, n.stop, func() raft.IndexFuture {
 		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, enqueueTimeout(ctx))
@@ -33,8 +33,8 @@ func (n *Node) AddNonvoter(ctx context.Context, id, addr string) error {
 	return err
 }
 
-// Promote makes a member a voter. The vote counts at once, so the member should have caught up. A
-// member that has not received its own membership would not vote, and is refused after a second.
+// Promote makes a member a voter. It fails unless the member catches up with the log within a second,
+// because its vote counts at once, and a member does not vote until its own log lists it as a member.
 func (n *Node) Promote(ctx context.Context, id, addr string) error {
 	if err := n.peers.awaitEntry(ctx, raft.ServerID(id), n.raft.LastIndex()); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (n *Node) Demote(ctx context.Context, id string) error {
 	return err
 }
 
-// Remove removes a member. The member is not notified: it must ask others for the configuration.
+// Remove removes a member from the Raft group. The removed node is not notified, and finds out only by asking other nodes.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	_, err := await(ctx, n.stop, func() raft.IndexFuture {
 		return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout(ctx))
@@ -61,9 +61,9 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 	return err
 }
 
-// TransferLeadership hands leadership to a voter and returns when this node has stepped down. Errors
-// mean that this node may still lead. It takes milliseconds, at most the election timeout. A voter that
-// does not answer is refused at once.
+// TransferLeadership makes a voter the leader and returns when this node has stepped down. That usually
+// takes milliseconds, and at most the election timeout. After an error this node may still be the leader.
+// The call fails at once if the voter is known to be unresponsive.
 func (n *Node) TransferLeadership(ctx context.Context, id, addr string) error {
 	if !n.IsLeader() {
 		return ErrNotLeader

@@ -13,7 +13,7 @@ import (
 	"ha/internal/wait"
 )
 
-// Node is a running member. Its methods may be used from any goroutine.
+// Node is a running member of the Raft group. Its methods may be used from any goroutine.
 type Node struct {
 	cfg        Config
 	raft       *raft.Raft
@@ -23,23 +23,23 @@ type Node struct {
 	generation *generationStore
 	promise    promise
 	leadership chan bool
-	muted      atomic.Bool               // the disk hangs, so send nothing as leader
+	muted      atomic.Bool               // true while the disk hangs; a leader then sends no entries or heartbeats
 	led        atomic.Pointer[time.Time] // when this node last lost leadership
 	mismatches mismatches
 
 	fatalOnce sync.Once
 	stuck     stuckTransfer
 	notify    chan bool     // Raft's NotifyCh
-	started   chan struct{} // closed when raft is set
-	stop      chan struct{} // ends our goroutines
+	started   chan struct{} // closed once the raft field has been set
+	stop      chan struct{} // closed to stop the node's goroutines
 	stopOnce  sync.Once
 	wg        sync.WaitGroup
 }
 
 // Open starts the node from its directory. It never bootstraps: with an empty directory the node
 // waits for a leader to add it, after [Node.ExpectJoin]. When Open returns, the FSM has applied every entry
-// that the store records as committed: all after a [Node.Shutdown], all but the last second's after
-// a crash. If the store is in use, Open returns [ErrLocked] within a second.
+// that the store records as committed. After a crash, that record may lack the last second's commits.
+// If the store is in use, Open returns [ErrLocked] within a second.
 func Open(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	st, err := openStore(cfg)
@@ -112,13 +112,13 @@ func open(cfg Config, st *store) (*Node, error) {
 	return n, nil
 }
 
-// HasState reports whether the node has a log, term or snapshot, that is, was ever in a group.
+// HasState reports whether the node was ever in a Raft group, that is, whether it has a log, a term or a snapshot.
 func (n *Node) HasState() bool {
 	return n.raft.CurrentTerm() > 0 || n.raft.LastIndex() > 0
 }
 
 // Bootstrap creates a group with this node as its only voter. Only the host chosen to bootstrap may
-// call it. It fails on a node that has state.
+// call it. It fails on a node that already has a Raft log, term or snapshot.
 func (n *Node) Bootstrap() error {
 	return n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter,
@@ -127,8 +127,8 @@ func (n *Node) Bootstrap() error {
 	}}}).Error()
 }
 
-// Shutdown stops the node and closes its listener and store. If ctx is done first, the store stays
-// open: the disk hangs, and the process must exit.
+// Shutdown stops the node and closes its listener and store. If ctx is done first, the disk is probably
+// hanging. The store then stays open, and the process must exit.
 func (n *Node) Shutdown(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() {
@@ -201,8 +201,8 @@ func (n *Node) sleep(d time.Duration) bool {
 	}
 }
 
-// Leadership delivers the latest change: true when this node has become leader, false when it no longer
-// is. Changes that were not read in time are replaced, so true may follow true: a new term.
+// Leadership delivers true when this node becomes the leader, and false when it stops being the leader.
+// An unread value is replaced by the next, so true may follow true if the node was elected again.
 func (n *Node) Leadership() <-chan bool { return n.leadership }
 
 // Leader returns the leader that this node knows of, or empty strings.
@@ -227,7 +227,7 @@ func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 // it. After [Open] the FSM is ahead of this index until a leader makes contact.
 func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
 
-// LastContact returns the time since the leader's last contact: 0 on the leader, negative if never.
+// LastContact returns the time since the leader last contacted this node. It is 0 on the leader, and negative if there was no contact.
 func (n *Node) LastContact() time.Duration {
 	if n.IsLeader() {
 		return 0

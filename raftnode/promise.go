@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// PromiseDuration is how long a promise blocks recoveries by other nodes.
+// PromiseDuration is how long a node that agreed to one node's recovery of the Raft group refuses a recovery by any other node.
 const PromiseDuration = 10 * time.Second
 
 // promise prevents two nodes from recovering the group at the same time.
@@ -15,8 +15,8 @@ type promise struct {
 	until time.Time
 }
 
-// Promise reserves the recovery for the node with this id, which may be this node, for
-// [PromiseDuration]. If another node holds the promise, it returns that node's id.
+// Promise grants the node with this id, which may be this node, the sole right to recover the Raft group
+// for [PromiseDuration]. If another node already has that right, Promise returns that node's id.
 func (n *Node) Promise(id string) (busy string) {
 	p := &n.promise
 	p.mu.Lock()
@@ -28,7 +28,7 @@ func (n *Node) Promise(id string) (busy string) {
 	return ""
 }
 
-// promised reports whether this node's promise to itself is valid. If so, the later ones from peers are too.
+// promised reports whether this node's own reservation to recover the group is still valid. Those from peers were granted later, so they last longer.
 func (n *Node) promised() bool {
 	p := &n.promise
 	p.mu.Lock()
@@ -36,7 +36,7 @@ func (n *Node) promised() bool {
 	return p.by == n.cfg.ID && time.Now().Before(p.until)
 }
 
-// ReleasePromise releases an unused promise.
+// ReleasePromise cancels the right to recover the group that [Node.Promise] granted to the node with this id.
 func (n *Node) ReleasePromise(id string) {
 	p := &n.promise
 	p.mu.Lock()

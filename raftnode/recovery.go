@@ -20,13 +20,13 @@ type FormedFSM interface {
 	Formed(index uint64, note []byte) error
 }
 
-// errPromiseExpired means that querying the survivors outlasted this node's promise.
+// errPromiseExpired means that this node's reservation to recover the group expired while it queried the surviving nodes.
 var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so they may have let another node recover the group", PromiseDuration)
 
-// GiveUp schedules a recovery for the next [Open]: this node becomes the only voter, keeps its whole
-// log, and bans the lost nodes for good. above is the highest index of the old group that any
-// survivor has seen. GiveUp is atomic and durable, and changes nothing before that Open. The node
-// must call [Node.Promise] for itself before it asks the others.
+// GiveUp schedules a recovery for the next [Open], in which this node becomes the only voter, keeps its
+// whole log, and permanently excludes the lost nodes. above is the highest log index that any surviving
+// node has seen. GiveUp is atomic and durable, and has no effect before that Open. The caller must
+// call [Node.Promise] for this node before it queries the other nodes.
 func (n *Node) GiveUp(lost []GivenUp, above uint64, note []byte) (Generation, error) {
 	if !n.HasState() {
 		return Generation{}, errors.New("this node has never been in a group")
@@ -84,7 +84,7 @@ func (s *store) finishRecovery(cfg Config, a *generationStore) error {
 	return nil
 }
 
-// recoverySnapshot saves the state after the last entry, committed or not: the lost nodes may have committed it.
+// recoverySnapshot saves a snapshot that includes every entry of the log, even uncommitted ones, which the lost nodes may have committed.
 func (s *store) recoverySnapshot(cfg Config, f *pendingRecovery, end mark) error {
 	if _, err := replayUpTo(s, cfg.FSM, end.index); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (s *store) recoverySnapshot(cfg Config, f *pendingRecovery, end mark) error
 	return sink.Close()
 }
 
-// replaced reports whether the newest snapshot is the first of a group recovered on another node.
+// replaced reports whether the newest snapshot comes from a recovery on another node, which makes this node's log obsolete.
 func (s *store) replaced() bool {
 	last, err := s.disk.LastIndex()
 	snaps, listErr := s.snaps.List()
@@ -140,8 +140,8 @@ func (n *Node) Stored() (Stored, error) {
 	return Stored{m.last, m.index}, err
 }
 
-// LastSeen returns the last time that this node is known to have been in a working group, by its own
-// clock or a former leader's. It is zero if unknown.
+// LastSeen returns the last time that this node is known to have been in a working Raft group, or zero
+// if that is unknown. The time may come from this node's clock or from a former leader's.
 func (n *Node) LastSeen() time.Time {
 	heard := n.raft.LastContact()
 	if led := n.led.Load(); led != nil && led.After(heard) {

@@ -19,8 +19,8 @@ type matchIndex struct{ term, index uint64 }
 func (p *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	try := func() error {
 		err := p.send(id, addr, req, resp)
-		// Term and log match, but the peer could not write the entries. Raft would send it older
-		// entries, with growing backoff.
+		// The peer's term and log match, but it could not write the entries. Return an error, because Raft
+		// would otherwise send it older entries, with growing backoff.
 		if err == nil && len(req.Entries) > 0 && !resp.Success && !resp.NoRetryBackoff && resp.Term <= req.Term {
 			return fmt.Errorf("%s cannot store the entries sent to it", id)
 		}
@@ -61,7 +61,7 @@ func (p *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *
 	return p.call(id, func() error { return p.NetworkTransport.RequestVote(id, p.target(id, addr), req, resp) })
 }
 
-// RequestPreVote asks whether a vote would be given.
+// RequestPreVote asks a peer whether it would vote for this node, unless this node's disk is too full for it to lead.
 func (p *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if p.n.store.disk.isStuck() {
 		return errFull
@@ -69,14 +69,14 @@ func (p *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, re
 	return p.call(id, func() error { return p.NetworkTransport.RequestPreVote(id, p.target(id, addr), req, resp) })
 }
 
-// TimeoutNow tells a voter to stand for election at once.
+// TimeoutNow asks a voter to start an election at once.
 func (p *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return p.call(id, func() error { return p.NetworkTransport.TimeoutNow(id, p.target(id, addr), req, resp) })
 }
 
-// InstallSnapshot waits until the peer is reachable, then sends once: data cannot be read twice.
+// InstallSnapshot waits until the peer is reachable and then sends the snapshot. It does not retry, because data can be read only once.
 func (p *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	// Probe with the smallest request: a heartbeat of this term.
+	// Test whether the peer is reachable with the smallest request, a heartbeat for this term.
 	hello := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader}
 	err := p.retry(id, addr, req.Term, func() error {
 		return p.send(id, addr, &hello, &raft.AppendEntriesResponse{})

@@ -19,7 +19,7 @@ import (
 
 const (
 	boltFile    = "raft.db"
-	snapshotDir = "snapshots" // the name that raft.FileSnapshotStore gives it
+	snapshotDir = "snapshots" // the directory name that raft.FileSnapshotStore uses
 	lockTimeout = time.Second
 	logCache    = 256 // entries kept in memory for followers
 )
@@ -27,7 +27,7 @@ const (
 // keyCommitted holds the index up to which entries were known to be committed.
 var keyCommitted = []byte("ha committed index")
 
-// store is what the node keeps on disk.
+// store holds the node's Raft log, votes and snapshots on disk.
 type store struct {
 	disk    *disk
 	log     raft.LogStore
@@ -35,7 +35,7 @@ type store struct {
 	scratch *scratchFile // nil if Config.ProbeDisk is set
 
 	mu        sync.Mutex
-	committed uint64 // what is on disk under keyCommitted
+	committed uint64 // the commit index that was last written to disk
 }
 
 func openStore(cfg Config) (*store, error) {
@@ -49,12 +49,12 @@ func openStore(cfg Config) (*store, error) {
 	bolt, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,
 		BoltOptions: &bbolt.Options{
-			Timeout:        lockTimeout, // without it a second process would wait for ever
+			Timeout:        lockTimeout, // without a timeout, a second process would wait forever for the file lock
 			NoFreelistSync: true,
 			FreelistType:   bbolt.FreelistMapType,
 		},
 	})
-	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // a bucket has lost its flag
+	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // corruption has cleared the flag that identifies a bbolt bucket
 		return nil, damaged(path, err)
 	}
 	if errors.Is(err, bolterrors.ErrTimeout) {
@@ -103,8 +103,8 @@ func (s *store) init(cfg Config) error {
 	return err
 }
 
-// saveCommit records that entries up to index are committed. The record may lag but is never
-// ahead. A failed write only means that the node restarts with an older state.
+// saveCommit records that entries up to index are committed. The recorded index may lag behind the real
+// commit index but never exceeds it. A failed write only means that the node restarts with an older state.
 func (s *store) saveCommit(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +159,7 @@ func restoreLatest(snaps raft.SnapshotStore, fsm raft.FSM) (uint64, error) {
 	if errors.As(err, new(*fs.PathError)) && !errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("snapshot %s: %w", list[0].ID, err)
 	}
-	if err != nil { // its file is missing or has a wrong checksum
+	if err != nil { // the snapshot file is missing or has a wrong checksum
 		return 0, damaged("snapshot "+list[0].ID, err)
 	}
 	defer r.Close()
@@ -169,12 +169,12 @@ func restoreLatest(snaps raft.SnapshotStore, fsm raft.FSM) (uint64, error) {
 	return meta.Index, nil
 }
 
-// replayedFSM keeps Raft from applying a second time what replay has applied. Raft calls it from one
-// goroutine.
+// replayedFSM wraps the FSM to skip the entries that were already applied from disk at startup.
+// Raft calls it from one goroutine.
 type replayedFSM struct {
 	raft.FSM
-	upTo uint64 // the last command that replay applied
-	seen uint64 // the last command that Raft applied
+	upTo uint64 // index of the last command that was applied from disk at startup
+	seen uint64 // index of the last command that Raft passed to Apply
 }
 
 func (f *replayedFSM) Apply(l *raft.Log) any {
@@ -185,7 +185,7 @@ func (f *replayedFSM) Apply(l *raft.Log) any {
 	return f.FSM.Apply(l)
 }
 
-// Snapshot refuses while the state is newer than Raft thinks: a snapshot would carry the wrong index.
+// Snapshot fails until Raft has caught up with the entries applied at startup, because Raft would label the snapshot with too low an index.
 func (f *replayedFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if f.seen < f.upTo {
 		return nil, raft.ErrNothingNewToSnapshot

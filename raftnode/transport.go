@@ -24,7 +24,7 @@ func newTransport(n *Node) *transport {
 		Stream:          &streamLayer{Listener: n.cfg.Listener, addr: n.cfg.Addr, dial: n.cfg.Dial, replaced: n.mismatches.replaced, ctx: ctx, cancel: cancel},
 		MaxPool:         poolSize,
 		Timeout:         n.cfg.Timing.RPC,
-		MaxRPCsInFlight: 1,                            // pipelining can wedge a follower for ever (hashicorp/raft#612)
+		MaxRPCsInFlight: 1,                            // pipelining can block a follower forever (hashicorp/raft#612)
 		Logger:          newQuietLogger(n.cfg.Logger), // Raft logs the important errors itself
 	}
 	p := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, incoming: make(chan raft.RPC), beats: newHeartbeatLimiter(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, matched: map[raft.ServerID]matchIndex{}}
@@ -32,7 +32,7 @@ func newTransport(n *Node) *transport {
 	return p
 }
 
-// streamLayer is how Raft dials and listens.
+// streamLayer implements raft.StreamLayer, through which Raft opens and accepts connections.
 type streamLayer struct {
 	net.Listener
 	addr     string
@@ -94,7 +94,7 @@ func (p *transport) target(id raft.ServerID, addr raft.ServerAddress) raft.Serve
 // for up to 10 s, during which a returning voter gets heartbeats but no entries. If another voter
 // failed then, a leader with a majority could not commit.
 //
-// Raft sees the retries as one slow call. They stop when leadership or the peer's membership ends.
+// To Raft, the retries look like one slow call. They stop when this node loses leadership or the peer is removed.
 type transport struct {
 	*raft.NetworkTransport
 	n        *Node

@@ -19,10 +19,10 @@ func (n *Node) fatal(reason error) {
 	n.fatalOnce.Do(func() { go n.cfg.Fatal(reason) })
 }
 
-// watchDisk checks free space, and probes the disk while this node leads. A leader whose disk hangs
-// keeps sending heartbeats but commits nothing (hashicorp/raft#503). It is muted, so that another
-// leader is elected before the primary's lease expires. If the hang persists, the process must exit,
-// because Raft is stuck here and still believes that it leads.
+// watchDisk checks free space, and tests the disk while this node leads. A leader whose disk hangs would keep
+// sending heartbeats but commit nothing (hashicorp/raft#503). watchDisk stops its heartbeats, so that
+// another leader is elected before the primary's lease expires. If the hang persists, the process must
+// exit, because Raft on this node is stuck and still acts as the leader.
 func (n *Node) watchDisk() {
 	for n.sleep(n.cfg.Timing.DiskCheck) {
 		if !n.checkDisk() {
@@ -55,7 +55,7 @@ func (n *Node) checkDisk() bool {
 			if err == nil {
 				return true
 			}
-			if isFull(err) { // full, not hung: the store can still reuse its pages
+			if isFull(err) { // a full disk is not fatal, because the store can still reuse its free pages
 				n.store.disk.setFull(err)
 				return true
 			}
@@ -73,7 +73,7 @@ func (n *Node) checkDisk() bool {
 	}
 }
 
-// scratchFile is what a probe writes to.
+// scratchFile is the file that the leader writes to in order to test its disk.
 type scratchFile struct {
 	mu  sync.Mutex
 	f   *os.File
@@ -88,7 +88,7 @@ func openScratch(dir string) (*scratchFile, error) {
 	return &scratchFile{f: f}, nil
 }
 
-// probe overwrites in place, so that it has data to sync but allocates no space.
+// probe tests the disk by overwriting and syncing a few bytes, which needs no free space.
 func (s *scratchFile) probe() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +102,7 @@ func (s *scratchFile) probe() error {
 	return nil
 }
 
-// close does not wait for a probe that hangs.
+// close closes the file, unless a test write to it is hanging.
 func (s *scratchFile) close() {
 	if s.mu.TryLock() {
 		defer s.mu.Unlock()
@@ -110,8 +110,8 @@ func (s *scratchFile) close() {
 	}
 }
 
-// stuckTransfer detects a leadership transfer that never ends. Raft's flag can stay set forever,
-// and the leader then rejects every command (hashicorp/raft#696).
+// stuckTransfer detects a leadership transfer that never ends. Raft's transfer-in-progress flag can stay
+// set forever, and the leader then rejects every command (hashicorp/raft#696).
 type stuckTransfer struct {
 	bound time.Duration
 	mu    sync.Mutex

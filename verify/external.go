@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// ConnectExternal logs in to a server that the cluster follows or has followed.
+// ConnectExternal logs in to a MySQL server outside the cluster from which the cluster replicates or used to replicate.
 func ConnectExternal(ctx context.Context, o *raftfsm.ExternalSource, user, password string) (*mysqlctl.Foreign, error) {
 	return mysqlctl.ConnectForeign(ctx, mysqlctl.Source{Host: o.Host, Port: o.Port, User: user, Password: password, NoTLS: o.Plain})
 }

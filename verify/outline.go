@@ -19,9 +19,9 @@ const outlineTimeout = 5 * time.Second
 // ErrLate means that a replica did not answer in time, usually because it is far behind.
 var ErrLate = errors.New("it did not list its tables in time")
 
-// Outline compares the names of a replica's tables with the primary's. It reads no table, and is
-// cheap enough to be repeated. lacks names the schemas that the replica lacks or has with other
-// tables, extra those that only the replica has. Both are empty if nothing was found.
+// Outline compares the names of a replica's tables with the primary's. It reads no rows, so it is cheap
+// enough to repeat. lacks describes the schemas that are missing on the replica or have different tables
+// there. extra describes the schemas that only the replica has. Both are empty if the servers match.
 func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Remote) (lacks, extra string, err error) {
 	first, err := outline(ctx, own, other)
 	if err != nil || len(first) == 0 {
@@ -46,10 +46,10 @@ func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Re
 	return strings.Join(missing, "; "), strings.Join(more, "; "), err
 }
 
-// schemaSums holds the checksums of a schema's table names on two servers; empty if it is missing.
+// schemaSums holds a checksum of a schema's table names for each of two servers. A checksum is empty if that server lacks the schema.
 type schemaSums struct{ own, other string }
 
-// outline returns the schemas that differ. It leaves out those that changed on the primary meanwhile.
+// outline returns the schemas whose table names differ between the primary and a replica, except those that changed on the primary meanwhile.
 func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
 	before, ask, err := ownSchemas(ctx, own)
 	if err != nil {
@@ -79,7 +79,7 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	return found, nil
 }
 
-// ownSchemas lists the primary's schemas and builds the request for a replica at the same position.
+// ownSchemas lists the primary's schemas. It also returns a request for a replica to list its own once it has caught up.
 func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, ask api.AskData, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()

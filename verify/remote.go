@@ -20,8 +20,8 @@ import (
 // catchUpTimeout is how long a replica may take to reach the GTID set in a request.
 const catchUpTimeout = 30 * time.Second
 
-// answer reads the requested data from the local server. It calls ready once the primary may
-// release its locks.
+// answer reads the checksums or definitions that the primary requested from the local server. It calls
+// ready once it has a consistent snapshot, after which the primary may release its row locks.
 func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func()) (api.DataNote, error) {
 	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	_, err := own.WaitExecuted(limited, q.Await)
@@ -82,7 +82,7 @@ func missing(err error) bool {
 type Remote struct {
 	Name   string
 	Addr   string
-	Client *http.Client // for streams
+	Client *http.Client // HTTP client for streaming requests
 }
 
 // Ask sends q to the node's agent and returns the result.

@@ -24,17 +24,17 @@ import (
 
 const (
 	chunkTime    = 100 * time.Millisecond // target time to checksum one chunk on the primary
-	firstChunk   = 1000                   // rows
+	firstChunk   = 1000                   // number of rows in a table's first chunk
 	maxChunkRows = 1 << 20
-	fewRows      = 20 // a range this small is locked instead of halved
-	quickTries   = 3  // attempts before a chunk is halved
+	fewRows      = 20 // a mismatching range with at most this many rows is locked and compared instead of being halved
+	quickTries   = 3  // how often a mismatching chunk is compared before it is halved
 	// lockTimeout is how long a few rows, or a table without a key, may stay locked. There are
 	// lockTries attempts.
 	lockTimeout = 300 * time.Millisecond
 	lockTries   = 6
 	retryPause  = 500 * time.Millisecond
-	// gtidWaitTimeout is how long to wait for the last change of locked rows to appear in gtid_executed:
-	// a commit releases its locks slightly earlier.
+	// gtidWaitTimeout is the pause between locking rows and reading gtid_executed. A commit releases its
+	// row locks slightly before its GTID appears there.
 	gtidWaitTimeout = 10 * time.Millisecond
 	// maxRanges is the maximum number of differing ranges reported per table and node.
 	maxRanges        = 5
@@ -51,8 +51,8 @@ type Comparer struct {
 	Primary string
 	Own     Reference
 	Others  []Remote
-	Tables  []string // patterns; none: all
-	Share   float64  // fraction of time spent reading tables
+	Tables  []string // schema.table patterns to compare; empty selects all tables
+	Share   float64  // fraction of the time spent reading tables; the comparison sleeps for the rest
 	Tell    func(api.VerifyNote)
 
 	r            *compare.Reader
@@ -60,7 +60,7 @@ type Comparer struct {
 	total        int
 	showAll      bool // all agents support AskData.ShowAll
 	lastProgress time.Time
-	found        map[string]int // ranges, by node and table
+	found        map[string]int // number of differing row ranges found for each node and table
 }
 
 // Run compares all selected schemas and tables.
@@ -193,8 +193,8 @@ func Patterns(all []api.Difference) []string {
 	return patterns
 }
 
-// definitions compares the object definitions of a schema. alike returns the nodes on which an
-// object is defined as on the primary.
+// definitions compares the object definitions of a schema. The returned function alike lists the
+// nodes on which an object has the same definition as on the primary.
 func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(object string) []Remote, err error) {
 	var own map[string]string
 	var answers []api.DataNote
@@ -273,7 +273,7 @@ func (c *Comparer) differ(n Remote, schema, object, rows, text, engine string) {
 // table compares the rows of a table, chunk by chunk.
 func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) error {
 	t, err := c.r.Describe(ctx, t)
-	if err != nil || len(t.Columns) == 0 { // dropped meanwhile
+	if err != nil || len(t.Columns) == 0 { // a table without columns was dropped during the comparison
 		return err
 	}
 	rows, from := int64(firstChunk), compare.Bound(nil)
@@ -287,7 +287,7 @@ func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) er
 			if now, again := c.r.Describe(ctx, t); again == nil && len(now.Columns) > 0 {
 				c.altered(t, with)
 			}
-			return nil // or dropped meanwhile
+			return nil // the table was altered or dropped during the comparison
 		}
 		if err != nil || to == nil {
 			return err
@@ -348,7 +348,7 @@ func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, 
 	return c.compareLocked(ctx, t, g, with)
 }
 
-// mismatched returns the nodes whose checksum differs from own.
+// mismatched returns the nodes whose checksum differs from the primary's checksum own.
 func mismatched(with []Remote, answers []api.DataNote, own compare.Sum) []Remote {
 	var left []Remote
 	for i, n := range with {

@@ -10,12 +10,12 @@ import (
 // acceptor is a net.Listener for connections that the Server has already accepted.
 type acceptor struct {
 	addr  net.Addr
-	owns  bool // Close also closes the accepted connections
+	owns  bool // if true, Close also closes the accepted connections
 	queue chan net.Conn
 	done  chan struct{}
 
 	mu    sync.Mutex
-	conns map[*ownedConn]struct{} // accepted and still open, if owns
+	conns map[*ownedConn]struct{} // accepted connections that are still open; tracked only if owns is true
 }
 
 // ownedConn is a connection that is closed together with its acceptor.
@@ -90,7 +90,7 @@ func (a *acceptor) closed() bool {
 	}
 }
 
-// offer waits until c is accepted. If it returns false, the caller still owns c.
+// offer waits until Accept takes the connection c. If it returns false, the caller must close c.
 func (a *acceptor) offer(ctx context.Context, c net.Conn) bool {
 	select {
 	case a.queue <- c:
@@ -102,7 +102,7 @@ func (a *acceptor) offer(ctx context.Context, c net.Conn) bool {
 	}
 }
 
-// throttle lets one event of a kind through per minute.
+// throttle limits each kind of event to one per minute.
 type throttle struct {
 	mu   sync.Mutex
 	last map[string]time.Time

@@ -25,8 +25,8 @@ type pendingConn struct {
 	host string
 }
 
-// Add adds conn. Above the limit it closes the oldest connection of the host that has the most,
-// so that a flood from one host cannot lock members out.
+// Add tracks an unauthenticated connection. If that exceeds the limit, it closes the oldest connection of
+// the host with the most connections, so that a flood from one host cannot lock cluster members out.
 func (c *ConnLimiter) Add(conn net.Conn) {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	c.mu.Lock()

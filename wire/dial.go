@@ -20,7 +20,7 @@ var ErrWrongSecret = errors.New("the other side has another cluster secret")
 func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, error) {
 	raw, err := id.network().Dial(ctx, addr)
 	if err != nil {
-		return nil, err // already includes the address
+		return nil, err // the error already names the address
 	}
 	conn := tls.Client(raw, id.ClientTLS(proto))
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -34,12 +34,12 @@ func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, erro
 	return conn, nil
 }
 
-// HTTPClient returns a client for the API of any number of agents (https://host:port/…). Requests to
-// one agent share one HTTP/2 connection that is kept open; pings break it about 3 s after its peer has
-// gone. The client sets no deadline of its own: each request's context does. Errors go through
-// [ClassifyDialError] to recognise a wrong secret.
+// HTTPClient returns a client for the API of any number of agents (https://host:port/…). Requests to one
+// agent share one persistent HTTP/2 connection, which is closed about 3 s after the agent stops answering
+// pings. The client has no timeout, so each request's context must set one. Pass errors to
+// [ClassifyDialError] to recognize a wrong secret.
 //
-// Use [StreamClient] for bulk data: on a shared connection it would hold up the heartbeats.
+// Use [StreamClient] for bulk data, which would delay the heartbeats on a shared connection.
 func HTTPClient(id *Identity) *http.Client {
 	var p http.Protocols
 	p.SetHTTP2(true)
@@ -59,7 +59,7 @@ func StreamClient(id *Identity) *http.Client {
 	return &http.Client{Transport: transport(p, id, "http/1.1")}
 }
 
-// dialTimeout limits an HTTP client's dial, which can outlive its request and serve a later one.
+// dialTimeout limits an HTTP client's dial. It is needed because a dial can continue after its request is canceled.
 const dialTimeout = 3 * time.Second
 
 func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
@@ -72,7 +72,7 @@ func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
 			if err != nil {
 				return nil, err
 			}
-			conn := tls.Client(raw, id.ClientTLS(proto)) // with the current certificate
+			conn := tls.Client(raw, id.ClientTLS(proto)) // build the TLS configuration for each connection, because the certificate can change
 			hctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			defer cancel()
 			if err := conn.HandshakeContext(hctx); err != nil {
@@ -102,7 +102,7 @@ func certificateRefused(err error) bool {
 	if errors.As(err, &unknown) {
 		return true
 	}
-	// crypto/tls does not export its alert type; the operation and the texts are stable.
+	// crypto/tls does not export its alert type, so match the operation name and the error text, which are stable.
 	var op *net.OpError
 	if !errors.As(err, &op) || op.Op != "remote error" || op.Err == nil {
 		return false

@@ -24,8 +24,8 @@ var (
 	validTo   = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// Identity is a process's certificate, self-issued at startup with the cluster CA derived from the
-// secret. Its key exists only in memory.
+// Identity is the TLS certificate of a process. The process issues it at startup with the cluster CA,
+// which is derived from the cluster secret. The certificate's private key exists only in memory.
 type Identity struct {
 	// Network carries this identity's traffic; nil means the host's network.
 	Network Network
@@ -35,17 +35,17 @@ type Identity struct {
 	mu   sync.Mutex
 	leaf tls.Certificate
 	pool *x509.CertPool
-	cas  []*x509.Certificate // the CAs in pool; the first signed the leaf
+	cas  []*x509.Certificate // the trusted CA certificates; the first one signed this identity's certificate
 }
 
-// NewIdentity issues a leaf with name as its common name: the node id of an agent, "client" for a
-// command line. Peers read it with [PeerName].
+// NewIdentity issues a certificate with name as its common name. An agent uses its node id, and the
+// command-line client uses "client". Peers read the name with [PeerName].
 func NewIdentity(k Keys, name string) (*Identity, error) {
 	i := &Identity{name: name}
 	return i, i.Use(k)
 }
 
-// Use issues a new leaf from k. Open connections are not affected.
+// Use replaces the identity's certificate with one issued from the keys k. Open connections are not affected.
 func (i *Identity) Use(k Keys) error {
 	ca, err := caCertificate(k)
 	if err != nil {
@@ -138,8 +138,8 @@ func (i *Identity) network() Network {
 // Name returns the name that the identity was issued for.
 func (i *Identity) Name() string { return i.name }
 
-// ServerTLS returns a configuration for a listener that speaks protos (ALPN names): TLS 1.3 only, the
-// client must show a leaf of the same cluster.
+// ServerTLS returns a TLS 1.3 configuration for a listener that speaks protos (ALPN names). Clients must
+// present a certificate signed by the cluster CA.
 func (i *Identity) ServerTLS(protos ...string) *tls.Config {
 	leaf, pool := i.current()
 	return &tls.Config{
@@ -152,8 +152,8 @@ func (i *Identity) ServerTLS(protos ...string) *tls.Config {
 	}
 }
 
-// ClientTLS returns a configuration for a connection that speaks proto: TLS 1.3 only, the server must
-// show a leaf of the same cluster, whatever its address.
+// ClientTLS returns a TLS 1.3 configuration for a connection that speaks proto. The server must present
+// a certificate signed by the cluster CA. Its address is not checked.
 func (i *Identity) ClientTLS(proto string) *tls.Config {
 	leaf, pool := i.current()
 	return &tls.Config{
@@ -165,8 +165,8 @@ func (i *Identity) ClientTLS(proto string) *tls.Config {
 	}
 }
 
-// PeerName returns the name in the verified certificate of a connection's other end (a node id, or
-// "client"), "" if there is none. In an HTTP handler: PeerName(r.TLS).
+// PeerName returns the name in the peer's verified certificate, which is a node id or "client". It returns
+// "" if there is no verified certificate. An HTTP handler passes r.TLS.
 func PeerName(cs *tls.ConnectionState) string {
 	if cs == nil || len(cs.VerifiedChains) == 0 {
 		return ""

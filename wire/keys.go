@@ -12,8 +12,8 @@ import (
 	"encoding/base64"
 )
 
-// noSecret replaces an empty secret. It is public, so a cluster without a secret is open to anyone
-// who can reach its port. The caller must restrict it to loopback addresses.
+// noSecret is used in place of an empty cluster secret. It is public, so anyone who can reach the port
+// can access such a cluster. The caller must therefore allow only loopback addresses.
 const noSecret = "ha: a cluster without a secret is for loopback addresses only"
 
 // Keys are derived from a cluster's secret. Knowing one key reveals neither the secret nor the other key.
@@ -29,7 +29,7 @@ type Keys struct {
 // Anyone who connects sees a certificate signed with a derived key and can test guesses offline.
 // HKDF does not slow that down, so secrets should come from [NewSecret].
 //
-// During a rotation, secret holds two values (see [Secrets]): the first is presented, both are trusted.
+// During a rotation, secret holds two values (see [Secrets]). This host authenticates with the first and accepts both.
 func DeriveKeys(secret string) Keys {
 	s := ReadSecrets(secret)
 	k := deriveKeys(s.Uses)
@@ -50,7 +50,7 @@ func deriveKeys(secret string) Keys {
 
 func derive(secret, purpose string, n int) []byte {
 	key, err := hkdf.Key(sha256.New, []byte(secret), nil, purpose, n)
-	if err != nil { // only for lengths that no constant above has, or a secret too short for FIPS mode
+	if err != nil { // happens only for an invalid key length, or for a secret that is too short for FIPS mode
 		panic("derive " + purpose + ": " + err.Error())
 	}
 	return key
@@ -69,6 +69,6 @@ func (k Keys) GossipKey() []byte {
 // spaces, quotes or shell metacharacters.
 func NewSecret() string {
 	b := make([]byte, 32)
-	rand.Read(b) // never fails: it ends the process instead
+	rand.Read(b) // never returns an error: crypto/rand crashes the process instead
 	return base64.RawURLEncoding.EncodeToString(b)
 }

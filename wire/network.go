@@ -21,12 +21,12 @@ type Network interface {
 // hostNetwork is the host's real network.
 type hostNetwork struct{}
 
-// Dead peers are noticed by TCP within about 10 s, by HTTP/2 within about 3 s.
+// keepAlive makes TCP detect a dead peer within about 10 s. HTTP/2 connections use pings and detect it within about 3 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: 2 * time.Second, Count: 3}
 
 const (
-	portTries = 20              // a port that the kernel chose for TCP may be taken for UDP
-	portWait  = 2 * time.Second // a killed agent may still hold the port: the kernel closes its sockets last
+	portTries = 20              // attempts to find a port that is free for both TCP and UDP
+	portWait  = 2 * time.Second // how long to wait for a port in use, because a killed agent may hold it until the kernel closes its sockets
 	portRetry = 20 * time.Millisecond
 )
 

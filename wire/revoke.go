@@ -6,11 +6,11 @@ import (
 	"net/http"
 )
 
-// A connection outlives the secret that authenticated it. The code here makes such connections
-// unusable, without failing the requests of members that rotate the secret together.
+// A connection can stay open after the secret that authenticated it has been retired. This file closes
+// such connections, without failing the requests of members that take part in the secret rotation.
 
-// requireTrusted rejects requests whose certificate is no longer trusted. A client trusted through
-// the secondary secret is served, but must reconnect for its next request.
+// requireTrusted rejects requests from clients whose certificate is no longer trusted. During a rotation, a
+// client that uses the other accepted secret is served, but must reconnect for its next request.
 func (s *Server) requireTrusted(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		trusted, same := s.id.trusts(r.TLS)
@@ -36,8 +36,8 @@ func (s *Server) trackConn(c net.Conn, state http.ConnState) {
 	s.idle[c] = state == http.StateIdle
 }
 
-// CloseUntrusted closes the connections that are no longer trusted. A running API request may finish, and is
-// the last on its connection.
+// CloseUntrusted closes the connections of peers that are no longer trusted. A running API request may
+// finish, but its connection accepts no further requests.
 func (s *Server) CloseUntrusted() {
 	var over []net.Conn
 	s.mu.Lock()

@@ -38,7 +38,7 @@ type Server struct {
 	rejects    throttle
 	handshakes ConnLimiter
 	api        *acceptor
-	ctx        context.Context // ends handshakes
+	ctx        context.Context // canceled to abort the TLS handshakes in progress
 	stop       context.CancelFunc
 	wg         sync.WaitGroup // the accept loop and the handshakes
 
@@ -50,7 +50,7 @@ type Server struct {
 
 // Listen binds addr (host:port; port 0 lets the kernel choose) for TCP and UDP and starts to accept.
 // ctx applies only to binding. Failed handshakes are logged as warnings, at most one a
-// minute for each remote host. A port that is taken gives an error that names addr and is
+// minute for each remote host. If the port is in use, the error names addr and wraps
 // syscall.EADDRINUSE.
 func Listen(ctx context.Context, addr string, id *Identity, log *slog.Logger) (*Server, error) {
 	tcp, udp, err := id.network().Listen(ctx, addr)
@@ -63,15 +63,15 @@ func Listen(ctx context.Context, addr string, id *Identity, log *slog.Logger) (*
 	return s, nil
 }
 
-// Addr returns the bound TCP address; its port is the real one where 0 was asked for.
+// Addr returns the bound TCP address. If port 0 was requested, it contains the port that the kernel chose.
 func (s *Server) Addr() net.Addr { return s.tcp.Addr() }
 
 // Packets returns the UDP socket on the same port. It belongs to the server: [Server.Close] closes it.
 func (s *Server) Packets() net.PacketConn { return s.udp }
 
-// Raft returns a listener of the connections that speak [ProtoRaft]. Closing it closes the connections
-// that it has accepted too, and a later call returns a new one; while none is open, such connections
-// are dropped.
+// Raft returns a listener for the connections that speak [ProtoRaft]. Closing the listener also closes
+// the connections that it has accepted. Raft connections are then dropped until Raft is called again,
+// which returns a new listener.
 func (s *Server) Raft() net.Listener { return s.listener(ProtoRaft) }
 
 // Gossip returns a listener of the connections that speak [ProtoGossip], as [Server.Raft] does.

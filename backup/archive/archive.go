@@ -22,17 +22,17 @@ import (
 )
 
 const (
-	fileSize     = 64 << 20    // at which a file is rotated and compressed
+	fileSize     = 64 << 20    // size at which a log file is rotated and compressed
 	syncEvery    = time.Second // interval between syncs
-	minPause     = time.Second // before restarting a failed dump
+	minPause     = time.Second // shortest pause before a failed binary log stream is restarted
 	maxPause     = 5 * time.Second
 	queryTimeout = 5 * time.Second
-	// maxHold limits how long a dump waits for a transaction to become safe. The dump then
-	// restarts, because the server's history may have changed.
+	// maxHold limits how long the archive waits until the cluster can no longer lose a transaction.
+	// The binary log stream is then restarted, because the server's history may have changed.
 	maxHold = 30 * time.Second
 )
 
-// Source is the local server.
+// Source is the local MySQL server, whose binary log is archived.
 type Source interface {
 	History(ctx context.Context) (executed, purged gtid.Set, err error)
 	Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error
@@ -42,22 +42,22 @@ type Source interface {
 type Config struct {
 	Dir    string
 	Source Source
-	// Safe returns the transactions that the cluster can no longer lose. settled means that no epoch
-	// is being closed or opened, so the set is complete. changed is closed when either may have changed.
+	// Safe returns the transactions that the cluster can no longer lose. settled is true if no change of
+	// primary is in progress, so the set is complete. changed is closed when set or settled may have changed.
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
 	// Primary, if set, returns the last report of a primary that holds its lease; nil if there is none.
 	Primary func(context.Context) *raftfsm.Report
-	// Unlogged, if set, returns when data last bypassed the binary log: now while a load goes on,
-	// and zero if none have.
+	// Unlogged, if set, returns when data was last written without the binary log (sql_log_bin=0).
+	// It returns the current time while such a load is running, and zero if there never was one.
 	Unlogged func() time.Time
-	Size     int64 // of a file; default 64 MB
+	Size     int64 // size at which a log file is rotated; default 64 MB
 	Log      *slog.Logger
 }
 
 // Status is the state of an archive.
 type Status struct {
 	UpTo time.Time // commit time of the last archived transaction; zero if unknown
-	Has  gtid.Set  // transactions that are archived or precede the archive
+	Has  gtid.Set  // transactions that are archived, or were committed before the archive began
 	// Code and Problem explain why archiving has stopped. They are empty while it works.
 	Code, Problem string
 }
@@ -65,10 +65,10 @@ type Status struct {
 // Archive writes binary logs to one directory. Create it with New and call Run once.
 type Archive struct {
 	cfg   Config
-	store *logstore.Store // nil: not open
+	store *logstore.Store // nil until the directory is opened
 	safe  gtid.Set
 	meter xtra.Meter
-	// large is the length of the last transaction, if it alone fills a file.
+	// large is the size of the last transaction if it is at least as large as a whole log file, and otherwise 0.
 	large int64
 
 	mu     sync.Mutex
@@ -95,8 +95,8 @@ func failed(err error) error {
 	return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 }
 
-// Run archives until ctx is done, retrying after errors. Status reports the archive's own errors,
-// but not the server's, which are reported elsewhere.
+// Run archives binary logs until ctx is done, and retries after errors. Errors of the archive appear
+// in Status. Errors of the MySQL server do not, because the agent reports those separately.
 func (a *Archive) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -156,8 +156,8 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	return a.cfg.Source.Dump(ctx, have, func(s binlog.Event) error { return a.event(ctx, s) })
 }
 
-// lock keeps other agents out of the archive. It does not create the directory: if the disk is
-// not mounted, that would start a second archive.
+// lock keeps other agents from using the archive. It does not create a missing directory, because
+// that would start a second archive if the archive's disk is merely not mounted.
 func lock(dir string) (release func(), err error) {
 	release, err = xtra.LockDir(dir)
 	if errors.Is(err, xtra.ErrLocked) {
@@ -229,8 +229,8 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	return nil
 }
 
-// reserve checks that a transaction fits before it is begun. After a large transaction the store
-// first compresses that file, which also needs space.
+// reserve checks that the disk has space for a transaction before it is written. If the previous
+// transaction filled a whole file, there must also be space to compress that file.
 func (a *Archive) reserve(length int64) error {
 	if a.large > 0 {
 		if err := xtra.CheckSpace(a.cfg.Dir, a.large); err != nil {
@@ -240,7 +240,7 @@ func (a *Archive) reserve(length int64) error {
 	return a.meter.Take(int(length))
 }
 
-// full reports a lack of space without figures, so that the problem is logged only once.
+// full rewrites an out-of-space error without byte counts, so that its text stays constant and is logged only once.
 func (a *Archive) full(err error) error {
 	if errors.Is(err, xtra.ErrNoSpace) {
 		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when space is free", xtra.ErrNoSpace, a.cfg.Dir)
@@ -248,7 +248,7 @@ func (a *Archive) full(err error) error {
 	return failed(err)
 }
 
-// hold waits until a transaction can no longer be lost. The server's dump thread blocks meanwhile.
+// hold waits until the cluster can no longer lose the transaction. The server's binary log dump thread blocks meanwhile.
 func (a *Archive) hold(ctx context.Context, b *binlog.TxHeader) error {
 	if a.safe.Has(b.UUID, b.Tag, b.Number) {
 		return nil

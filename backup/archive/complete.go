@@ -13,20 +13,20 @@ import (
 	"ha/raftfsm"
 )
 
-// completeFile in an archive's directory holds a Complete.
+// completeFile is the file in the archive directory that stores the latest Complete record.
 const completeFile = "complete.json"
 
-// completeEvery is how often an idle archive is compared with the primary.
+// completeEvery is how often an archive that receives no transactions compares its GTID set with the primary's.
 const completeEvery = 10 * time.Second
 
-// Complete records that Set holds all transactions acknowledged before Until. Binary logs alone
-// cannot prove this: those of an idle cluster look as if the last file were lost.
+// Complete records that Set holds all transactions acknowledged before Until. Binary logs alone cannot
+// prove this, because a period without writes looks the same as a missing last log file.
 type Complete struct {
 	Set   gtid.Set  `json:"gtid_executed"`
 	Until time.Time `json:"until"`
 }
 
-// Complete returns the archive's latest completeness record.
+// Complete returns the latest record of the time up to which the archive has every transaction.
 func (d Dir) Complete(context.Context) (c Complete, err error) {
 	text, err := os.ReadFile(filepath.Join(string(d), completeFile))
 	if err == nil {
@@ -35,7 +35,7 @@ func (d Dir) Complete(context.Context) (c Complete, err error) {
 	return c, err
 }
 
-// recordComplete keeps the completeness record of an idle archive up to date until ctx is done.
+// recordComplete periodically records that an idle archive has all of the primary's transactions, until ctx is done.
 func (a *Archive) recordComplete(ctx context.Context) {
 	var had gtid.Set
 	var earlier *raftfsm.Report
@@ -46,8 +46,8 @@ func (a *Archive) recordComplete(ctx context.Context) {
 		if st.Code == "" && !st.Has.IsEmpty() && st.Has.Equal(had) {
 			r = a.cfg.Primary(ctx)
 		}
-		// Reports have no timestamp, but report n+2 was started after report n was received.
-		// The sets have to be equal: a primary that has less was reset, and issues numbers a second time.
+		// The primary's reports have no timestamp, but report n+2 was started after report n was received.
+		// The GTID sets must be equal: a primary with fewer transactions was reset, and reuses GTID numbers.
 		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
 			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
 			if err == nil {

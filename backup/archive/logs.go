@@ -36,7 +36,7 @@ type Logs interface {
 // Dir is an archive's directory.
 type Dir string
 
-// Names lists each file once, although a file briefly exists twice while it is compressed.
+// Names lists the log files, oldest first. A file that exists in both compressed and uncompressed form is listed once.
 func (d Dir) Names(context.Context) ([]string, error) {
 	numbers, err := logstore.Files(string(d))
 	if err != nil {
@@ -57,7 +57,7 @@ func (d Dir) Names(context.Context) ([]string, error) {
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(filepath.Join(string(d), name))
 	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, binlog.CompressedSuffix) {
-		return os.Open(filepath.Join(string(d), name+binlog.CompressedSuffix)) // compressed since it was listed
+		return os.Open(filepath.Join(string(d), name+binlog.CompressedSuffix)) // the file was compressed after it was listed
 	}
 	return f, err
 }
@@ -67,7 +67,7 @@ func (d Dir) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(string(d), name))
 }
 
-// End reads an uncompressed file, such as the last one, to its end. For a compressed file it uses the header.
+// End returns the GTID set and time at the end of an uncompressed log file, or at the start of a compressed one.
 func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
 	if strings.HasSuffix(name, binlog.CompressedSuffix) {
 		h, err := Head(ctx, d, name)
@@ -76,7 +76,7 @@ func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) 
 	return binlog.ReadEnd(filepath.Join(string(d), name))
 }
 
-// LatestFirst sorts archives by the time of their end. Those that cannot be read come last.
+// LatestFirst sorts archives so that the one with the most recent transaction comes first. Unreadable archives come last.
 func LatestFirst(ctx context.Context, all []Logs) {
 	ends := map[Logs]time.Time{}
 	for _, l := range all {
@@ -87,7 +87,7 @@ func LatestFirst(ctx context.Context, all []Logs) {
 	slices.SortStableFunc(all, func(a, b Logs) int { return ends[b].Compare(ends[a]) })
 }
 
-// Head reads the beginning of a file.
+// Head returns the GTID set that precedes a log file and the time of the file's first transaction.
 func Head(ctx context.Context, l Logs, name string) (binlog.Head, error) {
 	in, err := l.Open(ctx, name)
 	if err != nil {
@@ -111,7 +111,7 @@ func Compare(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// idFile distinguishes archives whose files have the same names.
+// idFile stores the archive's random id, which tells apart archives whose log files have the same names.
 const idFile = "archive-id"
 
 var idMu sync.Mutex // concurrent first calls must return the same id
@@ -132,8 +132,8 @@ func (d Dir) ID() (string, error) {
 	return id, os.WriteFile(name, []byte(id+"\n"), 0o640) //nolint:gosec // not secret; same mode as the logs
 }
 
-// minFiles files are never removed: the last is being written, and the one before it may be
-// in the middle of compression.
+// minFiles is how many of the newest log files are never pruned. The last file is still being
+// written, and the file before it may be in the middle of compression.
 const minFiles = 2
 
 // Prune removes the leading files that no backup needs and returns their names. It removes the

@@ -13,12 +13,12 @@ import (
 	"ha/internal/wait"
 )
 
-// unloggedFile in an archive's directory holds the spans in which data bypassed the binary log.
+// unloggedFile is the file in the archive directory that lists the periods in which data bypassed the binary log.
 const unloggedFile = "unlogged.json"
 
 const (
 	unloggedEvery = time.Second
-	// noticeDelay allows for the time that the cluster takes to notice a load. The primary checks every 10 s.
+	// noticeDelay is how long the cluster may take to notice that data bypassed the binary log. The primary checks every 10 s.
 	noticeDelay = 30 * time.Second
 )
 
@@ -28,8 +28,8 @@ type Span struct {
 	To   time.Time `json:"to"`
 }
 
-// Unlogged returns the spans in which data bypassed the binary log, oldest first. A backup that began
-// before a span ended cannot be replayed past the start of that span.
+// Unlogged returns the periods in which data bypassed the binary log, oldest first. A restore can pass
+// the start of such a period only if its backup began after the period ended.
 func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 	text, err := os.ReadFile(filepath.Join(string(d), unloggedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -41,7 +41,7 @@ func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 	return spans, err
 }
 
-// addUnlogged records that the cluster knew of a load at the given time.
+// addUnlogged records that data was being written without the binary log at the given time.
 func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
 	spans, err := d.Unlogged(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
 	return fsutil.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
 }
 
-// recordUnlogged records loads until ctx is done, even while archiving has stopped.
+// recordUnlogged records the periods in which data bypasses the binary log. It runs until ctx is done, even if archiving stops.
 func (a *Archive) recordUnlogged(ctx context.Context) {
 	var noted time.Time
 	for failing := false; ctx.Err() == nil; _ = wait.Idle(ctx, unloggedEvery) {

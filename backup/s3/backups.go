@@ -176,7 +176,7 @@ func (s *Store) Mark(ctx context.Context, name string, t backup.RestoreTest) err
 	return s.put(ctx, path.Join(name, backup.RestoreTestFile), bytes.NewReader(text), int64(len(text)), nil)
 }
 
-// Copy uploads the backup in dir. It skips files from an interrupted upload that match the manifest.
+// Copy uploads the backup in dir. It skips the files that an interrupted upload has already stored with the right checksum.
 func (s *Store) Copy(ctx context.Context, dir string) error {
 	m, err := xtra.ReadManifest(dir)
 	if err != nil {
@@ -230,7 +230,7 @@ func (s *Store) finish(ctx context.Context, dir, name string) error {
 	return s.put(ctx, path.Join(name, xtra.ManifestFile), bytes.NewReader(text), int64(len(text)), nil)
 }
 
-// Receive puts the files of a stream into a backup that Finish completes.
+// Receive uploads the files of a backup stream. The backup is incomplete until Finish is called.
 func (s *Store) Receive(ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64)) (xtra.Tree, []byte, error) {
 	return xtra.ReceiveTo(in, note, func(file string, size int64, r io.Reader) error {
 		err := s.put(ctx, path.Join(name, xtra.BackupData, file), r, size, nil)
@@ -294,7 +294,7 @@ func (s *Store) Verify(ctx context.Context, name string) error {
 	return b.compare(ctx, m, func(string) string { return os.DevNull }, func(int64) {})
 }
 
-// compare downloads each file to the path that to returns, and verifies the checksums.
+// compare downloads each file of the backup to the path to(file), and verifies the checksums against the manifest.
 func (s source) compare(ctx context.Context, m xtra.Manifest, to func(file string) string, progress func(n int64)) error {
 	got := xtra.Tree{Dirs: m.Dirs}
 	for _, f := range m.Files {

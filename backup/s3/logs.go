@@ -23,8 +23,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Logs is one binary log archive in the store. Each archive has a directory named after its id,
-// because archives may have files with the same names.
+// Logs is one binary log archive in the object store. Each archive has a directory named after its id,
+// because the log files of different archives may have the same names.
 type Logs struct {
 	store *Store
 	id    string
@@ -66,7 +66,7 @@ func (l *Logs) files(ctx context.Context) ([]object, error) {
 	return all, err
 }
 
-// Names lists each file once, preferring the compressed version, which is complete.
+// Names lists the log files. If both forms of a file are stored, it lists only the compressed one, which is complete.
 func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	all, err := l.files(ctx)
 	if err != nil {
@@ -108,7 +108,7 @@ func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time
 
 func (l *Logs) completeKey() string { return path.Join(completeDir, l.id+".json") }
 
-// Complete returns the record that was copied last.
+// Complete returns the last uploaded record of the time up to which the archive has every transaction.
 func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
 	in, err := l.store.get(ctx, l.completeKey())
 	if err != nil {
@@ -119,9 +119,9 @@ func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
 	return c, err
 }
 
-// copyComplete uploads the completeness record, if the directory has one.
+// copyComplete uploads the local archive's archive.Complete record, if there is one.
 func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
-	c, _ := dir.Complete(ctx) // the logs are usable without it
+	c, _ := dir.Complete(ctx) // the binary logs can be restored without this record
 	if c.Until.IsZero() {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
 
 func (l *Logs) unloggedKey() string { return path.Join(completeDir, l.id+".unlogged.json") }
 
-// Unlogged returns the spans that were copied last.
+// Unlogged returns the last uploaded list of periods in which data bypassed the binary log.
 func (l *Logs) Unlogged(ctx context.Context) (spans []archive.Span, err error) {
 	in, err := l.store.get(ctx, l.unloggedKey())
 	if err != nil {
@@ -147,7 +147,7 @@ func (l *Logs) Unlogged(ctx context.Context) (spans []archive.Span, err error) {
 	return spans, l.store.failed("read", err)
 }
 
-// copyUnlogged uploads the record of unlogged loads if the store's is out of date.
+// copyUnlogged uploads the list of periods in which data bypassed the binary log, unless the stored list is current.
 func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	spans, err := dir.Unlogged(ctx)
 	if err != nil || len(spans) == 0 {
@@ -163,8 +163,8 @@ func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	return l.store.put(ctx, l.unloggedKey(), bytes.NewReader(text), int64(len(text)), nil)
 }
 
-// Prune removes the files that no backup needs. It also removes every archive except own that
-// was not written to since old, because it cannot restore any later time.
+// Prune removes the binary logs that no backup needs. It also removes each whole archive that was last
+// written before the time old, because it cannot restore a later time. The archive with the id own is kept.
 func (s *Store) Prune(ctx context.Context, backups []schedule.Backup, old time.Time, own string) error {
 	all, err := s.Archives(ctx)
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Store) Prune(ctx context.Context, backups []schedule.Backup, old time.T
 			return err
 		}
 		if l.id != own && !slices.ContainsFunc(files, func(o object) bool { return o.at.After(old) }) {
-			_ = l.store.remove(ctx, l.completeKey()) // there may be none
+			_ = l.store.remove(ctx, l.completeKey()) // the object may not exist
 			_ = l.store.remove(ctx, l.unloggedKey())
 			for _, o := range files {
 				if err := l.Remove(ctx, o.name); err != nil {
@@ -201,7 +201,7 @@ func (l *Logs) Fetch(ctx context.Context, name, dir string) error {
 // CopyFrom uploads the files of a local archive that the store lacks, oldest first. If tail is
 // set, it also uploads the last file, which is still being written.
 func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
-	// The record of loads goes first, but the logs are usable without it.
+	// Upload the periods in which data bypassed the binary log first, but upload the logs even if that fails.
 	return errors.Join(l.copyUnlogged(ctx, dir), l.copyLogs(ctx, dir, tail))
 }
 
@@ -221,7 +221,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		}
 		return there[i].size
 	}
-	gone := func(name string) bool { // uploaded earlier and pruned since
+	gone := func(name string) bool { // reports whether the log was uploaded earlier and has since been pruned from the store
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
@@ -233,7 +233,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 			break
 		}
 		var end time.Time
-		if packed && size(name) < 0 && i < len(names)-1 { // nothing was committed until the next file begins
+		if packed && size(name) < 0 && i < len(names)-1 { // a log counts as complete up to the first commit in the next log
 			if h, err := archive.Head(ctx, dir, names[i+1]); err == nil && !h.First.IsZero() {
 				end = h.First.Add(-time.Microsecond)
 			}
@@ -253,12 +253,12 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 	return l.copyComplete(ctx, dir)
 }
 
-// copyFile uploads a file unless its size equals there, the size in the store. end is its end time, if known.
+// copyFile uploads a log file unless the store has it with the same size. there is the stored size, and end the log's end time, if known.
 func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end time.Time) error {
 	from := filepath.Join(dir, name)
 	in, err := os.Open(from)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it has been compressed since
+		return nil // the file was compressed after it was listed
 	}
 	if err != nil {
 		return err

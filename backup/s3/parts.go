@@ -3,7 +3,7 @@ package s3
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // the protocol's transfer checksum
+	"crypto/md5" //nolint:gosec // S3 uses MD5 as its transfer checksum
 	"encoding/base64"
 	"io"
 	"time"
@@ -17,8 +17,8 @@ const (
 	abortTimeout = 30 * time.Second
 )
 
-// putParts uploads an object with one part in memory at a time. The library does that by itself
-// for every server but Google Cloud Storage, for which it would buffer the whole object.
+// putParts uploads an object to Google Cloud Storage with only one part in memory at a time. The minio
+// library does this itself for other servers, but for Google it would buffer the whole object.
 func (s *Store) putParts(ctx context.Context, key string, r io.Reader, size int64, opts minio.PutObjectOptions) (err error) {
 	count, partSize, _, err := minio.OptimalPartInfo(size, 0)
 	if err != nil {
@@ -33,7 +33,7 @@ func (s *Store) putParts(ctx context.Context, key string, r io.Reader, size int6
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 			defer cancel()
-			_ = core.AbortMultipartUpload(ctx, s.bucket, key, id) // the bucket's lifecycle rule is the fallback
+			_ = core.AbortMultipartUpload(ctx, s.bucket, key, id) // if this fails, the bucket's lifecycle rule has to remove the uploaded parts
 		}
 	}()
 	buf := make([]byte, partSize)
@@ -43,7 +43,7 @@ func (s *Store) putParts(ctx context.Context, key string, r io.Reader, size int6
 		if _, err := io.ReadFull(r, data); err != nil {
 			return err
 		}
-		sum := md5.Sum(data) //nolint:gosec // see the import
+		sum := md5.Sum(data) //nolint:gosec // S3 uses MD5 as its transfer checksum
 		part, err := core.PutObjectPart(ctx, s.bucket, key, id, i+1, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true})
 		if err != nil {

@@ -25,33 +25,33 @@ const Scheme = "s3://"
 
 const (
 	logsDir = "binlogs"
-	// completeDir has an archive.Complete for each archive. Earlier releases treat all of logsDir as logs.
+	// completeDir holds an archive.Complete for each archive. It is outside logsDir, where earlier releases treat every object as a log.
 	completeDir = "complete"
 	sumKey      = "Sha256" // metadata key for an object's checksum
 	endKey      = "Last-Commit"
-	tries       = 5 // per request
+	tries       = 5 // maximum attempts for each request
 )
 
 // Config locates a store.
 type Config struct {
 	Place           string // BUCKET/PREFIX
 	Endpoint        string // URL of the server
-	Region          string // "" asks the server
+	Region          string // if empty, the region is requested from the server
 	CredentialsFile string // in AWS format; "" uses the environment or the default file
 }
 
-// Store is a part of a bucket.
+// Store holds backups and binary logs under one prefix of an S3 bucket.
 type Store struct {
 	client         *minio.Client
 	creds          *credentials.Credentials
 	file           string // credentials file; "" for the environment
-	bucket, prefix string // the prefix ends with a slash, if there is one
+	bucket, prefix string // a non-empty prefix ends with a slash
 }
 
 // Open returns a Store without connecting to it.
 func Open(c Config) (*Store, error) { return open(c, nil) }
 
-// open uses the library's own transport if transport is nil.
+// open creates a Store. If transport is nil, the minio library's default HTTP transport is used.
 func open(c Config, transport http.RoundTripper) (*Store, error) {
 	at, err := url.Parse(c.Endpoint)
 	if err != nil || at.Host == "" {
@@ -62,7 +62,7 @@ func open(c Config, transport http.RoundTripper) (*Store, error) {
 	if err != nil {
 		return nil, coded.Usage("store %s: %w", c.Endpoint, err)
 	}
-	client.SetS3EnableDualstack(strings.Contains(at.Host, ".dualstack.")) // by default it replaces the configured host
+	client.SetS3EnableDualstack(strings.Contains(at.Host, ".dualstack.")) // by default the library would replace the configured host with a dual-stack endpoint
 	client.SetAppInfo("ha", "1")
 	s := &Store{client: client, creds: creds, file: c.CredentialsFile}
 	s.bucket, s.prefix, _ = strings.Cut(strings.Trim(strings.TrimPrefix(c.Place, Scheme), "/"), "/")

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// stallTimeout cancels a transfer that makes no progress, because the library would wait forever
-// for a server that vanished. It must allow for a part of 16 MB or more.
+// stallTimeout is how long a transfer may make no progress before it is canceled; the minio library
+// would wait forever for a dead server. It must be long enough to upload a part of 16 MB or more.
 const stallTimeout = 5 * time.Minute
 
 // watchdog cancels a request that stalls.
@@ -30,10 +30,10 @@ func (m *watchdog) stop() {
 	m.end(nil)
 }
 
-// because adds the cause of a cancellation. It does not wrap err, or a stall would look like an interrupt.
+// because adds the reason for a cancellation to err. It does not wrap err, so that a stall is not mistaken for a user's interrupt.
 func (m *watchdog) because(err error) error {
 	if cause := context.Cause(m.ctx); err != nil && cause != nil {
-		return fmt.Errorf("%w (%v)", cause, err) //nolint:errorlint // see above
+		return fmt.Errorf("%w (%v)", cause, err) //nolint:errorlint // wrapping would make a stall match context.Canceled
 	}
 	return err
 }

@@ -11,12 +11,12 @@ import (
 	"ha/raftfsm"
 )
 
-// recordKey is the key of the shared record with the backup lock and the time of each node's last backup.
+// recordKey is the key in the replicated state that holds the backup lock and the time of each node's last backup.
 const recordKey = "backups"
 
 type backupRecord struct {
 	Lock *lockState `json:"turn,omitempty"`
-	// Taken is when each node began its last backup, by its own clock. No other node uses the value.
+	// Taken holds the start time of each node's last backup, by that node's clock. Each node reads only its own entry.
 	Taken map[raftfsm.NodeID]time.Time `json:"taken,omitempty"`
 }
 
@@ -29,8 +29,8 @@ type lockState struct {
 
 const (
 	beatEvery = 20 * time.Second
-	// renewTimeout is how long a holder continues without a successful heartbeat. After lockExpiry
-	// without one, another node may take the lock.
+	// renewTimeout is how long a node continues its backup while it fails to renew the lock. Another
+	// node may take the lock once it has not been renewed for lockExpiry.
 	renewTimeout = time.Minute
 	lockExpiry   = 3 * time.Minute
 	// retryEvery is how often a waiting node checks whether the lock has expired.
@@ -49,7 +49,7 @@ func (b backupRecord) text() (string, error) {
 	return string(text), err
 }
 
-// claim takes the lock if it is free, already held by self, or still equal to expired.
+// claim takes the lock if it is free, is already held by this node, or has not been renewed since it was found expired.
 func (b backupRecord) claim(self raftfsm.NodeID, expired lockState) (backupRecord, error) {
 	if b.Lock != nil && b.Lock.Node != self && *b.Lock != expired {
 		return b, errLockHeld
@@ -135,7 +135,7 @@ func (svc *Service) acquireLock(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, errLockHeld) { // no coordinator, or one from an older release
+		if !errors.Is(err, errLockHeld) { // the cluster has no coordinator, or its coordinator runs an older release
 			svc.Log.Debug("cannot acquire the backup lock", "err", err)
 			changed = nil
 		}
@@ -143,7 +143,7 @@ func (svc *Service) acquireLock(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-changed:
-			_ = wait.For(ctx, time.Second) // the state changes often
+			_ = wait.For(ctx, time.Second) // limit the retry rate, because the cluster state changes often
 		case <-time.After(retryEvery):
 		}
 	}

@@ -14,13 +14,13 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// needs decides when a backup is taken outside the schedule: whenever the existing ones cannot
-// restore the present. Each reason gets one backup at once, and another every restoreTestPause if
-// that did not help. Only Run uses it.
+// needs decides when to take an extra backup because the existing backups cannot be rolled forward to
+// the present. Each new reason triggers a backup at once, and then another every restoreTestPause
+// while the reason remains. Only Scheduler.Run uses it.
 type needs struct {
-	// enough caches the last listing that lacked nothing. If it is nil, the backups are listed again.
+	// enough caches the list of backups while no extra backup is needed. If it is nil, the backups are listed again.
 	enough []backup.Stored
-	served map[string]time.Time // when the last backup was taken for a reason
+	served map[string]time.Time // time of the last extra backup for each reason
 
 	// The archive's first log and the GTID set before it, cached until the file changes.
 	firstPath string
@@ -28,7 +28,7 @@ type needs struct {
 	begin     gtid.Set
 }
 
-// find returns the reasons for an extra backup. It ignores errors, which are reported elsewhere.
+// find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
 	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
@@ -84,7 +84,7 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	return &n.begin
 }
 
-// lacks returns the reasons why the backups cannot restore the present.
+// lacks returns the reasons why no backup can be rolled forward to the present.
 func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
@@ -96,10 +96,10 @@ func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.T
 			break
 		}
 	}
-	if len(own) == 0 { // the first one is due anyway
+	if len(own) == 0 { // the schedule takes the first backup at once anyway
 		return reasons
 	}
-	if len(backup.Find(own, begin, binlog.Until{})) == 0 { // on a new host, or after the archive was moved away
+	if len(backup.Find(own, begin, binlog.Until{})) == 0 { // happens on a new host, or after the archive directory was moved away
 		reasons = append(reasons, "the archive begins after the last backup, so no later moment can be restored until there is a new one")
 	}
 	if noneSince(unlogged) {

@@ -26,11 +26,11 @@ import (
 
 const (
 	pollInterval = 10 * time.Second
-	firstPause   = 30 * time.Second // before the first retry
+	firstPause   = 30 * time.Second // pause before the first retry of a failed job
 	maxPause     = 30 * time.Minute
-	// startGrace is how long a starting cluster may lack a donor before that is reported.
+	// startGrace is how long after startup the scheduler waits before it reports that no node can be backed up.
 	startGrace = 2 * time.Minute
-	// restoreTestPause follows a failed restore test, because each test copies all data.
+	// restoreTestPause is the pause after a failed restore test. It is long because each test copies all data.
 	restoreTestPause = 6 * time.Hour
 )
 
@@ -46,18 +46,18 @@ type Config struct {
 	// Archive is the directory of the binary log archive, or "".
 	Archive string
 	Cluster func() string
-	// Last returns the start of this node's last backup from the cluster state, or zero. Took records it there.
+	// Last reads the start time of this node's last backup from the cluster state, or returns zero. Took writes that time.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
-	// Unlogged is when data last reached the cluster without the binary log; long ago if none have.
+	// Unlogged returns when data was last written without the binary log, or a time long ago if that never happened.
 	Unlogged func() time.Time
 	// WithLock calls run while holding the cluster-wide backup lock.
 	WithLock func(ctx context.Context, run func(context.Context) error) error
-	// Donor returns why no node can give a backup now, or nil.
+	// Donor returns an error if no node can be backed up now.
 	Donor func(ctx context.Context) error
 	// Take takes a backup into Dir, or else into Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
-	// Try runs a restore test of b.
+	// Try tests that the backup b can be restored.
 	Try func(ctx context.Context, b backup.Stored) error
 	Log *slog.Logger
 }
@@ -71,17 +71,17 @@ type Scheduler struct {
 	take, prunes, try, copy, logs task
 
 	// Only Run uses these fields.
-	copied  bool      // all backups are in the store
+	copied  bool      // true if all backups have been uploaded to the object store
 	nextTry time.Time // when the next restore test is due
 	needs   needs
 
 	mu      sync.Mutex
 	missing string // why the backup location is unavailable
-	known   bool   // whether last is valid
+	known   bool   // true once the time of the last backup has been loaded
 	last    time.Time
 	waiting bool     // waiting for the backup lock
-	reasons []string // for a backup outside the schedule
-	noDonor string   // why the backup that is due has to wait
+	reasons []string // why a backup is needed outside the schedule
+	noDonor string   // why no node can be backed up although a backup is due
 }
 
 // New returns a scheduler without accessing the disk or the store.
@@ -246,21 +246,21 @@ func (k *Scheduler) loadLast(ctx context.Context) error {
 func (k *Scheduler) setLast(at time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.last, k.known = at.Round(0), true // drop the monotonic reading, so that clock corrections apply
+	k.last, k.known = at.Round(0), true // drop the monotonic clock reading, so that corrections of the system clock affect the schedule
 }
 
-// due reports whether it is time for a backup. A missed backup runs once, late.
+// due reports whether it is time for a backup. If several scheduled times were missed, only one backup is taken.
 func (k *Scheduler) due() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now().Round(0)
-	if k.last.After(now) { // the clock was wrong, then or now
+	if k.last.After(now) { // the last backup is dated in the future, so the clock was or is wrong
 		k.last = now
 	}
 	return !now.Before(k.cfg.Plan.Next(k.last))
 }
 
-// takeOne takes a backup under the backup lock. It prunes before, to free space, and after.
+// takeOne takes a backup while holding the backup lock. It deletes expired backups both first, to free space, and afterwards.
 func (k *Scheduler) takeOne(ctx context.Context) error {
 	k.setWaiting(true)
 	defer k.setWaiting(false)
@@ -281,7 +281,7 @@ func (k *Scheduler) takeOne(ctx context.Context) error {
 	})
 }
 
-// clean deletes leftovers and expired files. Its failure does not prevent a backup.
+// clean deletes interrupted backups, expired backups and expired binary logs. A failure here does not prevent a backup.
 func (k *Scheduler) clean(ctx context.Context) {
 	var err error
 	if k.cfg.Dir != "" {
@@ -333,7 +333,7 @@ func (k *Scheduler) testRestore(ctx context.Context) error {
 	}
 	newest := own[0]
 	for _, b := range own {
-		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < k.cfg.Verify { // Abs allows for a wrong clock
+		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < k.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
 			k.nextTry = b.LastTest.At.Add(k.cfg.Verify)
 			return nil
 		}
@@ -345,7 +345,7 @@ func (k *Scheduler) testRestore(ctx context.Context) error {
 	err = k.cfg.Try(ctx, newest)
 	damaged := coded.Word(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
-		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a refusal up front costs nothing
+		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a test that was refused for lack of space copied nothing, so it can be retried soon
 			k.nextTry = time.Now().Add(restoreTestPause)
 		}
 		return err
@@ -361,7 +361,7 @@ func (k *Scheduler) testRestore(ctx context.Context) error {
 	return errors.Join(err, k.location.Mark(ctx, newest.Name, t))
 }
 
-// Problems returns the problems for the node's report. It does no I/O, because a directory may hang.
+// Problems returns the backup problems for the node's status report. It does no I/O, because the backup directory may hang.
 func (k *Scheduler) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	k.mu.Lock()

@@ -25,7 +25,7 @@ import (
 // stopTimeout is how long a stopping agent waits for a backup to be abandoned.
 const stopTimeout = 3 * time.Second
 
-// Cluster is what scheduled backups need of the cluster.
+// Cluster gives the backup service access to the cluster's replicated state.
 type Cluster interface {
 	ClusterID() string
 	State() raftfsm.State
@@ -78,7 +78,7 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 	return svc
 }
 
-// Run takes backups when they are due. When ctx ends, it does not wait for a directory that hangs.
+// Run takes backups when they are due. Once ctx is done it returns within stopTimeout, even if the backup directory hangs.
 func (svc *Service) Run(ctx context.Context) error {
 	if svc.scheduler == nil {
 		return nil
@@ -149,7 +149,7 @@ func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 	return backup.FetchTo(ctx, svc.Streams, donor.Address, svc.Cluster.ClusterID(), store, req, quiet)
 }
 
-// restoreTest prepares a restore to a temporary server next to the live one.
+// restoreTest returns a Restore that tests the backup at path on a temporary server next to the live server.
 func (svc *Service) restoreTest(path string) *backup.Restore {
 	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log}
 }
@@ -165,7 +165,7 @@ func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 	}
 	if !svc.Config.Witness {
 		r := svc.restoreTest(b.Where)
-		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has not begun yet
+		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has no binary logs yet
 			r.Logs = ""
 		}
 		if store != nil {

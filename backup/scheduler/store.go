@@ -55,8 +55,8 @@ func (k *Scheduler) copyAll(ctx context.Context) error {
 	return store.Prune(ctx, left, now.Add(-k.cfg.Keep), own)
 }
 
-// lacking returns the local backups that the store needs. It omits those that would be pruned at
-// once, given the backups of other nodes in the store.
+// lacking returns the local backups that still have to be uploaded. It omits those that would expire
+// at once because the object store has newer backups from other nodes.
 func lacking(here, there []backup.Stored, now time.Time, keep time.Duration) []backup.Stored {
 	var old []schedule.Backup
 	if keep > 0 {
@@ -97,13 +97,13 @@ type copiedLogs struct {
 }
 
 func (l copiedLogs) Remove(ctx context.Context, name string) error {
-	if len(l.there) == 0 || !slices.Contains(l.there, name) && archive.Compare(name, l.there[0]) >= 0 { // the first may be only partly uploaded
+	if len(l.there) == 0 || !slices.Contains(l.there, name) && archive.Compare(name, l.there[0]) >= 0 { // the oldest log in the object store may be only partly uploaded
 		return errNotCopied
 	}
 	return l.Dir.Remove(ctx, name)
 }
 
-// prunableLogs returns the archive for pruning, protecting files that still need uploading.
+// prunableLogs returns a view of the archive that refuses to remove logs that have not been uploaded yet.
 func (k *Scheduler) prunableLogs(ctx context.Context) archive.Logs {
 	dir := archive.Dir(k.cfg.Archive)
 	if k.cfg.Store == nil {

@@ -13,7 +13,7 @@ import (
 // task tracks the last error and the backoff of a recurring job.
 type task struct {
 	mu    sync.Mutex
-	err   string // from the last attempt
+	err   string // error of the last attempt, or ""
 	pause time.Duration
 	again time.Time
 }
@@ -24,8 +24,8 @@ func (t *task) ready() bool {
 	return t.err == "" || !time.Now().Before(t.again)
 }
 
-// done records the result of an attempt. It ignores errors once ctx is done, but not a stalled
-// request, which wraps the same context error.
+// done records the result of an attempt. It ignores errors once ctx is done. It tests ctx rather
+// than err, because the error of a stalled request also wraps a context error.
 func (t *task) done(ctx context.Context, err error, log *slog.Logger, what string) {
 	if err != nil && ctx.Err() != nil {
 		return
@@ -39,7 +39,7 @@ func (t *task) done(ctx context.Context, err error, log *slog.Logger, what strin
 	t.err = textOf(err)
 	t.pause = min(max(2*t.pause, firstPause), maxPause)
 	t.again = time.Now().Add(t.pause)
-	log.Warn(what, "err", err, "again_in", t.pause) //nolint:sloglint // one of two messages
+	log.Warn(what, "err", err, "again_in", t.pause) //nolint:sloglint // every caller passes a constant message
 }
 
 // textOf returns an error's message with its hint.

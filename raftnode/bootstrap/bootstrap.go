@@ -11,30 +11,30 @@ import (
 	"strings"
 )
 
-// Rank orders the hosts: the lowest bootstraps, and its server becomes the first primary.
+// Rank orders the initial hosts. The host with the lowest rank bootstraps the cluster, and its server becomes the first primary.
 type Rank int
 
-// The ranks.
+// The ranks, from the most to the least suitable for bootstrapping.
 const (
-	RankTakesOver Rank = iota // has the data to bootstrap the cluster from
+	RankTakesOver Rank = iota // the host has existing data from which the cluster is to be bootstrapped
 	RankServer
 	RankNoPromote
 	RankWitness
-	RankFollower // never bootstraps
+	RankFollower // a follower never bootstraps a cluster
 )
 
-// Candidate is one host's answer.
+// Candidate is what a host reports about itself while the hosts decide which of them bootstraps.
 type Candidate struct {
 	Node string `json:"node"`
 	Name string `json:"name"`
-	// Blank is true if the host awaits the bootstrap and has never been in a cluster.
+	// Blank is true if the host is waiting for the cluster to be bootstrapped and has never been in a cluster.
 	Blank bool `json:"blank"`
 	// Expect is the host's bootstrap_expect.
 	Expect int  `json:"expect"`
 	Rank   Rank `json:"rank"`
 	// HasData is true if the host's server has user schemas.
 	HasData bool `json:"has_data,omitempty"`
-	// Sees is the result of [List] for the host's last round of queries.
+	// Sees lists the hosts that this host reached in its last round of queries, in the format of [List].
 	Sees []string `json:"sees,omitempty"`
 }
 
@@ -47,7 +47,7 @@ func sorted(self Candidate, others []Candidate) []Candidate {
 	return slices.CompactFunc(all, func(a, b Candidate) bool { return a.Node == b.Node })
 }
 
-// List identifies the hosts and their order.
+// List returns a "rank:node" key for each host, sorted so that the host that bootstraps comes first.
 func List(self Candidate, others []Candidate) []string {
 	var keys []string
 	for _, c := range sorted(self, others) {
@@ -56,8 +56,8 @@ func List(self Candidate, others []Candidate) []string {
 	return keys
 }
 
-// Waiting returns why this host must not bootstrap yet, or "" if it should. others are the
-// responses, and silent the entries of the join list that did not respond.
+// Waiting returns why this host must not bootstrap yet, or "" if it should bootstrap now. others are
+// the hosts that responded, and silent lists the addresses in the join list that did not.
 func Waiting(self Candidate, others []Candidate, silent []string) string {
 	all := sorted(self, others)
 	for _, c := range all {

@@ -18,7 +18,7 @@ type FSM struct {
 	mu      sync.Mutex
 	machine raftfsm.Machine
 	changed chan struct{} // closed and replaced at each change
-	// TooNew is called to stop the agent when the state's level is too new for this release.
+	// TooNew is called to stop the agent when the cluster's feature level is higher than this release supports.
 	TooNew func(error)
 	ended  error // the error passed to TooNew
 }
@@ -47,7 +47,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	return r
 }
 
-// checkLevel stops the agent if the state's level is too new. The caller holds f.mu.
+// checkLevel stops the agent if the cluster's feature level is higher than this release supports. The caller holds f.mu.
 func (f *FSM) checkLevel() error {
 	level := f.machine.State.Level
 	if level <= raftfsm.LevelCurrent {

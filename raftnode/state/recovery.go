@@ -7,18 +7,18 @@ import (
 	"ha/raftfsm"
 )
 
-// Formation is the information that a recovery passes to the state.
+// Formation is the information that a recovery of the Raft group adds to the replicated state.
 type Formation struct {
 	At   int64  `json:"at"`   // wall clock, milliseconds since 1970
 	Text string `json:"text"` // shown by `ha events`
-	// Epoch is an epoch that appears in survivors' orders but not in this state, or 0. Primary is
-	// the member that may have been its primary.
+	// Epoch is an epoch that the surviving nodes have seen in the coordinator's orders but that this state
+	// does not record, or 0. Primary is the member that may have been the primary in that epoch.
 	Epoch   uint64         `json:"epoch,omitempty"`
 	Primary raftfsm.NodeID `json:"primary,omitempty"`
 }
 
-// Formed creates the initial state of a recovered group. Survivors may still store orders of the
-// old group, so new orders get greater tokens.
+// Formed creates the initial state of a recovered Raft group. Surviving nodes may still hold orders from
+// the old coordinator, so it raises the token that new orders carry, which makes them take precedence.
 func (f *FSM) Formed(index uint64, note []byte) error {
 	var n Formation
 	if len(note) > 0 {
@@ -43,13 +43,13 @@ func (f *FSM) Formed(index uint64, note []byte) error {
 	return nil
 }
 
-// recordUnknownEpoch records an epoch of which only the possible primary is known. Only that server,
-// or an operator who accepts data loss, can close the epoch.
+// recordUnknownEpoch records an epoch about which nothing is known except its possible primary. No new
+// primary can be chosen until that server returns or an operator accepts data loss.
 func recordUnknownEpoch(s *raftfsm.State, index uint64, n Formation) {
 	m, _ := s.Member(n.Primary)
 	s.History = append(s.History, raftfsm.EpochRecord{Epoch: n.Epoch, Primary: m.ID, UUID: m.ServerUUID, Async: true})
 	s.Epoch, s.Primary, s.PrimaryUUID = n.Epoch, m.ID, m.ServerUUID
-	if s.External != nil { // the unknown epoch was the cutover
+	if s.External != nil { // the cutover from the external source happened in the unrecorded epoch
 		s.FormerExternal, s.External = s.External, nil
 	}
 	s.Ackers, s.K, s.Left, s.Intent, s.Request = nil, 0, nil, nil, nil

@@ -15,20 +15,20 @@ var errTimeout = os.ErrDeadlineExceeded
 // conn is one end of a connection. Writes never block: a lock held by a blocked
 // writer would stop the synctest clock.
 type conn struct {
-	p     *Process // the owner; nil until accepted
+	p     *Process // the process that owns this end of the connection
 	host  string
 	peer  *conn
 	local net.Addr
 	read  deadline
 
-	// Under the network's lock.
-	out    []segment // in flight
+	// The following fields are guarded by the network's lock.
+	out    []segment // data that was written but not yet delivered
 	closed bool
 
 	mu    sync.Mutex
 	buf   []byte
-	end   error         // after buf; nil: none yet
-	shut  bool          // closed here
+	end   error         // the error that Read returns once buf is empty; nil while the peer's end is open
+	shut  bool          // true once this end has been closed
 	ready chan struct{} // closed and replaced when something has arrived
 }
 
@@ -75,7 +75,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func (c *conn) broken() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.end != nil && c.end != io.EOF { //nolint:errorlint // it is one of two values
+	if c.end != nil && c.end != io.EOF { //nolint:errorlint // c.end is never a wrapped error
 		return c.end
 	}
 	return nil
@@ -99,7 +99,7 @@ func (c *conn) take(segments []segment) {
 		if c.end == nil {
 			c.buf = append(c.buf, s.b...)
 		}
-		if s.end != nil && c.end != syscall.ECONNRESET { //nolint:errorlint // it is one of two values
+		if s.end != nil && c.end != syscall.ECONNRESET { //nolint:errorlint // c.end is never a wrapped error
 			c.end = s.end
 		}
 	}
@@ -147,7 +147,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// close notifies the other end once it is reachable; the network's lock is held.
+// close closes this end and notifies the other end once it is reachable. The caller holds the network's lock.
 func (c *conn) close(reset bool) {
 	if c.closed {
 		return
@@ -201,7 +201,7 @@ func (d deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer != nil && !d.timer.Stop() {
-		<-d.over // it has fired, or is about to
+		<-d.over // the timer has fired or is about to, so wait until it has closed the channel
 	}
 	d.timer = nil
 	if isClosed(d.over) {

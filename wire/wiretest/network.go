@@ -76,7 +76,7 @@ func (n *Network) notify() {
 	n.changed = make(chan struct{})
 }
 
-// Process owns one program's sockets until it is killed.
+// Process is a simulated process on a host. It owns its sockets and connections until it is killed.
 type Process struct {
 	net  *Network
 	host string
@@ -199,7 +199,7 @@ type packet struct {
 	b    []byte
 }
 
-// close refuses the queued connections; the network's lock is held.
+// close unbinds the port and resets the connections that were not yet accepted. The caller holds the network's lock.
 func (s *socket) close() {
 	if s.closed {
 		return
@@ -266,7 +266,7 @@ func (c packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	if peer := n.socks[to.String()]; peer != nil && !n.isCut(c.p.host, host) {
 		select {
 		case peer.packets <- packet{c.at, []byte(strings.Clone(string(b)))}:
-		default: // lost
+		default: // the receive queue is full, so the packet is dropped
 		}
 	}
 	return len(b), nil
