@@ -72,15 +72,15 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 		}
 		switch no := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup); no.Code {
 		case "":
-			return m, "it was requested", nil
+			return m, "this node was requested with --from", nil
 		case coded.CodeDonorBusy, coded.CodeRebuilding, coded.CodeLoading:
-			return m, "", coded.Busy("%s cannot be backed up now: %s", m.Name, no.Text).WithHint("wait for it to finish, or choose another donor with --from")
+			return m, "", coded.Busy("%s cannot be backed up now: %s", m.Name, no.Text).WithHint("wait for that operation to finish, or choose another donor with --from")
 		default:
 			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot be backed up: %s", m.Name, no.Text).WithHint("choose another donor with --from, or --from best")
 		}
 	}
 	slices.Sort(names)
-	return raftfsm.Member{}, "", coded.Usage("there is no node %q", from).WithHint("Nodes: %s; or best.", strings.Join(names, ", "))
+	return raftfsm.Member{}, "", coded.Usage("there is no node %q", from).WithHint("Nodes: %s; or use --from best to let ha choose.", strings.Join(names, ", "))
 }
 
 func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, error) {

@@ -38,7 +38,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 			why = "it was never finished"
 		case b.State == xtra.BackupWhole:
 			if whole[b.Cluster]++; whole[b.Cluster] > max(keep, 1) {
-				why = "it is older than those that are kept"
+				why = "it is older than the backups that --keep retains"
 			}
 		}
 		if why == "" {

@@ -163,7 +163,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !d.running.TryLock() {
-		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for it, or choose another donor with --from"))
+		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for that backup to finish, or choose another donor with --from"))
 		return
 	}
 	defer d.running.Unlock()
@@ -201,12 +201,12 @@ func (d *Donor) Cloning() bool { return d.giving.Load() }
 func (d *Donor) check() error {
 	if d.Busy != nil {
 		if why := d.Busy(); why != "" {
-			return coded.Busy("%s cannot give a backup now: %s", d.Node, why).WithHint("choose another donor with --from")
+			return coded.Busy("%s cannot be backed up now: %s", d.Node, why).WithHint("choose another donor with --from")
 		}
 	}
 	need, err := dirSize(d.place().RealPath())
 	if err != nil {
-		return coded.Failed("size of the data: %w", err)
+		return coded.Failed("measure the size of the data directory: %w", err)
 	}
 	return noSpace(d.place().CheckSpace(int64(need)), d.roomHint())
 }
@@ -263,7 +263,7 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		return m, err
 	}
 	if m.Tree, err = s.Files(ctx, d.data()); err != nil {
-		return m, fmt.Errorf("send: %w", err)
+		return m, fmt.Errorf("send the backup: %w", err)
 	}
 	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
 	// Delete the cloned files before reporting success. This can take minutes for a large database.
@@ -288,7 +288,7 @@ func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest,
 
 func (d *Donor) remove(all func(dir string) error) {
 	if err := all(d.dir()); err != nil {
-		d.Log.Warn("copy for the backup not removed", "dir", d.dir(), "err", err)
+		d.Log.Warn("cannot remove the backup's temporary copy of the data", "dir", d.dir(), "err", err)
 	}
 }
 
@@ -384,7 +384,7 @@ func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest)
 	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Start(ctx); err != nil {
-		return errors.Join(fmt.Errorf("open the copy: %w", err), StopTemporary(md, true))
+		return errors.Join(fmt.Errorf("start a temporary mysqld on the cloned data: %w", err), StopTemporary(md, true))
 	}
 	err = func() error {
 		if err := md.ResetReplica(ctx); err != nil {
@@ -399,7 +399,7 @@ func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest)
 		return err
 	}()
 	if err = errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil)); err != nil {
-		return fmt.Errorf("prepare the copy: %w", err)
+		return fmt.Errorf("prepare the cloned data for the backup: %w", err)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	if err != nil {
 		return m, err
 	}
-	const hint = "free disk space there (ha backup delete), or choose another directory with --to"
+	const hint = "free disk space in the backup directory (ha backup delete), or choose another directory with --to"
 	data := filepath.Join(part, xtra.BackupData)
 	if err = os.Mkdir(data, 0o700); err == nil {
 		err = watchRoom(ctx, dir, hint, func(ctx context.Context) (err error) {

@@ -140,7 +140,7 @@ func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Un
 	if found := Find(all, &begin, until); len(names) > 0 && len(found) > 0 {
 		return found, nil
 	}
-	hint := "`ha restore " + whole[0].Where + "` restores the newest one, without logs"
+	hint := "`ha restore " + whole[0].Where + "` restores the newest backup without replaying binary logs"
 	r, err := WindowOf(ctx, all, logs)
 	if err == nil {
 		var loads []archive.Span
@@ -148,11 +148,11 @@ func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Un
 		r = r.Without(loads, all)
 	}
 	if err != nil || r.From.IsZero() {
-		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is followed by the available binary logs", store).WithHint("%s", hint)
+		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s can be rolled forward with the available binary logs", store).WithHint("%s", hint)
 	}
 	if early := Find(all, nil, until); len(early) > 0 {
 		return nil, coded.Refused(coded.CodeNoBackup, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
-			WithHint("give the logs that follow it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
+			WithHint("use --binlogs to give the binary logs that follow this backup, or restore the backup without them: `ha restore %s`", early[0].Where)
 	}
-	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough: %s can be restored", store, r).WithHint("%s", hint)
+	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough for --until: %s can be restored", store, r).WithHint("%s", hint)
 }

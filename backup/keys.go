@@ -58,8 +58,8 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	defer live.Close()
 	have, err := live.KeyringKeys(ctx)
 	if missing := without(keys, have); err == nil && len(missing) > 0 {
-		return nil, coded.Refused(coded.CodeKeyring, "the copy is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
-			WithHint("restart its mysqld if the encryption settings in my.cnf have changed, and try again")
+		return nil, coded.Refused(coded.CodeKeyring, "the cloned data is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
+			WithHint("restart mysqld on that node if the encryption settings in my.cnf have changed, and try again")
 	}
 	return keys, err
 }

@@ -82,5 +82,5 @@ func broken(path string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return coded.Failed("%s is damaged: %w", path, err).WithHint("`ha backup list %s` shows the others", filepath.Dir(filepath.Clean(path)))
+	return coded.Failed("%s is damaged: %w", path, err).WithHint("`ha backup list %s` shows the other backups", filepath.Dir(filepath.Clean(path)))
 }

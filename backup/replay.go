@@ -151,7 +151,7 @@ func (r *Restore) copyUncompressed(names []string) error {
 		}
 		names[i] = filepath.Join(dir, filepath.Base(name))
 		if err := fsutil.Copy(name, names[i], os.O_TRUNC, 0o600); err != nil {
-			return coded.Failed("copy logs: %w", err)
+			return coded.Failed("copy the binary logs: %w", err)
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	for _, name := range names[first:] {
 		progress(at)
 		if err := r.Archive.Fetch(ctx, name, dir); err != nil {
-			return nil, coded.Failed("fetch logs: %w", err)
+			return nil, coded.Failed("download the binary logs: %w", err)
 		}
 		if h, err := headOf(filepath.Join(dir, name)); err == nil && !r.Until.Time.IsZero() && !h.First.Before(r.Until.Time) {
 			break
@@ -200,15 +200,15 @@ func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored,
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
 	case errors.Is(err, binlog.ErrGap):
-		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or use a newer backup")
+		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the binary logs that hold the missing transactions, or use a newer backup")
 	case errors.Is(err, binlog.ErrPastTarget):
 		return found, tooLate(err)
 	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
-		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("encrypted binary logs can be read only by the server that wrote them: use an archive, or fetch the logs with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, binlog.ErrUnreadable):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, and --until skips the rest")
 	case err != nil:
-		return found, coded.Failed("read logs: %w", err)
+		return found, coded.Failed("read the binary logs: %w", err)
 	}
 	return found, r.checkReached(m, found)
 }
@@ -225,7 +225,7 @@ func (r *Restore) replay(ctx context.Context, md *mysqlctl.Server, m *Restored, 
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {
-		return coded.Failed("%w", err).WithHint("if that transaction cannot be applied, stop before it: --until GTID")
+		return coded.Failed("%w", err).WithHint("if a transaction cannot be applied, stop the replay before it with --until GTID")
 	}
 	return err
 }

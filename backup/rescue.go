@@ -38,7 +38,7 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	}
 	release, err := xtra.LockDir(r.dir())
 	if errors.Is(err, xtra.ErrLocked) {
-		return out, coded.Busy("another rescue is open in %s", r.dir()).WithHint("stop it first")
+		return out, coded.Busy("another `ha restore --rescue` is running in %s", r.dir()).WithHint("stop that command first")
 	}
 	if err != nil {
 		return out, coded.Failed("%w", err)

@@ -24,7 +24,7 @@ import (
 	"ha/xtra"
 )
 
-const restoreRoomHint = "free disk space there, or restore on another host"
+const restoreRoomHint = "free disk space on that file system, or restore on another host"
 
 // RestoredFile is the marker file in a data directory that was restored for a new cluster. It allows
 // the node to bootstrap a cluster from that data. The agent removes it once the data belongs to a cluster.
@@ -193,7 +193,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil, errors.Join(coded.Busy("another restore to %s is running", r.Server.DataDir).WithHint("wait for it to finish"), f.Close())
+		return nil, errors.Join(coded.Busy("another restore to %s is running", r.Server.DataDir).WithHint("wait for the other restore to finish"), f.Close())
 	}
 	if err != nil {
 		return nil, coded.Failed("lock %s: %w", r.dir(), err)
@@ -247,7 +247,7 @@ func (r *Restore) checkEmpty() error {
 		return nil
 	}
 	return coded.Refused(coded.CodeNotEmpty, "%s is not empty (%s ...): a backup is restored to an empty directory only", dir, names[0]).
-		WithHint("stop the agent and mysqld that use it, and move it away: %s", r.place().MoveAwayCommand())
+		WithHint("stop the agent and mysqld that use this directory, and move the directory away: %s", r.place().MoveAwayCommand())
 }
 
 func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress)) error {
@@ -264,13 +264,13 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 		return coded.Failed("remove the temporary server's files: %w", err)
 	}
 	if err := r.mark(m.Manifest); err != nil {
-		return coded.Failed("mark the data: %w", err)
+		return coded.Failed("write the marker file into the restored data: %w", err)
 	}
 	if err := xtra.Sync(r.data()); err != nil {
 		return coded.Failed("sync the data: %w", err)
 	}
 	if err := r.place().Fill(r.data()); err != nil {
-		return coded.Failed("put the data in place: %w", err).WithHint("is an agent running here? Stop it, and see what is in %s", r.Server.DataDir)
+		return coded.Failed("move the restored files into the data directory: %w", err).WithHint("if an agent is running on this host, stop it; then check the contents of %s", r.Server.DataDir)
 	}
 	return nil
 }
@@ -310,8 +310,8 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if missing := r.checkKeys(ctx, md, m, err); missing != nil {
 		err = missing
 	} else if err != nil {
-		err = coded.Failed("open the copy: %w", err).
-			WithHint("use mysqld of the same version (%s) with %s (mysql.options)", m.MySQL, strings.Join(m.Options, " "))
+		err = coded.Failed("open the copy of the backup with a temporary mysqld: %w", err).
+			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
 		err = r.replay(ctx, md, m, progress)

@@ -52,7 +52,7 @@ func checkFresh(cfg *config.Config, r *Restore) error {
 	}
 	if cfg.OnlyJoins() && r.Logs != "" {
 		return coded.Usage("binary logs can be replayed only for a new cluster, but the configuration sets join").
-			WithHint("a node that joins gets what it lacks from the primary: omit --binlogs and --until. For a new cluster remove join, or with bootstrap_expect add --found")
+			WithHint("a node that joins a cluster replicates missing transactions from the primary, so omit --binlogs and --until. To start a new cluster instead, remove join from the configuration, or add --found if it sets bootstrap_expect")
 	}
 	return nil
 }

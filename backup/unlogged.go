@@ -67,7 +67,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	}
 	loads, err := r.archive().Unlogged(ctx)
 	if err != nil {
-		return coded.Failed("read the archive's record of loads without the binary log: %w", err).
+		return coded.Failed("read the archive's record of writes that bypassed the binary log: %w", err).
 			WithHint("if unlogged.json in the archive is damaged, move it away to restore without this check")
 	}
 	i := slices.IndexFunc(loads, func(load archive.Span) bool { return m.Began.Before(load.To) })
@@ -76,16 +76,16 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	case r.Until.Time.IsZero():
 		m.Unlogged = &loads[i]
 	case r.Until.Time.After(loads[i].From):
-		return coded.Refused(coded.CodeNotReached, "that moment cannot be restored from this backup: %s", DescribeLoad(loads[i])).
-			WithHint("choose a time up to %s, or a backup that was begun after the load and a time after it (`ha backup list`). "+
-				"To restore without those data, give --until a GTID or omit it (keep --binlogs with a named backup)", stamp(loads[i].From))
+		return coded.Refused(coded.CodeNotReached, "the --until time cannot be restored from this backup: %s", DescribeLoad(loads[i])).
+			WithHint("choose a time up to %s, or choose a later time and a backup that was begun after that change (`ha backup list`). "+
+				"To restore without that change, give --until a GTID or omit --until (if you name a backup, still pass --binlogs)", stamp(loads[i].From))
 	}
 	return nil
 }
 
 // DescribeLoad explains that a restore lacks the changes that bypassed the binary log in the given period.
 func DescribeLoad(load archive.Span) string {
-	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by a dump with sql_log_bin=0, or a reset), "+
+	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by loading a dump with sql_log_bin=0, or by resetting the binary log), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
 }
 

@@ -76,7 +76,7 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 	switch {
 	case found.Reached:
 	case !r.Until.GTID.IsEmpty():
-		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
+		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` shows which transactions the binary logs contain")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
 	case r.end.complete.Before(r.Until.Time):
 		return r.errNotReached(m, found.Last)
@@ -90,5 +90,5 @@ func (r *Restore) errNotReached(m *Restored, last time.Time) error {
 	}
 	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
-		WithHint("give logs that reach further with --binlogs; or, if nothing was written after that or you accept the loss, omit --until (keep --binlogs with a named backup)")
+		WithHint("use --binlogs to give logs that reach further. If nothing was written after the logs end, or you accept losing it, omit --until (if you name a backup, still pass --binlogs)")
 }

@@ -18,6 +18,6 @@ func Advise(s *raftfsm.State, syncTime time.Duration) []api.Finding {
 	if !byMysqld || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < mysqlctl.SlowSync {
 		return nil
 	}
-	text := fmt.Sprintf("a sync takes %s on this host: commits are faster if the agents acknowledge them", syncTime.Round(10*time.Microsecond))
+	text := fmt.Sprintf("an fsync takes %s on this host: commits would be faster if the agents, instead of mysqld, sent the semisynchronous acknowledgements", syncTime.Round(10*time.Microsecond))
 	return []api.Finding{{Code: coded.CodeSlowSync, Text: text, Do: codes.Do(coded.CodeSlowSync, "")}}
 }

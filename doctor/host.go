@@ -36,7 +36,7 @@ func (h *Host) units() (out []finding) {
 		}
 		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts its own mysqld at every boot", do: "systemctl disable --now " + unit}
 		if _, ours := h.mysqld(); !ours {
-			f.do = "ha takeover, which disables it"
+			f.do = "run ha takeover, which disables this service"
 		}
 		if _, ours := h.mysqld(); ours && h.Agent && len(h.enabledUnits("ha.service")) > 0 { // disable the unit only if the agent will start mysqld at boot instead
 			f.fix = func(context.Context) (string, error) { return disable(name) }
@@ -54,7 +54,7 @@ func disable(link string) (string, error) {
 	if err := os.Remove(link); err != nil {
 		return "", err
 	}
-	return "it does not start at boot any more: " + link + " was removed", nil
+	return "the service does not start at boot any more: " + link + " was removed", nil
 }
 
 // managers reports other running programs that manage MySQL's primary or IP addresses.
@@ -66,7 +66,7 @@ func (h *Host) managers() (out []finding) {
 		if comm := strings.TrimSpace(string(text)); slices.Contains(known, comm) {
 			pid := filepath.Base(filepath.Dir(name))
 			out = append(out, finding{code: coded.CodeOtherManager, text: comm + " runs here (process " + pid + ")",
-				do: "if it manages this MySQL or its address, stop and disable it first: two managers undo each other's work"})
+				do: "if that program manages this MySQL server or its IP address, stop and disable the program first: two managers undo each other's work"})
 		}
 	}
 	return out
@@ -90,11 +90,11 @@ func (h *Host) running() []finding {
 	if pid == 0 || ours {
 		return nil
 	}
-	who, do := fmt.Sprintf("process %d", pid), "ha takeover puts it under the agent's control (docs/start/migrate.md)"
+	who, do := fmt.Sprintf("process %d", pid), "ha takeover puts this mysqld under the agent's control (docs/start/migrate.md)"
 	if unit := h.unitOf(pid); unit != "" {
 		who += ", started by " + unit
 	}
-	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), which no agent has started", do: do}}
+	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), and no agent has started it", do: do}}
 }
 
 // unitOf returns the systemd service that a process belongs to.
@@ -129,7 +129,7 @@ func (h *Host) appArmor() []finding {
 				return "", err
 			}
 			if out, err := exec.CommandContext(ctx, "apparmor_parser", "-r", h.path(profile)).CombinedOutput(); err != nil {
-				return "", fmt.Errorf("%s has `%s` now, but apparmor_parser -r %s: %w: %s", local, more, profile, err, bytes.TrimSpace(out))
+				return "", fmt.Errorf("%s now contains `%s`, but apparmor_parser -r %s failed: %w: %s", local, more, profile, err, bytes.TrimSpace(out))
 			}
 			return "`" + more + "` was added to " + local, nil
 		}}}
@@ -162,7 +162,7 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/reference/configuration.md explains why"})
+			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "no action is needed if you accept ha's value: docs/reference/configuration.md explains why ha sets it"})
 		}
 	}
 	return out

@@ -20,10 +20,10 @@ func (h *Host) process() (out []finding) {
 	pid, _ := h.mysqld()
 	files := h.openFiles(pid)
 	if files < fewFiles {
-		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld can open only %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
+		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld can open only %d files", files), do: "raise the open files limit with LimitNOFILE in the systemd unit, as ha.service does, or with ulimit -n"})
 	}
 	if !process.CanCloseSockets() {
-		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and clients not killed within a second stay connected"})
+		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): when this node stops being the primary, ha must disconnect each client with KILL, and any that it cannot kill within a second stay connected"})
 	}
 	if pid == 0 {
 		return out

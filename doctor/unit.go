@@ -34,7 +34,7 @@ func (h *Host) unitFile() (out []finding) {
 		}
 	}
 	if set["RuntimeDirectory"] != "" && !slices.Contains([]string{"yes", "restart"}, set["RuntimeDirectoryPreserve"]) {
-		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: every restart of the agent loses its lease, and with it the primary role",
+		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: whenever the agent restarts, it loses its lease, and its server stops being the primary",
 			do: "add that line under [Service], then: systemctl daemon-reload"})
 	}
 	if len(h.enabledUnits("ha.service")) > 0 && len(h.enabledUnits("ha-step-down.service")) == 0 {

@@ -23,7 +23,7 @@ type Meta struct {
 }
 
 // ErrMeta means that a Meta is invalid or too large.
-var ErrMeta = errors.New("gossip meta")
+var ErrMeta = errors.New("invalid gossip metadata")
 
 // Validate returns [ErrMeta] if m has no ID or exceeds 512 bytes.
 func (m Meta) Validate() error {

@@ -156,7 +156,7 @@ func (p *transport) awaitEntry(ctx context.Context, id raft.ServerID, index uint
 			return nil
 		}
 		if !wait.Sleep(ctx, 10*time.Millisecond) {
-			return fmt.Errorf("%s has not caught up: it does not get a vote yet", id)
+			return fmt.Errorf("%s has not caught up with the Raft log, so it cannot become a voter yet", id)
 		}
 	}
 }

@@ -177,7 +177,7 @@ func checkEntries(d *disk) (err error) {
 	}()
 	for _, key := range []string{keyTerm, keyVoteTerm, string(keyCommitted)} {
 		if value, err := d.Get([]byte(key)); err == nil && len(value) != 8 {
-			return fmt.Errorf("%q is not a number", key)
+			return fmt.Errorf("the value stored under the key %q is not a number", key)
 		}
 	}
 	first, err := d.FirstIndex()

@@ -82,10 +82,10 @@ func (s *store) checkMarks(cfg Config) error {
 	for _, f := range cfg.Marks {
 		b, err := readMark(f.Path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			cfg.Logger.Warn("a mark of the Raft store cannot be read", "path", f.Path, "err", err)
+			cfg.Logger.Warn("cannot read the file that records the Raft store's position", "path", f.Path, "err", err)
 		}
 		if m, ok := decodeMark(b); ok && m.id == cfg.ID && m.ahead(have) {
-			return fmt.Errorf("%w: it ends at %v, and %s records that this node had stored %v", ErrOldStore, have, f.Path, m)
+			return fmt.Errorf("%w: the store ends at %v, and %s records that this node had stored %v", ErrOldStore, have, f.Path, m)
 		}
 	}
 	return nil

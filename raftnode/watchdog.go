@@ -63,7 +63,7 @@ func (n *Node) checkDisk() bool {
 			return false
 		case <-bound.C:
 			if n.IsLeader() {
-				n.fatal(fmt.Errorf("the disk of %s did not write for %v", n.cfg.Dir, n.cfg.Timing.DiskBound))
+				n.fatal(fmt.Errorf("a test write to the disk of %s did not finish within %v", n.cfg.Dir, n.cfg.Timing.DiskBound))
 				return false
 			}
 			bound.Reset(n.cfg.Timing.DiskBound) // this node may become leader later
@@ -134,6 +134,6 @@ func (s *stuckTransfer) observe(err error, now time.Time) bool {
 
 func (n *Node) watchTransfer(err error) {
 	if n.stuck.observe(err, time.Now()) {
-		n.fatal(fmt.Errorf("commands are refused for over %v: Raft believes a leadership transfer is running", n.stuck.bound))
+		n.fatal(fmt.Errorf("a leadership transfer is stuck: Raft has refused all commands for over %v", n.stuck.bound))
 	}
 }

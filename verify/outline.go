@@ -17,7 +17,7 @@ import (
 const outlineTimeout = 5 * time.Second
 
 // ErrLate means that a replica did not answer in time, usually because it is far behind.
-var ErrLate = errors.New("it did not list its tables in time")
+var ErrLate = errors.New("the replica did not list its tables in time")
 
 // Outline compares the names of a replica's tables with the primary's. It reads no rows, so it is cheap
 // enough to repeat. lacks describes the schemas that are missing on the replica or have different tables

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrOtherNode means that a different node answers at the intended node's address.
-var ErrOtherNode = errors.New("another node answers at its address")
+var ErrOtherNode = errors.New("another node answers at the expected node's address")
 
 // CheckNode returns [ErrOtherNode] unless the peer of a connection from [Dial] is the given node. A
 // wiped host is a new node at the old address. Connections without TLS, used only in tests, pass.
@@ -19,7 +19,7 @@ func CheckNode(conn net.Conn, node string) error {
 	}
 	state := c.ConnectionState()
 	if is := PeerName(&state); is != node {
-		return fmt.Errorf("%w: %s, not %s", ErrOtherNode, is, node)
+		return fmt.Errorf("%w: found %s instead of %s", ErrOtherNode, is, node)
 	}
 	return nil
 }

@@ -158,7 +158,7 @@ func (s *Server) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // probably out of file descriptors, which may be temporary
-			s.log.Warn("accept", "err", err)
+			s.log.Warn("cannot accept a connection", "err", err)
 			if !wait.Sleep(s.ctx, 100*time.Millisecond) {
 				return
 			}

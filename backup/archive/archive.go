@@ -183,15 +183,15 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	lacks := have.Minus(executed)
 	safe, settled, _ := a.cfg.Safe()
 	if lost := lacks.Minus(safe); settled && !lost.IsEmpty() {
-		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds %s, which the cluster does not have", a.cfg.Dir, lost)
+		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds the transactions %s, which the cluster does not have", a.cfg.Dir, lost)
 	}
 	if gap := purged.Minus(have); !gap.IsEmpty() {
-		return have, coded.Coded(coded.CodeArchiveGap, "%s are not in the archive %s, and no longer in the server's binary logs", gap, a.cfg.Dir)
+		return have, coded.Coded(coded.CodeArchiveGap, "the transactions %s are not in the archive %s, and are no longer in the server's binary logs", gap, a.cfg.Dir)
 	}
 	if lacks.IsEmpty() {
 		return have, nil
 	}
-	return have, fmt.Errorf("the server has yet to apply %s, which are archived", lacks)
+	return have, fmt.Errorf("the server has not yet applied the transactions %s, which are already archived", lacks)
 }
 
 // event archives one event from the server.
@@ -265,7 +265,7 @@ func (a *Archive) hold(ctx context.Context, b *binlog.TxHeader) error {
 		select {
 		case <-changed:
 		case <-enough:
-			return fmt.Errorf("%s may still be lost", b)
+			return fmt.Errorf("transaction %s cannot be archived yet, because a failover could still lose it", b)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -100,10 +100,10 @@ func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.T
 		return reasons
 	}
 	if len(backup.Find(own, begin, binlog.Until{})) == 0 { // happens on a new host, or after the archive directory was moved away
-		reasons = append(reasons, "the archive begins after the last backup, so no later moment can be restored until there is a new one")
+		reasons = append(reasons, "the archive begins after the last backup, so point-in-time recovery is impossible until a new backup is taken")
 	}
 	if noneSince(unlogged) {
-		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later moment can be restored until there is a new backup")
+		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
 	}
 	return reasons
 }

@@ -128,7 +128,7 @@ func (k *Scheduler) round(ctx context.Context) {
 	if k.cfg.Store != nil && !k.copied && k.copy.ready() {
 		err := k.copyAll(ctx)
 		k.copied = err == nil
-		k.copy.done(ctx, err, k.cfg.Log, "backups not copied")
+		k.copy.done(ctx, err, k.cfg.Log, "backups not copied to the object store")
 	}
 	if k.cfg.Verify > 0 && !time.Now().Before(k.nextTry) && k.try.ready() {
 		k.try.done(ctx, k.testRestore(ctx), k.cfg.Log, "backup not verified")
@@ -375,10 +375,10 @@ func (k *Scheduler) Problems() []raftfsm.Problem {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "old backups or binary logs are not deleted: " + text})
 	}
 	if text := k.copy.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "backups are not copied: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "backups are not copied to the object store: " + text})
 	}
 	if text := k.logs.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied to the object store: " + text})
 	}
 	if text := k.overdue(time.Now()); text != "" {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: text})

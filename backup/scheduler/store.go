@@ -83,12 +83,12 @@ func (k *Scheduler) copyLogs(ctx context.Context) {
 		if err == nil && withTail {
 			tail = time.Now()
 		}
-		k.logs.done(ctx, err, k.cfg.Log, "binary logs not copied")
+		k.logs.done(ctx, err, k.cfg.Log, "binary logs not copied to the object store")
 	}
 }
 
 // errNotCopied stops pruning at a log that has not been uploaded.
-var errNotCopied = errors.New("not copied yet")
+var errNotCopied = errors.New("the binary log has not been copied to the object store yet")
 
 // copiedLogs is a local archive that removes only files that have been uploaded.
 type copiedLogs struct {

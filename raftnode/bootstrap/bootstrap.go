@@ -80,7 +80,7 @@ func Waiting(self Candidate, others []Candidate, silent []string) string {
 		case c.HasData && founder.Rank != RankTakesOver:
 			return c.Name + " has data: start its agent with --found to bootstrap the cluster from that data"
 		case c.Node != self.Node && !slices.Equal(c.Sees, list):
-			return c.Name + " does not reach the same hosts yet"
+			return c.Name + " does not reach the same hosts as this host yet"
 		}
 	}
 	switch {
