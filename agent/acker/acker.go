@@ -1,5 +1,5 @@
-// Package acker connects the two kinds of semi-sync acknowledgement without mysqld to the cluster: by a
-// witness (package witness) and by a replica's agent (package acks).
+// Package acker sets up the two ways in which an agent, instead of a mysqld, sends semi-sync
+// acknowledgements: on a witness (package witness) and on a replica (package acks).
 package acker
 
 import (
@@ -29,7 +29,7 @@ type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, 
 // acker supplies a witness.Log with values from the replicated state.
 type acker struct{ *component.Env }
 
-// witnessLog is the component of a witness that keeps the binary log. The node runs the log.
+// witnessLog is the agent component that stores the primary's binary log on a witness. node.Node runs the log.
 type witnessLog struct {
 	component.Defaults
 	log *witness.Log
@@ -109,8 +109,8 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 	return nil
 }
 
-// logMarks returns the directories that record how much of the log is durable. The mark in data_dir
-// survives a reboot; the mark in runtime_dir survives restoring data_dir from a copy.
+// logMarks returns the directories in which the agent records how much of its binary log is synced. The record
+// in data_dir survives a reboot, and the record in runtime_dir survives restoring data_dir from a backup.
 func (svc *acker) logMarks() []string { return []string{svc.Config.DataDir, svc.Config.RuntimeDir} }
 
 // heldByAll returns the transactions that every host with a mysqld is known to have.

@@ -25,12 +25,12 @@ import (
 )
 
 const (
-	// ownerFile holds the server_uuid of the data that the log belongs to.
+	// ownerFile holds the server_uuid of the mysqld for which the agent's log was written.
 	ownerFile = "beside"
 	// sourceFile names the source to which the agent acknowledges, so that the agent can resume
 	// after a crash.
 	sourceFile = "source"
-	// catchUpWait is how long a seal waits for mysqld to catch up with its agent.
+	// catchUpWait is how long SealReplica waits for mysqld to receive what its agent has already received.
 	catchUpWait = 10 * time.Millisecond
 	catchUpPoll = time.Millisecond
 )
@@ -50,16 +50,16 @@ type Config struct {
 	Account func() (user, password string)
 }
 
-// Server is a mysqld whose agent may acknowledge.
+// Server wraps a replica's mysqld so that the agent can send the semi-sync acknowledgements for it.
 type Server struct {
 	node.Mysqld
 	cfg Config
 	own *witness.Log
 	log *slog.Logger
 
-	lock orderLock // held while changing who acknowledges
+	lock orderLock // held while acknowledging is switched between the agent and mysqld
 
-	owner, source, lost, unsynced *stateFile // see the constants that name their files
+	owner, source, lost, unsynced *stateFile // see ownerFile, sourceFile, lostFile and unsyncedFile
 
 	executed  atomic.Pointer[gtid.Set] // mysqld's gtid_executed at the last poll
 	acking    atomic.Bool              // the agent is supposed to acknowledge
@@ -69,7 +69,7 @@ type Server struct {
 	failures  failures
 	logServer logServer
 
-	// Only Run uses these.
+	// The following fields are used only by Run, so they need no lock.
 	used       time.Time // when the log was last used or cleaned up
 	consistent time.Time // when the agent was last seen either in the ack set or not acknowledging
 }
@@ -80,7 +80,7 @@ type polledStatus struct {
 	at time.Time
 }
 
-// New opens the log.
+// New opens the agent's copy of the binary log and returns a Server that wraps c.Mysqld.
 func New(c Config) (*Server, error) {
 	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
@@ -100,7 +100,7 @@ func New(c Config) (*Server, error) {
 	if s.own, err = witness.Open(c.Log); err != nil {
 		return nil, err
 	}
-	s.acking.Store(s.source.text() != "") // resumes only while mysqld still receives from that source
+	s.acking.Store(s.source.text() != "") // a restarted agent resumes acknowledging only if mysqld still has that source
 	return s, nil
 }
 
@@ -117,7 +117,7 @@ func (s *Server) agentOnly(pos mysqlctl.Position) gtid.Set {
 	return has.Minus(pos.All())
 }
 
-// Position includes what the agent received.
+// Position returns mysqld's position. The received set includes the transactions that only the agent has.
 func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	pos, err := s.Mysqld.Position(ctx)
 	if err == nil {
@@ -126,7 +126,7 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	return pos, err
 }
 
-// Status includes what the agent received, and shows the replica as acknowledging if its agent does.
+// Status returns mysqld's status, with the agent's received transactions and acknowledgements counted as mysqld's.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	changes := s.lock.stepRunning()
 	st, err := s.Mysqld.Status(ctx)
@@ -147,7 +147,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return st, nil
 	}
 	var most time.Duration
-	if !st.ReplicaAckWanted { // else commits do not wait for the agent
+	if !st.ReplicaAckWanted { // if mysqld acknowledges too, delaying the agent would not slow the commits
 		most = s.cfg.TakeoverLimit()
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
@@ -177,8 +177,8 @@ func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStat
 	return &r
 }
 
-// Follow replicates from src. With ack, the agent acknowledges if the policy asks for it and the agent can.
-// If mysqld or the agent already acknowledges to src, it continues: Run switches without delaying commits.
+// Follow makes mysqld replicate from src. If ack is set, the agent acknowledges when the policy asks for that
+// and the agent is able to. Whichever of the two already acknowledges to src continues, until Run switches them.
 func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	defer s.lock.acquire()()
 	defer s.wake()
@@ -229,7 +229,7 @@ func (s *Server) mysqldAcksTo(src mysqlctl.Source) bool {
 	return st != nil && st.ReplicaAck && st.Replica != nil && st.Replica.SourceHost == src.Host && st.Replica.SourcePort == src.Port
 }
 
-// fallBack has mysqld acknowledge because the agent cannot.
+// fallBack makes mysqld send the acknowledgements, because the agent cannot.
 func (s *Server) fallBack(ctx context.Context, src mysqlctl.Source, why error) error {
 	if ctx.Err() != nil {
 		return why
@@ -244,9 +244,9 @@ func source(src mysqlctl.Source) raftfsm.Source {
 	return raftfsm.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password}
 }
 
-// prepareLog ensures that the log belongs to this server's data and continues from its position.
+// prepareLog resets the agent's log if it was written for another server_uuid or is behind mysqld.
 func (s *Server) prepareLog(ctx context.Context) error {
-	if err := s.own.Seal(); err != nil { // otherwise the log's position is not exact
+	if err := s.own.Seal(); err != nil { // the log's position is exact only while its receiver is stopped
 		return err
 	}
 	pos, err := s.Mysqld.Position(ctx)
@@ -269,7 +269,7 @@ func (s *Server) prepareLog(ctx context.Context) error {
 func (s *Server) enter(src mysqlctl.Source) {
 	s.acking.Store(true)
 	if err := s.source.set(address(src.Host, src.Port)); err != nil {
-		s.log.Debug("cannot record the source", "err", err)
+		s.log.Debug("cannot save the address of the source to which the agent acknowledges", "err", err)
 	}
 }
 
@@ -284,7 +284,7 @@ func (s *Server) stop() {
 	s.own.Stop()
 	s.throttle.release()
 	if err := s.source.clear(); err != nil {
-		s.log.Debug("cannot remove the source file", "err", err)
+		s.log.Debug("cannot remove the file that holds the address of the replication source", "err", err)
 	}
 }
 
@@ -338,7 +338,7 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 	return s.dropLog(ctx)
 }
 
-// dropLog restarts the log at the server's position.
+// dropLog empties the agent's log if it holds transactions that mysqld lacks.
 func (s *Server) dropLog(ctx context.Context) error {
 	pos, err := s.Mysqld.Position(ctx)
 	if err != nil || s.agentOnly(pos).IsEmpty() {
@@ -347,7 +347,7 @@ func (s *Server) dropLog(ctx context.Context) error {
 	return s.own.Reset(pos.Executed)
 }
 
-// OfflineReceived includes what the agent received.
+// OfflineReceived returns the transactions that a stopped mysqld or its agent has received.
 func (s *Server) OfflineReceived() (gtid.Set, error) {
 	set, err := s.Mysqld.OfflineReceived()
 	if err != nil {
@@ -357,7 +357,7 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 	return set.Union(s.agentOnly(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
 }
 
-// Start starts mysqld with neither it nor the agent acknowledging.
+// Start starts mysqld. Neither mysqld nor the agent sends acknowledgements afterwards.
 func (s *Server) Start(ctx context.Context) error {
 	defer s.lock.acquire()()
 	s.leave()

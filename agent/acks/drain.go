@@ -20,9 +20,9 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 	}
 	if missing := s.agentOnly(pos); !missing.IsEmpty() {
 		if err := s.fetchMissing(ctx, missing); err != nil {
-			return pos.Executed, fmt.Errorf("receive %s from the agent's own log: %w", missing, err)
+			return pos.Executed, fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
 		}
-	} else if s.logServer.end() { // an earlier attempt has finished meanwhile
+	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
 		if _, err := s.Mysqld.SealReplica(ctx); err != nil {
 			return pos.Executed, err
 		}
@@ -47,8 +47,8 @@ func (s *Server) fetchMissing(ctx context.Context, missing gtid.Set) error {
 	return nil
 }
 
-// logServer serves the log to the local mysqld. It outlives an order that times out, so that
-// the next order does not restart a large transaction from its first byte.
+// logServer serves the agent's log to the local mysqld. It keeps serving after an order times out, so that
+// the next order does not have to transfer a large transaction again from its first byte.
 type logServer struct {
 	mu   sync.Mutex
 	port int

@@ -15,15 +15,16 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// A handover between agent and mysqld has two steps. First both acknowledge, which the source counts
-// as one replica. The old acker stops only when the new acker has caught up. So the node
+// Acknowledging passes between the agent and mysqld in two steps. First both acknowledge, and the source
+// counts them as one replica. Then the previous sender stops, once the new sender has caught up. So the node
 // never leaves the ack set, and no commit waits for a backlog.
 const (
-	// maxCatchUpLag is how far the new acker may lag. It exceeds an idle source's heartbeat interval.
+	// maxCatchUpLag is how far the side that takes over acknowledging (the agent or mysqld) may lag behind
+	// the other side. It is longer than an idle source's heartbeat interval.
 	maxCatchUpLag = 600 * time.Millisecond
 	handoverPoll  = 10 * time.Millisecond
-	// yieldPause holds the agent's acknowledgements back while mysqld catches up. mysqld syncs
-	// each event, and would never reach an agent that lets writers go at full speed.
+	// yieldPause delays the agent's acknowledgements while mysqld catches up. mysqld syncs every
+	// event, so it would never catch up if the primary kept committing at full speed.
 	yieldPause = 300 * time.Millisecond
 	// connectTimeout is how long the agent may fail to connect to a source that mysqld can reach.
 	connectTimeout = 400 * time.Millisecond
@@ -32,7 +33,7 @@ const (
 	retryMax   = time.Minute
 )
 
-var errNotWanted = errors.New("the cluster's policy asks for it")
+var errNotWanted = errors.New("the cluster's policy is that mysqld sends the acknowledgements")
 
 // obstacle returns the reason why the agent must not acknowledge now, or nil.
 func (s *Server) obstacle() error {
@@ -64,8 +65,8 @@ func hitConnectionLimit(r *mysqlctl.ReplicaStatus) bool {
 	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
 }
 
-// acksFor reports whether this or the previous agent was ordered to acknowledge to mysqld's source.
-// A seal or an exclusion removes that record.
+// acksFor reports whether the agent was ordered, possibly before a restart, to acknowledge to mysqld's
+// current source. An order to seal or to leave the ack set cancels that earlier order.
 func (s *Server) acksFor(st *mysqlctl.Status) bool {
 	r := st.Replica
 	return s.acking.Load() && st.SuperReadOnly && r != nil && r.IOState != "No" && s.source.text() == address(r.SourceHost, r.SourcePort)
@@ -79,7 +80,7 @@ func (s *Server) sourceOf(r *mysqlctl.ReplicaStatus) mysqlctl.Source {
 	return src
 }
 
-// join starts the agent's receiver, and leaves mysqld as it is.
+// join connects the agent to mysqld's source and starts acknowledging, without changing mysqld's settings.
 func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 	src := s.sourceOf(st.Replica)
 	err := s.prepareLog(ctx)
@@ -87,7 +88,7 @@ func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 		s.enter(src)
 		err = s.own.Follow(ctx, source(src), true)
 	}
-	if err != nil && !s.lock.ordered() { // an order resets everything
+	if err != nil && !s.lock.ordered() { // if an order interrupted this step, the error does not count as a failure
 		s.failures.add(fmt.Errorf("the agent cannot receive from the source: %w", err))
 		s.wake()
 	}
@@ -172,8 +173,8 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 	return false
 }
 
-// catchesUp briefly waits for reached. It fails while a long transaction is in transit,
-// because agent and mysqld may have received very different amounts of it.
+// catchesUp waits briefly for reached to return true. It returns false while a large transaction is arriving,
+// because the agent and mysqld may have received very different amounts of that transaction.
 func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 	return waitBriefly(ctx, func() bool {
 		_, long := s.own.Activity()
@@ -181,11 +182,11 @@ func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 	})
 }
 
-// overlap waits until the source sends to the new acker; silence returns the time since it last did.
-// A source notices a new acker when an old one replies or disconnects, or else after a second.
-// If the old acker left first, commits would wait for that second.
+// overlap waits until the source sends data to the side (agent or mysqld) that takes over acknowledging.
+// silence returns the time since that side last received data. A source can take a second to notice a new
+// semi-sync connection, so commits would wait that long if the other side disconnected first.
 func overlap(ctx context.Context, silence func() time.Duration) bool {
-	silence() // the first call counts older traffic as new
+	silence() // discard the first reading, which can count older traffic as new
 	began := time.Now()
 	return waitBriefly(ctx, func() bool { since := time.Since(began); return silence() < since })
 }
@@ -221,7 +222,7 @@ func (s *Server) reportObstacle(st *mysqlctl.Status) {
 	}
 }
 
-// failures spaces out the agent's attempts to acknowledge.
+// failures records why the agent could not acknowledge, and increases the delay before each new attempt.
 type failures struct {
 	mu    sync.Mutex
 	err   error

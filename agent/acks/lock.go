@@ -5,12 +5,13 @@ import (
 	"sync"
 )
 
-// orderLock serializes changes of who acknowledges. Orders take priority and cancel the agent's own steps.
+// orderLock serializes switching acknowledgements between the agent and mysqld. An order from the
+// coordinator has priority, and cancels any step that the agent began by itself.
 type orderLock struct {
 	busy sync.Mutex
 
 	mu     sync.Mutex
-	orders int // holding or waiting for the lock
+	orders int // number of orders that hold or wait for the lock
 	cancel context.CancelFunc
 }
 
@@ -38,7 +39,7 @@ func (t *orderLock) ordered() bool {
 	return t.orders > 0
 }
 
-// stepRunning reports whether one of the agent's own steps is running.
+// stepRunning reports whether a function passed to tryStep is running.
 func (t *orderLock) stepRunning() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,7 +55,7 @@ func (t *orderLock) tryStep(ctx context.Context, f func(ctx context.Context)) {
 		t.mu.Unlock()
 		return
 	}
-	t.busy.Lock() // does not block: only orders hold it for long, and there is none
+	t.busy.Lock() // does not block: no order holds or waits for the lock
 	t.cancel = cancel
 	t.mu.Unlock()
 	defer func() {

@@ -7,8 +7,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// lostFile exists from when the log is found damaged until the node has received everything again.
-// Meanwhile the node may lack rows that its agent acknowledged, and must not report its position.
+// lostFile is created when the agent's log is found damaged, and removed when the node has received all
+// transactions again. Until then the node may lack rows that it acknowledged, so it refuses to be sealed.
 const lostFile = "lost"
 
 var errLost = coded.Refused(coded.CodeLogLost, "the agent's log of acknowledged transactions is damaged")
@@ -26,7 +26,7 @@ func (s *Server) recovered(st *mysqlctl.Status) bool {
 	return s.own.CaughtUp() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
 }
 
-// receiveAgain fills the new log without acknowledging.
+// receiveAgain refills the agent's log from the source after damage, without sending acknowledgements.
 func (s *Server) receiveAgain(ctx context.Context, st *mysqlctl.Status) {
 	err := s.prepareLog(ctx)
 	if err == nil {

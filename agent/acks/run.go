@@ -13,10 +13,11 @@ const (
 	maxStatusAge = time.Second
 	// idleAfter is how long a log is unused before it is emptied or repaired.
 	idleAfter = 5 * time.Second
-	// dismissedAfter is how long the state must show the node outside the ack set. The order to
-	// acknowledge may arrive before the Raft entry that adds the node.
+	// dismissedAfter is how long the replicated state must show the node outside the ack set before the agent
+	// stops acknowledging. The order to acknowledge may arrive before the Raft entry that adds the node.
 	dismissedAfter = time.Second
-	// stepTimeout is the timeout for one step of a handover, shutdownTimeout for all steps at shutdown.
+	// stepTimeout limits one step of switching acknowledgements between the agent and mysqld.
+	// shutdownTimeout limits all such steps together when the agent stops.
 	stepTimeout     = 10 * time.Second
 	shutdownTimeout = 8 * time.Second
 	// stepGrace is how long a running step may continue at shutdown.
@@ -87,7 +88,7 @@ func (s *Server) handBackAtShutdown(ctx context.Context) {
 	}
 }
 
-// runNextStep runs the next step, if one is due.
+// runNextStep takes the next action, if any is due, to maintain the agent's log or to switch who acknowledges.
 func (s *Server) runNextStep(ctx context.Context) {
 	if from, _ := s.own.Receives(); from != nil {
 		s.used = time.Now()
@@ -106,7 +107,7 @@ func (s *Server) runNextStep(ctx context.Context) {
 		return
 	}
 	if s.lost.present() && s.recovered(&seen.Status) {
-		_ = s.lost.clear() // if the file stays, the next agent checks again
+		_ = s.lost.clear() // if the file cannot be removed, the agent repeats this check after its restart
 	}
 	if s.next(&seen.Status) != nil {
 		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
@@ -172,8 +173,8 @@ func (s *Server) stillNeeded(st *mysqlctl.Status) bool {
 	return s.owner.text() == st.ServerUUID && !st.Executed.Contains(has)
 }
 
-// cleanUp empties a log that is not needed, so that damage to it costs nothing, and retries after a
-// write failure.
+// cleanUp empties the agent's log if mysqld needs none of it, so that later damage to the files is harmless.
+// It also tries to make the log writable again after a write error.
 func (s *Server) cleanUp(_ context.Context, st *mysqlctl.Status) {
 	s.used = time.Now()
 	var err error

@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// fastSync is the sync latency below which the agent gains little over mysqld.
+	// fastSync is the fsync latency below which acknowledging by the agent is hardly faster than by mysqld.
 	fastSync = 400 * time.Microsecond
-	// minSwitchInterval is the minimum time between switches: each briefly interrupts acknowledgements on this host.
+	// minSwitchInterval is the minimum time between two switches between the agent and mysqld, because each
+	// switch briefly interrupts this host's acknowledgements.
 	minSwitchInterval = 10 * time.Minute
 )
 

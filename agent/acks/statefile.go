@@ -19,8 +19,8 @@ const (
 	syncTimeout = 2 * time.Second
 )
 
-// stateFile is a small file in the log's directory that keeps a value across agent restarts. The value
-// is cached, and writes time out: mysqld must be able to take over when that disk hangs.
+// stateFile is a small file that keeps a value across agent restarts. The value is cached and writes time
+// out, so that acknowledging can still be passed to mysqld when the agent's disk hangs.
 type stateFile struct {
 	path    string
 	durable bool // the file is synced when it is written
@@ -30,7 +30,7 @@ type stateFile struct {
 	mu      sync.Mutex
 	value   stateValue
 	stored  bool // the file matches value
-	pending int  // changes that have not returned
+	pending int  // number of writes that have not finished
 }
 
 type stateValue struct {

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// throttleFrom is the fraction of the takeover limit at which delaying starts.
+	// throttleFrom is the fraction of max_takeover that the backlog must reach before acknowledgements are delayed.
 	throttleFrom = 0.25
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
-	// blockedAfter is how long an applier may finish no transaction and still count as moving.
+	// blockedAfter is how long the applier may go without finishing a transaction before it counts as blocked.
 	blockedAfter = 2 * time.Second
-	// shownPause is the shortest pause that is reported.
+	// shownPause is the shortest delay of acknowledgements that is reported as a problem.
 	shownPause = 5 * time.Millisecond
-	// yieldFor is how long a call of yield lasts.
+	// yieldFor is how long the agent delays its acknowledgements to let mysqld catch up.
 	yieldFor = 2 * time.Second
 )
 
@@ -33,7 +33,7 @@ type throttle struct {
 	executed uint64
 	moved    time.Time // when the applier last finished a transaction or was idle
 	pause    time.Duration
-	yields   time.Time // until then mysqld is given time to catch up with the agent
+	yields   time.Time // until this time, acknowledgements are delayed so that mysqld can catch up
 }
 
 func (p *throttle) delay() time.Duration {
@@ -45,14 +45,14 @@ func (p *throttle) delay() time.Duration {
 	return p.pause
 }
 
-// yield slows writers for a moment, while mysqld takes over from the agent.
+// yield delays acknowledgements for yieldFor, which slows the primary's commits while mysqld catches up.
 func (p *throttle) yield(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.yields = now.Add(yieldFor)
 }
 
-// release ends every pause.
+// release stops delaying acknowledgements.
 func (p *throttle) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

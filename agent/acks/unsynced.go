@@ -6,8 +6,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// unsyncedFile exists while the relay logs may hold unsynced data because the agent acknowledges.
-// After a power loss they can have holes, which would block the applier forever.
+// unsyncedFile exists while mysqld may not have synced its relay logs, which is the case when the agent
+// acknowledges. After a power loss such relay logs can have gaps, which would block the applier forever.
 const unsyncedFile = "relay-logs-unsynced"
 
 // relaySynced records that all relay logs are synced because mysqld acknowledges.
@@ -17,8 +17,8 @@ func (s *Server) relaySynced() {
 	}
 }
 
-// dropUnsynced discards relay logs that may have holes after mysqld starts. The agent's log has
-// every acknowledged transaction in them.
+// dropUnsynced runs after mysqld has started, and discards relay logs that a power loss may have damaged.
+// It does so only if the agent's log has all their unapplied transactions.
 func (s *Server) dropUnsynced(ctx context.Context) error {
 	if !s.unsynced.present() {
 		return nil

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// tickEvery is the interval between decisions while work is pending. Otherwise it is [wait.Beat].
+	// tickEvery is the interval between decisions while work is pending. When idle, the interval is [wait.Beat].
 	tickEvery = 100 * time.Millisecond
 	// renewEvery is how often a primary's lease is renewed. Each renewal needs an answer from a majority.
 	renewEvery = 500 * time.Millisecond
@@ -26,8 +26,8 @@ const (
 	// votersEvery is how often the Raft configuration is checked.
 	votersEvery   = time.Second
 	commitTimeout = 5 * time.Second
-	// proofValidFor is how long a commit or a verification proves leadership well enough to send
-	// orders. Agents check the token anyway.
+	// proofValidFor is how long the coordinator may send orders after a majority last confirmed its
+	// leadership. This need not be exact, because agents reject orders with a stale token.
 	proofValidFor = 500 * time.Millisecond
 )
 
@@ -35,8 +35,8 @@ const (
 type group interface {
 	Apply(ctx context.Context, cmd []byte) (index uint64, resp any, err error)
 	Barrier(ctx context.Context) error
-	VerifyLeader(ctx context.Context) error // asks a majority at once
-	Leads(ctx context.Context) error        // waits for the next heartbeats
+	VerifyLeader(ctx context.Context) error // asks a majority at once to confirm the leadership
+	Leads(ctx context.Context) error        // confirms the leadership with the next regular heartbeats
 	LastIndex() uint64
 	TransferLeadership(ctx context.Context, id, addr string) error
 }
@@ -51,7 +51,8 @@ type Config struct {
 	Order         func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
 	Answers       func(context.Context, raftfsm.Member) bool // whether the member's agent answers an identity request
 	RequestReport func(context.Context, raftfsm.Member)      // asks the member's agent to report at once
-	// FindDuplicate returns the address, other than now, of a live agent that has the member's ID, or "".
+	// FindDuplicate looks for a running agent that uses m's node ID at an address other than the argument
+	// now. It returns that agent's address, or "".
 	FindDuplicate func(ctx context.Context, m raftfsm.Member, now string) string
 	Log           *slog.Logger
 	Now           func() time.Time
@@ -68,9 +69,9 @@ type Coordinator struct {
 
 	mu       sync.Mutex
 	seen     *raftfsm.Observations // nil while this node does not lead
-	began    time.Time             // zero point of the observations' clock
+	began    time.Time             // when this node began to coordinate; the times in seen count from here
 	activity string
-	subject  raftfsm.NodeID // the member that doing is about
+	subject  raftfsm.NodeID // the member that activity is about
 	tracker  outageTracker
 	proven   time.Time // when leadership was last proven
 	renewed  time.Time // when the primary's lease was last renewed
@@ -87,7 +88,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	err := c.Raft.Barrier(bctx) // afterwards the state includes everything that earlier leaders committed
 	cancel()
 	if err != nil {
-		c.Log.Warn("cannot coordinate yet", "op", "barrier", "err", err)
+		c.Log.Warn("this node is the Raft leader but cannot act as the coordinator yet", "op", "barrier", "err", err)
 		return
 	}
 	first := c.FSM.State()
@@ -129,12 +130,12 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	}
 }
 
-// wake triggers a decision.
+// wake makes the coordinator's loop decide at once, without waiting for its timer.
 func (c *Coordinator) wake() {
 	wait.Signal(c.kick)
 }
 
-// Snapshot returns the state, the current view, and whether this node is leading.
+// Snapshot returns the replicated state, the coordinator's view of the nodes, and whether this node is the coordinator.
 func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	s := c.FSM.State()
 	servers := c.Servers()
@@ -147,7 +148,7 @@ func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	v := c.seen.View(&s, servers)
 	for i := range v.Nodes {
 		if hasFullRaftDisk(v.Nodes[i].Report) {
-			v.Nodes[i].Voter = false // it votes, but cannot take over coordination
+			v.Nodes[i].Voter = false // a node with a full disk still votes, but cannot become the coordinator
 		}
 	}
 	return s, v, true
@@ -239,8 +240,8 @@ func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 // errLevel rejects a command that an older agent would not understand.
 var errLevel = errors.New("not supported until all agents are upgraded")
 
-// Apply commits one command. dropped is the reason if it changed nothing. After an error the command
-// may still be committed.
+// Apply commits one command through Raft. If the state machine ignored the command, dropped says why.
+// The command may have been committed even if Apply returns an error.
 func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uint64, dropped string, err error) {
 	began := c.Now()
 	cmd.At = began.UnixMilli()
@@ -266,7 +267,7 @@ func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uin
 	c.mu.Unlock()
 	c.reached("committed " + string(cmd.Kind))
 	if r, _ := resp.(raftfsm.Result); r.Dropped != "" {
-		c.Log.Debug("dropped", "cmd", cmd.Kind, "index", index, "why", r.Dropped)
+		c.Log.Debug("a committed command had no effect", "cmd", cmd.Kind, "index", index, "why", r.Dropped)
 		return index, r.Dropped, nil
 	}
 	c.announce(cmd, index)
@@ -321,7 +322,7 @@ func (c *Coordinator) setActivity(s raftfsm.State, why string, subject raftfsm.N
 	c.activity, c.subject = why, subject
 	c.mu.Unlock()
 	if changed && why != "" {
-		c.Log.Debug("waiting", "epoch", s.Epoch, "phase", s.Phase, "why", why)
+		c.Log.Debug("the coordinator is waiting", "epoch", s.Epoch, "phase", s.Phase, "why", why)
 	}
 }
 
@@ -364,7 +365,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		c.tracker.sealSent = c.Now()
 	}
 	c.mu.Unlock()
-	c.Log.Debug("order", "op", o.Op, "to", o.To, "token", o.Token.String())
+	c.Log.Debug("sending an order", "op", o.Op, "to", o.To, "token", o.Token.String())
 	c.reached("sending " + string(o.Op))
 	c.orderWG.Add(1)
 	go func() {
@@ -378,7 +379,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		}
 		took := c.Now().Sub(began)
 		c.reached("answered " + string(o.Op))
-		c.Log.Debug("answer", "op", o.Op, "to", o.To, "token", o.Token.String(), "ok", a.OK, "code", a.Code, "err", a.Err, "took", took)
+		c.Log.Debug("an order has finished", "op", o.Op, "to", o.To, "token", o.Token.String(), "ok", a.OK, "code", a.Code, "err", a.Err, "took", took)
 		c.mu.Lock()
 		if c.seen != nil {
 			c.seen.Tick(c.Now().Sub(c.began))
@@ -422,7 +423,7 @@ func (c *Coordinator) adjustVoters(ctx context.Context) bool {
 // ErrNotCoordinator is returned by a node that is not the coordinator.
 var ErrNotCoordinator = errors.New("not the coordinator")
 
-// Report records a node's report and returns its grant.
+// Report records a node's report and returns the reply, which includes the lease if the node is the primary.
 func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfsm.Grant, error) {
 	r := &report
 	c.mu.Lock()

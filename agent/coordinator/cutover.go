@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Cutover records that the external source is closed, after which the cluster has its own primary.
-// A repeated request succeeds with Already set.
+// Cutover records that the external source of a migration no longer accepts writes, so that a member can
+// become the primary. A repeated request succeeds with Already set.
 func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -19,7 +19,7 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 			return nil, raftfsm.Refusal{}, nil
 		}
 		if m, ok := raftfsm.MemberAhead(s, v, in.Node, in.Floor); in.Off && ok {
-			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received transactions that " + b.Name + " lacks: it will take over within seconds"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received transactions that " + b.Name + " lacks, and will take over within seconds"}, nil
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
 		return &cmd, raftfsm.Refusal{}, nil
@@ -28,9 +28,8 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 	return b, err
 }
 
-// HandBack starts closing the primary's epoch, so that the external source that the cluster took over from
-// can accept writes again. On success the cluster has no primary, or soon will have none, and that
-// source may be made writable.
+// HandBack begins to reverse a cutover by closing the primary's epoch. If it succeeds, the cluster has no
+// primary or will soon have none, and the original external source may be made writable again.
 func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -44,7 +43,7 @@ func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun
 		case s.FormerExternal == nil || s.Primary != in.Node:
 			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "this node is not the primary, or the cluster was not migrated from an external source"}, nil
 		case s.Phase != raftfsm.PhaseSettled || s.Request != nil || s.Intent != nil:
-			return nil, raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another change is under way"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another change of the cluster is under way"}, nil
 		}
 		return &raftfsm.Command{Kind: raftfsm.CmdHandBack}, raftfsm.Refusal{}, nil
 	})

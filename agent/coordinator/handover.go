@@ -25,7 +25,7 @@ func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {
 	return to
 }
 
-// Handover gives coordination to another node.
+// Handover transfers the Raft leadership, and with it the coordinator's role, to another node.
 func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.NodeID, why string) {
 	m, ok := s.Member(to)
 	if !ok {
@@ -39,7 +39,7 @@ func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.
 	}
 }
 
-// resign hands coordination over because this node is leaving.
+// resign transfers the Raft leadership to another voter, because this node is being removed from the cluster.
 func (c *Coordinator) resign(ctx context.Context) {
 	s, v, leading := c.Snapshot()
 	if !leading {

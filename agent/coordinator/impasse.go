@@ -9,8 +9,8 @@ import (
 	"ha/status"
 )
 
-// planImpasse corrects the plan of a failover that is blocked although enough agents answer. It
-// names the loss, or refuses a request that could not be carried out.
+// planImpasse handles a failover request that cannot be completed without data loss, although enough agents
+// answer. It adds the expected loss to the plan in b, or refuses the request.
 func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Begun) raftfsm.Refusal {
 	if r.Kind != raftfsm.RequestFailover || b.Loss != "" {
 		return raftfsm.Refusal{}
@@ -18,7 +18,7 @@ func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Be
 	im, blocked := raftfsm.FindImpasse(s, v, r.Target)
 	if !blocked {
 		if why := raftfsm.IncompleteSuccessor(s, v, r.Target); why != "" && r.AllowLoss {
-			b.Loss = "what the new primary lacks: " + why
+			b.Loss = "the transactions that the new primary lacks: " + why
 		}
 		return raftfsm.Refusal{}
 	}
@@ -30,7 +30,7 @@ func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Be
 	case im.Successor == "":
 		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice}
 	case !r.AllowLoss:
-		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice + ", or accept a loss with --allow-data-loss"}
+		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice + ", or accept data loss with --allow-data-loss"}
 	}
 	successor := s.Name(im.Successor)
 	b.Plan = []string{

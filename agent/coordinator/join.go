@@ -34,7 +34,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
 			return reply
 		}
-		return api.JoinReply{Err: "a dead node with the same name or address was removed; joining"} // the node retries at once
+		return api.JoinReply{Err: "a dead node with the same name or address was removed; the join will be retried"} // the node retries at once
 	}
 	if old, known := s.Member(m.ID); known {
 		if m = m.WithRecorded(old); m == old {
@@ -48,7 +48,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	}
 	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
 	if req.Level < raftfsm.LevelCurrent {
-		cmd.On = s.Version // the level may be raised at this moment
+		cmd.On = s.Version // drop the command if the state changes first: the cluster's feature level may be raised
 	}
 	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && cmd.On != 0 {
 		return api.JoinReply{Err: "the join was not committed; try again"}
@@ -81,19 +81,19 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 		return api.JoinReply{Refused: true, Code: coded.CodeNameTaken,
 			Err: "a live node at " + old.Address + " is called " + old.Name}, false
 	case n.Report != nil && n.Age <= s.Policy.DeadAfter:
-		return api.JoinReply{Err: old.Name + " at " + old.Address + " was alive a moment ago"}, false
+		return api.JoinReply{Err: old.Name + " at " + old.Address + " has the same name or address as this node, and was alive a moment ago"}, false
 	case v.Leading <= s.Policy.DeadAfter:
-		return api.JoinReply{Err: "not yet known whether " + old.Name + " at " + old.Address + " is alive"}, false
+		return api.JoinReply{Err: "the coordinator does not know yet whether " + old.Name + " at " + old.Address + " is alive"}, false
 	case old.ID == s.Primary || acker:
 		return api.JoinReply{Err: old.Name + " is down but is still the primary or in the ack set"}, false
 	}
 	if err := c.stillSeen(&s, &v, old); err != nil {
-		return api.JoinReply{Err: err.Error()}, false // it may still acknowledge
+		return api.JoinReply{Err: err.Error()}, false // the old member's mysqld may still be acknowledging commits
 	}
 	return api.JoinReply{}, c.commit(ctx, []raftfsm.Command{{Kind: raftfsm.CmdRemoveMember, Node: old.ID, On: s.Version}})
 }
 
-// refuseRemoved answers a node that does not know that it was removed.
+// refuseRemoved rejects the join request of a node that has been removed from the cluster.
 func refuseRemoved(name string) api.JoinReply {
 	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
 }

@@ -48,8 +48,8 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 	return b, err
 }
 
-// beingReplaced refuses a request about the last primary while it has no successor, and no
-// switchover is possible.
+// beingReplaced returns the error for a request about the former primary during a failover, when there is
+// no new primary yet and a switchover is not possible.
 func beingReplaced(m raftfsm.Member) error {
 	return coded.Refused(coded.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
 		WithHint("try again when there is a new primary; `ha status` shows what the failover waits for")

@@ -12,15 +12,16 @@ import (
 type outageTracker struct {
 	primary    raftfsm.NodeID
 	known      time.Time // when this coordinator learned of the primary
-	alive      time.Time // its last sign of life, to the coordinator or a replica; zero if unknown
-	lost       time.Time // when its server stopped accepting writes; zero while it accepts them
-	diskFailed time.Time // when its disk developed a problem that causes a failover
-	// closed is the epoch whose closing began the outage. downBefore is how long its primary was already down.
+	alive      time.Time // when the coordinator or a replica last heard from the primary; zero if unknown
+	lost       time.Time // when the primary stopped accepting writes; zero while it accepts them
+	diskFailed time.Time // when the primary's disk developed a problem that causes a failover
+	// closed is the epoch whose closing began the failover or switchover. downBefore is how long that
+	// epoch's primary had already been down by then.
 	closed     uint64
 	downBefore time.Duration
 	// sealSent is when the primary was last ordered to seal for a switchover. It accepted writes until then.
 	sealSent time.Time
-	steps    []step // since the last epoch was closed
+	steps    []step // steps completed since the last epoch was closed
 }
 
 // step is a completed step of a failover or switchover.
@@ -68,20 +69,20 @@ func (g *outageTracker) markAlive(at time.Time) {
 }
 
 const (
-	// maxSignGap is the longest normal gap between a primary's signs of life. A longer one is part of
-	// the outage.
+	// maxSignGap is the longest time that a healthy primary sends nothing. A longer silence counts as
+	// part of the write outage.
 	maxSignGap = 300 * time.Millisecond
-	// maxSilence is the longest silence of a source that is a real measurement. Replicas report a
-	// longer one if they have never received anything from it.
+	// maxSilence separates real values of a replica's Silence field from the much larger value that
+	// means that the replica has never received anything from its source.
 	maxSilence = 30 * 24 * time.Hour
 )
 
-// reported records a report from any node.
+// reported updates the times at which the primary was last alive and writable, from any node's report.
 func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.Time) {
 	g.setPrimary(s.Primary, now)
 	if r.Node != s.Primary {
-		// Replicas still receive from a primary whose agent is dead. They also know when a primary fell
-		// silent that died together with the previous coordinator.
+		// A replica's report shows when the primary's mysqld last sent data. That helps if the primary's
+		// agent is dead, or if the primary failed together with the previous coordinator.
 		if c := r.Replica; c != nil && !r.GrantOnly && r.Mysqld == raftfsm.MysqldRunning && c.SourceUUID == s.PrimaryUUID && c.Silence < maxSilence {
 			g.markAlive(now.Add(-c.Silence))
 		}
@@ -110,7 +111,7 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 	g.setPrimary(s.Primary, now)
 	if first := firstClosing(s); first >= 0 && s.Events[first].Epoch < s.Epoch {
 		g.sealSent = time.Time{}
-		return // this epoch's primary never settled, so the outage continues
+		return // the new primary failed before its promotion was complete, so the same outage continues
 	}
 	g.closed, g.downBefore, g.sealSent, g.steps = s.Epoch, 0, time.Time{}, nil
 	last, usual := g.alive, maxSignGap
@@ -130,8 +131,8 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 	}
 }
 
-// firstClosing returns the position of the event that began the change of the primary that is under
-// way or has just ended, or -1. A change spans several epochs if a promoted server fails.
+// firstClosing returns the index in s.Events of the event that began the current or just completed change
+// of primary, or -1. One change spans several epochs if a newly promoted server fails.
 func firstClosing(s *raftfsm.State) int {
 	first := -1
 	for i, e := range slices.Backward(s.Events) {
@@ -145,8 +146,8 @@ func firstClosing(s *raftfsm.State) int {
 	return first
 }
 
-// outage returns how long writes were unavailable until the primary of s settled, and whether the change
-// was a switchover. It takes the start from the events, because another coordinator may have begun it.
+// outage returns how long writes were unavailable during the change to the current primary, and whether that
+// was a switchover. The start time comes from the events, because another coordinator may have begun the change.
 // ok is false for a cluster's first primary.
 func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Duration, switchover, ok bool) {
 	first := firstClosing(s)
@@ -170,10 +171,10 @@ func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Durat
 	return took, switchover, true
 }
 
-// levelOutage is the state level from which events include the length of the outage.
+// levelOutage is the first version of the replicated state whose events include the length of a write outage.
 const levelOutage = 2
 
-// outageOf returns the length and the steps of the outage that ends as the primary of s settles, or 0
+// outageOf returns the length and the steps of the write outage that the current promotion ends, or 0
 // if they are unknown.
 func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) (time.Duration, []raftfsm.Step) {
 	c.mu.Lock()
@@ -199,7 +200,7 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 		now := c.Now()
 		c.tracker.setPrimary(s.Primary, now)
 		if p := v.Node(s.Primary); p.Report != nil {
-			c.tracker.markAlive(now.Add(-p.Age)) // it includes Raft's heartbeats, which are more frequent than reports
+			c.tracker.markAlive(now.Add(-p.Age)) // Age also counts Raft heartbeats, which are more frequent than reports
 		}
 		c.tracker.closing(&s, now)
 		return

@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Outcome returns the result of the request recorded at index: the first primary that settled after it,
-// or why it was abandoned. target is the requested primary, or "" for any but the previous one.
+// Outcome returns the result of the switchover or failover request at Raft index index: the new primary, or why
+// the request was abandoned. target is the requested primary, or "" if any other node is acceptable.
 func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string) api.Outcome {
 	o := api.Outcome{Doing: doing, Events: []raftfsm.Event{}, Primary: s.Name(s.Primary), Epoch: s.Epoch}
 	first := slices.IndexFunc(s.Events, func(e raftfsm.Event) bool { return e.Index >= index })
@@ -29,7 +29,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 	}
 	o.Events = append(o.Events, s.Events[first+1:]...)
-	lost := "" // what the promotion may have lost
+	lost := "" // describes the data that the promotion may have lost
 	for _, e := range o.Events {
 		o.TookMS = max(e.At-s.Events[first].At, 0)
 		end := func(exit int, code, text, next string) api.Outcome {
@@ -41,7 +41,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			return end(coded.ExitBusy, coded.CodeBlocked, e.Text, "nothing has changed; end the blocking sessions, or let ha kill them: ha switchover --end-blockers")
 		case raftfsm.CmdRequest:
 			if !e.EndsRequest() {
-				continue // a new request replaced it, for example to accept a loss
+				continue // a newer request, such as one with --allow-data-loss, replaced this request
 			}
 			return end(coded.ExitFailed, coded.CodeGivenUp, e.Text, "nothing has changed; `ha status` shows the state of the nodes")
 		case raftfsm.CmdPromote:

@@ -7,9 +7,9 @@ import (
 	"ha/status"
 )
 
-// Reader chooses the replica for the reader address: the current holder while it is healthy, otherwise the
-// one with the least lag in whole seconds, then the lowest ID. It returns "" if no replica qualifies or
-// has such an address configured.
+// Reader chooses the replica that gets the read-only virtual IP. The current holder keeps the address while it
+// is healthy. Otherwise the replica with the least lag in whole seconds wins, then the lowest ID. Reader
+// returns "" if no healthy replica has such an address configured.
 func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 	var best raftfsm.NodeID
 	var least time.Duration
@@ -30,8 +30,8 @@ func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 	return best
 }
 
-// mayRead reports whether a replica is as up to date as an acker must be. A replica that is connected
-// but receives nothing does not know its lag.
+// mayRead reports whether a replica is current enough to serve reads: it receives from the primary, and its lag
+// is within MaxAckerLag. The lag alone is not enough, because a replica that receives nothing shows no lag.
 func mayRead(s *raftfsm.State, n *raftfsm.NodeView) bool {
 	return n.Report != nil && n.Age <= s.Policy.DeadAfter && Reads(s, n.ID, n.Report) && n.Report.Replica.Lag <= s.Policy.MaxAckerLag
 }

@@ -27,7 +27,7 @@ func (c *Coordinator) AskRebuild(ctx context.Context, in api.AskRebuild) (api.Re
 		}
 		b = api.RebuildBegun{Node: to.ID, Name: to.Name, Seen: s.LastEvent(), Choice: []string{}, Plan: []string{}}
 		if old, ok := s.RebuildRequest(to.ID); ok && in.Seen != 0 && old.Index > in.Seen && old.By == in.By {
-			b.Index = old.Index // the first answer was lost
+			b.Index = old.Index // the client is retrying a request that is already recorded
 			return nil, raftfsm.Refusal{}, nil
 		}
 		request, cands, no := raftfsm.PlanRebuild(s, v, request)
@@ -77,14 +77,14 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 		}
 	}
 	add("the data of %s is copied to %s%s, %s%s", donor, name, by, where, slow)
-	add("mysqld on %s is stopped, the copy is renamed into place, and mysqld is started with a new server_uuid", name)
-	add("it replicates from %s and acknowledges again", s.Name(s.Primary))
+	add("mysqld on %s is stopped, the copied data replaces its data directory, and mysqld is started with a new server_uuid", name)
+	add("the rebuilt node replicates from %s and acknowledges commits again", s.Name(s.Primary))
 	switch {
 	case w.InPlace:
 	case s.Policy.RebuildKeepOld:
-		add("its old data is kept until the next rebuild (rebuild_keep_old)")
+		add("the node's old data is kept until the next rebuild (rebuild_keep_old)")
 	default:
-		add("its old data is removed once the copy contains all of it; data that no other node has is kept")
+		add("the node's old data is removed once the new data contains all its transactions; data that no other node has is kept")
 	}
 	return plan
 }

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// retryCount and retryPause control retries after a transient refusal. The total is longer than a
-	// former primary takes to follow and catch up, and shorter than a client's timeout.
+	// retryCount and retryPause control how a request is retried after a temporary refusal. The retries last
+	// longer than a former primary needs to become a current replica, but less than the client's timeout.
 	retryCount = int((mysqlctl.MaxFollowDelay + catchUpTime) / retryPause)
 	retryPause = 100 * time.Millisecond
-	// catchUpTime is how long a former primary may need to catch up once it follows.
+	// catchUpTime is how long a former primary may need to catch up after it starts replicating.
 	catchUpTime = 1650 * time.Millisecond
 	// followGrace is how long the replicas may need to follow a new primary.
 	followGrace = 5 * time.Second
@@ -70,7 +70,7 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 		index, dropped, err := c.Apply(ctx, *cmd)
 		switch {
 		case err != nil:
-			return 0, coded.NoQuorum("the request may not have been recorded: %w", err).WithHint("`ha events` shows whether it was")
+			return 0, coded.NoQuorum("the request may not have been recorded: %w", err).WithHint("`ha events` shows whether the request was recorded")
 		case dropped == "":
 			c.wake()
 			return index, nil
@@ -88,7 +88,7 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 		return s.Request == nil
 	case coded.CodeCannotClose, coded.CodeNeeded:
 		return v.Leading <= s.Policy.DeadAfter
-	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // under a primary that has just taken over
+	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // these are normal right after a promotion
 		coded.CodeSilent: // the former primary answers no poll while its applier starts
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace
 	case coded.CodeNotSettled:

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Remove marks a node as leaving. If its host is permanently gone, the caller repeats the request until
-// the node has been removed.
+// Remove starts removing a node from the cluster. If the node's host is permanently gone, the caller must
+// repeat the request until the removal is complete.
 func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -70,12 +70,12 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 		return raftfsm.Refusal{}, coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
 			WithHint("make another node the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
-		return raftfsm.Refusal{Code: coded.CodeSilent, Text: m.Name + " has not reported yet"}, nil
+		return raftfsm.Refusal{Code: coded.CodeSilent, Text: m.Name + " has not reported to the coordinator yet"}, nil
 	case silent && m.HoldsLog():
 		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
-			WithHint("start its agent and remove it then; if its host is gone for good: ha remove %s --gone", m.Name)
+			WithHint("start the node's agent and try again; if its host is permanently gone: ha remove %s --gone", m.Name)
 	}
-	// Raft changes its members by a majority of those that remain.
+	// Raft can remove a member only if a majority of the remaining voters is reachable.
 	var voters, up []string
 	for _, r := range c.Servers() {
 		if _, member := s.Member(r.ID); !member {
@@ -110,13 +110,13 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 	return raftfsm.Refusal{}, nil
 }
 
-// stillSeen returns an error if the mysqld of a supposedly gone node is still replicating.
+// stillSeen returns an error if m's mysqld is still connected as a replica to another member.
 func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) error {
 	for _, o := range s.DataMembers() {
 		r := v.Node(o.ID).Report
 		if m.ServerUUID != "" && r != nil && v.Node(o.ID).Age <= s.Policy.DeadAfter && slices.Contains(r.Dumps, m.ServerUUID) {
 			return coded.Refused(coded.CodeNeeded, "mysqld on %s is not gone: it still replicates from %s", m.Name, o.Name).
-				WithHint("stop it, or start its agent and remove %s without --gone", m.Name)
+				WithHint("stop that mysqld, or start its agent and remove %s without --gone", m.Name)
 		}
 	}
 	return nil

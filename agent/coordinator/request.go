@@ -34,7 +34,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 		}
 		b = api.Begun{Target: to.ID, Name: to.Name, Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent()}
 		if b.Index = findRequest(s, kind, to, in.Seen); b.Index != 0 {
-			return nil, raftfsm.Refusal{}, nil // the first answer was lost
+			return nil, raftfsm.Refusal{}, nil // the client is retrying a request that is already recorded
 		}
 		var r raftfsm.Request
 		var no raftfsm.Refusal
@@ -91,7 +91,7 @@ func answering(s *raftfsm.State, v *raftfsm.View, ids []raftfsm.NodeID) []string
 	return out
 }
 
-// describeRequest returns the steps of a request for the operator, and what it may lose.
+// describeRequest describes a switchover or failover for the operator: its steps, and the data that may be lost.
 func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string, loss string) {
 	add := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
 	var ackers, others []raftfsm.NodeID
@@ -105,9 +105,9 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	}
 	old, need := s.Name(s.Primary), raftfsm.Need(s.Ackers, s.K)
 	up := answering(s, v, ackers)
-	closing := "no other node could close the epoch, because replication is asynchronous"
+	closing := "no other node is guaranteed to have all its commits, because replication is asynchronous"
 	if s.K > 0 {
-		closing = fmt.Sprintf("%d of its %d ackers (%s) would have to be sealed, and %d are reachable now",
+		closing = fmt.Sprintf("a failover needs %d of the %d acknowledging nodes (%s), and %d are reachable now",
 			need, len(ackers), strings.Join(namesOf(s, ackers), ", "), len(up))
 	}
 	to := s.Name(r.Target)
@@ -130,18 +130,18 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	}
 	primaryUp := len(answering(s, v, []raftfsm.NodeID{s.Primary})) > 0
 	if primaryUp {
-		add("%s is made read-only, or killed if that takes too long: its position closes epoch %d", old, s.Epoch)
+		add("%s is made read-only, or killed if that takes too long, which closes epoch %d", old, s.Epoch)
 	} else {
 		add("epoch %d is closed without %s, which does not answer: %s", s.Epoch, old, closing)
 	}
 	live := answering(s, v, others)
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
-		add("the reachable nodes cannot close the epoch: once the lease has safely expired (%s), the best reachable node (%s) takes over anyway", wait, strings.Join(live, ", "))
+		add("the reachable nodes may lack committed rows: once the old primary's lease has expired (%s), the best reachable node (%s) takes over anyway", wait, strings.Join(live, ", "))
 		silent := slices.DeleteFunc(namesOf(s, ackers), func(name string) bool { return slices.Contains(up, name) })
 		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
-			loss = fmt.Sprintf("rows that %s wrote and that, apart from it, only %s may have", old, strings.Join(silent, ", "))
+			loss = fmt.Sprintf("rows that %s wrote and that may have reached only %s", old, strings.Join(silent, ", "))
 		}
 		loss += "; they are not recovered automatically when those hosts return"
 	}
@@ -151,7 +151,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	case to == "":
 		add("the most advanced of %s becomes the primary of epoch %d, and the others replicate from it", strings.Join(live, ", "), s.Epoch+1)
 	default:
-		add("%s becomes the primary of epoch %d if it has every row that may have been acknowledged, otherwise the best node that does; the others replicate from it", to, s.Epoch+1)
+		add("%s becomes the primary of epoch %d if it has every row that may have been acknowledged, otherwise the best node that has them all is promoted; the others replicate from the new primary", to, s.Epoch+1)
 	}
 	return plan, loss
 }
@@ -165,7 +165,7 @@ func namesOf(s *raftfsm.State, ids []raftfsm.NodeID) []string {
 	return out
 }
 
-// RequestHandOver records a switchover to the best member.
+// RequestHandOver requests a switchover to the best replica, on behalf of a primary whose host is shutting down.
 func (c *Coordinator) RequestHandOver(ctx context.Context, req api.HandOver) (struct{}, error) {
 	_, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		if s.Primary != req.From {

@@ -364,7 +364,7 @@ func TestManualFailover(t *testing.T) {
 			t.Errorf("names not those that are missing: %v", err)
 		}
 		plan, err := c.Failover(t.Context(), api.Ask{DryRun: true, AllowLoss: true})
-		if err != nil || !strings.Contains(plan.Loss, "only b may have") || !strings.Contains(strings.Join(plan.Plan, "\n"), "6.5s") {
+		if err != nil || !strings.Contains(plan.Loss, "may have reached only b") || !strings.Contains(strings.Join(plan.Plan, "\n"), "6.5s") {
 			t.Errorf("%+v %v", plan, err)
 		}
 		b, err := c.Failover(t.Context(), api.Ask{AllowLoss: true})

@@ -7,7 +7,8 @@ import (
 	"ha/raftfsm"
 )
 
-// WriteRecord writes a shared record unless it has changed since the writer read it. It returns the current record.
+// WriteRecord stores p in the replicated state, unless the record with that key has changed since the caller
+// read it. It returns the record that is stored afterwards.
 func (c *Coordinator) WriteRecord(ctx context.Context, p raftfsm.SharedRecord) (raftfsm.SharedRecord, error) {
 	if _, _, _, leading := c.Status(); !leading {
 		return p, ErrNotCoordinator

@@ -16,9 +16,9 @@ import (
 	"ha/raftfsm"
 )
 
-// executor runs one order at a time against mysqld. A newer order cancels the running one and waits
-// for it to return. mysqlctl returns only once its SQL session has left the server, or else delays
-// any statement that the session could undo.
+// executor runs the coordinator's orders against mysqld, one at a time. A newer order cancels the running
+// order and waits for it to return. A cancelled statement cannot undo the newer order, because mysqlctl
+// either waits for that statement's session to end or delays the conflicting statements.
 type executor struct {
 	cfg     *Config
 	md      Mysqld
@@ -37,20 +37,20 @@ type executor struct {
 	housekeeping chan struct{}  // requests housekeeping
 	background   sync.WaitGroup // work that continues after its order is answered
 
-	runMu sync.Mutex      // not mu, which is held while a token is written to disk
+	runMu sync.Mutex      // guards run; separate from mu, which is held while a token is written to disk
 	run   context.Context // nil while orders are refused
 
 	orderLock chan struct{} // the order lock: holds one value while an order runs
 	sealed    bool          // mysqld has received nothing since it was sealed; guarded by orderLock
-	declined  raftfsm.Token // token of the last gentle seal that was declined; guarded by orderLock
+	declined  raftfsm.Token // token of the last switchover seal that failed and left the primary writable
 
 	mu     sync.Mutex
-	token  raftfsm.Token // of the newest order; cancel ends ctx, which is valid even before the first order
+	token  raftfsm.Token // token of the newest order; ctx is cancelled when a newer order arrives
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 }
 
-// start accepts orders from now on. They are cancelled when ctx ends.
+// start makes the executor accept orders. Running orders are cancelled when ctx ends.
 func (e *executor) start(ctx context.Context) {
 	e.runMu.Lock()
 	defer e.runMu.Unlock()
@@ -117,8 +117,8 @@ var mayStart = map[raftfsm.Op]bool{
 // clientsWaitFor is how long clients are assumed to be waiting after a step of a failover or switchover.
 const clientsWaitFor = 150 * time.Millisecond
 
-// pollAfter requests a poll after an order. While clients wait, it avoids queries that the next step
-// does not need: a seal's answer is already complete, and a new primary has just reported.
+// pollAfter requests a poll of mysqld after an order. After a seal or a promotion, clients are waiting for
+// the next step, so the poll is delayed: the coordinator already has the information that it needs.
 func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 	e.obs.Refresh()
 	switch {
@@ -126,7 +126,7 @@ func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 		e.obs.PostponeRefresh(e.clock.Boottime() + clientsWaitFor)
 		time.AfterFunc(clientsWaitFor, e.obs.Trigger)
 		return
-	case op == raftfsm.OpBarrier: // commits are acknowledged again
+	case op == raftfsm.OpBarrier: // the change of primary is complete, so polls need no longer be delayed
 		e.obs.PostponeRefresh(0)
 	}
 	e.obs.Trigger()
@@ -182,7 +182,7 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 		return nil, nil, err
 	case verdict == lease.Stale:
 		e.mu.Unlock()
-		return nil, nil, coded.Refused(coded.CodeStaleToken, "token %s is stale: already accepted %s", o.Token, e.tokens.Now().Token)
+		return nil, nil, coded.Refused(coded.CodeStaleToken, "the order's token %s is stale: this node has already accepted token %s", o.Token, e.tokens.Now().Token)
 	case e.token != o.Token:
 		e.cancel(errSuperseded)
 		e.token = o.Token
@@ -213,7 +213,7 @@ func (e *executor) awaitOrderLock(ctx context.Context) error {
 	for {
 		select {
 		case e.orderLock <- struct{}{}:
-			if ctx.Err() != nil { // both were ready
+			if ctx.Err() != nil { // select picks at random if the lock is free and ctx has ended too
 				<-e.orderLock
 				continue
 			}

@@ -22,7 +22,7 @@ const (
 	fetchPoll  = 2 * time.Millisecond
 )
 
-// fetchMissing makes a candidate receive the transactions that it lacks from a witness or a replica.
+// fetchMissing makes the future primary fetch the transactions that it lacks from a witness or a replica.
 func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
@@ -81,7 +81,7 @@ func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) er
 
 func notSent(missing gtid.Set, r *mysqlctl.ReplicaStatus) error {
 	if r != nil && r.IOError.Number != 0 {
-		return coded.Refused(coded.CodeFailed, "the source does not send %s: %s", missing, r.IOError.Text)
+		return coded.Refused(coded.CodeFailed, "the replication source does not send the missing transactions %s: %s", missing, r.IOError.Text)
 	}
-	return coded.Refused(coded.CodeFailed, "the source does not send %s", missing)
+	return coded.Refused(coded.CodeFailed, "the replication source does not send the missing transactions %s", missing)
 }

@@ -14,8 +14,8 @@ import (
 
 // runHousekeeping does deferred work while no order runs.
 //
-// On a writable primary it removes the old replication channel, which would cost clients 30 ms during
-// the promotion. Polls trigger this, so it cannot be missed.
+// On a writable primary it removes the old replication channel. Doing that during the promotion would make
+// clients wait 30 ms longer. Every poll that finds the channel triggers the removal.
 //
 // On a replica it turns off the source side of semi-sync and keeps the binary log short. Each MB adds a
 // millisecond to a failover: no replica acknowledges until the new primary has found its position in the log.
@@ -26,7 +26,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 	for {
 		select {
 		case <-e.housekeeping:
-			// A barrier follows a promotion at once; let it pass.
+			// Wait, so as not to delay the test commit (barrier) that follows a promotion.
 			if !wait.Sleep(ctx, housekeepingDelay) {
 				return ctx.Err()
 			}
@@ -59,7 +59,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 const (
 	housekeepingDelay = 500 * time.Millisecond
 	binlogEvery       = time.Second // how often a replica's binary log is measured
-	binlogLong        = 32 << 20    // bytes
+	binlogLong        = 32 << 20    // size in bytes above which a replica rotates its binary log
 	// eventsEvery is how often a primary records the disabled scheduled events. An event that is disabled
 	// less than this before a crash is enabled again on the next primary.
 	eventsEvery = 2 * time.Second
@@ -89,7 +89,7 @@ func (e *executor) housekeep(ctx context.Context) error {
 		return errSuperseded
 	}
 	defer func() { <-e.orderLock }()
-	if !e.mu.TryLock() { // an order is being stored: it goes first
+	if !e.mu.TryLock() { // a new order is storing its token, and has priority
 		return errSuperseded
 	}
 	newest := e.ctx
@@ -106,7 +106,7 @@ func (e *executor) housekeep(ctx context.Context) error {
 		err = e.housekeepPrimary(limited, st)
 	case appliesAsSource(e.tokens.Now().Role, st) && !e.inMaintenance():
 		e.log.Warn("disabling the source side of semi-sync: on a replica it blocks the applier")
-		if err = e.md.Fence(limited); err == nil { // no client's commit may be released by it
+		if err = e.md.Fence(limited); err == nil { // read-only first, so that turning semi-sync off releases no waiting commit
 			err = e.md.ConfigureSource(limited, 0)
 		}
 	case e.binlogIsLong() && st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes":
@@ -121,7 +121,8 @@ func (e *executor) housekeep(ctx context.Context) error {
 	return err
 }
 
-// housekeepingStatus returns the server's status. It reuses the last poll for a primary with nothing to remove.
+// housekeepingStatus returns the server's status. For a primary that has no replica settings left, it
+// reuses the last poll instead of querying mysqld.
 func (e *executor) housekeepingStatus(ctx context.Context) (mysqlctl.Status, error) {
 	st, seen := e.obs.LastStatus()
 	if seen && e.fence.Armed() != 0 && !st.SuperReadOnly && st.Replica == nil && !st.ReplicaAckWanted {
@@ -144,5 +145,5 @@ func (e *executor) housekeepPrimary(ctx context.Context, st mysqlctl.Status) err
 			return err
 		}
 	}
-	return e.md.RecordEvents(ctx) // for the server that is primary next
+	return e.md.RecordEvents(ctx) // the next primary needs to know which scheduled events are disabled
 }

@@ -30,7 +30,7 @@ type Mysqld interface {
 
 // unmanaged handles a server that the agent did not start.
 type unmanaged interface {
-	StartedByAgent() bool // whether an agent started it
+	StartedByAgent() bool // whether this agent or an earlier agent process started mysqld
 	Terminate(ctx context.Context) error
 }
 
@@ -39,7 +39,7 @@ type memoryTables interface {
 	MemoryTables() ([]mysqlctl.MemoryTable, error)
 	RefillNext(r *mysqlctl.Refill)              // sets the rows for the next start
 	UnfilledReason() (why string)               // why the tables are still empty, or ""
-	LogEmptiedTables(ctx context.Context) error // makes a primary log that they are empty
+	LogEmptiedTables(ctx context.Context) error // writes to the primary's binary log that the tables are empty
 }
 
 // binlogs reads and truncates the server's files. The server need not run.
@@ -50,8 +50,8 @@ type binlogs interface {
 	TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) // removes unacknowledged transactions
 }
 
-// primary promotes the server and writes to its binary log. These commits wait for
-// acknowledgements like any others.
+// primary has the methods that promote the server and commit the agent's own transactions. Those commits
+// wait for semi-sync acknowledgements like a client's.
 type primary interface {
 	ConfigureSource(ctx context.Context, k int) error
 	OpenWrites(ctx context.Context) error
@@ -67,10 +67,10 @@ type replicaSide interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	SetReplicaAck(ctx context.Context, ack bool) error
 	Drain(ctx context.Context) (gtid.Set, error)
-	WaitReceived(ctx context.Context, set gtid.Set) error // waits inside mysqld
+	WaitReceived(ctx context.Context, set gtid.Set) error // waits until the replica has received set
 	WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error)
 	FlushBinlog(ctx context.Context) error
-	ResetReplica(ctx context.Context) error    // on a new primary
+	ResetReplica(ctx context.Context) error    // removes the replication channel of a new primary
 	DiscardReceived(ctx context.Context) error // drops transactions that were never acknowledged
 }
 
@@ -84,8 +84,8 @@ type sessions interface {
 // accounts manages the replication accounts.
 type accounts interface {
 	EnsureReplicationAccount(ctx context.Context, user, password string) error
-	LogReplicationAccount(ctx context.Context, user, password string) error // for replicas that lack it
-	EnsureLocalAccount(ctx context.Context, user, password string) error    // on this server only, which is a replica
-	LockAccount(ctx context.Context, user string, locked bool) error        // on this server alone
+	LogReplicationAccount(ctx context.Context, user, password string) error // writes the account to the binary log for replicas that lack it
+	EnsureLocalAccount(ctx context.Context, user, password string) error    // creates the account on this replica only
+	LockAccount(ctx context.Context, user string, locked bool) error        // locks or unlocks the account on this server only
 	UnlockEverywhere(ctx context.Context, user string) error
 }

@@ -45,26 +45,26 @@ type Config struct {
 	// Mysqld is nil for a witness. MysqlDir is its data directory.
 	Mysqld   Mysqld
 	MysqlDir string
-	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the
-	// node's own server does not start. The two must not listen on the same address.
+	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the node's own
+	// mysqld does not start. The temporary server must not listen on the same address as that mysqld.
 	Scratch func(dataDir string) Mysqld
-	// Engines reports the copy tools installed here. Stream uses the order's tool to copy the donor into
-	// dir, and sets the copy's gtid_executed. Only the parent of dir exists. A server that Stream starts
-	// follows the rules for Scratch. The progress stage is "verify" once the transfer is complete.
-	// If they are nil, only CLONE is available.
+	// Engines reports which backup tools are installed. Stream uses the tool that the order names to copy the
+	// donor's data into dir, which does not exist yet, and sets gtid_executed there. It reports the stage
+	// "verify" once the transfer is complete. Any server that it starts must not use mysqld's address.
+	// If both are nil, rebuilds can only use CLONE.
 	Engines func() []raftfsm.EngineReport
 	Stream  func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
-	// AwaitArchived, if set, waits until the binary log archive holds set, or is known not to get it.
-	// A copy has no binary logs.
+	// AwaitArchived, if set, waits until the binary log archive has the transactions in set, or cannot get
+	// them. A rebuild calls it first, because the new data comes without binary logs.
 	AwaitArchived func(ctx context.Context, set gtid.Set)
 	// Refill, if set, reads the given MEMORY tables from the primary. order is the token of this
 	// node's last order. It fails if this node is the primary.
 	Refill func(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error)
 	// MayRestart, if set, reports whether the cluster can spare this replica for a moment.
 	MayRestart func(ctx context.Context) bool
-	// Giving, if set, reports whether a backup is reading the data.
+	// BackingUp, if set, reports whether a backup is reading the data.
 	BackingUp func() bool
-	// NoCopy, if set, returns any further reason why a copy cannot replace the data, or "".
+	// NoCopy, if set, returns an additional reason why this node cannot be rebuilt, or "".
 	NoCopy func() string
 	// InMaintenance, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
 	InMaintenance func() bool
@@ -86,10 +86,10 @@ type Config struct {
 	Integrity func() *raftfsm.Integrity
 	// Send delivers a report to the coordinator and returns its grant. It is called concurrently.
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
-	// Opened and Closed, if set, move the VIP when the node starts and stops serving as primary. Neither
-	// may block. Opened gets the epoch and the lease deadline on the boot clock, and is called again
-	// for each grant. succession means that the server is read-only or dead and a new primary may follow
-	// soon: until then, refusing clients here is better than not answering them.
+	// Opened and Closed, if set, add and remove the virtual IP when the node starts and stops serving as primary.
+	// Neither may block. Opened gets the epoch and the end of the lease as time since boot, and is called again
+	// at each renewal. succession is true if the server is read-only or dead and a new primary is expected
+	// soon. Until then it is better to refuse client connections than to leave them unanswered.
 	// Closed is also called at startup if the node is not serving.
 	Opened func(epoch uint64, until time.Duration)
 	Closed func(succession bool)
@@ -116,7 +116,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Node manages one agent's mysqld. It wires the parts together and does the work that spans several.
+// Node manages one agent's mysqld. It connects the supervisor, fence, observer, rebuilder and executor.
 type Node struct {
 	cfg    Config
 	id     string // random ID of this run of the agent
@@ -157,7 +157,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Log, md: cfg.Mysqld,
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
-			cfg.Log.Warn("moved a file that conflicts with the data directory", "was", was, "is", is)
+			cfg.Log.Warn("renamed a file that was in the way of the data directory", "was", was, "is", is)
 		}},
 		id: rand.Text(),
 	}
@@ -171,7 +171,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// wire creates the parts. Each calls the earlier ones directly, and the later ones through callbacks.
+// wire creates the node's components. Each calls those created before it directly, and the others by callback.
 func (n *Node) wire() {
 	cfg := &n.cfg
 	n.sup = supervisor.New(supervisor.Config{
@@ -221,8 +221,8 @@ func (n *Node) Close() error {
 	return errors.Join(n.tokens.Close(), n.lease.Close())
 }
 
-// Run adopts or starts mysqld and manages it until ctx ends, leaving it running. The startup fence
-// comes before anything else.
+// Run connects to mysqld or starts it, and manages it until ctx ends. mysqld keeps running afterwards.
+// Before anything else, Run fences a server that is writable without a lease.
 func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if n.md != nil {
@@ -265,7 +265,7 @@ func (n *Node) Run(ctx context.Context) error {
 // Trigger sends a report at once.
 func (n *Node) Trigger() { n.obs.Trigger() }
 
-// Alert makes the node poll and report at once, and at the full rate for a moment.
+// Alert makes the node poll mysqld and report at once, and suspends the slower idle reporting for a moment.
 func (n *Node) Alert() { n.obs.Alert() }
 
 // Report returns the last report.
@@ -309,7 +309,7 @@ func (n *Node) invalidate() {
 	n.obs.Invalidate()
 }
 
-// Execute runs an order and returns its answer. The token is stored first (R7). A repeated order runs
+// Execute stores an order's token, runs the order and returns its answer. A repeated order runs
 // again, because every order is idempotent. Execute returns soon after ctx ends.
 func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 	began := time.Now()

@@ -13,8 +13,8 @@ import (
 	"ha/raftfsm"
 )
 
-// examineTimeout limits a seal's search for no-op transactions, because clients are waiting. Most have
-// been examined earlier.
+// examineTimeout limits how long a seal searches the binary log for errant transactions that change no rows.
+// It is short because clients are waiting, and most such transactions were examined earlier.
 const examineTimeout = 500 * time.Millisecond
 
 // examined caches what the binary log shows about this server's errant transactions.
@@ -22,7 +22,7 @@ type examined struct {
 	mu         sync.Mutex
 	generation int // counts starts of mysqld: a GTID can be reused after a crash
 	read       gtid.Set
-	noOps      gtid.Set // the subset of read that changes no row
+	noOps      gtid.Set // the transactions in read that change no rows
 }
 
 func (e *examined) forget() {
@@ -74,9 +74,9 @@ func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	return nil
 }
 
-// answerNoOps adds the node's errant no-op transactions to the answer of a seal.
+// answerNoOps adds to a seal's answer those errant transactions of this server that change no rows.
 func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
-	if o.UUID == "" { // the first epoch, or a coordinator that does not ask for them yet
+	if o.UUID == "" { // the cluster has had no primary yet, or the coordinator runs an older release
 		return
 	}
 	errant := raftfsm.Errant(a.Executed, a.Received, o.Keep, o.UUID).Only(a.ServerUUID)
@@ -93,11 +93,11 @@ func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	a.NoOps = noOps
 }
 
-// fillGaps commits empty transactions. It checks the role and the lease first, because a read-only
-// server would accept them too.
+// fillGaps commits an empty transaction for each GTID in o.Await that the primary lacks. It checks the role and
+// the lease first, because even a read-only server would accept empty transactions.
 func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
 	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
-		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
+		return coded.Refused(coded.CodeFailed, "this node is not the primary of epoch %d", o.Token.Epoch)
 	}
 	st, err := e.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// blockersAfter is how long a candidate's clients may block its applier before they are
-	// disconnected. blockersEvery is how often that is repeated for new clients.
+	// blockersAfter is how long clients may block the applier of the future primary before they are
+	// disconnected. blockersEvery is how often clients that have reconnected are disconnected again.
 	blockersAfter = time.Second
 	blockersEvery = 3 * time.Second
 )
@@ -82,7 +82,7 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 }
 
-// recordEventsTimeout limits the last update of the disabled events before a switchover.
+// recordEventsTimeout limits recording which scheduled events are disabled, just before a switchover.
 const recordEventsTimeout = 200 * time.Millisecond
 
 // recordDisabledEvents records the disabled scheduled events for the next primary, while this one can write.
@@ -93,11 +93,11 @@ func (e *executor) recordDisabledEvents(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recordEventsTimeout)
 	defer cancel()
 	if err := e.md.RecordEvents(ctx); err != nil {
-		e.log.Warn("events that were disabled in the last seconds may run on the next primary", "err", err)
+		e.log.Warn("cannot record which scheduled events are disabled: recently disabled events may run on the next primary", "err", err)
 	}
 }
 
-// prepare makes the candidate apply everything that it has received.
+// prepare makes the future primary apply all transactions that it has received.
 func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (e *executor) killBlockers(ctx context.Context) (stop func()) {
 }
 
 // promote makes the server writable. Turning off read-only is the last step. It requires a lease for the
-// order's epoch that was requested after the order arrived (R8).
+// order's epoch, requested after the order arrived (rule R8 in docs/design/safety.md).
 func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
@@ -167,7 +167,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return err
 	}
 	e.obs.ReportNow(ctx)
-	// This comes last so that a normal failover does not wait for it.
+	// Killing read locks comes last, so that it does not delay the first writes after a normal failover.
 	if ids, err := e.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
 		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids, "err", err)
 	}
@@ -184,11 +184,11 @@ func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	g, err := e.obs.RequestGrant(ctx)
 	switch {
 	case err != nil:
-		return coded.Refused(coded.CodeNoGrant, "request a lease: %w", err)
+		return coded.Refused(coded.CodeNoGrant, "cannot get the primary's lease from the coordinator: %w", err)
 	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
 		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
 	case e.lease.Held() != epoch:
-		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d arrived expired", epoch)
+		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d had already expired when the coordinator's reply arrived", epoch)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d expired before the server became writable", epoch)
 	}
 	e.fence.Arm()
-	e.fence.Lead(epoch) // a fence may have routed clients away; any failure below does so again
+	e.fence.Lead(epoch) // fencing may have routed clients away since the promotion began
 	err := e.md.OpenWrites(ctx)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -212,7 +212,7 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 		err = coded.Refused(coded.CodeNoGrant, "the lease for epoch %d expired while the server was being made writable", epoch)
 	}
 	if err != nil {
-		e.fence.Arm() // a fence that came before the statement has disarmed it
+		e.fence.Arm() // arm the fence again, in case it fired and was disarmed before OpenWrites ran
 		e.fence.Enforce(context.WithoutCancel(ctx), false)
 		return err
 	}
@@ -221,8 +221,8 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	return nil
 }
 
-// barrier commits one row. Its success proves that the attached ackers hold all earlier transactions,
-// so only allowed ackers may be attached, both before and after the commit.
+// barrier commits a test row on the new primary. Once the row is acknowledged, the acknowledging replicas have
+// all earlier transactions too. So only members of the ack set may be connected with semi-sync, before and after.
 func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	st, err := e.md.Status(ctx)
 	if err != nil {
@@ -232,7 +232,7 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	for _, uuid := range strays {
 		e.log.Warn("disconnecting a semi-sync replica that is not in the ack set", "server_uuid", uuid)
 		if err := e.md.KillDump(ctx, uuid, ""); err != nil {
-			return coded.Refused(coded.CodeStrayAcker, "%s is attached and cannot be disconnected: %w", uuid, err)
+			return coded.Refused(coded.CodeStrayAcker, "semi-sync replica %s is not in the ack set and cannot be disconnected: %w", uuid, err)
 		}
 	}
 	if len(strays) > 0 {
@@ -280,11 +280,11 @@ func strays(st *mysqlctl.Status, allowed []string) []string {
 // follow makes the node a replica of the source.
 func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	if o.Source == nil {
-		return coded.Refused(coded.CodeFailed, "the order names no source")
+		return coded.Refused(coded.CodeFailed, "the order to replicate names no source server")
 	}
 	if e.tokens.Now().Role == lease.RolePrimary && !e.sup.IsUp() {
-		// Starting it would recover its last transactions, which may have to be truncated first (R9).
-		return coded.Refused(coded.CodeFailed, "mysqld is down, and on a former primary only a start order may start it")
+		// Crash recovery would commit the former primary's last transactions, which may have to be truncated first.
+		return coded.Refused(coded.CodeFailed, "mysqld is down, and a former primary stays down until the coordinator orders it to start")
 	}
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
@@ -310,8 +310,8 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	return e.tokens.SetRole(o.Token, lease.RoleReplica)
 }
 
-// checkAckerData keeps a server whose data were replaced, as when an operator has emptied the data
-// directory, from acknowledging rows that only the old data held.
+// checkAckerData refuses to let a server acknowledge if its server_uuid has changed, for example because an
+// operator emptied the data directory. Such a server lacks the transactions that it acknowledged earlier.
 func (e *executor) checkAckerData(o raftfsm.Order) error {
 	if !o.Ack || o.UUID == "" {
 		return nil
@@ -321,17 +321,17 @@ func (e *executor) checkAckerData(o raftfsm.Order) error {
 		return err
 	}
 	if uuid != "" && uuid != o.UUID {
-		return coded.Refused(coded.CodeFailed, "the data have server_uuid %s, but only %s may acknowledge", uuid, o.UUID)
+		return coded.Refused(coded.CodeFailed, "mysqld has server_uuid %s, but the order allows only server_uuid %s to acknowledge commits", uuid, o.UUID)
 	}
 	return nil
 }
 
-// depose fences a former primary before it follows another. If that takes a kill, mysqld stays down:
-// its waiting commits exist nowhere else, and a later order decides what happens to them.
+// depose makes a former primary read-only before it becomes a replica. If mysqld has to be killed for that, it
+// stays down, because a later order must decide whether its unacknowledged commits are kept.
 func (e *executor) depose(ctx context.Context) error {
 	gen := e.fence.Armed()
 	if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
-		// An error from a server that is known to be read-only is harmless.
+		// Do not kill a server that merely refuses the agent's connection and is known to be read-only.
 		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
 			return err
 		}
@@ -352,7 +352,7 @@ func (e *executor) depose(ctx context.Context) error {
 // commits, so it requires the current primary with a valid lease.
 func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
 	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch {
-		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
+		return coded.Refused(coded.CodeFailed, "this node is not the primary of epoch %d", o.Token.Epoch)
 	}
 	if e.lease.Held() != o.Token.Epoch {
 		if err := e.requestGrant(ctx, o.Token.Epoch); err != nil {
@@ -432,7 +432,7 @@ func (e *executor) startFormerPrimary(ctx context.Context, o raftfsm.Order, a *r
 }
 
 // truncateBinlog removes unacknowledged transactions from the binary log of a former primary that is
-// down (R9). If that is unsafe the log is left alone, and comparing GTID sets finds the extra ones later.
+// down. If that is unsafe, the log is not changed, and those transactions are later detected as errant.
 func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 	if err := e.sup.Hold(ctx); err != nil { // prevents a start meanwhile
 		return err

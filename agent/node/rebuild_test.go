@@ -392,8 +392,8 @@ func TestCopyIsTakenBack(t *testing.T) {
 	}{
 		"good":                   {good, false, false, ""},
 		"good, restart":          {good, false, true, ""},
-		"lacks some":             {more, false, false, "the copy lacks " + otherUUID + ":11"},
-		"lacks some, restart":    {more, false, true, "the copy lacks " + otherUUID + ":11"},
+		"lacks some":             {more, false, false, "the copy lacks transactions " + otherUUID + ":11"},
+		"lacks some, restart":    {more, false, true, "the copy lacks transactions " + otherUUID + ":11"},
 		"does not open":          {good, true, false, "does not start on the copy"},
 		"does not open, restart": {good, true, true, "does not start"}, // on the copy, or any more: it may have been taken back before
 	} {
@@ -444,8 +444,8 @@ func TestOldDataOfADeadServer(t *testing.T) {
 		why    string // they are kept; empty: removed
 	}{
 		"nothing of its own": {func(*fakeMysqld) {}, ""},
-		"errant":             {func(f *fakeMysqld) { f.offline = f.offline.Union(errant) }, "the copy lacks: " + errant.String()},
-		"received":           {func(f *fakeMysqld) { f.received = errant }, "the copy lacks: " + errant.String()},
+		"errant":             {func(f *fakeMysqld) { f.offline = f.offline.Union(errant) }, "the rebuilt server lacks: " + errant.String()},
+		"received":           {func(f *fakeMysqld) { f.received = errant }, "the rebuilt server lacks: " + errant.String()},
 		"unreadable":         {func(f *fakeMysqld) { f.fail["OfflinePosition"] = errTest }, "could not be read"},
 		"relay unreadable":   {func(f *fakeMysqld) { f.fail["OfflineReceived"] = errTest }, "could not be read"},
 	} {

@@ -16,14 +16,14 @@ const (
 	// refillMaxPause is the longest interval between two requests for their rows.
 	unfilledEvery  = 2 * time.Second
 	refillMaxPause = 10 * time.Minute
-	// maxRefillRestarts limits the restarts for a refill: a server that rejects the rows will do so again.
+	// maxRefillRestarts limits how often mysqld is restarted to refill its MEMORY tables, since a failure may repeat.
 	maxRefillRestarts = 4
 	restartTimeout    = 2 * time.Minute
 )
 
-// fetchRows gets the rows that the next start loads into the MEMORY tables. It skips the request if there
-// are no such tables, which cannot be known for a fresh copy. If the request fails, mysqld starts anyway
-// and leaves these tables out until runRefill has their rows.
+// fetchRows reads from the primary the rows that mysqld loads into its MEMORY tables at the next start. It does
+// nothing if there are no such tables, unless the data were just copied and the tables are not known yet. If
+// the read fails, mysqld starts anyway, and runRefill fills the tables later.
 func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	if n.cfg.Refill == nil {
 		return
@@ -68,7 +68,7 @@ func (n *Node) runRefill(ctx context.Context) error {
 		if n.md.UnfilledReason() != "" && n.fence.IsOpen() {
 			limited, cancel := context.WithTimeout(ctx, refillTimeout)
 			if err := n.md.LogEmptiedTables(limited); err != nil {
-				n.log.Debug("cannot log yet that MEMORY tables are empty", "err", err)
+				n.log.Debug("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)
 			}
 			cancel()
 		}

@@ -25,17 +25,17 @@ const (
 	// sealKillAfter is how long a responsive server may fail to seal while a failover waits for it.
 	sealKillAfter = 5 * time.Second
 	sealRetry     = 50 * time.Millisecond // between two attempts
-	// readOnlyTimeout replaces sealTimeout for a primary with commits in flight. Their acknowledgements can
-	// take a second if the only acker has just reconnected, which is no reason to kill a healthy server.
+	// readOnlyTimeout limits one attempt to make a primary read-only. It exceeds one second, because commits
+	// can wait that long for a replica that has just reconnected, which is no reason to kill a healthy server.
 	readOnlyTimeout = 1200 * time.Millisecond
 	// gentleTimeout limits each attempt to make the primary read-only in a switchover: before and after
 	// the blocking sessions are killed. New writes queue meanwhile.
 	gentleTimeout = 300 * time.Millisecond
-	// awaitTimeout is for the target of a switchover to receive and apply the
-	// primary's last transactions before it seals.
+	// awaitTimeout is how long the target of a switchover may take to receive and apply the
+	// old primary's last transactions.
 	awaitTimeout = time.Second
-	// successorOpens is the longest that clients stay connected to the old primary after a switchover. Usually
-	// its follow order disconnects them. Any earlier, they would find no writable server and come back.
+	// successorOpens is how long after a switchover the old primary's clients are disconnected at the latest.
+	// The delay lets the new primary become writable first, so that the clients do not reconnect to the old one.
 	successorOpens = 300 * time.Millisecond
 	// maxBlockers is how many blocking sessions an error lists.
 	maxBlockers = 5
@@ -43,10 +43,10 @@ const (
 
 var errDumping = errors.New("mysqld has crashed, and the failover cannot wait for the core file")
 
-// seal stops this node from acknowledging and answers with its final position (R3). Only an order
-// unseals the node, because mysqld always starts read-only and without replication.
+// seal stops this node from acknowledging, and answers with its final GTID set (rule R3 in docs/design/safety.md).
+// The seal survives a restart, because mysqld always starts read-only and without replication.
 func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if e.md.Alive() && (e.sup.IsDead() || e.md.CoreDumping()) { // do not wait for the dump
+	if e.md.Alive() && (e.sup.IsDead() || e.md.CoreDumping()) { // do not wait for a crashed mysqld to write its core file
 		if err := e.sup.KillFor(ctx, supervisor.KillCrashed, errDumping); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		if err != nil && ctx.Err() != nil {
 			return err
 		}
-		// The position in the answer shows what is still missing.
+		// A timeout is not an error here: the coordinator sees in the answer which transactions are missing.
 	}
 	return e.sealReplica(ctx, o, a)
 }
@@ -106,8 +106,8 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 	}
 }
 
-// sealReplica stops the receiver. If that keeps failing on an acker, mysqld is killed and restarted: it keeps
-// what it has received and starts without replication. Other replicas are spared, as no failover needs them.
+// sealReplica stops the replication I/O thread. If that keeps failing on a member of the ack set, mysqld is
+// killed and restarted without replication. Other replicas are not killed, because no failover waits for them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
@@ -186,7 +186,7 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	if !kill || !needed { // for example, a replica that an operator made writable
 		return err
 	}
-	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("the primary's epoch is being closed: %w", err)); err != nil {
+	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("a failover is waiting for this primary to stop accepting writes: %w", err)); err != nil {
 		return err
 	}
 	e.fence.Disarm(gen)
@@ -200,8 +200,8 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
-	if o.Token == e.declined { // a late duplicate: the switchover was abandoned
-		return coded.Refused(coded.CodeBlocked, "the order was already declined")
+	if o.Token == e.declined { // a delayed duplicate of an order whose switchover was abandoned
+		return coded.Refused(coded.CodeBlocked, "this switchover has already been abandoned")
 	}
 	gen := e.fence.Armed()
 	err := e.fenceWithin(ctx, gentleTimeout)
@@ -241,7 +241,7 @@ func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 func (e *executor) resumeWrites(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	st, err := e.md.Status(limited) // a SET that was abandoned has to be undone too
+	st, err := e.md.Status(limited) // a timed-out SET GLOBAL super_read_only may still have taken effect
 	if err != nil || !st.SuperReadOnly && !st.ReadOnly {
 		return err
 	}
@@ -271,8 +271,8 @@ func (e *executor) blockers(ctx context.Context) string {
 	return strings.Join(out, "; ")
 }
 
-// deposed records that the primary is permanently read-only. Its clients can no longer write, so they
-// are disconnected in the background, without delaying the answer.
+// deposed records that the former primary is now read-only. It disconnects the clients in the background,
+// after the delay within, so that the answer to the coordinator does not wait.
 func (e *executor) deposed(gen uint64, within time.Duration) {
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)
@@ -302,14 +302,14 @@ func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 func (e *executor) answerOffline(a *raftfsm.Answer) error {
 	set, err := e.md.OfflinePosition()
 	if err != nil {
-		return fmt.Errorf("read the position offline: %w", err)
+		return fmt.Errorf("read the GTID set of the stopped mysqld from its files: %w", err)
 	}
 	uuid, err := e.md.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}
 	if uuid == "" {
-		return errors.New("read the position offline: the data have no server_uuid")
+		return errors.New("read the GTID set of the stopped mysqld: its data directory has no server_uuid")
 	}
 	a.Executed, a.Received, a.ServerUUID, a.Running = set, gtid.Set{}, uuid, false
 	return nil

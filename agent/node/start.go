@@ -13,8 +13,8 @@ import (
 	"ha/xtra"
 )
 
-// takeOverMysqld runs first. It kills the sessions and temporary servers of the previous agent, and fences a
-// server that may be writable without a valid lease.
+// takeOverMysqld runs when the agent starts. It kills the SQL sessions and temporary servers of the previous
+// agent process, and fences a server that may be writable without a valid lease.
 func (n *Node) takeOverMysqld(ctx context.Context) {
 	defer func() {
 		if n.fence.IsOpen() {
@@ -35,13 +35,13 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	switch {
 	case err == nil && st.SuperReadOnly:
-		// The variable also reads 1 while its SET is waiting. Such a SET would be the previous
-		// agent's, whose session has been killed, so this value is real.
+		// super_read_only also reads 1 while a SET of it is still waiting. That cannot be the case here,
+		// because the previous agent's sessions have been killed.
 	case err != nil && role != lease.RolePrimary:
 		// mysqld may be in crash recovery. A poll checks it once it answers.
 	case left > 0:
 		n.fence.Arm()
-		n.log.Info("mysqld keeps serving under the lease", "epoch", epoch, "left", left)
+		n.log.Info("mysqld stays the primary after the agent's restart, because its lease is still valid", "epoch", epoch, "left", left)
 		n.fence.NotifyOpened(n.lease.Deadline())
 		n.fence.Lead(epoch)
 	case n.inMaintenance():
@@ -54,8 +54,8 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 
 // tryStart prepares the data directory and starts mysqld. copying is true during a rebuild.
 func (n *Node) tryStart(ctx context.Context, copying bool) error {
-	// Finish an interrupted swap first. No copy runs in that state, and the directory could be
-	// mistaken for that of a new server.
+	// First finish any interrupted swap of the data directory, because a half-moved directory
+	// could be mistaken for the empty directory of a new server.
 	if !copying || n.place.Interrupted() {
 		swapped, err := n.place.Recover()
 		if errors.Is(err, xtra.ErrDiskMissing) {
@@ -97,14 +97,14 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 		return supervisor.StartFailed(err)
 	}
 	if err == nil && uuid == "" {
-		// The data are a copy: a channel in them is the donor's, its relay logs
-		// were not copied, and it cannot be started or repointed (error 1872).
+		// The data were just copied from a donor. The donor's replication channel came without its relay
+		// logs, so it can be neither started nor changed (error 1872) until it is reset.
 		err = n.md.DiscardReceived(ctx)
 	}
 	return err
 }
 
-// onExit withdraws the node from clients after the process of mysqld has ended.
+// onExit routes clients away from this node after the mysqld process has exited.
 func (n *Node) onExit(expected bool) {
 	n.fence.Disarm(n.fence.Armed())
 	if !expected {
@@ -121,8 +121,8 @@ func (n *Node) inMaintenance() bool {
 	return n.cfg.InMaintenance != nil && n.cfg.InMaintenance() && !n.fence.Served()
 }
 
-// onDead informs the cluster and withdraws the node from clients, without waiting for the dead process to
-// free its memory. onExit does the rest.
+// onDead reports a crashed mysqld to the coordinator and routes clients away, without waiting for the process
+// to free its memory. onExit runs later, when the process is gone.
 func (n *Node) onDead() {
 	if !n.md.Alive() { // the process has already exited
 		return

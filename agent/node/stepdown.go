@@ -14,8 +14,8 @@ func (n *Node) MayBeWritable() bool {
 	return n.md != nil && (n.tokens.Now().Role == lease.RolePrimary && n.md.Alive() || n.fence.Armed() != 0)
 }
 
-// KillAndKeepDown poisons and kills mysqld, and keeps it down for as long as this agent runs. Waiting commits
-// get no answer. SIGTERM would answer OK to commits that no replica has.
+// KillAndKeepDown kills mysqld with SIGKILL, and keeps it down for as long as this agent runs. SIGTERM would be
+// unsafe, because a clean shutdown returns OK for waiting commits that no replica has received.
 func (n *Node) KillAndKeepDown(ctx context.Context, reason supervisor.KillReason, cause error) error {
 	if n.md == nil {
 		return nil
@@ -31,8 +31,8 @@ func (n *Node) KillAndKeepDown(ctx context.Context, reason supervisor.KillReason
 	return nil
 }
 
-// StopMysqld shuts mysqld down cleanly. The caller must have checked that it is not a primary that another
-// server could succeed. It stays down until StartMysqld, even across agent restarts unless by is "".
+// StopMysqld shuts mysqld down cleanly. It must not be called on a primary from which a failover is possible.
+// mysqld stays down until StartMysqld. If by names who stopped it, that also holds across agent restarts.
 func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	if n.md == nil {
 		return errors.New("this node has no mysqld")

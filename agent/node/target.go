@@ -13,9 +13,9 @@ import (
 // This file holds the steps that the target of a switchover runs.
 
 const (
-	// caughtUpWithin is how fast an applier without lag executes what it has received: one commit.
+	// caughtUpWithin is the time in which an applier without lag executes everything received: about one commit.
 	caughtUpWithin = 20 * time.Millisecond
-	// readyWithin limits catching up, unless the order allows less. The coordinator waits 10 s.
+	// readyWithin is the longest time that a switchover target gets to catch up. The coordinator waits 10 s for it.
 	readyWithin = 8 * time.Second
 )
 
@@ -51,8 +51,8 @@ func (e *executor) reduceLag(ctx context.Context) {
 	}
 }
 
-// sealAfter stops the receiver of an unsealed server once it has the old primary's last transactions.
-// That takes as long as applying them, so it runs in parallel with catchUp.
+// sealAfter waits until the switchover target has received the old primary's last transactions, and then stops
+// its replication I/O thread. It runs in parallel with catchUp, which takes about as long.
 func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() || e.sealed {
 		return nil
@@ -64,7 +64,7 @@ func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
 	return err
 }
 
-// catchUp waits until an unsealed server has applied the old primary's last transactions.
+// catchUp waits until the switchover target has applied the old primary's last transactions.
 func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() {
 		return nil
@@ -76,7 +76,7 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return coded.Refused(coded.CodeBehind, "the target has not applied the last transactions within %s: %v", awaitTimeout, err)
+		return coded.Refused(coded.CodeBehind, "the switchover target has not applied the old primary's last transactions within %s: %v", awaitTimeout, err)
 	}
 	return nil
 }

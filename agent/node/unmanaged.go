@@ -33,13 +33,13 @@ func (n *Node) restartUnmanaged(ctx context.Context) {
 // yet.
 func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 	up := n.sup.IsUp()
-	if up { // otherwise an order may hold the lock while it waits for mysqld
+	if up { // skip the lock if mysqld is not up, because an order may hold the lock while it waits for mysqld
 		if !n.exec.lockOrders(ctx) {
 			return false
 		}
 		defer n.exec.unlockOrders()
 	}
-	if n.md.StartedByAgent() || n.fence.IsOpen() { // changed while waiting for the lock
+	if n.md.StartedByAgent() || n.fence.IsOpen() { // check again, since either may have changed during the wait for the lock
 		return true
 	}
 	if up && n.obs.MayBePrimary() { // a shutdown would answer OK to commits that wait

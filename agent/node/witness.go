@@ -17,7 +17,8 @@ type WitnessLog interface {
 	Seal() error                           // stops acknowledging
 	Verified(ctx context.Context) error    // fails until the position has been verified
 	Follow(ctx context.Context, from raftfsm.Source, ack bool) error
-	// TruncateStale quarantines transactions of earlier epochs, once sure confirms that the order's epoch is current.
+	// TruncateStale removes leftover transactions of earlier epochs. It first calls sure, which must confirm that
+	// the order's epoch is still current.
 	TruncateStale(floor gtid.Set, primary string, sure func() error) error
 	Reset(has gtid.Set) error
 }
@@ -44,10 +45,10 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 		return nil
 	case raftfsm.OpFollow:
 		if o.Source == nil {
-			return coded.Refused(coded.CodeFailed, "the order names no source")
+			return coded.Refused(coded.CodeFailed, "the order to replicate names no source server")
 		}
 		if _, uuid := l.Position(); o.Ack && uuid != o.UUID {
-			return coded.Refused(coded.CodeFailed, "the log has UUID %s, but only %s may acknowledge", uuid, o.UUID)
+			return coded.Refused(coded.CodeFailed, "the witness log has UUID %s, but the order allows only UUID %s to acknowledge commits", uuid, o.UUID)
 		}
 		if err := l.Seal(); err != nil {
 			return err

@@ -12,7 +12,7 @@ const stallAfter = 2 * time.Second
 
 var errStalled = errors.New("the disk is not responding")
 
-// started is the origin of monotonic readings.
+// started is the fixed time from which diskLock measures, so that it can store a monotonic time as an integer.
 var started = time.Now()
 
 // diskLock guards the files and tracks how long it has been held. A write to a hung disk

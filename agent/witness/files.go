@@ -20,8 +20,8 @@ const (
 	quarantineSubdir = "put-aside"
 )
 
-// readUUID returns the log's identity. A new log gets one before anything else is written, so that
-// a node that lost its disk is not mistaken for the log that acknowledged.
+// readUUID returns the log's UUID, and creates one for a new log. A node that has lost its disk thus gets a
+// new UUID, and the cluster does not assume that it still has the transactions that it acknowledged.
 func readUUID(dir string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, uuidFile))
 	if id := strings.TrimSpace(string(text)); err == nil && id != "" {
@@ -52,7 +52,7 @@ func (l *Log) reopen() error {
 	return err
 }
 
-// closeStore closes the files at their durable end and installs an empty store.
+// closeStore closes the log's files and replaces l.store with an empty store that has the same GTID set.
 func (l *Log) closeStore() {
 	_ = l.store.Close() // after an error the log ends at its last sync
 	l.mu.Lock()
@@ -80,7 +80,7 @@ func (l *Log) open() error {
 	return l.publish()
 }
 
-// sync makes all complete transactions durable and advances the marks. The caller holds l.files.
+// sync syncs all complete transactions to disk and records the new synced position. The caller holds l.files.
 func (l *Log) sync() error {
 	if err := l.store.Sync(); err != nil {
 		return l.failed(err)
@@ -89,7 +89,7 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// publish publishes the durable position for reports. The caller holds l.files and has synced.
+// publish updates the GTID sets and the size that reports show. The caller holds l.files and has synced the log.
 func (l *Log) publish() error {
 	set, err := l.store.Set()
 	if err != nil {
@@ -172,7 +172,8 @@ type filePos struct {
 	off    int64
 }
 
-// fromOtherEpoch reports whether a transaction is neither in the floor nor written by the primary.
+// fromOtherEpoch reports whether a transaction is left over from an earlier epoch: the current primary
+// neither had it at its promotion (floor) nor wrote it since.
 func fromOtherEpoch(b *binlog.TxHeader, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
@@ -268,8 +269,8 @@ func (l *Log) quarantineDir() (string, error) {
 	}
 }
 
-// Reset replaces the log with an empty one that has a new identity. Files whose transactions
-// the cluster has are removed, and the others are quarantined.
+// Reset replaces the log with an empty log that has a new UUID. The old files are deleted if the set has
+// contains all their transactions, and are moved to a quarantine directory otherwise.
 func (l *Log) Reset(has gtid.Set) error {
 	if err := l.stop(stallAfter); err != nil {
 		return err
@@ -285,7 +286,7 @@ func (l *Log) reset(has gtid.Set) error {
 		return err
 	}
 	l.closeStore()
-	uuid, err := newUUID(l.cfg.Dir) // first, so that the log is no longer taken for the one that acknowledged
+	uuid, err := newUUID(l.cfg.Dir) // change the UUID first, so that a half-emptied log is never trusted
 	if err != nil {
 		return err
 	}

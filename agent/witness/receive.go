@@ -77,12 +77,12 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 	}
 }
 
-// errReplaced keeps a new log from acknowledging under an order that was given to the old log.
+// errReplaced means that the log was replaced after the order to acknowledge, so that order no longer applies.
 var errReplaced = errors.New("the log was damaged and has been replaced")
 
 // attach connects as a replica, with semi-sync if the target asks for it.
 func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stream, error) {
-	if err := l.repair(); err != nil { // commits would wait for a connected acker that cannot write
+	if err := l.repair(); err != nil { // repair first: commits would wait for a semi-sync replica that cannot write
 		return nil, nil, err
 	}
 	if _, uuid := l.Position(); to.ack && uuid != to.log {
@@ -121,7 +121,7 @@ func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 			return nil, err
 		}
 	}
-	if to.UUID != "" && texts[0] != to.UUID { // the source may have lost what it sent before
+	if to.UUID != "" && texts[0] != to.UUID { // a different server may lack transactions that the log already has
 		return nil, fmt.Errorf("the source has server_uuid %s, expected %s", texts[0], to.UUID)
 	}
 	executed, err := gtid.Parse(texts[1])
@@ -155,8 +155,8 @@ func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 	return stream, nil
 }
 
-// durable syncs the log and returns its transactions. A source treats the set that a replica
-// reports as acknowledged. The caller holds l.files.
+// durable syncs the log and returns its GTID set. The sync is needed because a source treats the GTID set that
+// a connecting replica sends as acknowledged. The caller holds l.files.
 func (l *Log) durable() (gtid.Set, error) {
 	if err := l.sync(); err != nil {
 		return gtid.Set{}, err
@@ -170,8 +170,8 @@ func (l *Log) durable() (gtid.Set, error) {
 	return set, err
 }
 
-// prepareWitnessLog ensures that the source has the next transactions, and starts a log if there is none. It
-// resets a log that cannot continue, or that is over its limit and not needed.
+// prepareWitnessLog returns the GTID set and the UUID with which a witness connects to its source. It resets
+// the log if the source has purged the next transactions, or if the log is too large and does not acknowledge.
 func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -213,7 +213,8 @@ func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.
 // ErrGap means that the source has purged transactions that both the log and the local mysqld lack.
 var ErrGap = errors.New("the source has purged transactions that are still needed")
 
-// prepareAgentLog replaces prepareWitnessLog alongside a mysqld. An empty log starts from mysqld's executed set.
+// prepareAgentLog returns the GTID set and the UUID with which a replica's agent connects to the source.
+// An empty log starts from the gtid_executed of the local mysqld.
 func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -285,13 +286,13 @@ func (l *Log) consume(ctx context.Context, from *binlog.Stream, to target) error
 	}
 }
 
-// acker tracks the position in the source's log, which acknowledgements refer to.
+// acker writes the events of one connection to the log, and acknowledges them by the source's file and position.
 type acker struct {
 	l            *Log
 	to           *binlog.Stream
 	on           bool
-	log          string             // the identity of the log that may acknowledge
-	unsynced     []*binlog.TxHeader // since the last sync
+	log          string             // the UUID that the log must have to acknowledge
+	unsynced     []*binlog.TxHeader // transactions written since the last sync
 	events       *binlog.Decoder
 	file         string
 	pos          uint64
@@ -315,7 +316,7 @@ func (a *acker) write(p binlog.Piece) error {
 		return err
 	}
 	a.due = a.due || p.NeedsAck
-	if e.Idle { // if an acknowledgement was lost, its commit waits for the next one
+	if e.Idle { // acknowledge again when the source is idle, in case the last acknowledgement was lost
 		a.due = a.due || a.on && a.pos != a.acked
 	}
 	a.idle = e.Idle
@@ -340,8 +341,8 @@ func (a *acker) write(p binlog.Piece) error {
 	return a.l.failed(err)
 }
 
-// longTransaction is how long a transaction must be in transit before its parts count as progress.
-// Receiving many short transactions does not prove that they are acknowledged.
+// longTransaction is how long a transaction must have been arriving before the reports show its transfer as
+// progress. Short transactions do not count, because receiving them does not prove that they are acknowledged.
 const longTransaction = 200 * time.Millisecond
 
 // recordActivity records for reports that data arrived, and whether it is part of a long transaction.
@@ -395,7 +396,7 @@ func (a *acker) acknowledge() error {
 	l := a.l
 	l.files.Lock()
 	whole := l.store.AtBoundary()
-	// Otherwise a long transaction would reach the disk only once complete, delaying its commit.
+	// Sync a large transaction while it arrives, so that its commit does not wait for one long sync at the end.
 	early := !whole && a.syncDue() && time.Since(a.began) > longTransaction
 	if !whole && !early || !a.due && !a.idle && !a.syncDue() {
 		l.files.Unlock()
@@ -423,8 +424,8 @@ func (a *acker) acknowledge() error {
 	return l.failed(l.publishSet())
 }
 
-// recordSynced adds what was synced to the log's position, before it is acknowledged. It returns false
-// once the receiver has been stopped: a seal may have reported the position already.
+// recordSynced adds the synced transactions to the log's GTID set before they are acknowledged. It returns false
+// if the receiver has been stopped, because the node may already have reported its final position.
 func (a *acker) recordSynced() (wanted bool, err error) {
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
@@ -452,7 +453,7 @@ func (a *acker) sendAck() error {
 			case <-a.done:
 				return nil
 			case <-time.After(d):
-				a.synced = time.Now() // data that arrived meanwhile shares one sync and one pause
+				a.synced = time.Now() // the data that arrives during the delay is synced and acknowledged together
 			}
 		}
 	}

@@ -19,8 +19,8 @@ func (l *Log) failed(err error) error {
 	return err
 }
 
-// reserve returns an error if an event would use the disk's reserve. A large transaction is refused
-// at its start, so that it does not repeatedly fail near its end. The caller holds l.files.
+// reserve returns an error if writing the event would leave too little free disk space. A large transaction
+// is checked at its first event, so that it does not repeatedly fail near its end. The caller holds l.files.
 func (l *Log) reserve(e binlog.Event) error {
 	if e.Begins != nil && e.Begins.Length > probeSize {
 		if err := xtra.CheckSpace(l.cfg.Dir, e.Begins.Length); err != nil {
@@ -50,10 +50,10 @@ func (l *Log) checkFreeSpace() error {
 	return fsutil.ProbeSpace(l.cfg.Dir, probeSize)
 }
 
-// Repair discards the partial transaction of a lost connection and retries files after a write failure.
+// Repair discards a partly received transaction, and reopens the log's files after a write error.
 func (l *Log) Repair() error { return l.files.within(stallAfter, l.repairLocked) }
 
-// repair is Repair for the receiver, which waits for the disk as long as it takes.
+// repair is like Repair but has no timeout. The receiver uses it.
 func (l *Log) repair() error {
 	l.files.Lock()
 	defer l.files.Unlock()

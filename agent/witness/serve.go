@@ -70,8 +70,8 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 	}
 }
 
-// version returns the version of the server that sent the last file. A replica chooses its protocol by it:
-// it leaves its tagged GTIDs out of the request to a source that is too old for them.
+// version returns the MySQL version of the source that wrote the newest file, to announce to replicas. The
+// version matters because a replica omits its tagged GTIDs when it connects to an older source.
 func (l *Log) version() string {
 	const at, size = replication.EventHeaderSize + 2, 50 // in the format description event
 	numbers, err := logstore.Files(l.cfg.Dir)
@@ -91,7 +91,7 @@ func (l *Log) version() string {
 	return version
 }
 
-// servedID is the server_id shown to replicas, which refuse a source with their own ID.
+// servedID returns the server_id that the log announces. A replica refuses a source that has its own server_id.
 func (l *Log) servedID() uint32 {
 	if l.cfg.LocalUUID != nil {
 		return l.cfg.ServerID() ^ 1<<30
@@ -173,7 +173,7 @@ func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
 			return mysql.NewResult(set), nil
 		}
 	}
-	// The absence of semi-sync must be an error: a replica treats any value as support for it.
+	// Queries for the semi-sync variables must fail: a replica takes any value to mean that semi-sync is supported.
 	return nil, mysql.NewDefaultError(mysql.ER_UNKNOWN_SYSTEM_VARIABLE, query)
 }
 
@@ -187,13 +187,14 @@ func (r *reader) HandleOtherCommand(cmd byte, data []byte) error {
 	return mysql.NewError(mysql.ER_UNKNOWN_ERROR, "this is a witness: it only serves its binary log to replicas")
 }
 
-// dump sends what the replica lacks, then streams new events until either side disconnects.
+// dump handles COM_BINLOG_DUMP_GTID. It sends the transactions that the replica lacks, and then new events
+// until either side disconnects.
 func (r *reader) dump(data []byte) error {
 	const head = 2 + 4 // flags, server id
 	if len(data) < head+4 {
 		return mysql.ErrMalformPacket
 	}
-	at := head + 4 + int(binary.LittleEndian.Uint32(data[head:])) + 8 + 4 // its file and position do not matter
+	at := head + 4 + int(binary.LittleEndian.Uint32(data[head:])) + 8 + 4 // skip the file name and position, which GTID replication does not use
 	if at > len(data) {
 		return mysql.ErrMalformPacket
 	}
@@ -205,7 +206,7 @@ func (r *reader) dump(data []byte) error {
 	purged := r.l.seen.purged
 	r.l.mu.Unlock()
 	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
-		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness begins after "+lacks.String()+", which the replica lacks")
+		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness no longer has transactions "+lacks.String()+", which the replica lacks")
 	}
 	d := &dump{reader: r, has: has, checksums: true}
 	for r.ctx.Err() == nil {
@@ -223,7 +224,7 @@ func (r *reader) dump(data []byte) error {
 	return r.ctx.Err()
 }
 
-// dump tracks what has been sent to a replica.
+// dump is one stream of binary log events to a replica. It tracks what has been sent.
 type dump struct {
 	*reader
 	has       gtid.Set
@@ -231,7 +232,7 @@ type dump struct {
 	off       int64    // end of what was sent or skipped
 	checksums bool     // events in this file have checksums
 	held      gtid.Set // what the log holds up to off
-	pos       uint64   // not less than the position that the replica has counted in this file
+	pos       uint64   // upper bound of the replica's read position in the current file
 	beatAt    time.Time
 }
 
@@ -271,7 +272,7 @@ func (d *dump) file(number int, name string) error {
 		if err != nil {
 			return err
 		}
-		if gap := before.Minus(d.held).Minus(d.has); !gap.IsEmpty() { // the replica would not notice
+		if gap := before.Minus(d.held).Minus(d.has); !gap.IsEmpty() { // refuse, because the replica would not notice the missing transactions
 			return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness is damaged: it lacks "+gap.String())
 		}
 		if err := d.begin(f, filepath.Base(name)); err != nil {
@@ -289,12 +290,12 @@ func (d *dump) file(number int, name string) error {
 			}
 		}
 		d.off = end
-		return d.sendHeartbeat() // skipping what the replica has may take long
+		return d.sendHeartbeat() // skipping transactions that the replica already has can take a long time
 	})
 	return err
 }
 
-// begin announces the next file and its event format.
+// begin sends the rotate event and the format description event that start a file.
 func (d *dump) begin(f *os.File, name string) error {
 	const artificial = 0x20
 	if err := d.send(d.event(replication.ROTATE_EVENT, artificial, 0, append(binary.LittleEndian.AppendUint64(nil, 4), name...))); err != nil {

@@ -17,7 +17,7 @@ const (
 	verifyEvery = time.Minute
 	// verifyShare limits verification of a large log to 1/verifyShare of the time.
 	verifyShare = 100
-	// verifyTimeout is how long a seal waits for the first verification. The order is retried.
+	// verifyTimeout is how long a seal order waits for the first check of the log's files. The coordinator retries.
 	verifyTimeout = 300 * time.Millisecond
 )
 
@@ -42,7 +42,7 @@ func (l *Log) verifyLoop(ctx context.Context) {
 			l.setVerified()
 			pause = max(verifyEvery, verifyShare*time.Since(began))
 		} else if ctx.Err() == nil {
-			l.cfg.Log.Warn("the log could not be verified", "dir", l.cfg.Dir, "err", err)
+			l.cfg.Log.Warn("cannot check the agent's copy of the binary log for damage", "dir", l.cfg.Dir, "err", err)
 		}
 		if wait.For(ctx, pause) != nil {
 			return
@@ -54,7 +54,7 @@ func (l *Log) verifyLoop(ctx context.Context) {
 func (l *Log) verify(ctx context.Context) error {
 	l.files.Lock()
 	rewrites := l.rewrites
-	durable, _ := l.marks.Durable() // open has dealt with its error
+	durable, _ := l.marks.Durable() // open has already handled any error from this call
 	l.files.Unlock()
 	if durable == (logstore.Extent{}) {
 		return nil
@@ -75,8 +75,8 @@ func damaged(err error) bool {
 	return errors.Is(err, binlog.ErrUnreadable) || errors.Is(err, syscall.EIO)
 }
 
-// replaceDamaged puts the files aside and starts a log with a new identity, so that it cannot
-// vouch for what the old one acknowledged. The caller holds l.files.
+// replaceDamaged quarantines the damaged files and starts an empty log with a new UUID, so that the cluster
+// does not count on it for transactions that the old log acknowledged. The caller holds l.files.
 func (l *Log) replaceDamaged(cause error) error {
 	l.cfg.Log.Error("acknowledged transactions cannot be read: starting a new log", "dir", l.cfg.Dir, "err", cause)
 	if l.cfg.OnLost != nil {

@@ -32,7 +32,7 @@ const (
 	// followTimeout is how long an order to follow waits for the connection.
 	followTimeout = 2 * time.Second
 	purgeEvery    = 5 * time.Second
-	// stopTimeout is how long Stop waits for the disk. A replica has one second for its seal.
+	// stopTimeout is how long Stop waits for the disk. It must fit in the one second that sealing a replica may take.
 	stopTimeout = 400 * time.Millisecond
 	// resetTimeout is how long it may take to remove all files.
 	resetTimeout = 10 * time.Second
@@ -43,18 +43,19 @@ type Config struct {
 	Dir  string
 	Host string // advertised host
 	Port int    // listening port
-	// ServerID is the log's server_id. Alongside a mysqld it is mysqld's, so that the source counts both as one acker.
+	// ServerID returns the server_id with which the log connects. On a replica it is the same as mysqld's, so
+	// that the source counts the agent and mysqld as one semi-sync replica.
 	ServerID func() uint32
-	Limit    int64 // bytes of all files
-	// Marks are directories outside Dir in which the node named Node records how much of the log
-	// is durable.
+	Limit    int64 // maximum total size of the files, in bytes
+	// Marks lists directories outside Dir in which the log records how far it is synced. Node is the ID of
+	// the node that those records belong to.
 	Marks []string
 	Node  string
 	// OnLost, if set, is called before a damaged log is replaced.
 	OnLost func() error
 	// LocalUUID, if set, returns the server_uuid of the local mysqld for which this log acknowledges.
 	LocalUUID func() string
-	// Held returns transactions that no replica will request: all data hosts, or the local mysqld, have them.
+	// Held returns the transactions that the log need not keep, because every replica that it serves has them.
 	Held func() gtid.Set
 	// Pause, if set, returns how long to delay an acknowledgement.
 	Pause func() time.Duration
@@ -65,7 +66,8 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Log is the binary log that a witness or an agent stores. Orders must not be concurrent.
+// Log is the copy of the primary's binary log that a witness or a replica's agent stores. Callers must not
+// run two orders on it at once.
 type Log struct {
 	cfg  Config
 	cert tls.Certificate
@@ -87,23 +89,23 @@ type Log struct {
 	cancel context.CancelFunc
 	sealed bool // nothing was received since the last seal
 	dumps  map[net.Conn]bool
-	run    context.Context // of Run
+	run    context.Context // the context passed to Run
 }
 
 // target is the source that an order told the log to follow.
 type target struct {
 	raftfsm.Source
 	ack bool
-	log string // the identity of the log that may acknowledge
+	log string // the UUID that the log must have to acknowledge
 }
 
 // status is the log's state as shown in reports.
 type status struct {
 	uuid         string
-	has          gtid.Set           // durable, or before the log
-	recent       []*binlog.TxHeader // durable, but not merged into has yet
-	frozen       bool               // has must not grow until Reset; see Stop
-	since        time.Time          // when connected last changed
+	has          gtid.Set           // transactions that are synced or that precede the first file
+	recent       []*binlog.TxHeader // synced transactions that are not yet merged into the field has
+	frozen       bool               // the GTID set must not grow until Reset, because a sync timed out in Stop
+	since        time.Time          // when the receiver last connected or disconnected
 	purged       gtid.Set
 	size         int64
 	connected    bool
@@ -123,7 +125,7 @@ func Open(cfg Config) (*Log, error) {
 	l.setVerified = sync.OnceFunc(func() { close(l.verified) })
 	var err error
 	if l.cert, err = certificate(cfg.Dir, cfg.Host); err != nil {
-		return nil, fmt.Errorf("certificate of the witness: %w", err)
+		return nil, fmt.Errorf("load or create the TLS certificate of the witness: %w", err)
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -140,7 +142,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Listen serves the log on a port (0 for any) until end is called.
+// Listen serves the log to replicas on port at (0 picks a free port) until end is called.
 func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(l.cfg.Host, fmt.Sprint(at)))
 	if err != nil {
@@ -162,7 +164,8 @@ func (l *Log) Certificates() mysqlctl.Certificates {
 	return mysqlctl.Certificates{Chain: encode(l.cert)}
 }
 
-// Run receives and purges until ctx is done. A witness also serves its log; an agent uses [Log.Listen].
+// Run verifies and purges the log until ctx is done. On a witness it also serves the log to replicas,
+// whereas a replica's agent calls [Log.Listen] when needed.
 func (l *Log) Run(ctx context.Context) error {
 	end := func() {}
 	if l.cfg.LocalUUID == nil {
@@ -185,7 +188,7 @@ func (l *Log) Run(ctx context.Context) error {
 			case <-tick.C:
 				l.purge()
 				if err := l.marks.Sync(); err != nil {
-					l.cfg.Log.Debug("cannot sync the log's durability marks", "err", err)
+					l.cfg.Log.Debug("cannot save how far the agent's copy of the binary log is synced", "err", err)
 				}
 			}
 		}
@@ -232,8 +235,8 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	}
 }
 
-// stop stops the receiver. The position then includes everything that the receiver has acknowledged
-// or still can, even if it is stuck on the disk and has not exited within limit.
+// stop stops the receiver. Afterwards Position includes every transaction that was or may still be acknowledged,
+// even if the receiver is stuck on the disk and has not exited within limit.
 func (l *Log) stop(limit time.Duration) error {
 	l.mu.Lock()
 	if l.cancel != nil {
@@ -257,7 +260,7 @@ func (l *Log) stop(limit time.Duration) error {
 	}
 }
 
-// foldRecent adds to the position what was synced since it was last read from the store.
+// foldRecent merges the recently synced transactions into the log's GTID set.
 // The caller holds l.mu.
 func (l *Log) foldRecent() {
 	texts := make([]string, len(l.seen.recent))
@@ -289,8 +292,8 @@ func (l *Log) seal(limit time.Duration) error {
 	return err
 }
 
-// Stop is Seal for a caller that cannot wait for the disk. If the end of the log is not durable
-// in time, the position stays at what was acknowledged, and the log is unfit until Reset.
+// Stop is like Seal, but waits only briefly for the disk. If the sync does not finish in time, Position keeps
+// returning the acknowledged transactions, and Unfit returns an error until Reset is called.
 func (l *Log) Stop() {
 	l.mu.Lock()
 	sealed := l.sealed

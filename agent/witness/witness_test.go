@@ -260,7 +260,7 @@ func TestPurge(t *testing.T) {
 	err := b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false)
 	mysqltest.Eventually(t, 10*time.Second, "the empty server is sent away", func() bool {
 		c := b.MustStatus().Replica
-		return c != nil && strings.Contains(c.IOError.Text, "begins after")
+		return c != nil && strings.Contains(c.IOError.Text, "no longer has transactions")
 	})
 	if !b.MustStatus().Received.IsEmpty() {
 		t.Errorf("it was given the end of a log whose begin it lacks (%v)", err)

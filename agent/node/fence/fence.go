@@ -21,7 +21,8 @@ const (
 	Timeout = 500 * time.Millisecond
 	// disconnectTimeout limits killing the client sessions, which can no longer write by then.
 	disconnectTimeout = time.Second
-	// Tick limits how late the fence fires after a suspend, during which timers stop but the lease runs on.
+	// Tick is the longest delay of fencing after the host resumes from a suspend. Timers stop during a suspend,
+	// but the lease keeps expiring.
 	Tick = 250 * time.Millisecond
 )
 
@@ -30,7 +31,7 @@ type Server interface {
 	Alive() bool
 	Status(ctx context.Context) (mysqlctl.Status, error)
 	Fence(ctx context.Context) error               // sets super_read_only, and returns when no commit waits
-	FenceQueued(ctx context.Context) (bool, error) // whether a Fence is waiting, with new writes behind it
+	FenceQueued(ctx context.Context) (bool, error) // whether the SET of Fence is waiting for its lock and blocks new writes
 	HasAbandoned() bool                            // whether a statement that the agent gave up on still runs
 	KillClients(ctx context.Context) error
 }
@@ -45,11 +46,11 @@ type Config struct {
 	Clock      lease.Clock
 	Log        *slog.Logger
 
-	// InMaintenance reports whether a writable server is left alone.
+	// InMaintenance reports whether the node is under maintenance, during which a writable server is not fenced.
 	InMaintenance func() bool
 	// Alone reports whether no other member could take over.
 	Alone func() bool
-	// Trigger requests a report.
+	// Trigger makes the node send a report to the coordinator at once.
 	Trigger func()
 
 	// The optional callbacks that route clients are described in node.Config.
@@ -73,7 +74,7 @@ type Fence struct {
 	closing closing
 	read    reader
 
-	epoch       atomic.Uint64 // the newest that a coordinator has named
+	epoch       atomic.Uint64 // the newest epoch that a coordinator has announced
 	disconnects atomic.Uint64 // how often clients were disconnected
 	// unfinished is true while fencing has begun, and the server is neither read-only nor killed.
 	unfinished atomic.Bool
@@ -81,9 +82,9 @@ type Fence struct {
 	served atomic.Bool
 
 	mu    sync.Mutex
-	gen   uint64 // counts the times it was armed; 0 when disarmed
+	gen   uint64 // the value of last when the fence was armed; 0 while it is disarmed
 	last  uint64
-	ended uint64 // the times it was disarmed
+	ended uint64 // how often the fence was disarmed
 	wake  chan struct{}
 	open  bool // Opened was called, Closed not yet
 
@@ -92,13 +93,13 @@ type Fence struct {
 	notifyMu sync.Mutex
 }
 
-// New returns a disarmed fence.
+// New returns a Fence that assumes that the server is read-only until Arm is called.
 func New(cfg Config) *Fence {
 	return &Fence{cfg: cfg, md: cfg.Server, lease: cfg.Lease, tokens: cfg.Tokens, sup: cfg.Supervisor,
 		clock: cfg.Clock, log: cfg.Log, wake: make(chan struct{}, 1)}
 }
 
-// Served reports whether this agent opened the server as a primary and has not fenced it since.
+// Served reports whether this agent made the server writable as a primary and has not fenced it since.
 func (f *Fence) Served() bool { return f.served.Load() }
 
 // Unfinished reports whether fencing has begun, and the server is neither read-only nor killed.
@@ -119,8 +120,8 @@ func (f *Fence) Arm() {
 	wait.Signal(f.wake)
 }
 
-// FoundWritable arms the fence for a server that a poll found writable. ended is DisarmCount from before
-// the poll: if it has changed, the poll may be out of date.
+// FoundWritable arms the fence because a poll found the server writable. ended is the value of DisarmCount from
+// before the poll. If the count has changed since, the poll may be out of date and is ignored.
 func (f *Fence) FoundWritable(ended uint64) {
 	f.mu.Lock()
 	unknown := f.gen == 0 && f.ended == ended
@@ -137,7 +138,7 @@ func (f *Fence) DisarmCount() uint64 {
 	return f.ended
 }
 
-// Armed returns the generation to pass to Disarm, or 0 if the fence is not armed.
+// Armed returns 0 if the server is known to be read-only. Otherwise it returns a generation number for Disarm.
 func (f *Fence) Armed() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -176,7 +177,7 @@ func (f *Fence) Run(ctx context.Context) error {
 					wait.Sleep(ctx, Tick)
 				}
 				continue
-			case f.unfinished.Swap(false) && f.tokens.Now().Reign == epoch: // it never stopped serving
+			case f.unfinished.Swap(false) && f.tokens.Now().Reign == epoch: // the lease was renewed before the server became read-only
 				f.NotifyOpened(f.lease.Deadline())
 				f.Lead(epoch)
 			}
@@ -193,8 +194,8 @@ func (f *Fence) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Enforce removes the VIP and makes the server read-only, or kills it if a guarantee requires that, as
-// when commits wait. If waitRollback is set, it waits for the rollback of the statements that it has killed. It
+// Enforce removes the virtual IP and makes the server read-only. If that fails and MustKill returns true, it
+// kills mysqld. If waitRollback is set, it first waits for killed statements to roll back. Enforce
 // returns false if the server is neither read-only nor dead.
 func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 	gen := f.Armed()
@@ -217,12 +218,12 @@ func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 		return false
 	case f.md.Alive() && !f.MustKill(err):
 		if !f.unfinished.Swap(true) {
-			f.log.Warn("not fenced yet: trying again", "err", err)
+			f.log.Warn("cannot make mysqld read-only yet: trying again", "err", err)
 		}
 		return false
 	default:
 		if killed := f.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("the node holds no lease: %w", err)); killed != nil {
-			f.log.Error("not fenced", "err", err, "kill", killed)
+			f.log.Error("fencing failed: mysqld could be neither made read-only nor killed", "err", err, "kill", killed)
 			return false
 		}
 		f.log.Warn("fenced: mysqld was killed", "why", err)
@@ -267,7 +268,7 @@ func (f *Fence) NotifyClosed(succession bool) {
 	if was && f.cfg.Closed != nil {
 		f.cfg.Closed(succession)
 	}
-	f.Leave() // clients may have been led here before it was open
+	f.Leave() // Lead may have routed clients here before the server became writable
 }
 
 func (f *Fence) renewed(epoch uint64, until time.Duration) {
@@ -285,7 +286,7 @@ func (f *Fence) IsOpen() bool {
 	return f.open
 }
 
-// ApplyGrant applies the grant that answered a report sent at sentAt.
+// ApplyGrant renews or ends this node's leases according to g, the coordinator's reply to a report sent at sentAt.
 func (f *Fence) ApplyGrant(g raftfsm.Grant, sentAt time.Duration) {
 	for known := f.epoch.Load(); known < g.Epoch && !f.epoch.CompareAndSwap(known, g.Epoch); {
 		known = f.epoch.Load()

@@ -17,10 +17,10 @@ import (
 // an answer, even if the SET itself waits for a rollback that takes an hour.
 
 const (
-	// BlockersAfter is how long the SET waits before the sessions that block it are killed.
+	// BlockersAfter is how long SET GLOBAL super_read_only may wait before the sessions that block it are killed.
 	BlockersAfter = 100 * time.Millisecond
-	// blockersEvery is how often the server is checked from then on, and rollbackEvery how often while
-	// only a rollback is left.
+	// blockersEvery is how often the server is checked while SET GLOBAL super_read_only waits.
+	// rollbackEvery is the interval once that statement waits only for a rollback.
 	blockersEvery = 40 * time.Millisecond
 	rollbackEvery = 250 * time.Millisecond
 )
@@ -34,9 +34,9 @@ type closing struct {
 	mu        sync.Mutex
 	running   int    // statements that have not returned
 	returned  uint64 // statements that have returned
-	abandoned bool   // the last one may still be running in the server
-	// writable and readOnly record that super_read_only was OFF and read_only ON when last read with no
-	// statement under way.
+	abandoned bool   // the agent gave up on the last statement, which may still be running
+	// writable is true if super_read_only was OFF, and readOnly is true if read_only was ON, when the
+	// agent last read these variables while it was not changing them.
 	writable, readOnly bool
 }
 
@@ -90,14 +90,14 @@ type readOnlyAttempt struct {
 	fence  *Fence
 	cancel context.CancelFunc
 	done   chan struct{}
-	err    error // of the SET, once done is closed
+	err    error // result of the statement; valid once done is closed
 
 	disconnected bool // the client sessions were killed while the SET was queued
 	waiting      bool // commits waited for acknowledgements at the last check
 }
 
-// MakeReadOnly makes the server read-only within limit, and kills the sessions that block it. The error is
-// ErrRollingBack or mysqlctl.ErrWaitingCommits if that is why it failed.
+// MakeReadOnly makes the server read-only within limit, and kills the sessions that prevent that. It returns
+// ErrRollingBack if a rollback is still running, and mysqlctl.ErrWaitingCommits if commits await acknowledgement.
 func (f *Fence) MakeReadOnly(ctx context.Context, limit time.Duration) error {
 	a := f.beginReadOnly(ctx)
 	a.wait(ctx, limit)
@@ -127,7 +127,7 @@ func (a *readOnlyAttempt) running(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-// wait waits for the SET, for limit at most.
+// wait waits up to limit for SET GLOBAL super_read_only to return, and kills the sessions that block it.
 func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -136,8 +136,8 @@ func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// waitForRollback leaves the SET queued while only a rollback blocks it and the node has no lease.
-// With a new lease there is no failover, and every write would wait behind the SET.
+// waitForRollback keeps SET GLOBAL super_read_only waiting for as long as only a rollback blocks it. It gives
+// up if the node gets a new lease, because the server then stays the primary and the statement would block writes.
 func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 	for a.rollingBack() && a.fence.lease.Held() == 0 && a.running(ctx, rollbackEvery) {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
@@ -190,9 +190,9 @@ func (a *readOnlyAttempt) end() error {
 	return fmt.Errorf("SET GLOBAL super_read_only did not return in time: %w", a.err)
 }
 
-// MustKill reports whether a guarantee requires killing a server that failed with err to become read-only.
-// None does if it is not a primary, as when an operator has made a replica writable, or if no other server could
-// take over.
+// MustKill reports whether mysqld has to be killed after it failed with err to become read-only. That is so if
+// commits wait for acknowledgement, or if it is a primary that another server could replace and more than a
+// rollback blocks it.
 func (f *Fence) MustKill(err error) bool {
 	if errors.Is(err, mysqlctl.ErrWaitingCommits) {
 		return true

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// leadTimeout is how long a promotion waits for the required addresses that external commands move.
-// The coordinator waits 10 s for the promotion.
+// leadTimeout is how long a promotion waits for external commands to move the required client addresses
+// to this node. It is below the 10 s that the coordinator waits for the promotion.
 const leadTimeout = 8 * time.Second
 
-// Lead routes clients to this node, and returns a function that waits for that. It needs the lease (R8),
-// so that a late order cannot take clients from the next primary. Reports continue to renew the lease
-// meanwhile.
+// Lead starts routing clients to this node, and returns a function that waits until that is done. Routing
+// requires the lease for epoch, so that a delayed order cannot take clients from the next primary (rule R8
+// in docs/design/safety.md).
 func (f *Fence) Lead(epoch uint64) (await func(context.Context) error) {
 	if f.cfg.Lead == nil {
 		return func(context.Context) error { return nil }
@@ -25,7 +25,7 @@ func (f *Fence) Lead(epoch uint64) (await func(context.Context) error) {
 	}
 }
 
-// Leave undoes Lead.
+// Leave stops routing clients to this node.
 func (f *Fence) Leave() {
 	if f.cfg.Leave != nil {
 		f.cfg.Leave()
@@ -36,13 +36,13 @@ func (f *Fence) Leave() {
 // renews it with each report.
 type reader struct {
 	mu     sync.Mutex
-	sentAt time.Duration // of the report that was answered last
-	known  bool          // whether it is known if this node holds the lease
+	sentAt time.Duration // when the most recently answered report was sent
+	known  bool          // false until the first answer from the coordinator
 	on     bool
 }
 
-// GrantReader applies a lease of length d for the readers' address. Answers may arrive out of order, so
-// one to an older report is ignored.
+// GrantReader lets this node hold the read-only virtual IP for d, counted from when its report was sent. Replies
+// may arrive out of order, so the reply to an older report is ignored.
 func (f *Fence) GrantReader(d, sentAt time.Duration) {
 	r := &f.read
 	r.mu.Lock()

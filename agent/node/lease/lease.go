@@ -15,8 +15,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Lease is how long this node may serve as primary. It only limits stale reads and
-// the VIP: no durability guarantee depends on it (R10).
+// Lease is the period for which this node may serve as primary. It limits stale reads and how long the node
+// holds the virtual IP. No durability guarantee depends on it (rule R10 in docs/design/safety.md).
 //
 // The deadline is also stored in a file, so that clients do not notice a restart of
 // the agent within the lease.
@@ -27,7 +27,7 @@ type Lease struct {
 
 	mu       sync.Mutex
 	epoch    uint64
-	deadline time.Duration // since boot
+	deadline time.Duration // end of the lease, as time since boot
 	renewed  chan struct{} // closed and replaced at each grant
 
 	writing sync.Mutex // guards the file; never held together with mu
@@ -58,7 +58,7 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 		return nil, fmt.Errorf("read lease: %w", err)
 	}
 	var f leaseFile
-	// An unreadable file counts as no lease, so the startup fence applies.
+	// An unreadable file counts as no lease, so the starting agent makes a writable mysqld read-only.
 	if json.Unmarshal(b, &f) == nil && f.Boot == boot && f.Boot != "" {
 		l.epoch, l.deadline = f.Epoch, f.Deadline
 	}
@@ -71,8 +71,8 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 // Close closes the lease file.
 func (l *Lease) Close() error { return l.file.Close() }
 
-// Grant records a lease of length d, counted from when the report that it answers was sent. Answers may
-// arrive out of order, so a deadline never moves back within an epoch.
+// Grant records a lease of length d, counted from sentAt, when the node sent the report that obtained it. The
+// coordinator's replies may arrive out of order, so the deadline never moves back within an epoch.
 func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
 	l.mu.Lock()
 	if epoch < l.epoch || epoch == l.epoch && sentAt+d <= l.deadline {
@@ -86,8 +86,8 @@ func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
 	l.save()
 }
 
-// save writes the current lease. If another write is stuck, as the runtime directory may be on a disk,
-// the next grant saves it instead: only a restarted agent needs the file.
+// save writes the lease to its file. If an earlier write is stuck on the disk, save does nothing and the next
+// renewal tries again. That is safe, because only a restarted agent reads the file.
 func (l *Lease) save() {
 	if !l.writing.TryLock() {
 		return

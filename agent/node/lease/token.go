@@ -34,10 +34,10 @@ const (
 // Stored is the persistent record of the orders that the agent has accepted.
 type Stored struct {
 	Token raftfsm.Token `json:"token"`
-	// Digest identifies the order's content. The same token with different content is not a retry.
+	// Digest is a hash of the order. An order with the same token but another hash is rejected as stale.
 	Digest string `json:"digest,omitempty"`
 	Role   Role   `json:"role"`
-	// Reign is the epoch of the promotion that gave RolePrimary.
+	// Reign is the epoch in which this node was promoted. It is set only while Role is RolePrimary.
 	Reign uint64 `json:"reign,omitempty"`
 }
 
@@ -46,8 +46,8 @@ type Verdict int
 
 // The verdicts.
 const (
-	Stale    Verdict = iota // refused
-	Fresh                   // greater than the stored one, and stored now
+	Stale    Verdict = iota // the order is outdated and must not run
+	Fresh                   // the token is newer than the previous token, and has been stored
 	Repeated                // a retry of the stored order
 )
 
@@ -55,7 +55,7 @@ const (
 // from zero would accept stale orders.
 var ErrTokenFile = errors.New("token file damaged")
 
-// Each slot has a block of its own, so that a torn write hits one slot only.
+// The token file has two slots. Each fills its own disk block, so that a torn write damages only one of them.
 const (
 	SlotSize  = 4096
 	slotMagic = "HATOKEN1"
@@ -87,11 +87,11 @@ func (f osTokenFile) Datasync() error {
 	return errors.Join(err, synced)
 }
 
-// Tokens durably stores the agent's last token (R7). The file has two slots, and each write goes to the
-// older one. It is preallocated, so that a full disk cannot block a seal.
+// Tokens durably stores the token of the last accepted order (rule R7 in docs/design/safety.md). The file has two slots,
+// and each write goes to the older slot. The file is preallocated, so that orders still run on a full disk.
 type Tokens struct {
-	// writing is held during file writes, and mu never is: a hung disk must block neither
-	// reports nor the fence.
+	// writing is held while the file is written. mu is not held then, so that a hung disk blocks
+	// neither reports nor fencing.
 	writing sync.Mutex
 	file    File
 	seq     uint64
@@ -157,8 +157,8 @@ func (t *Tokens) Now() Stored {
 	return t.now
 }
 
-// Accept checks an order's token, and stores a fresh one durably before it returns. A promote order sets
-// RolePrimary here, because the server may be writable from the moment it runs. After an error the
+// Accept checks an order's token, and syncs a new token to disk before it returns. For a promote order it also
+// stores RolePrimary, because the server may become writable as soon as the order runs. After an error the
 // order must not run.
 func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 	digest, err := digestOf(o)
@@ -206,10 +206,10 @@ func (t *Tokens) write(s Stored) error {
 	// Sequence 1 is in slot 0.
 	at := int64((seq+1)%2) * SlotSize
 	if _, err := t.file.WriteAt(encodeSlot(seq, s), at); err != nil {
-		return fmt.Errorf("store token: %w", err)
+		return fmt.Errorf("cannot write the order's token to disk: %w", err)
 	}
 	if err := t.file.Datasync(); err != nil {
-		return fmt.Errorf("store token: %w", err)
+		return fmt.Errorf("cannot write the order's token to disk: %w", err)
 	}
 	t.seq = seq
 	t.mu.Lock()
@@ -221,7 +221,7 @@ func (t *Tokens) write(s Stored) error {
 func digestOf(o raftfsm.Order) (string, error) {
 	b, err := json.Marshal(o)
 	if err != nil {
-		return "", fmt.Errorf("digest of order: %w", err)
+		return "", fmt.Errorf("compute the hash of the order: %w", err)
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:]), nil

@@ -13,7 +13,7 @@ import (
 // healthy server that the agent has started and that is never shut down.
 type Defaults struct{}
 
-// Starting allows a start exactly d.
+// Starting returns a context that gives a start of mysqld a fixed timeout of d.
 func (Defaults) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, d)
 }
@@ -27,13 +27,13 @@ func (Defaults) Terminate(context.Context) error { return errors.ErrUnsupported 
 // StartedByAgent returns true.
 func (Defaults) StartedByAgent() bool { return true }
 
-// SyncTime returns the time of a fast disk.
+// SyncTime returns the fsync latency of a fast disk.
 func (Defaults) SyncTime() time.Duration { return time.Millisecond }
 
-// DropLogs has nothing to remove.
+// DropLogs removes nothing and reports success.
 func (Defaults) DropLogs(string, func() bool) (bool, error) { return true, nil }
 
-// WorkerError returns e.
+// WorkerError returns the applier error e unchanged.
 func (Defaults) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError {
 	return e
 }
@@ -41,49 +41,49 @@ func (Defaults) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl
 // CheckDead does nothing.
 func (Defaults) CheckDead() {}
 
-// AwaitStop reports nothing.
+// AwaitStop returns "" at once, which means that mysqld got no shutdown request.
 func (Defaults) AwaitStop(context.Context) string { return "" }
 
-// WasStopped reports nothing.
+// WasStopped returns "", which means that the previous mysqld got no shutdown request.
 func (Defaults) WasStopped() string { return "" }
 
-// ReleasedUnacked reports nothing.
+// ReleasedUnacked returns false: no shutdown has completed unacknowledged commits.
 func (Defaults) ReleasedUnacked() bool { return false }
 
-// HasAbandoned reports nothing.
+// HasAbandoned returns false: no timed-out statement of the agent is still running.
 func (Defaults) HasAbandoned() bool { return false }
 
-// StuckStatements reports nothing.
+// StuckStatements returns no problems.
 func (Defaults) StuckStatements(context.Context) []mysqlctl.Problem { return nil }
 
-// TryLogin does nothing.
+// TryLogin always succeeds.
 func (Defaults) TryLogin(context.Context) error { return nil }
 
-// RepairScript reports nothing.
+// RepairScript returns an empty SQL script.
 func (Defaults) RepairScript(context.Context) (string, error) { return "", nil }
 
 // KeepErrorLog does nothing.
 func (Defaults) KeepErrorLog(context.Context) error { return nil }
 
-// UnreadableTablespaces reports nothing.
+// UnreadableTablespaces returns "", which means that all tablespaces are readable.
 func (Defaults) UnreadableTablespaces(context.Context) (string, error) { return "", nil }
 
-// LockedOutAccounts reports nothing.
+// LockedOutAccounts returns no accounts.
 func (Defaults) LockedOutAccounts(context.Context) ([]mysqlctl.LockedOut, error) { return nil, nil }
 
-// Uncloned reports nothing.
+// Uncloned returns no tables, which means that CLONE would copy every table.
 func (Defaults) Uncloned(context.Context) ([]string, error) { return nil, nil }
 
 // PassLogLocations does nothing.
 func (Defaults) PassLogLocations(string) error { return nil }
 
-// MemoryTables reports nothing.
+// MemoryTables returns no tables.
 func (Defaults) MemoryTables() ([]mysqlctl.MemoryTable, error) { return nil, nil }
 
 // RefillNext does nothing.
 func (Defaults) RefillNext(*mysqlctl.Refill) {}
 
-// UnfilledReason reports nothing.
+// UnfilledReason returns "", which means that no MEMORY table is waiting for its rows.
 func (Defaults) UnfilledReason() string { return "" }
 
 // LogEmptiedTables does nothing.

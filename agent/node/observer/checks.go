@@ -43,12 +43,13 @@ type Checkable interface {
 // checks holds the results of the last checks.
 type checks struct {
 	mu       sync.Mutex
-	pid      int // of the mysqld that they are about
+	pid      int // process ID of the mysqld that was checked
 	login    error
 	problems []raftfsm.Problem
 }
 
-// RunChecks runs the periodic checks, apart from the polls so as not to delay them.
+// RunChecks periodically checks mysqld for stuck statements, refused logins and unreadable tablespaces. It
+// runs in its own goroutine, so that it does not delay the status polls.
 func (o *Observer) RunChecks(ctx context.Context) error {
 	var tried time.Duration
 	var tablespaces tablespaceCheck
@@ -87,7 +88,7 @@ func (o *Observer) accountRefused() bool {
 	return conn.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
 }
 
-// offerRepair writes or removes the repair file, and reports whether it succeeded.
+// offerRepair writes or removes the SQL script that restores the agent's account, and reports whether it succeeded.
 func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	file := filepath.Join(o.cfg.DataDir, repairFile)
 	if !wanted {
@@ -100,9 +101,9 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	return err == nil && fsutil.WriteDurably(file, script) == nil
 }
 
-// killIfDeadlocked kills a replica that stopped answering during one of the agent's statements: it would
-// never replicate again. It spares one with a stalled disk, which a kill would not cure.
-// For a primary the coordinator decides.
+// killIfDeadlocked kills a replica that stopped answering during one of the agent's statements, because it
+// would never replicate again. It does not kill a server whose disk is stalled, since a restart would not help,
+// nor a primary, which the coordinator handles.
 func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskIsWell := o.disk == nil
@@ -143,7 +144,7 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	switch {
 	case conn.AccountRefused(refusal):
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
-			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
+			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); run the SQL in %s to restore the account", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
 	case refusal != nil:
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld is running but refuses the agent's connections: " + refusal.Error()})
 	}

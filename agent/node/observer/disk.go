@@ -15,8 +15,8 @@ import (
 const (
 	// ProbeEvery is how often the disk is probed.
 	ProbeEvery = time.Second
-	// busyProbeEvery replaces ProbeEvery under load, when mysqld has just synced the disk and commits would wait
-	// for the probe. Probes cannot stop altogether, because their latency decides which replicas acknowledge.
+	// busyProbeEvery is the longer interval between disk probes while mysqld is committing, because a probe delays
+	// commits. Probes must continue even then, since their latency decides which replicas acknowledge.
 	busyProbeEvery = 10 * time.Second
 )
 

@@ -34,8 +34,8 @@ func classifyErrors(r *raftfsm.Report) {
 	}
 }
 
-// errorPattern recognizes a class of errors. Patterns include numbers where there are any, because
-// lc_messages translates the words. A group captures the option or file that the error names.
+// errorPattern recognizes a class of MySQL errors. It matches error numbers where possible, because
+// lc_messages changes the language of the text. A capture group holds the option or file that the error names.
 type errorPattern struct {
 	class raftfsm.ErrorClass
 	text  *regexp.Regexp

@@ -27,12 +27,12 @@ const (
 	// PollWait is how long a report waits for a poll that has just begun. A poll usually takes 2 ms,
 	// and a slow one must not delay the heartbeat.
 	PollWait = 50 * time.Millisecond
-	// pausedAfter is how late a report must be to show that the agent itself was stopped or starved.
-	// That time is not counted against mysqld.
+	// pausedAfter is how late a report must be for the agent to conclude that its own process was paused or
+	// short of CPU. The pause does not count as time during which mysqld failed to answer.
 	pausedAfter = 2 * Heartbeat
 	// maxSends reports may be in flight at once, so that a dead coordinator does not block the next one.
 	maxSends = 4
-	// RefreshEvery is how often facts that rarely change are read.
+	// RefreshEvery is how often the observer rereads values that rarely change, such as accounts and the cluster ID.
 	RefreshEvery = 10 * time.Second
 )
 
@@ -48,7 +48,7 @@ type Server interface {
 	LockedOutAccounts(ctx context.Context) ([]mysqlctl.LockedOut, error) // accounts whose authentication plugin is missing
 	DisabledEvents(ctx context.Context) (int, error)
 	ProbeDisk(ctx context.Context) error // writes and syncs one block
-	SyncTime() time.Duration             // 0 until there were enough probes
+	SyncTime() time.Duration             // the disk's fsync latency; 0 until enough probes have run
 }
 
 // Config configures an [Observer].
@@ -59,7 +59,7 @@ type Config struct {
 	Fence      *fence.Fence
 	Clock      lease.Clock
 	Log        *slog.Logger
-	DataDir    string // the agent's
+	DataDir    string // the agent's data directory, not mysqld's
 
 	// InMaintenance reports whether the periodic checks are suspended.
 	InMaintenance func() bool
@@ -93,10 +93,10 @@ type Observer struct {
 	seen           bool // a poll of this mysqld has succeeded
 	status         mysqlctl.Status
 	at             time.Duration // time of the last answer
-	asked          time.Duration // when the first poll after that answer was requested
-	awaited        bool          // such a poll was requested
+	asked          time.Duration // when the first poll since the last answer was requested
+	awaited        bool          // a poll has been requested since the last answer
 	err            error         // error of the last poll
-	refused        error         // mysqld's refusal of the last poll, which shows that it is not hung
+	refused        error         // the error with which mysqld rejected the last poll; such a server is not hung
 	timedOut       bool          // a poll has timed out since the last successful one
 	dumping        bool          // mysqld is writing a core file
 	accounts       []string
@@ -108,15 +108,15 @@ type Observer struct {
 	ackedAt        time.Duration // when acked last grew, or no commit was waiting
 	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
 	recount        time.Duration // polls that began before this time do not set noTx
-	slowAt         time.Duration // when the slow facts (accounts, cluster) were read; 0 if never
-	stale          bool          // an order may have changed the slow facts
-	slowPostponed  time.Duration // the slow facts are not reread before this time
+	slowAt         time.Duration // when the accounts and the cluster ID were last read; 0 if never
+	stale          bool          // an order may have changed the accounts or the cluster ID
+	slowPostponed  time.Duration // the accounts and the cluster ID are not reread before this time
 	applierErr     string        // the last error that stopped the applier
 	applierErrAt   time.Duration // when that error was last seen
 	disk           *raftfsm.Problem
 	diskAt         time.Duration // when the disk problem was first seen
 	progress       receiving
-	run            uint64 // counts the mysqlds seen
+	run            uint64 // incremented whenever the mysqld process or its data changes
 	seq            uint64
 	last           raftfsm.Report
 	due            time.Duration // when the next report is due
@@ -160,14 +160,14 @@ func (o *Observer) ResetUnacked(now time.Duration) {
 	o.accounts, o.cluster = nil, ""
 }
 
-// Refresh makes the next poll read the facts that rarely change.
+// Refresh makes the next poll reread the values that rarely change, such as accounts and the cluster ID.
 func (o *Observer) Refresh() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.stale = true
 }
 
-// PostponeRefresh puts off reading the facts that rarely change, unless they were never read.
+// PostponeRefresh keeps polls from rereading the accounts and the cluster ID before the given time.
 func (o *Observer) PostponeRefresh(until time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -248,7 +248,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.mu.Unlock()
 
 	if err == nil && !st.SuperReadOnly && int64(began) >= o.writable.Load() {
-		o.fence.FoundWritable(closings) // without a lease it is fenced, whoever made it writable
+		o.fence.FoundWritable(closings) // a writable server without a lease is fenced, whoever made it writable
 		if st.Replica != nil || st.ReplicaAckWanted {
 			o.cfg.OnReplicaLeftovers()
 		}
@@ -258,8 +258,8 @@ func (o *Observer) poll(ctx context.Context) {
 	}
 }
 
-// recordRefusal classifies a poll's error. A refusal shows that mysqld is not hung. But a hung server also
-// runs out of connections, so after a timeout only a refusal of the account counts.
+// recordRefusal records whether mysqld rejected a poll, which shows that it is not hung. A hung server can also
+// run out of connections, so after a timeout only a rejected login of the agent's account counts.
 func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 	o.refused = nil
 	switch {
@@ -301,7 +301,7 @@ func (o *Observer) silentFor() time.Duration {
 // lockedEvery is how often a replica checks whether accounts are still locked.
 const lockedEvery = time.Second
 
-// pollSlowFacts reads the facts that rarely change.
+// pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
@@ -349,7 +349,7 @@ func (o *Observer) Receiving() bool {
 	return o.seen && o.status.Replica != nil && o.status.Replica.IOState == "Yes"
 }
 
-// MayBePrimary reports whether the server may have been opened for writes, or was seen open.
+// MayBePrimary reports whether the server was promoted, may be writable, or has the semi-sync source side enabled.
 func (o *Observer) MayBePrimary() bool {
 	if o.tokens.Now().Role == lease.RolePrimary || o.fence.Armed() != 0 {
 		return true
@@ -359,8 +359,8 @@ func (o *Observer) MayBePrimary() bool {
 	return o.seen && (!o.status.SuperReadOnly || o.status.Source.Enabled)
 }
 
-// LastStatus returns the result of the last successful poll. seen is false, and the status is zero,
-// if there has been none of this mysqld.
+// LastStatus returns the result of the last successful poll. If the current mysqld process has not answered
+// a poll yet, it returns the zero status and false.
 func (o *Observer) LastStatus() (st mysqlctl.Status, seen bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -377,7 +377,7 @@ func (o *Observer) SetCoreDumping(dumping bool) {
 	o.dumping = dumping
 }
 
-// WhileWritable runs f, which makes a replica writable for a moment. Polls do not arm the fence for that.
+// WhileWritable runs f, which makes a replica writable for a moment. The replica is not fenced meanwhile.
 func (o *Observer) WhileWritable(f func() error) error {
 	o.writable.Store(math.MaxInt64)
 	err := f()

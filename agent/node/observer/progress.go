@@ -7,9 +7,9 @@ import (
 	"ha/raftfsm"
 )
 
-// receiving tracks a replica's progress within one large transaction: with each event synced, 80 MB
-// take 10 s. Many small transactions do not count, because receiving them does not show that they
-// are acknowledged.
+// receiving tracks a replica's progress in receiving one large transaction, which is slow when every event is
+// synced (80 MB take 10 s). Small transactions do not count as progress, because receiving them does not
+// show that they are acknowledged.
 type receiving struct {
 	seen time.Duration // time of the last poll
 	gtid string        // the transaction being received at the last poll
@@ -28,14 +28,15 @@ func (r *receiving) update(c *mysqlctl.ReplicaStatus, now time.Duration) {
 	r.gtid = c.QueueingGTID
 }
 
-// fill adds the progress to a report.
+// fill sets c.Progress to the time since part of a large transaction last arrived.
 func (r *receiving) fill(c *raftfsm.ReplicaReport, now time.Duration) {
 	if c != nil && r.at > 0 {
 		c.Progress = max(now-r.at, 1)
 	}
 }
 
-// withProgress adds the progress to a report that other goroutines may be reading.
+// withProgress returns r with the replica's progress in a large transaction. It copies r.Replica, which
+// other goroutines may be reading.
 func (o *Observer) withProgress(r raftfsm.Report) raftfsm.Report {
 	if r.Replica == nil {
 		return r

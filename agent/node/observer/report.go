@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// silenceMin is longer than any silence of a live source, which sends four heartbeats a second.
+	// silenceMin is how long a source must send nothing to count as silent. A healthy source sends four
+	// heartbeats a second.
 	silenceMin = 270 * time.Millisecond
-	// SilenceEvery is the report interval while the source is silent, up to silenceMax: its host may be down.
+	// SilenceEvery is the shorter report interval while the source sends nothing, because its host may be down.
+	// The normal interval applies again after silenceMax.
 	SilenceEvery = 50 * time.Millisecond
 	silenceMax   = 2 * time.Second
 )
@@ -30,10 +32,10 @@ func (o *Observer) sourceSilent() bool {
 	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > silenceMin && c.HeartbeatAge < silenceMax
 }
 
-// AlertFor is how long a node reports at the full rate after an Alert.
+// AlertFor is how long after a call of Alert the node does not use the slower idle report interval.
 const AlertFor = time.Second
 
-// Alert makes the observer poll and report at once, and stay at the full rate for a moment.
+// Alert makes the observer poll and report at once, and suspends the slower idle reporting for AlertFor.
 // The coordinator asks for this when it has lost contact with a node.
 func (o *Observer) Alert() {
 	o.mu.Lock()
@@ -107,7 +109,7 @@ func (o *Observer) push(ctx context.Context) {
 	})
 }
 
-// send sends a report and applies the grant that answers it.
+// send sends a report to the coordinator and applies the leases in its reply.
 func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration) (raftfsm.Grant, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.SendTimeout)
 	defer cancel()
@@ -135,7 +137,7 @@ func (o *Observer) Trigger() { wait.Signal(o.trigger) }
 // Wait waits for the reports that are in flight.
 func (o *Observer) Wait() { o.sends.Wait() }
 
-// RequestGrant asks the coordinator for a grant without waiting for a poll, and applies it.
+// RequestGrant asks the coordinator for the current epoch and lease without polling mysqld, and applies the reply.
 func (o *Observer) RequestGrant(ctx context.Context) (raftfsm.Grant, error) {
 	r, at := o.report()
 	r.GrantOnly = true
@@ -145,8 +147,8 @@ func (o *Observer) RequestGrant(ctx context.Context) (raftfsm.Grant, error) {
 // FreshPoll is how long ReportNow waits for its poll.
 const FreshPoll = 200 * time.Millisecond
 
-// ReportNow polls and reports. A new primary calls it before it answers its promotion: otherwise a replica
-// with transactions newer than the last poll would look errant.
+// ReportNow polls mysqld and sends a report. A new primary calls it before it answers the promote order. Otherwise
+// the coordinator could see new transactions on a replica first, and mistake them for errant transactions.
 func (o *Observer) ReportNow(ctx context.Context) {
 	timer := time.NewTimer(FreshPoll)
 	defer timer.Stop()
@@ -167,7 +169,7 @@ func (o *Observer) LastReport() raftfsm.Report {
 	return o.last
 }
 
-// report builds a report, and returns the time from which its grant counts.
+// report builds a report, and returns the current time, from which a lease in the coordinator's reply is counted.
 func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	r := o.cfg.NewReport()
 	var stateErr error
@@ -179,7 +181,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		upSince = o.sup.UpSince()
 		unseen, refusal := o.refusal()
 		if unseen {
-			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // its state is unknown, but it is not hung
+			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // mysqld rejects the agent, so its state is unknown, but it is not hung
 		}
 		r.Problems = append(slices.Clip(r.Problems), o.controlProblems(refusal)...)
 	}
@@ -191,7 +193,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	}
 	o.seq++
 	r.Seq = o.seq
-	if r.Mysqld == raftfsm.MysqldHung { // it has not answered since it was adopted
+	if r.Mysqld == raftfsm.MysqldHung { // mysqld has not answered since the agent found it running
 		r.HungFor = now - max(upSince, o.resumed)
 	}
 	if r.Mysqld == raftfsm.MysqldStarting {
@@ -262,8 +264,8 @@ func (o *Observer) refusal() (unseen bool, err error) {
 // applierErrorHold is the longest that a restarted applier takes to hit the same error again.
 const applierErrorHold = 5 * time.Second
 
-// remember keeps reporting an applier error until it is known to be resolved: each START REPLICA
-// lets the applier run for a moment.
+// remember keeps an applier error in the reports for applierErrorHold. Each START REPLICA clears the
+// error for a moment, even if the applier is about to fail again.
 func (o *Observer) remember(c *raftfsm.ReplicaReport, now time.Duration) {
 	switch {
 	case c == nil:
@@ -286,7 +288,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
 	for _, p := range st.Problems {
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
-			continue // a receiver that does not acknowledge may be lazy; mysqlctl makes it so
+			continue // a replica that does not acknowledge need not sync its relay log
 		}
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: p.Code, Text: p.Text})
 	}
@@ -306,7 +308,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	}
 }
 
-// never is the silence of a source that has never sent anything.
+// never is the value of Silence in the report of a replica that has never received anything from its source.
 const never = 365 * 24 * time.Hour
 
 // AttachedReplicas returns the server_uuids of the attached semi-sync replicas, and of all replicas.

@@ -11,8 +11,8 @@ import (
 // tablespaceRetry is the pause after a check that has failed, or has confirmed a problem.
 const tablespaceRetry = 30 * time.Second
 
-// tablespaceCheck looks for tablespaces that mysqld could not open. That happens at its start, so one
-// check that finds nothing is the last for that process.
+// tablespaceCheck looks for tablespaces that mysqld could not open. mysqld opens them when it starts, so after
+// one check without a finding, the same process is not checked again.
 type tablespaceCheck struct {
 	pid       int
 	due       time.Duration

@@ -21,8 +21,8 @@ import (
 const (
 	// CleanEvery is how often the directories next to the data directory are checked.
 	CleanEvery = 10 * time.Second
-	// sizeEvery is the longest interval between two measurements of the data. A change in free space of
-	// sizeMoved triggers one earlier. Measuring many files is slow, so it gets at most 1/sizeShare of the time.
+	// sizeEvery is the longest interval between two measurements of the data directory's size. It is measured
+	// earlier if the free space changes by sizeMoved. Measuring may use at most 1/sizeShare of the time.
 	sizeEvery = 10 * time.Minute
 	sizeMoved = 32 << 20 // bytes
 	sizeShare = 100
@@ -32,18 +32,18 @@ const (
 type diskSpace struct {
 	mu              sync.Mutex
 	data, old, free int64
-	reserve         int64         // the part of free that a copy must leave unused
+	reserve         int64         // free space that a rebuild must leave unused
 	sizedAt         time.Duration // 0 if the data have not been measured, or have changed
 	sizeTook        time.Duration
-	sizeFree        int64  // free space at that time
+	sizeFree        int64  // free space when the data were last measured
 	blank           bool   // no check so far has found a schema
-	why             string // why the old data are kept
-	no              string // why a copy cannot replace the data
+	why             string // why the data that a rebuild replaced are still kept
+	no              string // why this node cannot be rebuilt, or ""
 	dir             string // the data directory, once mysqld was found or started
-	uncloned        string // tables whose rows a copy of this server would lack
+	uncloned        string // tables whose rows CLONE would not copy from this server
 }
 
-// forget forces a new measurement.
+// forget makes the next check measure the size of the data again.
 func (r *diskSpace) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +65,7 @@ func (r *diskSpace) place(no string) {
 func (r *diskSpace) fill(rep *raftfsm.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.blank && r.dir != "" { // if it has schemas by now, it must not be overwritten
+	if r.blank && r.dir != "" { // check again: a directory that now has schemas must not be overwritten as empty
 		schemas, err := xtra.Schemas(r.dir)
 		r.blank = err == nil && len(schemas) == 0
 	}
@@ -147,9 +147,9 @@ func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 	}
 }
 
-// clean removes leftovers. It is called while mysqld runs and no rebuild does, so the data are in place.
+// clean removes the files that earlier rebuilds left. It runs only while mysqld is up and no rebuild is active.
 func (rb *Rebuilder) clean(ctx context.Context) error {
-	// Commits compete for the same disk. A new rebuild removes the rest itself.
+	// Delete in steps, because commits use the same disk. Stop if a rebuild begins: it removes the rest itself.
 	more := func() bool {
 		rb.measure()
 		return !rb.Active() && wait.Sleep(ctx, xtra.FreePause)
@@ -173,20 +173,20 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	done, err := rb.place.DropOld(more)
 	if err == nil && done {
 		rb.space.forget()
-		rb.log.Info("old data removed: the copy contains all their transactions", "dir", rb.place.Old())
+		rb.log.Info("old data removed: the rebuilt server has all their transactions", "dir", rb.place.Old())
 	}
 	return err
 }
 
-// whyKept returns why the old data are kept, unless that will resolve itself: the current primary's
-// transactions will still arrive.
+// whyKept returns why the data that a rebuild replaced cannot be deleted, or "". It ignores missing
+// transactions of the current primary, because replication will deliver them.
 func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	position, err := gtid.Parse(old.Position)
 	switch {
 	case !there:
 		return ""
 	case !old.Known || err != nil:
-		return "their GTID set could not be read"
+		return "the GTID set of the old data could not be read"
 	case r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning:
 		return ""
 	}
@@ -194,7 +194,7 @@ func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	if lacks = lacks.Minus(lacks.Only(r.Replica.SourceUUID)); lacks.IsEmpty() {
 		return ""
 	}
-	return "they hold transactions that the copy lacks: " + lacks.String()
+	return "the old data hold transactions that the rebuilt server lacks: " + lacks.String()
 }
 
 // holdsAll reports whether this server has executed every transaction of the replaced data.
@@ -207,7 +207,7 @@ func (rb *Rebuilder) holdsAll(old xtra.Replaced) bool {
 	return r.Mysqld == raftfsm.MysqldRunning && r.Executed.Contains(position)
 }
 
-// noCopy returns why a copy could not replace the data, so that this is known before one is made.
+// noCopy returns why this node cannot be rebuilt, or "", so that a rebuild is refused before any data is copied.
 func (rb *Rebuilder) noCopy() string {
 	if err := rb.place.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err.Error()
@@ -257,8 +257,8 @@ func (r *diskSpace) recordFree(free int64) {
 	}
 }
 
-// due reports whether to measure the data now. Free space hints at large changes, which matter because
-// the size decides whether a new member is cloned.
+// due reports whether to measure the size of the data now. A large change in free space triggers a
+// measurement, because the size decides whether a new member is cloned.
 func (r *diskSpace) due(now time.Duration, free int64) bool {
 	since := now - r.sizedAt
 	moved := max(free-r.sizeFree, r.sizeFree-free) >= sizeMoved

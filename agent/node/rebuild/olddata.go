@@ -9,34 +9,34 @@ import (
 	"ha/xtra"
 )
 
-// reasonToKeep returns why the replaced data may hold rows that the copy lacks although it has all their GTIDs,
-// or "". Such data are removed only after the copy has been compared with the primary, and never if
-// they are known to differ.
+// reasonToKeep returns why the data that a rebuild replaced may hold rows that the new data lack despite equal
+// GTID sets, or "". Such old data are removed only after the new data have been compared with the primary,
+// and never if a difference is known.
 func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 	why := knownDifference(p, old)
 	if why == "" && AwaitsComparison(p.DataDir) {
-		why = "some of their rows may be in no binary log: they are removed once the copy is verified to match the primary"
+		why = "some of their rows may be in no binary log: the old data are removed once the rebuilt server is verified to match the primary"
 	}
 	if why != "" {
-		why += "; if they are not needed: rm -r " + p.Old()
+		why += "; if you do not need the old data: rm -r " + p.Old()
 	}
 	return why
 }
 
-// knownDifference describes what the replaced data are known to hold and the copy lacks, or returns "".
+// knownDifference describes a known or suspected difference between the old data and the rebuilt data, or returns "".
 func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	if text, err := os.ReadFile(filepath.Join(p.Old(), xtra.UnverifiedFile)); err == nil {
-		return "they were never verified to match the primary (" + strings.TrimSpace(string(text)) + ")"
+		return "the old data were never verified to match the primary (" + strings.TrimSpace(string(text)) + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {
-			return "they have tables that were created without binary logging, and that the copy lacks: " + abbreviateTables(only)
+			return "the old data have tables that were created without binary logging, and that the copy lacks: " + abbreviateTables(only)
 		}
 	}
 	return ""
 }
 
-// AwaitsComparison reports whether replaced data are being kept until the copy has been compared.
+// AwaitsComparison reports whether a rebuild's old data are kept until the new data are compared with the primary.
 func AwaitsComparison(dataDir string) bool {
 	p := xtra.Place{DataDir: dataDir}
 	old, there := p.Replaced()

@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	// progressEvery bounds how often progress causes a report of its own.
+	// progressEvery is the minimum interval between the extra reports that show a rebuild's progress.
 	progressEvery = time.Second
-	// copyStall is how long a copy may make no progress, in the transfer or locally. CLONE itself waits
-	// forever for a frozen donor. DDL on the donor may delay it for a while.
+	// copyStall is how long copying the donor's data may make no progress before it is cancelled. CLONE itself
+	// would wait forever for a frozen donor. The limit is generous because DDL on the donor can pause CLONE.
 	copyStall = 2 * time.Minute
 	// DeniedFor is how long a donor may reject the recipient's account as unknown or locked: a new
 	// member's account is created on the primary and has to replicate first.
@@ -47,7 +47,7 @@ type Cloner interface {
 	supervisor.Killable
 	Initialize(ctx context.Context) error // creates an empty server
 	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	Start(ctx context.Context) error // read-only, acknowledging nothing
+	Start(ctx context.Context) error // starts the server read-only and without replication
 	Adopt(ctx context.Context) (found bool, err error)
 	Close() error // closes the connections; the server keeps running
 	Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error
@@ -63,7 +63,7 @@ type Server interface {
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
 	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
-	// PassLogLocations configures the copy in a directory to use the same log locations as the current data.
+	// PassLogLocations makes the copied data in directory to use the same log locations as the current data.
 	PassLogLocations(to string) error
 	// DropLogs removes the logs that belong to the data in dir but are stored elsewhere.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
@@ -114,11 +114,11 @@ type Rebuilder struct {
 	mu       sync.Mutex
 	state    *raftfsm.RebuildReport // nil if this agent has run no rebuild
 	running  bool
-	floor    gtid.Set // what the copy must hold
+	floor    gtid.Set // transactions that the copied data must contain
 	unlogged bool     // some nodes had tables that are in no binary log
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
-	swapped  chan struct{} // closed when the copy is in place
+	swapped  chan struct{} // closed when the copied data have replaced the data directory
 }
 
 // New returns an idle rebuilder.
@@ -170,7 +170,7 @@ func (rb *Rebuilder) Active() bool {
 
 var errEnded = errors.New("the rebuild was ended")
 
-// end cancels the running copy.
+// end cancels the running rebuild with the given cause.
 func (rb *Rebuilder) end(why error) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
@@ -194,16 +194,16 @@ func (rb *Rebuilder) Stop(ctx context.Context) error {
 	}
 }
 
-// Begin starts the rebuild for the order's lease, once. It cancels a rebuild under another lease.
+// Begin starts the rebuild that o.Lease identifies, unless it has already begun. It cancels any other rebuild.
 func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	switch {
 	case o.Source == nil || o.Lease == 0:
-		return coded.Refused(coded.CodeFailed, "the order names no donor or no lease")
+		return coded.Refused(coded.CodeFailed, "the rebuild order lacks the donor's address or the rebuild's lease number")
 	case o.Engine.Streams() && rb.cfg.Stream == nil:
 		return coded.Refused(coded.CodeFailed, "engine %q is not known to this agent", o.Engine)
 	}
 	if now := rb.Report(); now != nil && now.Index == o.Lease {
-		return nil // the report shows its progress or result
+		return nil // a repeated order: the node's reports already show this rebuild's progress or result
 	}
 	_ = rb.Stop(context.Background())
 	if err := rb.mayReplace(o.Token.Epoch); err != nil {
@@ -230,7 +230,7 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	return nil
 }
 
-// Cancel stops the rebuild under the order's lease, if it is still running.
+// Cancel stops the rebuild that o.Lease identifies, if it is still running.
 func (rb *Rebuilder) Cancel(ctx context.Context, o raftfsm.Order) error {
 	if now := rb.Report(); now == nil || now.Index != o.Lease {
 		return nil
@@ -260,7 +260,7 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 	}
 	if err != nil {
 		rb.log.Warn("rebuild failed", "lease", o.Lease, "err", err)
-		if rb.cfg.RunContext() != nil { // leftovers: a copy may be as big as the disk
+		if rb.cfg.RunContext() != nil { // remove the partial copy, which may fill the disk, unless the agent is stopping
 			if err := rb.discard(); err != nil {
 				rb.log.Warn("leftovers of the rebuild not removed", "err", err)
 			}
@@ -270,7 +270,7 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 	}
 	rb.space.forget()
 	if err != nil {
-		rb.measure() // so that the report of the result shows the free space without the copy
+		rb.measure() // so that the next report shows the free space after the partial copy was removed
 	}
 	rb.mu.Lock()
 	rb.running = false
@@ -300,7 +300,8 @@ func transientCode(err error) string {
 	return ""
 }
 
-// discard removes an unfinished copy, or completes an interrupted swap, while mysqld cannot be starting.
+// discard removes partly copied data, or completes an interrupted swap of the data directory. It keeps mysqld
+// from starting meanwhile.
 func (rb *Rebuilder) discard() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
@@ -312,9 +313,9 @@ func (rb *Rebuilder) discard() error {
 	return err
 }
 
-// tryRebuild makes the copy and waits for the order that puts it in place.
+// tryRebuild copies the donor's data, waits for the order to swap the data directory, and starts mysqld.
 func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
-	if rb.place.Lease() == o.Lease { // a previous agent has already swapped it in
+	if rb.place.Lease() == o.Lease { // the data directory was already replaced before the agent restarted
 		old, _ := rb.place.Replaced()
 		floor, err := gtid.Parse(old.Floor)
 		if err != nil {
@@ -352,7 +353,7 @@ func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 // to write inside the data directory of the server that runs it.
 func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	by, own, cleanUp := Cloner(rb.md), true, func() {}
-	err := errors.New("its data are removed first")
+	err := errors.New("an in-place rebuild removes the server's data before copying")
 	if !o.InPlace {
 		err = rb.upForCopy(ctx)
 	}
@@ -368,7 +369,7 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 			return nil, nil, fmt.Errorf("mysqld does not start (%w), and no temporary server can run the clone: %w", err, scratchErr)
 		}
 		if scratchErr != nil {
-			return nil, nil, fmt.Errorf("start a temporary server, which makes the copy as the data directory is a mount point: %w", scratchErr)
+			return nil, nil, fmt.Errorf("cannot start the temporary server that CLONE needs when the data directory is a mount point: %w", scratchErr)
 		}
 		by, own, cleanUp = scratch, false, end
 	}
@@ -386,8 +387,8 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 			}
 		}
 		if own {
-			// A frozen donor blocks this clone and every later one. The server has no clients to
-			// lose, because it is under a rebuild lease.
+			// A CLONE that is stuck on a frozen donor blocks every later CLONE. Killing mysqld is safe,
+			// because a server that is being rebuilt has no clients.
 			err = rb.endAbandonedClone(ctx, err)
 		}
 		if ctx.Err() != nil && err != nil {
@@ -398,8 +399,8 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 	}, cleanUp, nil
 }
 
-// scratch starts a temporary server inside the unfinished copy's directory. The node's own server keeps
-// running if it is up, and otherwise is not restarted meanwhile.
+// scratch starts a temporary mysqld to run CLONE. If beside is true, the node's own mysqld keeps running.
+// Otherwise that mysqld is not started while the temporary server exists.
 func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Cloner, func(), error) {
 	if rb.cfg.Scratch == nil {
 		return nil, nil, errors.New("no temporary server is configured")
@@ -498,5 +499,5 @@ func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
 	if !errors.Is(err, mysqlctl.ErrAbandoned) {
 		return err
 	}
-	return errors.Join(err, rb.sup.KillFor(context.WithoutCancel(ctx), supervisor.KillReplaced, fmt.Errorf("a CLONE that was given up blocks the next one: %w", err)))
+	return errors.Join(err, rb.sup.KillFor(context.WithoutCancel(ctx), supervisor.KillReplaced, fmt.Errorf("a cancelled CLONE statement is still running and would block the next CLONE: %w", err)))
 }

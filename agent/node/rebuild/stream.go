@@ -11,8 +11,8 @@ import (
 	"ha/xtra"
 )
 
-// streamer returns the function that copies with an external tool, without the node's own mysqld. Like
-// a clone, the result is ready to start and has its gtid_executed set, so the later steps are the same.
+// streamer returns a function that copies the donor's data with an external backup tool instead of CLONE. As
+// with CLONE, mysqld can start on the result and gtid_executed is set, so the later steps are the same.
 func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	cleanUp := func() {}
 	if o.InPlace {
@@ -45,7 +45,7 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 	}, cleanUp, nil
 }
 
-// copyWatch monitors one copy: its rate, whether it has stalled, and whether it fits on the disk.
+// copyWatch monitors the transfer of a donor's data: its rate, whether it has stalled, and whether it fits on the disk.
 type copyWatch struct {
 	rb       *Rebuilder
 	cancel   context.CancelCauseFunc
@@ -92,9 +92,9 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	if now-w.moved > copyStall {
 		w.cancel(fmt.Errorf("no data received from the donor for %s", copyStall))
 	}
-	if first { // fail early by the estimate; xtra.Place.Take watches the disk from then on
+	if first { // fail early if the estimated size does not fit; xtra.Place.Take checks the free space later
 		if err := w.rb.place.CheckSpace(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoSpace) {
-			w.cancel(fmt.Errorf("the copy does not fit: %w", err))
+			w.cancel(fmt.Errorf("the donor's data do not fit on this node's disk: %w", err))
 		}
 	}
 }

@@ -22,27 +22,27 @@ import (
 // kept either way.
 const stopTimeout = 20 * time.Second
 
-// archiveTimeout is how long a swap waits for the binary log archive, which follows the primary's checkpoint.
+// archiveTimeout is how long a rebuild waits for the old data's last transactions to reach the binary log archive.
 const archiveTimeout = 15 * time.Second
 
-// verifyTimeout limits reading the position of a newly started copy. verifyRetry is the retry interval.
+// verifyTimeout limits reading the GTID set after mysqld starts on the copied data. verifyRetry is the retry interval.
 const (
 	verifyTimeout = time.Minute
 	verifyRetry   = time.Second
 )
 
-// Swap stops mysqld and replaces its data by the copy. It is a separate order, so that a copy whose lease
-// has ended is never installed: a newer order has arrived by then. Whatever forbids a rebuild at its start
-// also forbids the swap.
+// Swap stops mysqld and replaces its data directory with the copied data. The swap is a separate order, so that
+// a rebuild that the coordinator has cancelled never replaces any data. Like Begin, Swap refuses to run on a
+// primary or on a writable server.
 func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 	now, floor, unlogged := rb.Report(), rb.mustHold(), rb.hasUnloggedTables()
 	switch {
 	case now == nil || now.Index != o.Lease:
-		return coded.Refused(coded.CodeBusy, "there is no copy under lease %d yet", o.Lease)
+		return coded.Refused(coded.CodeBusy, "rebuild %d has not started on this node yet", o.Lease)
 	case now.Done || now.Phase == phaseStart:
 		return nil
 	case now.Err != "" || now.Phase != raftfsm.CopyReady:
-		return coded.Refused(coded.CodeBusy, "the copy is not ready: %s", now.Phase)
+		return coded.Refused(coded.CodeBusy, "the donor's data are not completely copied yet: the rebuild is in phase %s", now.Phase)
 	}
 	if err := rb.holdForCopy(ctx); err != nil {
 		return err
@@ -56,16 +56,16 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 	err := rb.finishSwap()
 	switch {
 	case err != nil:
-	case rb.place.Lease() == o.Lease: // an earlier attempt of this order has swapped it in
+	case rb.place.Lease() == o.Lease: // an earlier attempt of this order has already replaced the data directory
 		rb.cfg.OnReplaced()
 		err = rb.tokens.SetRole(o.Token, lease.RoleNone)
 	default:
 		err = rb.putInPlace(ctx, o, old)
 	}
 	if err != nil {
-		if ctx.Err() != nil { // superseded, but this order may be sent again
+		if ctx.Err() != nil { // the order was interrupted, and the coordinator may send it again
 			rb.phase(raftfsm.CopyReady)
-		} else { // a full disk, for example: the order is not retried, and the lease ends with the copy
+		} else { // any other error, such as a full disk, fails the whole rebuild
 			rb.end(err)
 		}
 		return err
@@ -74,8 +74,8 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// finishSwap completes a swap that an earlier attempt of the order began. Half-moved data cannot be
-// inspected for what they hold or what must be kept.
+// finishSwap completes a swap of the data directory that was interrupted. This must come first, because
+// the GTID set of a half-moved directory cannot be read.
 func (rb *Rebuilder) finishSwap() error {
 	if !rb.place.Interrupted() || rb.md.Alive() {
 		return nil
@@ -89,7 +89,7 @@ func (rb *Rebuilder) mayCopyOver(ctx context.Context, o raftfsm.Order) error {
 	if rb.sup.IsUp() {
 		st, err := rb.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 		if err == nil && !st.SuperReadOnly {
-			return coded.Refused(coded.CodeFailed, "a writable server is not rebuilt")
+			return coded.Refused(coded.CodeFailed, "cannot rebuild a writable server")
 		}
 	}
 	return rb.mayReplace(o.Token.Epoch)
@@ -129,7 +129,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	return rb.tokens.SetRole(o.Token, lease.RoleNone)
 }
 
-// awaitArchived gives the archive time to fetch these transactions before the data are replaced.
+// awaitArchived gives the binary log archive time to fetch the transactions in held before the data are replaced.
 func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	if rb.cfg.AwaitArchived == nil {
 		return
@@ -139,7 +139,7 @@ func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	rb.cfg.AwaitArchived(ctx, held)
 }
 
-// lastPosition returns the final position of the data. The server receives nothing after it.
+// lastPosition stops receiving from the source and returns all transactions that the server has.
 func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	if !rb.sup.IsUp() {
 		return gtid.Set{}, errors.New("mysqld is not running")
@@ -150,7 +150,7 @@ func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	return position.All(), err
 }
 
-// lastOnDisk is lastPosition for a server that is down.
+// lastOnDisk reads from the files all transactions that a stopped server has executed or received.
 func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	if ok, err := rb.md.Initialized(); err == nil && !ok {
 		return gtid.Set{}, nil // there are no data
@@ -163,14 +163,14 @@ func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	return executed.Union(received), err
 }
 
-// clearEarlierOldData clears away the old data of an earlier rebuild. It keeps them permanently if they may hold
-// something that this server lacks.
+// clearEarlierOldData deals with the data that a previous rebuild replaced. They are deleted, or kept permanently
+// if they may hold rows that this server lacks.
 func (rb *Rebuilder) clearEarlierOldData() error {
 	old, there := rb.place.Replaced()
 	if !there {
 		return nil
 	}
-	if rb.mayRemove(old) { // Swap removes them
+	if rb.mayRemove(old) { // rb.place.Swap deletes the old data, so only their logs are removed here
 		_, err := rb.md.DropLogs(rb.place.Old(), nil)
 		return err
 	}
@@ -178,8 +178,8 @@ func (rb *Rebuilder) clearEarlierOldData() error {
 	return rb.place.KeepOld()
 }
 
-// startCopy starts mysqld on the installed copy. It restores the old data if mysqld does not start, or
-// lacks part of floor.
+// startCopy starts mysqld on the copied data. It restores the old data if mysqld does not start, or if
+// the copied data lack any transaction in floor.
 func (rb *Rebuilder) startCopy(ctx context.Context, o raftfsm.Order, floor gtid.Set) error {
 	rb.phase(phaseStart)
 	err := rb.sup.EnsureUp(ctx)
@@ -197,24 +197,24 @@ func (rb *Rebuilder) startCopy(ctx context.Context, o raftfsm.Order, floor gtid.
 	return err
 }
 
-// verifyCopy returns an error if the running copy lacks part of floor.
+// verifyCopy returns an error if mysqld, now running on the copied data, lacks any transaction in floor.
 func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
 	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	position, err := rb.md.Position(limited)
-	for err != nil && wait.Sleep(limited, verifyRetry) { // it has only just started
+	for err != nil && wait.Sleep(limited, verifyRetry) { // mysqld has only just started, so retry
 		position, err = rb.md.Position(limited)
 	}
 	if err != nil {
-		return fmt.Errorf("read the position of the copy: %w", err)
+		return fmt.Errorf("read the GTID set of the copied data: %w", err)
 	}
 	if lacks := floor.Minus(position.Executed); !lacks.IsEmpty() {
-		return fmt.Errorf("the copy lacks %s, which the donor had when the copy began", lacks)
+		return fmt.Errorf("the copy lacks transactions %s, which the donor had when the rebuild began", lacks)
 	}
 	return nil
 }
 
-// rollBack undoes the swap of an unusable copy.
+// rollBack kills mysqld and restores the old data directory, because the copied data are unusable.
 func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout+supervisor.KillTimeout)
 	defer cancel()
@@ -228,10 +228,10 @@ func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errors.New("mysqld is running on an unusable copy")); err != nil {
 		return err
 	}
-	rb.log.Warn("the copy is unusable: restoring the old data")
+	rb.log.Warn("the data copied from the donor are unusable: restoring the old data")
 	if _, there := rb.place.Replaced(); there {
 		if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
-			rb.log.Warn("cannot remove the logs of the copy", "err", err)
+			rb.log.Warn("cannot remove the log files that belong to the unusable copied data", "err", err)
 		}
 	}
 	err := rb.place.Undo()
@@ -242,7 +242,7 @@ func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	return err
 }
 
-// empty removes the data before the copy is made, at an operator's request.
+// empty deletes the node's data before the donor's data are copied, for an in-place rebuild that an operator requested.
 func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := rb.mayCopyOver(ctx, o); err != nil {
 		return err
@@ -256,10 +256,10 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := rb.sup.StopForReplace(ctx, stopTimeout); err != nil {
 		return err
 	}
-	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
+	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // only warn: an in-place rebuild often runs on a full disk
 		rb.log.Warn("cannot save the persisted variables: they are removed with the data", "err", err)
 	}
-	rb.log.Warn("data removed to free space for a copy", "dir", rb.place.DataDir)
+	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
 	if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err
 	}
@@ -272,6 +272,6 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 // because the log disk is gone, the copy uses the locations in my.cnf.
 func (rb *Rebuilder) passLogLocations() {
 	if err := rb.md.PassLogLocations(rb.place.WorkDir(".new")); err != nil {
-		rb.log.Warn("cannot keep the current log locations: the copy uses those in my.cnf", "err", err)
+		rb.log.Warn("cannot keep the current log locations: the rebuilt server uses the locations in my.cnf", "err", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 // KillTimeout is how long a killed mysqld may take to free its memory.
 const KillTimeout = 10 * time.Second
 
-// PoisonTimeout limits the attempt to make a primary unable to acknowledge before it is killed.
+// PoisonTimeout limits the attempt, just before a primary is killed, to keep it from returning OK for commits.
 const PoisonTimeout = 100 * time.Millisecond
 
 // Killable is a server process that can be sent SIGKILL.
@@ -28,15 +28,15 @@ type Killable interface {
 // KillReason identifies the guarantee that requires a kill. docs/design/safety.md explains each one.
 type KillReason string
 
-// The reasons.
+// The reasons for which the agent may kill mysqld.
 const (
-	// KillNotFenced is for a primary that may not serve and does not become read-only.
+	// KillNotFenced is for a primary that must stop accepting writes but cannot be made read-only.
 	KillNotFenced KillReason = "not-fenced"
-	// KillNotSealed is for a server that a failover waits for and that gives no final position.
+	// KillNotSealed is for a server that holds up a failover because it cannot stop and report its final GTID set.
 	KillNotSealed KillReason = "not-sealed"
 	// KillShutdown is for a primary whose mysqld or host is stopping.
 	KillShutdown KillReason = "shutdown"
-	// KillGivenUp is for a node that `ha recover` has left behind.
+	// KillGivenUp is for a node that was left out when `ha recover` re-formed the cluster.
 	KillGivenUp KillReason = "given-up"
 	// KillHung is for a mysqld that has long stopped answering, with a statement of the agent stuck in it.
 	KillHung KillReason = "hung"
@@ -48,7 +48,7 @@ const (
 	KillReplaced KillReason = "replaced"
 )
 
-// KillReasons lists them all.
+// KillReasons lists every KillReason.
 var KillReasons = []KillReason{KillNotFenced, KillNotSealed, KillShutdown, KillGivenUp, KillHung, KillCrashed, KillStartTimeout, KillReplaced}
 
 // KillMessage is the message that the agent logs for each kill, with the attribute "reason".
@@ -63,7 +63,7 @@ func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error
 	if pid == 0 {
 		return nil
 	}
-	// A process that is exiting already is only waited for.
+	// If the process is already exiting, only wait for it, and record no kill.
 	if !s.IsDead() || s.md.CoreDumping() {
 		if s.cfg.InMaintenance() {
 			return errMaintenance
@@ -78,8 +78,8 @@ func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error
 	return sendKill(ctx, s.md)
 }
 
-// PoisonAndKill is KillFor for a primary. It first makes the server unable to acknowledge, if that is
-// possible at once.
+// PoisonAndKill kills a primary as KillFor does. It first tries, for up to PoisonTimeout, to keep the
+// server from returning OK for waiting commits.
 func (s *Supervisor) PoisonAndKill(ctx context.Context, reason KillReason, cause error) error {
 	if s.cfg.InMaintenance() && s.md.Alive() {
 		return errMaintenance

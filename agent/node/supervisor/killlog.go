@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// killFilePrefix starts the names of the files, in the agent's data directory, of unrecorded kills.
+	// killFilePrefix starts the name of each file that holds a kill of mysqld not yet recorded as a cluster event.
 	killFilePrefix = "killed-"
-	// recordPause precedes each attempt to record a kill, so that the related failover goes first.
+	// recordPause is the delay before each attempt to record a kill, so that recording does not slow the failover.
 	recordPause = time.Second
 	// maxUnrecorded kills are kept while no coordinator answers. Later ones are in the log only.
 	maxUnrecorded = 100
@@ -26,8 +26,8 @@ const (
 	saveWait = time.Second
 )
 
-// killLog turns kills into events of the cluster. A node that kills is often cut off or about to
-// stop, so each kill is kept in a file until a coordinator has taken it.
+// killLog records each kill of mysqld as a cluster event. The node is often unreachable or about to stop at
+// that time, so each kill is kept in a file until the coordinator has recorded it.
 type killLog struct {
 	dir  string
 	log  *slog.Logger
@@ -100,7 +100,7 @@ func (k *killLog) oldest() (unrecorded, bool) {
 	return k.queue[0], true
 }
 
-// run passes the kills to record, in order, until ctx ends.
+// run calls record for each queued kill, oldest first, until ctx ends.
 func (k *killLog) run(ctx context.Context, record func(context.Context, string) error) error {
 	for ctx.Err() == nil {
 		u, ok := k.oldest()
@@ -148,7 +148,7 @@ func (k *killLog) flush() {
 	}
 }
 
-// RecordKills passes each kill to record, in order, until ctx ends.
+// RecordKills calls record with the event text of each kill of mysqld, oldest first, until ctx ends.
 func (s *Supervisor) RecordKills(ctx context.Context, record func(context.Context, string) error) error {
 	return s.kills.run(ctx, record)
 }

@@ -14,10 +14,10 @@ import (
 const (
 	// StopReportedFor is how long reports mention an external shutdown of mysqld.
 	StopReportedFor = time.Minute
-	// shutdownPoisonTimeout limits the attempt to keep a stopping server from answering waiting commits.
-	// With no acker attached, it answers them 2 ms after the shutdown request.
+	// shutdownPoisonTimeout limits the attempt to keep a stopping primary from returning OK for waiting commits.
+	// Without a connected semi-sync replica, mysqld returns OK 2 ms after the shutdown request.
 	shutdownPoisonTimeout = 20 * time.Millisecond
-	// shutdownReplyDelay then gives mysqld time to answer the client that requested the shutdown.
+	// shutdownReplyDelay is the time that mysqld gets before the kill to answer the client that requested the shutdown.
 	shutdownReplyDelay = 2 * time.Millisecond
 )
 
@@ -82,7 +82,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 		}
 		return out
 	}
-	if s.stopped.epoch != stored.Reign && s.IsDead() { // an epoch's primary does not outlive its mysqld
+	if s.stopped.epoch != stored.Reign && s.IsDead() { // check once per epoch: a primary's epoch ends when its mysqld dies
 		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.ReleasedUnacked()
 	}
 	if s.stopped.epoch == stored.Reign && s.stopped.unacked { // even if mysqld has been restarted
@@ -91,10 +91,9 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 	return out
 }
 
-// WatchShutdown kills a mysqld that is told to shut down while mustKill is true. A primary's shutdown
-// takes seconds, and answers OK to unacknowledged commits once too few ackers are attached. After a kill
-// the cluster sees an ordinary crash, before any acker is sealed. onProcess is called first for each new
-// process.
+// WatchShutdown kills a mysqld that begins to shut down while mustKill returns true. A primary's clean shutdown
+// takes seconds, and returns OK for unacknowledged commits once its replicas disconnect. A kill makes the
+// shutdown an ordinary crash instead. onProcess is called once for each new mysqld process.
 func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.Context), mustKill func() bool) error {
 	defer s.poisoning.Wait()
 	if !s.md.Alive() && s.md.WasStopped() != "" { // perhaps as part of a host shutdown

@@ -40,13 +40,13 @@ func (s *Supervisor) StoppedBy() string {
 	return "somebody"
 }
 
-// Stop shuts mysqld down cleanly and keeps it down. Unless by is "", later agents keep it down too.
-// beforeStop is called when no start is in progress any more.
+// Stop shuts mysqld down cleanly and keeps it down. If by names who stopped it, mysqld also stays down across
+// agent restarts. beforeStop is called after any start in progress has ended.
 func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) error {
 	kept, down := s.StoppedBy() != "", false
 	s.change(func() { down, s.down, s.ordered = s.down, true, false })
 	alive := false
-	err := s.betweenStarts(ctx, func() { // a start that finished now would look like a manual one
+	err := s.betweenStarts(ctx, func() { // wait, or a start in progress would later be mistaken for a manual start
 		alive = s.md.Alive()
 		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
@@ -58,7 +58,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		err = s.md.Stop(ctx)
 	}
 	if err != nil {
-		if !kept { // otherwise it stays down, as before
+		if !kept { // keep the file if an earlier Stop wrote it
 			_ = os.Remove(s.stopFile())
 		}
 		s.change(func() { s.down, s.stopping = down, false })
@@ -98,7 +98,7 @@ func (s *Supervisor) AllowStart() (failed uint64) {
 	return failed
 }
 
-// AwaitUp waits until mysqld runs. It gives up after two more failed starts than before.
+// AwaitUp waits until mysqld runs. It gives up after two failed starts, counted from the number that AllowStart returned.
 func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 	for {
 		s.mu.Lock()
@@ -118,7 +118,7 @@ func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 	}
 }
 
-// WatchManualStart cancels a Stop when somebody starts mysqld by other means.
+// WatchManualStart resumes supervising a mysqld that was kept down, if it is started outside the agent.
 func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 	for wait.Idle(ctx, ManualStartEvery) == nil {
 		s.mu.Lock()
@@ -132,7 +132,7 @@ func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 			found, _ = s.md.Adopt(ctx)
 		}
 		if found {
-			s.log.Warn("mysqld was kept down, but has been started manually", "pid", s.md.PID())
+			s.log.Warn("mysqld was meant to stay stopped, but has been started manually", "pid", s.md.PID())
 			_ = os.Remove(s.stopFile())
 			s.change(func() { s.down = false })
 			wait.Signal(s.wake)

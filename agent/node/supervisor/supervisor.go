@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	restartFirst = time.Second      // before the first restart that follows a failed one
+	restartFirst = time.Second      // the initial backoff after a failed start
 	restartMax   = 30 * time.Second // the longest backoff between two restarts
 	// RestartReset is how long mysqld must stay up not to count as crash-looping.
 	RestartReset = time.Minute
-	// maintenanceDelay is how long a node may take to learn of maintenance in which an operator stops mysqld.
+	// maintenanceDelay is the wait before a restart of mysqld. An operator may have just started maintenance
+	// and stopped mysqld, and this node needs time to learn of that.
 	maintenanceDelay = 300 * time.Millisecond
 	// AdoptTimeout limits connecting to a mysqld that is already running.
 	AdoptTimeout = 5 * time.Second
-	ownSessions  = time.Second // for killing the sessions of an earlier agent
+	ownSessions  = time.Second // timeout for killing the SQL sessions of the previous agent process
 )
 
 // Server is the part of mysqld that the supervisor uses.
@@ -42,13 +43,13 @@ type Server interface {
 	Exited() <-chan struct{}
 	CoreDumping() bool
 
-	Poison(ctx context.Context) error   // makes it unable to acknowledge commits
+	Poison(ctx context.Context) error   // keeps mysqld from returning OK for waiting commits
 	Stop(ctx context.Context) error     // clean shutdown
 	StopFast(ctx context.Context) error // shutdown of a server whose data will be replaced
 	// AwaitStop returns who asked mysqld to shut down, or "" if it exited without such a request.
 	AwaitStop(ctx context.Context) (by string)
 	WasStopped() (by string) // who shut down the previous process
-	ReleasedUnacked() bool   // whether that shutdown completed commits that no replica had acknowledged
+	ReleasedUnacked() bool   // whether the last shutdown returned OK for commits that no replica had acknowledged
 }
 
 // Config configures a [Supervisor]. All callbacks are required, and run without its locks.
@@ -57,25 +58,25 @@ type Config struct {
 	Tokens       *lease.Tokens
 	Clock        lease.Clock
 	Log          *slog.Logger
-	DataDir      string // the agent's
+	DataDir      string // the agent's data directory, not mysqld's
 	StartTimeout time.Duration
 
 	// InMaintenance reports whether mysqld must be neither started nor killed.
 	InMaintenance func() bool
-	// Start makes one attempt to start mysqld. AfterStart follows it, whatever the result.
+	// Start makes one attempt to start mysqld. AfterStart is called after each attempt, even a failed one.
 	Start      func(context.Context) error
 	AfterStart func()
-	// OnAdopt is called when a running mysqld answers, before it counts as up.
+	// OnAdopt is called when the agent has connected to a mysqld that was already running, before IsUp returns true.
 	OnAdopt func()
 	// OnDead is called when mysqld is dead, and OnExit when its process is gone.
 	OnDead func()
 	OnExit func(expected bool)
-	// Trigger requests a report.
+	// Trigger makes the node send a report to the coordinator at once.
 	Trigger func()
 }
 
-// Supervisor tracks whether mysqld runs, and alone decides when it starts. An order that needs
-// mysqld asks and waits. It may give up waiting while the start continues.
+// Supervisor tracks whether mysqld runs, and is the only component that starts it. An order that needs
+// mysqld calls EnsureUp. If the order is cancelled, the start continues.
 type Supervisor struct {
 	cfg    Config
 	md     Server
@@ -91,12 +92,12 @@ type Supervisor struct {
 	up           bool // SQL has answered since this mysqld was started or found
 	starting     bool
 	held         bool   // no start is allowed while the data are being swapped
-	down         bool   // no start is allowed: an operator stopped it, or the host is shutting down
+	down         bool   // no start is allowed: an operator stopped mysqld, or the host is shutting down
 	hostShutdown bool   // the host is shutting down
-	ordered      bool   // an order requires it to run, whatever the role
+	ordered      bool   // an order requires mysqld to start, even on a former primary
 	failed       uint64 // total failed starts
 	inRow        uint64 // consecutive failed starts
-	err          error  // why it is not up; while it starts, why the last attempt failed
+	err          error  // why mysqld is not up; during a start, why the previous attempt failed
 	upSince      time.Duration
 	began        time.Duration // when the current attempt began
 	stopping     bool          // the next exit is expected
@@ -135,7 +136,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 	case s.tokens.Now().Role == lease.RolePrimary:
 		return raftfsm.MysqldHung, s.err
 	case s.inRow == 0 && !errors.As(s.err, new(unmanagedError)):
-		return raftfsm.MysqldStarting, nil // found alive in its crash recovery
+		return raftfsm.MysqldStarting, nil // mysqld was found running and is probably in crash recovery
 	}
 	return raftfsm.MysqldStarting, s.err
 }
@@ -175,8 +176,8 @@ func (e startError) Unwrap() error { return e.error }
 // StartFailed marks err as a failure to initialize or start mysqld, for [ReportError].
 func StartFailed(err error) error { return startError{err} }
 
-// ReportError records in a report why mysqld is not running. While mysqld is starting, any error
-// but its exit is that of the previous attempt.
+// ReportError records in a report why mysqld is not running. While mysqld is starting, err describes the
+// previous failed start, unless it is ErrExited.
 func ReportError(r *raftfsm.Report, err error) {
 	r.MysqldErr = err.Error()
 	failed := errors.As(err, new(startError))
@@ -226,7 +227,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		up := s.IsUp()
 		switch {
-		case s.md.Alive() && !up: // found, but SQL does not answer yet
+		case s.md.Alive() && !up: // the process exists, but does not answer queries yet
 			if s.Adopt(ctx); !s.IsUp() {
 				s.waitFor(ctx, s.md.Exited(), restartFirst)
 			}
@@ -244,7 +245,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 				}
 			case <-ctx.Done():
 			}
-		case s.cfg.InMaintenance(): // an operator may start it, or end the maintenance
+		case s.cfg.InMaintenance(): // do not start mysqld, but notice if an operator does
 			s.waitFor(ctx, nil, ManualStartEvery)
 			_, _ = s.md.Adopt(ctx)
 		case !s.mayStart():
@@ -337,7 +338,7 @@ func (s *Supervisor) start(ctx context.Context) bool {
 	err := s.startUnlessStopped(limited)
 	late := limited.Err() != nil
 	cancel()
-	// After any other failure, and if it refuses the agent, it is adopted when that is possible.
+	// Kill mysqld only if the start timed out. After other errors Run keeps trying to connect to it.
 	if err != nil && late && ctx.Err() == nil && !conn.IsServerError(err) {
 		err = errors.Join(err, s.KillFor(ctx, KillStartTimeout, err))
 	}
@@ -365,7 +366,7 @@ func (s *Supervisor) startUnlessStopped(ctx context.Context) error {
 	s.mu.Lock()
 	down := s.down
 	s.mu.Unlock()
-	if down { // it was stopped after mayStart
+	if down { // Stop was called after the check in mayStart
 		return errKeptDown
 	}
 	return s.cfg.Start(ctx)
@@ -430,7 +431,7 @@ func (s *Supervisor) betweenStarts(ctx context.Context, change func()) error {
 	}
 }
 
-// Release undoes Hold.
+// Release allows mysqld to start again after Hold.
 func (s *Supervisor) Release() {
 	s.change(func() { s.held = false })
 	wait.Signal(s.wake)
@@ -456,7 +457,7 @@ func (s *Supervisor) IsDead() bool {
 	}
 }
 
-// CheckDead checks whether an unresponsive mysqld is dead. Not every kernel announces that.
+// CheckDead checks whether an unresponsive mysqld has died. Some kernels give no notice until the process is gone.
 func (s *Supervisor) CheckDead() {
 	if !s.IsDead() {
 		s.md.CheckDead()
