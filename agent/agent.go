@@ -28,12 +28,12 @@ import (
 
 // Agent is one node's daemon. Build it with New, and run it once with Run.
 type Agent struct {
-	// Step, if set before Run, is called between the steps of the agent's work: "committed KIND",
-	// "sending OP" and "answered OP" on the coordinator, "stored OP" and "done OP" on the node that carries
-	// an order out. Tests crash the agent there.
+	// Step is a hook that lets tests crash the agent at a chosen point. If set before Run, it is called with
+	// "committed KIND", "sending OP" and "answered OP" on the coordinator, and with "stored OP" and "done OP"
+	// on the node that executes an order.
 	Step func(step string)
-	// Whisper, if set before Run, is called before gossip opens a stream to a peer. Tests return an error
-	// to have peers declared dead.
+	// BeforeGossipDial, if set before Run, is called before gossip connects to a peer. Tests make it
+	// return an error, so that gossip declares the peers dead.
 	BeforeGossipDial func() error
 
 	cfg   config.Config
@@ -43,7 +43,7 @@ type Agent struct {
 	ids   *localdb.ServerIDs
 	fatal chan error
 
-	// These are set by Run before any component runs.
+	// Run sets the following fields before it starts any component.
 	notifyInit func(state string)
 	identity   *wire.Identity
 	early      earlyComponents
@@ -70,8 +70,8 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Agent, error) {
 // raftStopTimeout limits the shutdown of Raft.
 const raftStopTimeout = 3 * time.Second
 
-// Run runs the agent until ctx ends (nil) or it cannot continue (an error with an exit code). It leaves
-// mysqld running.
+// Run runs the agent. It returns nil when ctx ends, and an error with an exit code if the agent cannot
+// continue. It leaves mysqld running.
 func (a *Agent) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var undo []func()
@@ -137,7 +137,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// listen opens the agent's port, and makes the clients for other agents.
+// listen opens the agent's port, and creates the HTTP clients that call other agents.
 func (a *Agent) listen(ctx context.Context) (server *wire.Server, err error) {
 	if a.identity, err = wire.NewIdentity(wire.DeriveKeys(a.cfg.Secret), string(a.env.ID)); err != nil {
 		return nil, coded.Failed("certificate: %w", err)
@@ -168,7 +168,7 @@ func (a *Agent) fail(reason error) {
 	a.stopWith(cluster.RaftError(reason))
 }
 
-// stopWith makes Run return err, unless it is stopping already.
+// stopWith makes Run return err, unless the agent is already stopping.
 func (a *Agent) stopWith(err error) {
 	select {
 	case a.fatal <- err:
@@ -176,8 +176,8 @@ func (a *Agent) stopWith(err error) {
 	}
 }
 
-// Run runs an agent until ctx ends (nil) or it cannot continue. After a recovery it starts a new agent,
-// which forms the Raft group again.
+// Run runs an agent until ctx ends or the agent fails. After `ha recover` it starts a new agent, which
+// forms a new Raft group.
 func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version string) error {
 	for {
 		a, err := New(cfg, log, version)
@@ -191,7 +191,8 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version strin
 	}
 }
 
-// afterGivenUp kills mysqld if a recovery gave this node up. An earlier agent may have died before it could.
+// afterGivenUp kills a primary's mysqld if `ha recover` has excluded this node from the cluster. The previous
+// agent process may have died before it could kill mysqld.
 func (a *Agent) afterGivenUp(err error) error {
 	if !errors.Is(err, raftnode.ErrGivenUp) {
 		return err

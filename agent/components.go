@@ -21,8 +21,8 @@ import (
 	"ha/wire"
 )
 
-// earlyComponents run from the start, before the node has joined a cluster. The fields are those that
-// other parts of the agent refer to.
+// earlyComponents holds the components that start before the node has joined a cluster. Those that other
+// parts of the agent use also have a field of their own.
 type earlyComponents struct {
 	all []component.Component
 
@@ -36,8 +36,8 @@ type earlyComponents struct {
 	notify   component.Component
 }
 
-// buildEarly builds the components that run, or answer requests, before the node has joined. Role listeners
-// are called in this order, and before those of [Agent.build]. The virtual IP has to be first.
+// buildEarly creates the components that start before the node has joined. They are notified of role changes
+// in the order listed here, before the components of [Agent.build]. The virtual IP must be notified first.
 func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	env, conn, e := a.env, a.conn, &a.early
 	e.vip = vip
@@ -60,8 +60,8 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 
 // build lists the components of a node that has joined. To add a feature, add a line here.
 //
-// Problems are reported in this order. An early component may be listed to set its position in that
-// order; it is not started again.
+// The components' problems are reported in the order of this list. A component from buildEarly may be
+// listed to give its problems a position; it is not started again.
 func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 	env, e := a.env, &a.early
 	archive := binlogs.NewArchive(env, db.admin)
@@ -84,7 +84,7 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 		e.monitor,
 		e.cutover,
 		transfer.New(env, s),
-		integrity.NewService(e.comparer, db.admin, e.members.Announce), // after transfer, whose engines it extends
+		integrity.NewService(e.comparer, db.admin, e.members.Announce), // must come after transfer, because it adds to transfer's list of copy methods
 	)
 }
 

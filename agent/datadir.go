@@ -36,8 +36,8 @@ func (a *Agent) openDataDir() (fresh bool, err error) {
 	return fresh, checkTokenFile(a.cfg.DataDir, fresh)
 }
 
-// checkTokenFile creates the token file of a new node, and fails if an existing node has lost it: an agent
-// that forgot which orders it carried out would accept old ones again.
+// checkTokenFile creates the token file, which records the last order that the node accepted. It fails if an
+// existing node has lost the file, because the agent would then accept outdated orders.
 func checkTokenFile(dir string, fresh bool) error {
 	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
 		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of the directory was lost", dir).
@@ -50,9 +50,8 @@ func checkTokenFile(dir string, fresh bool) error {
 	return t.Close()
 }
 
-// makePrivate removes other users' access to the agent's files, which hold passwords: data_dir may have
-// existed before, with any mode. The directory itself is restricted only if it holds nothing that others
-// use, such as files of mysqld or its clients.
+// makePrivate removes other users' access to the agent's files, which contain passwords. It also restricts
+// data_dir itself, which may have been created with any mode, unless other programs keep files there.
 func makePrivate(c *config.Config) error {
 	own := append(raftnode.Files(), lease.TokenFile, locate.PeersFile, locate.PeersFile+".tmp", locate.NoteFile)
 	for _, name := range own {

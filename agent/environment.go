@@ -11,11 +11,11 @@ import (
 	"ha/wire"
 )
 
-// environment is what the agent uses of its host, apart from files. Tests replace it.
+// environment holds the host facilities that tests replace: the network, the clock, Unix sockets and mysqld.
 type environment struct {
-	network wire.Network                            // nil: the host's
-	clock   lease.Clock                             // nil: the host's
-	local   func(path string) (net.Listener, error) // a socket for this host alone
+	network wire.Network                            // nil means the real network
+	clock   lease.Clock                             // nil means the real clock
+	local   func(path string) (net.Listener, error) // listens on a Unix socket
 	mysqld  func(mysqlctl.Config) localdb.Base
 }
 

@@ -15,8 +15,8 @@ import (
 	"ha/api/local"
 )
 
-// routes returns the API for callers that hold the cluster's secret. Once the node has joined, the routes
-// of its components take precedence over the early ones.
+// routes returns the API for callers that hold the cluster's secret. If a component that starts after the node has
+// joined serves the same path as a component that started earlier, the later component takes precedence.
 func (a *Agent) routes() http.Handler {
 	early := addRoutes(a.readOnly(), a.early.all)
 	early.HandleFunc("GET "+api.PathCertificates, certs.Unavailable(a.cfg.Name))
@@ -58,7 +58,7 @@ func (a *Agent) ping(context.Context) (api.Ping, error) {
 // serveLocal serves the Unix socket for commands on this host. Its mode, 0600, is the only access control.
 func (a *Agent) serveLocal() (stop func()) {
 	path := local.Socket(a.cfg.RuntimeDir, string(a.env.ID))
-	_ = os.Remove(path) // left by an earlier agent, which has exited because this agent has the port
+	_ = os.Remove(path) // any existing socket is stale: its agent must have exited, because this agent holds the port
 	l, err := a.sys.local(path)
 	if err != nil {
 		a.env.Log.Warn("cannot listen on the agent's Unix socket", "path", path, "err", err)

@@ -34,8 +34,8 @@ func (a *Agent) components() []component.Component {
 	return nil
 }
 
-// serve is the second phase of the start. It builds the node and the remaining components, and runs them
-// until ctx ends.
+// serve is the second phase of the agent's startup. It creates the node and the remaining components, and runs
+// them until ctx ends.
 func (a *Agent) serve(ctx context.Context) error {
 	a.notifyInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
 	stopGossip, err := a.startGossip()
@@ -75,8 +75,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect makes the node call the components and report their problems. Both lists hold every component:
-// all sets the order of the calls, and reporting sets the order of the problems.
+// connect adds the components' callbacks to the node's configuration. Both lists contain every component: all
+// is in the order in which they are called, and reporting is in the order in which their problems are reported.
 func connect(c *node.Config, all, reporting []component.Component) {
 	for _, configurer := range only[component.NodeConfigurer](all) {
 		configurer.ConfigureNode(c)
@@ -134,7 +134,7 @@ type database struct {
 	witnessLog component.Component // nil unless this is a witness that acknowledges
 }
 
-// openDatabase puts the node's mysqld, with its decorators, into c, or opens the log of a witness.
+// openDatabase sets up the node's mysqld in c or, on a witness, opens the witness's copy of the binary log.
 func (a *Agent) openDatabase(c *node.Config, password string) (db database, err error) {
 	if a.cfg.Witness {
 		db.certs = certs.New(a.env, nil)

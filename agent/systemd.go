@@ -15,8 +15,8 @@ const notifySocket = "NOTIFY_SOCKET"
 const notifyTimeout = time.Second
 
 // initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
-// not inherit the socket, so they cannot report for the agent. STOPPING=1 is never sent: systemd would
-// then kill the process, in which [Run] may start another agent.
+// not inherit the socket, so they cannot report for the agent. The agent never sends STOPPING=1, because systemd
+// would then kill the process even when [Run] is only restarting the agent.
 func initNotifier(ctx context.Context, log *slog.Logger) (report func(state string)) {
 	path := os.Getenv(notifySocket)
 	_ = os.Unsetenv(notifySocket)

@@ -16,8 +16,8 @@ import (
 // Address is an address that the operator's commands move.
 type Address struct {
 	Name    string
-	Command []string // points the address at this node
-	Check   []string // exits with 0 if the address points here; if empty, Command's exit status is trusted
+	Command []string // the command that points the address at this node
+	Check   []string // a command that exits with 0 if the address points to this node; if empty, Command's exit status is trusted
 	Release []string // removes the address from this node; optional
 	// Required keeps the server closed for writes until the address points to this node.
 	Required bool
@@ -43,7 +43,7 @@ type Config struct {
 	Env func(a *Address, e Event, epoch uint64) []string
 	// State is the file that records which addresses point to this node, across agent restarts.
 	State string
-	// Record records an event. Changed is called when the problems change.
+	// Record adds an event to the cluster's history. Changed is called when the result of [Mover.Problems] changes.
 	Record  func(string)
 	Changed func()
 	Log     *slog.Logger
@@ -72,7 +72,7 @@ func New(cfg Config) *Mover {
 	return m
 }
 
-// Run kills all commands when ctx ends. It releases no address, because mysqld keeps running.
+// Run waits until ctx ends and then kills the running commands. It releases no address, because mysqld keeps running.
 func (m *Mover) Run(ctx context.Context) error {
 	<-ctx.Done()
 	m.mu.Lock()

@@ -26,7 +26,7 @@ type state struct {
 type taken struct {
 	Epoch uint64 `json:"epoch"`
 	Here  bool   `json:"here"` // false while a move or release is unfinished
-	// By is the hash of the command that moved the address: a different command may move a different address.
+	// By is the hash of the command that moved the address. If the configured command changes, the move is repeated.
 	By string `json:"by,omitempty"`
 }
 
@@ -72,7 +72,7 @@ func (s *state) set(a *Address, epoch uint64, here bool) {
 
 func (s *state) drop(name string) { s.change(func() { delete(s.taken, name) }) }
 
-// change applies how and saves the state. If saving fails, a restarted agent may repeat commands.
+// change calls the function how under the lock and saves the state. If saving fails, a restarted agent may repeat commands.
 func (s *state) change(how func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,12 +16,12 @@ import (
 const (
 	// retryPause is the delay between immediate retries, and between checks after a successful command.
 	retryPause = 200 * time.Millisecond
-	// minBackoff and maxBackoff bound the delay after the immediate retries.
+	// minBackoff and maxBackoff bound the delay between attempts once the immediate retries are used up.
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
 	// heldEvery is the interval for checking that this node may still be the primary.
 	heldEvery = 250 * time.Millisecond
-	// maxEvents limits events per epoch: the cluster keeps only a few hundred, and an address may be lost repeatedly.
+	// maxEvents limits the events that one address records per epoch, because the cluster keeps only a few hundred.
 	maxEvents = 10
 	// maxOutput is how many bytes of a command's output a problem includes.
 	maxOutput = 300
@@ -44,12 +44,12 @@ type worker struct {
 	wake   chan struct{} // makes the job retry immediately
 
 	here    bool
-	rounds  int // number of failed rounds; the first has 1+Retries attempts
+	rounds  int // how often a failed move was reported; the first report follows 1+Retries attempts
 	text    string
 	changed chan struct{} // closed and replaced whenever the status changes
 }
 
-// next cancels the current job and starts job when that has ended. The caller holds k.mu.
+// next cancels the current job, and starts the new job once the current one has ended. The caller holds k.mu.
 func (k *worker) next(job func(context.Context)) {
 	before, end := k.done, k.cancel
 	ctx, cancel := context.WithCancel(k.m.ctx)
@@ -93,7 +93,7 @@ func (k *worker) leave() {
 	k.next(k.release)
 }
 
-// await waits until the address points to this node, or one more round has failed.
+// await waits until the address points to this node, or until another attempt to move it has failed.
 func (k *worker) await(ctx context.Context, before int) error {
 	for {
 		k.mu.Lock()
@@ -141,7 +141,7 @@ func (k *worker) problem() string {
 
 // maintain keeps the address pointing at this node until ctx ends.
 func (k *worker) maintain(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
-	here := k.m.state.has(&k.Address, epoch) // an earlier run of this agent has moved it
+	here := k.m.state.has(&k.Address, epoch) // true if the agent moved the address before it restarted
 	if here {
 		k.setStatus(epoch, true, "")
 	}
@@ -243,7 +243,7 @@ func (k *worker) release(ctx context.Context) {
 	k.m.state.drop(k.Name)
 }
 
-// run runs a command and kills it when held returns false.
+// run runs a command, and kills it as soon as held reports that this node may no longer be the primary.
 func (k *worker) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
 	if held != nil {
 		if !held() {

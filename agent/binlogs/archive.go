@@ -1,5 +1,4 @@
-// Package binlogs archives and purges the binary logs of this node's server, as far as the cluster's state
-// allows.
+// Package binlogs archives the binary logs of this node's server, and purges those that are no longer needed.
 package binlogs
 
 import (
@@ -27,7 +26,7 @@ type archiver struct {
 	archive *archive.Archive
 }
 
-// NewArchive returns the archive of this node's server, or nil if none is configured.
+// NewArchive returns the component that archives this server's binary logs, or nil if no archive is configured.
 func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component {
 	if admin == nil || env.Config.Archive.Dir == "" {
 		return nil
@@ -55,7 +54,7 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
 }
 
-// lastUnlogged implements archive.Config.Unlogged.
+// lastUnlogged returns when data were last loaded without being written to the binary log, or the zero time.
 func lastUnlogged(s raftfsm.State) time.Time {
 	switch {
 	case s.Break != nil && s.Break.Loading:
@@ -66,7 +65,7 @@ func lastUnlogged(s raftfsm.State) time.Time {
 	return time.UnixMilli(s.UnloggedAt)
 }
 
-// primaryReport implements archive.Config.Primary.
+// primaryReport returns the primary's last report, or nil unless the primary answers and accepts writes.
 func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *raftfsm.Report {
 	m, ok := s.Member(s.Primary)
 	if !ok || s.External != nil || s.Phase != raftfsm.PhaseSettled {
@@ -89,12 +88,13 @@ func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftf
 	return nil
 }
 
-// localFitness returns a function that judges this node; it is not safe for concurrent use. A binary log
-// filter counts only if the primary lacks it, so the function asks the primary before refusing for one.
+// localFitness returns a function that checks whether this node's data are fit for a given use. A binary log
+// filter makes them unfit only if the primary has no such filter, so the function asks the primary in that
+// case. The function is not safe for concurrent use.
 func localFitness(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
-	var known raftfsm.Report // only the primary's problems: the rest goes stale quickly
+	var known raftfsm.Report // keeps only the problems from the primary's report, because the other fields soon go stale
 	return func(use raftfsm.Use) raftfsm.Refusal {
-		s := state() // first: its checkpoint must not be newer than the report
+		s := state() // read the state first, so that the GTID set it records for this node is not newer than the report
 		r := own()
 		view := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: r.Node, Report: &r}}}
 		if s.Primary != r.Node {
@@ -111,8 +111,8 @@ func localFitness(state func() raftfsm.State, own func() raftfsm.Report, ask fun
 	}
 }
 
-// awaitArchived waits until the archive contains set. A rebuild discards the binary logs,
-// so transactions not archived by then never will be.
+// awaitArchived waits until the archive contains the transactions in set. A rebuild waits here because it
+// discards the binary logs, after which they cannot be archived.
 func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.Set, log *slog.Logger) {
 	for {
 		s := status()
@@ -129,9 +129,9 @@ func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.S
 
 const archivedPause = 100 * time.Millisecond
 
-// safe returns the transactions that the cluster can no longer lose according to the local state, and a
-// channel that is closed when the state changes. The primary's checkpoint counts only while its epoch
-// is settled: after a crash the server may report unacknowledged transactions.
+// safe returns the transactions that the cluster can no longer lose, and a channel that is closed when the
+// replicated state changes. The GTID set recorded for the primary is included only while no change of primary
+// is in progress, because a crashed server may report transactions that no replica acknowledged.
 func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
 	if s.Phase != raftfsm.PhaseSettled {

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// archiveResetFile, in the archive, identifies the last GTID reset before the archive's first log.
+	// archiveResetFile is a file in the archive directory. It names the GTID reset after which the archive was started.
 	archiveResetFile = "archive-reset"
-	// archiveCheckEvery is how often fitness is checked while events arrive.
+	// archiveCheckEvery is how often the server's fitness for archiving is rechecked while binary log events arrive.
 	archiveCheckEvery = 200 * time.Millisecond
 )
 
-// fitSource feeds the archive only while the server is fit to be archived.
+// fitSource passes binary log events to the archive only while the server's data can be trusted.
 type fitSource struct {
 	archive.Source
 	dir     string
@@ -32,7 +32,7 @@ type fitSource struct {
 	fitness func(raftfsm.Use) raftfsm.Refusal
 }
 
-// History refuses a server that is not fit, or has not reported yet.
+// History returns gtid_executed and gtid_purged. It fails if the server is unfit for archiving or has no report yet.
 func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	if err := f.check(true); err != nil {
 		return executed, purged, err
@@ -40,7 +40,8 @@ func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err 
 	return f.Source.History(ctx)
 }
 
-// Dump ends when the server is no longer fit, or its logs may leave something out.
+// Dump streams the binary log. It stops when the server becomes unfit for archiving, or when transactions may
+// be missing from the stream.
 func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	var checked, compared time.Time
 	return f.Source.Dump(ctx, have, func(s binlog.Event) error {
@@ -60,9 +61,9 @@ func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(binlog.Eve
 	})
 }
 
-// continues fails if gtid_purged has grown beyond what the archive had when the dump began. Importing
-// a mysqldump does that, and the server keeps sending as if nothing were missing. The archive
-// distinguishes an import from a purge when it starts the next dump.
+// continues fails if gtid_purged contains transactions that the archive lacked when the binary log stream
+// began. This happens when a mysqldump file is imported, and the server then keeps streaming as if nothing were
+// missing. When the archive reconnects, it determines whether the cause was an import or a purge.
 func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -75,7 +76,7 @@ func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 
 func (f fitSource) check(needsReport bool) error {
 	switch no := f.fitness(raftfsm.UseArchive); {
-	case no.Code == coded.CodeSilent && needsReport: // no code: the server's own status already shows the problem
+	case no.Code == coded.CodeSilent && needsReport: // return no HA- code, because `ha status` already reports the unresponsive server
 		return errors.New(no.Text)
 	case no.Code != "" && no.Code != coded.CodeSilent:
 		return coded.Coded(coded.CodeArchiveUnfit, "archiving to %s is suspended: %s", f.dir, no.Text)
@@ -86,8 +87,8 @@ func (f fitSource) check(needsReport bool) error {
 	return nil
 }
 
-// beganAfterReset refuses an archive with logs from before a GTID reset: their GTIDs now identify
-// other transactions.
+// beganAfterReset returns an error if the archive holds logs from before the server's GTIDs were reset,
+// because the same GTIDs now identify other transactions.
 func beganAfterReset(dir, reset string) error {
 	path := filepath.Join(dir, archiveResetFile)
 	recorded, err := os.ReadFile(path)

@@ -39,8 +39,9 @@ func (p *purger) Problems() []raftfsm.Problem {
 	return nil
 }
 
-// holdersOf returns the other data members and this node's archive. A checkpoint is a lower bound, so a
-// stale one only retains more logs. The checkpoint of a member being rebuilt does not predict its data.
+// holdersOf lists who may still need this server's binary logs: the other data members and this node's archive.
+// The GTID set recorded for a member may be out of date, which only keeps more logs. A member that is being
+// rebuilt is assumed to need all logs.
 func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []purge.Holder {
 	var out []purge.Holder
 	for _, m := range s.DataMembers() {

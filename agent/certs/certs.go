@@ -21,8 +21,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Service knows the certificates of the cluster's servers. MySQL gives each server its own CA, so the
-// agents exchange them ahead of time, and no failover waits for that.
+// Service knows the TLS certificates of the cluster's servers. MySQL gives each server its own CA, so the
+// agents exchange certificates in advance, and a failover does not have to wait for them.
 type Service struct {
 	*component.Env
 	md    node.Mysqld      // set by ConfigureNode
@@ -30,17 +30,17 @@ type Service struct {
 
 	mu      sync.Mutex
 	own     *mysqlctl.Certificates
-	ownPID  int // of the mysqld that presented own
+	ownPID  int // process ID of the mysqld whose certificates are in own
 	others  map[raftfsm.NodeID]peerCerts
 	problem []raftfsm.Problem
 }
 
-// New returns the service for the server admin, which may be nil.
+// New returns the certificate service. admin is the local server, and may be nil.
 func New(env *component.Env, admin *mysqlctl.Server) *Service {
 	return &Service{Env: env, admin: admin}
 }
 
-// ConfigureNode stores the node's server, with all its decorators.
+// ConfigureNode saves a reference to the node's mysqld.
 func (t *Service) ConfigureNode(c *node.Config) { t.md = c.Mysqld }
 
 // Run keeps the certificates of all servers up to date.
@@ -65,15 +65,15 @@ func Unavailable(name string) http.HandlerFunc {
 	}
 }
 
-// levelTrust is the cluster level from which replicas verify their sources. An older agent that repoints
-// a channel leaves the previous source's TLS options in place.
+// levelTrust is the cluster's feature level from which replicas verify their source's certificate. Below it, an
+// older agent could switch a replica to a new source and leave the TLS options of the previous source in place.
 const levelTrust = 2
 
 const (
-	peerInterval  = 10 * time.Second       // between requests to the other agents
-	localMaxAge   = 20 * time.Second       // then the local certificates are read again, in case they were replaced
-	localInterval = time.Second            // between checks for a restarted mysqld
-	fetchTimeout  = 500 * time.Millisecond // an agent answers from memory
+	peerInterval  = 10 * time.Second       // interval between requests for the other agents' certificates
+	localMaxAge   = 20 * time.Second       // age at which the local certificates are reread, in case they were replaced
+	localInterval = time.Second            // interval between checks whether mysqld has restarted
+	fetchTimeout  = 500 * time.Millisecond // short, because the other agent answers from memory
 	queryTimeout  = 5 * time.Second
 )
 
@@ -84,10 +84,10 @@ type peerCerts struct {
 	why string // why the server cannot be verified, or ""
 }
 
-// certificates answers api.PathCertificates.
+// certificates returns the local mysqld's certificates to another agent.
 func (t *Service) certificates(ctx context.Context) (mysqlctl.Certificates, error) {
 	own := t.local()
-	if own == nil || t.restarted() { // after a rebuild it has new certificates
+	if own == nil || t.restarted() { // a rebuilt mysqld restarts with new certificates
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout*4/5)
 		defer cancel()
 		t.readLocal(ctx)
@@ -204,11 +204,12 @@ func memberAt(s *raftfsm.State, host string, port int) int {
 	return slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.MySQLHost == host && m.MySQLPort == port })
 }
 
-// trustFor returns how to verify the mysqld at an address. why is set if it is to be used unverified.
+// trustFor returns the TLS options for verifying the mysqld at an address. If that server is to be used
+// without verification, why gives the reason.
 func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	i := memberAt(s, host, port)
 	if o := s.External; i < 0 && o != nil && o.Host == host && o.Port == port {
-		return mysqlctl.Trust{Plain: o.Plain}, "", nil // as its replicas were configured before the takeover
+		return mysqlctl.Trust{Plain: o.Plain}, "", nil // keep the TLS setting that the replica used before ha managed it
 	}
 	if i < 0 {
 		return how, "it is not a member of the cluster", nil
@@ -234,8 +235,8 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 	return k.judge(s.Policy.SourceTLS, m.Name)
 }
 
-// trustForDonor is like trustFor, but asks the donor's agent first. A receiver reconnects until its CA file
-// is right; CLONE tries once, and a donor that was just rebuilt has new certificates.
+// trustForDonor is like trustFor, but first fetches the donor's current certificates, which change with a
+// rebuild. Unlike replication, CLONE does not retry after a failed verification.
 func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	if i := memberAt(s, host, port); i >= 0 {
 		if _, err := t.fetch(ctx, s.Members[i]); err != nil { // the previous certificates stay in use
@@ -248,7 +249,7 @@ func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host stri
 // noTLSHint tells an operator how to fix a mysqld without TLS.
 const noTLSHint = "give it certificates that have not expired (its error log shows why it has none; tls_version must not be empty), or allow replication without TLS: ha config set source_tls=any"
 
-// judge returns how the policy requires a member's mysqld to be verified.
+// judge returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
 func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
 	switch {
 	case policy == raftfsm.TLSAny:
@@ -289,7 +290,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	how, why, err := t.trustFor(ctx, s, p.MySQLHost, p.MySQLPort)
 	if e := (*coded.Error)(nil); errors.As(err, &e) {
 		code := e.Word
-		if code == coded.CodeNoTLS { // the source reports that code itself
+		if code == coded.CodeNoTLS { // the source's own agent reports the missing TLS
 			code = coded.CodeSourceUnverified
 		}
 		return []raftfsm.Problem{{Code: code, Text: "it refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
@@ -299,7 +300,8 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		return nil
 	}
 	if c.Connecting && !c.Matches(how) {
-		// Retrying cannot help: the source has changed. The coordinator reconfigures a stopped receiver.
+		// The source has new certificates, so reconnecting cannot succeed. Once the receiver thread is
+		// stopped, the coordinator reconfigures it.
 		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
 		if _, err := t.md.SealReplica(ctx); err != nil {
 			t.Log.Warn("cannot stop the replication receiver thread", "err", err)
@@ -318,7 +320,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	return nil
 }
 
-// tlsReason returns the TLS-related end of a receiver's error message.
+// tlsReason extracts the TLS error from an error message of the replication receiver thread.
 func tlsReason(text string) string {
 	if _, reason, ok := strings.Cut(text, "Message: "); ok {
 		return reason

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Verifying decorates md so that it replicates and clones only from verified servers. admin is the same
-// server without decorators, or nil.
+// Verifying wraps md so that it replicates and clones only from servers whose certificates it has verified.
+// admin is the unwrapped server, or nil.
 func (t *Service) Verifying(md node.Mysqld, admin *mysqlctl.Server) node.Mysqld {
 	return verified{Mysqld: md, Env: t.Env, admin: admin, certs: t}
 }
@@ -25,7 +25,7 @@ type verified struct {
 	certs *Service
 }
 
-// Follow adds the options that verify the source.
+// Follow starts replication from src, with the TLS options that verify src's certificate.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesExternal(ctx, &s, src) {
 		how, _, err := v.certs.trustFor(ctx, &s, src.Host, src.Port)
@@ -42,8 +42,8 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 	return v.Mysqld.Follow(ctx, src, ack)
 }
 
-// verifiesExternal reports whether the channel leads to the external source and verifies it with a
-// CA that the user has configured. Its TLS options then stay as they are.
+// verifiesExternal reports whether the server already replicates from the external source and verifies it with
+// a CA that the user configured. In that case the agent leaves the channel's TLS options unchanged.
 func (v verified) verifiesExternal(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
 	if o := s.External; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
 		return false
@@ -52,8 +52,8 @@ func (v verified) verifiesExternal(ctx context.Context, s *raftfsm.State, src my
 	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
 }
 
-// stopIfCertsChanged reports whether a rejected source has new certificates that this agent had not fetched yet.
-// If so, the receiver is stopped so that it gets reconfigured.
+// stopIfCertsChanged reports whether the source failed verification because it has new certificates. If so,
+// it also stops the replication receiver thread, so that the channel can be reconfigured.
 func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
 	i := memberAt(s, src.Host, src.Port)
 	if v.admin == nil || i < 0 {

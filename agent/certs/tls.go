@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// SourceTLS returns how this node's mysqld verifies a source.
+// SourceTLS returns the TLS configuration with which this node verifies a replication source.
 func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
 	s := t.Cluster.State()
 	how, _, err := t.trustFor(ctx, &s, host, port)
@@ -20,7 +20,7 @@ func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Co
 	return tlsOf(how, host)
 }
 
-// WitnessTLS returns how a witness verifies a source. If the source's agent does not answer, the
+// WitnessTLS returns the TLS configuration with which a witness verifies a source. If the source's agent does not answer, the
 // certificates from its last answer are used.
 func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
 	s := t.Cluster.State()
@@ -45,7 +45,7 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 	return tlsOf(how, host)
 }
 
-// tlsOf verifies a server as MySQL does: the host name is checked only if that is requested.
+// tlsOf returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if how.Named is set.
 func tlsOf(how mysqlctl.Trust, host string) (*tls.Config, error) {
 	switch {
 	case how.Plain:

@@ -47,7 +47,7 @@ type Options struct {
 	Identity *wire.Identity
 	// Fail is called when Raft cannot continue.
 	Fail func(error)
-	// Outage is called on the coordinator when a new primary has settled.
+	// Outage is called on the coordinator after a change of primary, with the time for which writes were unavailable.
 	Outage func(took time.Duration, switchover bool)
 	// Step is the coordinator's hook for tests. It may be nil.
 	Step func(step string)
@@ -84,7 +84,7 @@ func (cn *Conn) State() raftfsm.State { return cn.FSM.State() }
 // Watch returns the state and a channel that is closed when it changes.
 func (cn *Conn) Watch() (raftfsm.State, <-chan struct{}) { return cn.FSM.Watch() }
 
-// Gossip returns nil until gossip has started.
+// Gossip returns the gossip service, or nil if it has not started yet.
 func (cn *Conn) Gossip() *gossip.Gossip { return cn.gossip.Load() }
 
 // ClusterID returns the cluster's ID, or "" before this node has joined one.
@@ -126,7 +126,7 @@ func (cn *Conn) RaftServers() []raftfsm.RaftServer {
 	return out
 }
 
-// Peers returns the addresses of the other agents: members first, then seeds.
+// Peers returns the addresses of the other agents: first the members, then the configured join addresses.
 func (cn *Conn) Peers() []string {
 	var out []string
 	seen := map[string]bool{cn.Config.Advertise: true}

@@ -44,7 +44,7 @@ func (cn *Conn) coordinate(ctx context.Context) {
 				defer wg.Done()
 				for lctx.Err() == nil && cn.Raft.IsLeader() {
 					cn.Coordinator.Lead(lctx)
-					_ = wait.For(lctx, 100*time.Millisecond) // the barrier failed; still the leader
+					_ = wait.For(lctx, 100*time.Millisecond) // Lead failed although this node is still the Raft leader, so pause and retry
 				}
 			}()
 		}
@@ -75,8 +75,8 @@ func (cn *Conn) responds(ctx context.Context, m raftfsm.Member) bool {
 	return err == nil && p.Node == m.ID
 }
 
-// duplicateAgent returns the address of a second running agent with m's ID, which means that a data_dir was
-// copied. An agent that has only moved reports its new address itself.
+// duplicateAgent returns the address of a second running agent with member m's node ID, or "". Such an agent
+// means that a data_dir was copied. now is the address that the first agent has just announced.
 func (cn *Conn) duplicateAgent(ctx context.Context, m raftfsm.Member, now string) string {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -112,7 +112,7 @@ func (cn *Conn) RequestHandOver(ctx context.Context) error {
 	return err
 }
 
-// LeaveLeadership tries to transfer Raft leadership, so that stopping this agent costs no election.
+// LeaveLeadership tries to transfer Raft leadership to another node, so that stopping this agent causes no election.
 func (cn *Conn) LeaveLeadership(ctx context.Context) {
 	if !cn.Raft.IsLeader() {
 		return
@@ -124,18 +124,18 @@ func (cn *Conn) LeaveLeadership(ctx context.Context) {
 	}
 }
 
-// RecordCutover has the coordinator record a cutover.
+// RecordCutover asks the coordinator to record that the cluster takes over the writes from its external source.
 func (cn *Conn) RecordCutover(ctx context.Context, at api.CutoverAt) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
 	defer cancel()
 	if _, err := atCoordinator(ctx, cn, api.PathCutoverAt, cn.Coordinator.Cutover, at); err != nil {
-		return fmt.Errorf("record the cutover: %w", err) // with its code
+		return fmt.Errorf("record the cutover: %w", err) // %w preserves the error's HA- code
 	}
 	return nil
 }
 
-// RecordHandBack asks the coordinator to make the cluster read-only, so that the former source can take the
-// writes. With confirm it only checks that the cluster still replicates from that source.
+// RecordHandBack asks the coordinator to make the cluster read-only, so that the former external source can
+// accept writes again. If confirm is true, it only checks that the cluster still replicates from that source.
 func (cn *Conn) RecordHandBack(ctx context.Context, confirm bool) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
 	defer cancel()

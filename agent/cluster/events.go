@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// maxQueuedEvents limits the queue of undelivered events; more in a minute would only be noise.
+	// maxQueuedEvents limits how many events may wait for delivery to the coordinator.
 	maxQueuedEvents = 32
-	// eventAttempts and eventRetryDelay leave time to elect a coordinator.
+	// eventAttempts and eventRetryDelay make the delivery of an event outlast the election of a coordinator.
 	eventAttempts   = 120
 	eventRetryDelay = 500 * time.Millisecond
 )
@@ -62,8 +62,8 @@ func (cn *Conn) RecordNow(ctx context.Context, text string) error {
 	return err
 }
 
-// primarySettled is called by the coordinator when a new primary has settled. It saves what this agent
-// observed for `ha explain`, because the next coordinator will not have seen it.
+// primarySettled is called by the coordinator when a change of primary is complete. It saves the coordinator's
+// observations for `ha explain`, because a later coordinator would not know them.
 func (cn *Conn) primarySettled(took time.Duration, switchover bool) {
 	cn.outage(took, switchover)
 	s, v, _, leading := cn.Coordinator.Status()
@@ -73,11 +73,11 @@ func (cn *Conn) primarySettled(took time.Duration, switchover bool) {
 	seen := explain.Observe(&s, &v)
 	select {
 	case cn.failovers <- seen:
-	default: // the coordinator must not wait
+	default: // the queue is full; drop the observation so that the coordinator is not blocked
 	}
 }
 
-// saveFailovers writes the queued observations to the shared record.
+// saveFailovers stores the queued details of failovers in the replicated state, where `ha explain` reads them.
 func (cn *Conn) saveFailovers(ctx context.Context) {
 	for {
 		select {

@@ -10,8 +10,8 @@ import (
 	"ha/gossip"
 )
 
-// StartGossip announces this agent to the members and seeds. macs returns this host's MAC addresses. dial
-// opens a stream to a peer.
+// StartGossip starts announcing this agent to the members and the join addresses. macs returns this host's MAC
+// addresses, and dial connects to a peer.
 func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Context, string) (net.Conn, error)) (stop func(), err error) {
 	addr, err := net.ResolveUDPAddr("udp", cn.Config.Advertise)
 	if err != nil {

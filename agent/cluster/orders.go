@@ -53,7 +53,7 @@ func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	if now, ok := cn.addressOf(id); ok {
 		addr = now
 	}
-	// HTTP/1.1 needs a third of HTTP/2's CPU time on both ends, and a node sends five reports a second.
+	// Use the HTTP/1.1 client: it needs a third of the CPU time of HTTP/2, and a node sends five reports a second.
 	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
 }
 

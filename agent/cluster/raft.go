@@ -41,10 +41,11 @@ func RaftError(err error) error {
 	return coded.Failed("Raft: %w", err)
 }
 
-// raftMarkFile is the name of the mark file in mysqld's data directory.
+// raftMarkFile is a file in mysqld's data directory that records how far the Raft store has been written.
 const raftMarkFile = "ha.mark"
 
-// raftMarks returns the files that record the Raft store's progress, usually on other file systems.
+// raftMarks returns the files outside the Raft store that record how far the store has been written. They are
+// usually on other file systems than the store.
 func (cn *Conn) raftMarks() []raftnode.MarkFile {
 	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
 	if !cn.Config.Witness {
@@ -72,9 +73,9 @@ func (cn *Conn) Problems() []raftfsm.Problem {
 	return nil
 }
 
-// leaveFullDisk transfers leadership to a voter with free space when this node has none, before a failed
-// write forces an election. If no voter has space, this node stays the leader and grants leases until
-// something has to be committed.
+// leaveFullDisk transfers Raft leadership to another voter when this node's disk is full, before a failed
+// write forces an election. If no voter has free space, this node remains the leader and keeps renewing the
+// primary's lease until it has to write to the Raft log.
 func (cn *Conn) leaveFullDisk(ctx context.Context) {
 	for wait.Idle(ctx, time.Second) == nil {
 		if cn.Raft.DiskFull() == nil || !cn.Raft.IsLeader() {

@@ -11,8 +11,8 @@ import (
 	"ha/wire"
 )
 
-// A node is removed in two steps: it is marked as leaving, and deleted once nothing depends on it. Its
-// agent keeps running with mysqld read-only. To rejoin as a new node, it needs an empty data_dir and --join.
+// A node is removed in two steps: it is marked as leaving, and deleted once nothing depends on it. Its agent
+// keeps running, and its mysqld stays read-only. To rejoin, the agent needs an empty data_dir and --join.
 
 // RemovedHint tells an operator how to bring a removed node back.
 const RemovedHint = "to make it a new node: stop its agent and its mysqld, move everything except MySQL's data out of its data_dir, and start the agent with --join"
@@ -46,7 +46,7 @@ func (cn *Conn) MarkRemoved() {
 	}
 }
 
-// fromOldGroup returns an error if a recovery has excluded the node id or this node from the Raft group.
+// fromOldGroup returns an error if `ha recover` has excluded either the given node or this node from the Raft group.
 func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	l := cn.Raft.Generation()
 	if l.Excludes(string(cn.ID)) {
@@ -58,9 +58,9 @@ func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", RemovedHint)
 }
 
-// RejectAbandoned rejects requests from agents that a recovery has excluded: they may coordinate the old
-// Raft group and send orders. They learn of the recovery through the routes that stay open. Agents of an
-// earlier release learn only that they were removed.
+// RejectAbandoned rejects requests from agents that `ha recover` has excluded, because they may still run the
+// old Raft group and send orders. Two routes stay open so that those agents can learn of the recovery. Agents
+// of an earlier release are told only that they were removed.
 func (cn *Conn) RejectAbandoned(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := cn.fromOldGroup(raftfsm.NodeID(wire.PeerName(r.TLS)))

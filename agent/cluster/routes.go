@@ -50,7 +50,7 @@ func (cn *Conn) handleStatus(ctx context.Context) (api.Status, error) {
 	return st, nil
 }
 
-// clientName is the name in the CLI's certificates; those of agents carry the node ID.
+// clientName is the name in the command-line client's certificate. An agent's certificate has its node ID instead.
 const clientName = "client"
 
 func policyOf(s raftfsm.State, _ string, _ url.Values) (api.Policy, error) {
@@ -85,8 +85,8 @@ func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error)
 	return coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing), nil
 }
 
-// serveOperation serves a request that only the coordinator handles. A request is forwarded at most once,
-// because two agents may each take the other for the coordinator.
+// serveOperation serves a request that only the coordinator handles. It forwards a request at most once,
+// because two agents may each believe that the other is the coordinator.
 func serveOperation[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if wire.PeerName(r.TLS) != clientName {
@@ -132,8 +132,8 @@ func serveQuery[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url
 	}
 }
 
-// A rebuild, like a switchover, is recorded in the state and survives a change of coordinator. Its
-// progress is in the recipient's reports, which the coordinator has; its result is in the state.
+// A rebuild is recorded in the replicated state, so it survives a change of coordinator. Its result is stored
+// there too, but only the coordinator knows its progress, from the reports of the node that is being rebuilt.
 
 // rebuilds lists all rebuilds. Only the coordinator can include their progress.
 func (cn *Conn) rebuilds(w http.ResponseWriter, r *http.Request) {

@@ -93,8 +93,8 @@ func raftOf(servers []raftfsm.RaftServer) []api.RaftServer {
 	return out
 }
 
-// gather builds the status without a coordinator, by asking every reachable agent. The newest copy of
-// the state wins.
+// gather builds the status without a coordinator. It asks every reachable agent, and uses the newest copy of
+// the replicated state that any of them has.
 func (cn *Conn) gather(ctx context.Context) api.Status {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -156,7 +156,7 @@ func majority(servers []api.RaftServer, reached map[raftfsm.NodeID]bool) bool {
 	return up > voters/2
 }
 
-// AwaitLeader gives Raft a moment to elect a leader, so that an election raises no alarm.
+// AwaitLeader waits briefly for Raft to elect a leader, so that a routine election is not reported as a failure.
 func (cn *Conn) AwaitLeader(ctx context.Context) {
 	end := time.Now().Add(electionGrace)
 	for time.Now().Before(end) {

@@ -1,6 +1,5 @@
-// Package component holds the contracts between the agent and its features. A feature implements
-// [Component], and any of the optional interfaces that it needs. It gets an [Env] and never sees the
-// agent.
+// Package component defines the interfaces between the agent and its features. A feature implements
+// [Component] and any optional interfaces that it needs. It receives an [Env] and has no access to the agent itself.
 package component
 
 import (
@@ -23,11 +22,11 @@ type Component interface {
 
 // RoleListener is a component that is notified of the node's role. Its methods must not block.
 type RoleListener interface {
-	// Promoted is called when the node starts to serve as the primary, and again with each renewal of
-	// its lease. until is the end of the lease on the boottime clock.
+	// Promoted is called when the node starts to serve as the primary, and whenever its lease is renewed.
+	// until is the time at which the lease expires, measured from the host's boot.
 	Promoted(epoch uint64, until time.Duration)
-	// Demoted is called when the node stops serving as the primary, and at startup if it does not serve.
-	// succession means that another primary may be about to take over.
+	// Demoted is called when the node stops serving as the primary, and at startup if it is not the primary.
+	// succession is true if another node may be about to become the primary.
 	Demoted(succession bool)
 }
 
@@ -36,19 +35,21 @@ type Router interface {
 	Routes(mux *http.ServeMux)
 }
 
-// LocalRouter is a component that serves requests on the Unix socket. It has to start before the node joins.
+// LocalRouter is a component that serves requests on the Unix socket. It must be among the components that
+// start before the node joins a cluster.
 type LocalRouter interface {
 	LocalRoutes(mux *http.ServeMux)
 }
 
-// NodeConfigurer is a component that the node calls. ConfigureNode runs once, before the node is built.
+// NodeConfigurer is a component that adds callbacks to the node's configuration. ConfigureNode is called once,
+// before the node is created.
 type NodeConfigurer interface {
 	ConfigureNode(c *node.Config)
 }
 
-// Cluster is the cluster as every component sees it.
+// Cluster gives components access to the cluster's replicated state and event history.
 type Cluster interface {
-	// ClusterID is empty until the node has joined.
+	// ClusterID returns the cluster's ID, or "" until this node has joined.
 	ClusterID() string
 	// State returns this node's copy of the replicated state.
 	State() raftfsm.State
@@ -68,7 +69,7 @@ type Defaults struct{}
 // Run does nothing.
 func (Defaults) Run(context.Context) error { return nil }
 
-// Problems returns none.
+// Problems reports no problems.
 func (Defaults) Problems() []raftfsm.Problem { return nil }
 
 // Loop returns a component that only runs a function.
@@ -93,8 +94,8 @@ func RunAll(ctx context.Context, runs ...func(context.Context)) {
 	wg.Wait()
 }
 
-// RunBounded is [RunAll] for work that can hang, on a failed disk for example. Once ctx has ended it
-// waits only as long as [AwaitStop].
+// RunBounded is like [RunAll], for work that can hang, for example on a failed disk. After ctx has ended,
+// it waits at most one second for the functions to return.
 func RunBounded(ctx context.Context, runs ...func(context.Context)) {
 	done := make(chan struct{})
 	go func() {

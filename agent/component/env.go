@@ -23,13 +23,13 @@ type Env struct {
 	Version string
 	Log     *slog.Logger
 	Cluster Cluster
-	// HTTP is the client for requests to other agents, Streams the one for long transfers.
+	// HTTP is the client for short requests to other agents, and Streams is the client for long transfers.
 	HTTP, Streams *http.Client
 
 	node atomic.Pointer[LocalNode]
 }
 
-// Node carries out orders on this host. See [node.Node] for the methods.
+// Node executes the coordinator's orders on this host. [node.Node] documents the methods.
 type Node interface {
 	Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer
 	Report() raftfsm.Report
@@ -47,14 +47,14 @@ type LocalNode struct {
 	Node
 	// Mysqld is nil on a witness.
 	Mysqld node.Mysqld
-	// Admin is the same server without decorators. It is also nil for a simulated server.
+	// Admin gives direct access to the same server as Mysqld. It is nil on a witness and for a simulated server.
 	Admin *mysqlctl.Server
 }
 
 // Node returns this host's node. It is nil until the agent has joined a cluster.
 func (e *Env) Node() *LocalNode { return e.node.Load() }
 
-// SetNode publishes the node. The agent calls it once.
+// SetNode makes the node available to the components. The agent calls it once.
 func (e *Env) SetNode(n *LocalNode) { e.node.Store(n) }
 
 // ReportNow makes the node send a report at once.
@@ -79,9 +79,9 @@ func (e *Env) MysqldRuns() bool {
 	return n != nil && n.Report().Mysqld == raftfsm.MysqldRunning
 }
 
-// Fitness judges from this node's last report whether it is fit for a use.
+// Fitness checks whether this node's data are fit for the given use, according to the node's last report.
 func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
-	s := e.Cluster.State() // first: its checkpoint must not be newer than the report
+	s := e.Cluster.State() // read the state first, so that the GTID set it records for this node is not newer than the report
 	r := e.LastReport()
 	return raftfsm.OwnFitness(&s, &r, use)
 }
@@ -92,12 +92,12 @@ func (e *Env) InMaintenance() bool {
 	return s.HandsOff(e.ID)
 }
 
-// MysqldConfig returns how this node's mysqld is run.
+// MysqldConfig returns the configuration for running this node's mysqld.
 func (e *Env) MysqldConfig(password string) mysqlctl.Config {
 	return host.MysqldConfig(e.Config, e.ServerID(), password)
 }
 
-// ServerID returns the server_id for a mysqld that has none of its own.
+// ServerID returns the server_id to use if mysqld's own configuration sets none.
 func (e *Env) ServerID() uint32 { return host.ServerID(e.Config, string(e.ID)) }
 
 // WithCodeInText puts an error's code and hint into its text, for callers that pass on only the text.

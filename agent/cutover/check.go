@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	// ackerWait is how long a cutover waits for replicas that are about to acknowledge.
+	// ackerWait is how long a cutover waits for replicas to become ready to acknowledge commits.
 	ackerWait = 30 * time.Second
 	// compareTries limits the attempts to compare tables whose rows change too fast.
 	compareTries = 3
 )
 
-// cutoverCheck determines, before writes are stopped, what a cutover or its reversal would lose.
+// cutoverCheck finds out, before writes are stopped, which data or settings a cutover or its reversal would lose.
 type cutoverCheck struct {
 	*Service
 	own      *mysqlctl.Server
 	external *mysqlctl.Foreign // nil if the external source is down
-	address  string            // of the external source
-	discard  []string          // settings whose loss is accepted
-	// plan holds the findings for the plan. Those in notes are repeated after the cutover.
+	address  string            // host and port of the external source
+	discard  []string          // settings that the operator has agreed to lose
+	// plan holds the findings that are shown before the cutover, and notes holds those that are repeated after it.
 	plan, notes []string
 }
 
@@ -46,7 +46,7 @@ func (c *cutoverCheck) warn(format string, args ...any) {
 	c.plan, c.notes = append(c.plan, text), append(c.notes, text)
 }
 
-// addTo puts the findings before the steps of a plan.
+// addTo adds the findings to the cutover's result, ahead of the planned steps.
 func (c *cutoverCheck) addTo(done *api.Cutover) {
 	done.Plan = slices.Concat(c.plan, done.Plan)
 	for _, text := range c.notes {
@@ -95,8 +95,8 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 	return nil
 }
 
-// eventsAndSettings refuses if this node would run events that the external source does not, or
-// would lock clients out or stop encrypting.
+// eventsAndSettings refuses the cutover if this node would run scheduled events that are disabled on the
+// external source, or if this node's settings would lock clients out or turn encryption off.
 func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	here, err := c.own.EventStates(ctx)
 	if err != nil {
@@ -139,7 +139,7 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	return c.compareSettings(external, own, c.Config.Name, enabled)
 }
 
-// checkHandBack is like eventsAndSettings, for handing the writes back.
+// checkHandBack checks scheduled events and settings before the writes are returned to the external source.
 func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 	events, err := c.own.EventStates(ctx)
 	if err != nil {
@@ -162,7 +162,8 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 	return c.compareSettings(own, external, c.address, enabled)
 }
 
-// profiles reads the settings of both servers, using those that this node would have as the primary.
+// profiles reads the settings of this node and of the external source. For this node it returns the values
+// that would apply if it were the primary.
 func (c *cutoverCheck) profiles(ctx context.Context) (own, external mysqlctl.Profile, err error) {
 	if own, err = c.own.Profile(ctx); err != nil {
 		return own, external, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
@@ -188,8 +189,8 @@ func (c *cutoverCheck) compareSettings(now, next mysqlctl.Profile, name string, 
 	return nil
 }
 
-// awaitAckers waits until enough replicas are attached for the first commit to be acknowledged, and
-// returns the last part of the plan. A dry run does not wait.
+// awaitAckers waits until enough replicas are connected to acknowledge the first commit. It returns a
+// sentence for the plan that names those replicas. A dry run does not wait.
 func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, error) {
 	defer c.setCheck("")
 	for until := time.Now().Add(ackerWait); ; {

@@ -1,4 +1,4 @@
-// Package cutover moves the writes from an external source to the cluster that follows it, and back.
+// Package cutover moves the writes from an external server to the cluster that replicates from it, and back again.
 package cutover
 
 import (
@@ -52,7 +52,7 @@ const recordPause = 300 * time.Millisecond
 // New returns the service.
 func New(env *component.Env, conn Coordinator) *Service { return &Service{Env: env, conn: conn} }
 
-// Run watches the external source. When the agent stops, it waits briefly for a cutover in progress, and
+// Run watches the external source. When the agent stops, Run waits briefly for a running cutover, but
 // does not interrupt it.
 func (svc *Service) Run(ctx context.Context) error {
 	component.RunBounded(ctx, svc.watchSource)
@@ -77,12 +77,12 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 }
 
 const (
-	// cutoverLag is the maximum replication lag when the source is made read-only: writers wait that long.
+	// cutoverLag is the highest replication lag at which a cutover may start. Writes are blocked for as long as the lag.
 	cutoverLag = 2 * time.Second
-	// recordTimeout is the timeout for recording that the source is read-only. Once that may have been
-	// recorded, the source must not be made writable again.
+	// recordTimeout is the timeout for recording the cutover in the replicated state. Once the cutover may have
+	// been recorded, the source must not be made writable again.
 	recordTimeout = 30 * time.Second
-	// writableTimeout is the time that the first primary then has to become writable.
+	// writableTimeout is how long the cluster's first primary may take to become writable after a cutover.
 	writableTimeout = 30 * time.Second
 	// checkTimeout is the timeout for checking events and settings.
 	checkTimeout = time.Minute
@@ -100,8 +100,8 @@ func (svc *Service) clientWaiting() bool {
 	return time.Since(time.UnixMilli(svc.asked.Load())) < clientTimeout
 }
 
-// clientTimeout is how long after its last request a client counts as gone. A cutover that has not begun by
-// then is canceled.
+// clientTimeout is how long a client may go without polling before it is considered gone. A cutover that has
+// not yet stopped the writes is then canceled.
 const clientTimeout = 10 * time.Second
 
 // handleRequest starts the requested cutover once, and returns its progress on repeated requests.
@@ -144,8 +144,8 @@ func (svc *Service) handleRequest(ctx context.Context, ask api.AskCutover) (api.
 	}
 }
 
-// cutover makes the external source read-only and lets the cluster continue with every transaction that
-// the source committed. If it fails before that is recorded, the source is made writable again.
+// cutover makes the external source read-only, waits for its last transaction, and has the cluster take over.
+// If a step fails before the cutover is recorded, the source is made writable again.
 func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	if ask.Back {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout+ask.Timeout+writableTimeout)
@@ -180,7 +180,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	}
 	if ask.SkipVerify || ask.Off {
 		check.plan = append(check.plan, "the data are not compared with those of "+o.Address())
-	} else if err := check.compareData(ctx, &s); err != nil { // no timeout: runs as long as a client is waiting
+	} else if err := check.compareData(ctx, &s); err != nil { // the comparison has no timeout; it runs as long as a client is waiting
 		return done, err
 	}
 	acks, err := check.awaitAckers(ctx, ask.DryRun)
@@ -223,8 +223,8 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	return svc.recordCutover(ctx, done, last, began, false)
 }
 
-// quickChecks checks the source and what clients would lose, without comparing data. f is nil if the
-// source is down.
+// quickChecks runs the checks that need no comparison of data: the source's state, scheduled events and
+// settings. f is nil if the source is down.
 func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -240,7 +240,7 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, 
 	return check, check.eventsAndSettings(ctx)
 }
 
-// stillMayCutOver repeats the quick checks after those that may take hours.
+// stillMayCutOver repeats the quick checks, because the comparison of data may have taken hours.
 func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) error {
 	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
 		return err
@@ -255,8 +255,8 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	return svc.mayCutOver(&s, ask.Off)
 }
 
-// openAgain makes the source writable after a failure, but only if the cluster certainly still follows
-// it: another node may have taken over the writes. It returns the message for the operator.
+// openAgain makes the source writable again after a failed cutover, and returns the error for the operator. It
+// first confirms that the cluster still replicates from the source, because a node may have taken over the writes.
 func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
 		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address()))
@@ -305,8 +305,8 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	return nil
 }
 
-// mayClose refuses if the cluster could not continue from the source, and otherwise claims the source for
-// this cutover.
+// mayClose locks the source against concurrent cutovers. It fails if this node has transactions that the source
+// lacks, or if the source is itself a replica.
 func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	n := svc.Node()
 	if n == nil {
@@ -327,10 +327,11 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	return refuseChainedSource(ctx, f, s)
 }
 
-// sourceBehind is how long a source may lag its own replica: it sends a transaction before committing it.
+// sourceBehind is how long to wait for the source to commit transactions that its replica already has.
+// A source sends each transaction before it commits it.
 const sourceBehind = time.Second
 
-// missingAtSource returns the GTIDs of a set that the source lacks.
+// missingAtSource returns the GTIDs in set that the source has not executed.
 func missingAtSource(ctx context.Context, f interface {
 	Executed(ctx context.Context) (gtid.Set, error)
 }, set gtid.Set) (gtid.Set, error) {
@@ -346,7 +347,7 @@ func missingAtSource(ctx context.Context, f interface {
 	}
 }
 
-// refuseChainedSource refuses a server that replicates from a server outside the cluster.
+// refuseChainedSource returns an error if the external source itself replicates from a server outside the cluster.
 func refuseChainedSource(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	sources, err := f.Sources(ctx)
 	if err != nil {
@@ -374,7 +375,8 @@ func (svc *Service) awaitLastTransaction(ctx context.Context, f *mysqlctl.Foreig
 	return last, err
 }
 
-// cutOverAlone continues with the transactions received so far, when an operator declares the source down.
+// cutOverAlone cuts over without the source, which an operator has declared down. The cluster keeps the
+// transactions that it has received so far.
 func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, done api.Cutover) (api.Cutover, error) {
 	if _, takes := probeWrites(ctx, o, false); takes {
 		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
@@ -417,7 +419,8 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 	return done, coded.Timeout("the cluster has taken over from %s, but its primary is not writable yet", done.Source).WithHint("`ha status` shows what it is waiting for")
 }
 
-// serves reports whether the primary accepts writes. Another node counts once its epoch is settled.
+// serves reports whether the primary accepts writes. If the primary is another node, a completed promotion
+// is taken as proof.
 func (svc *Service) serves(s *raftfsm.State) bool {
 	if s.Primary != svc.ID {
 		return s.Phase == raftfsm.PhaseSettled

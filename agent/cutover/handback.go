@@ -17,8 +17,8 @@ import (
 // catchUpTimeout is the time that the former source has to catch up. Writers are not blocked meanwhile.
 const catchUpTimeout = time.Hour
 
-// handBack returns the writes to the former source: it catches up as a replica, the cluster stops
-// accepting writes, and it becomes writable once it has the last transaction.
+// handBack returns the writes to the former external source. That server first catches up as a replica. Then
+// the cluster becomes read-only, and the server is made writable once it has applied the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	s := svc.Cluster.State()
 	o := s.FormerExternal
@@ -96,7 +96,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 
 // catchUpSource makes the former source replicate from this primary until it has caught up.
 func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
-	if !ask.DryRun { // no client may write to it while it catches up
+	if !ask.DryRun { // no client may write to the former source while it catches up
 		if _, err := f.CloseWrites(ctx); err != nil {
 			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
 		}
@@ -140,10 +140,11 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 	}
 }
 
-// handBackLag is the former source's maximum lag when the cluster stops accepting writes.
+// handBackLag is the replication lag that the former source must get below before the cluster is made read-only.
 const handBackLag = 200 * time.Millisecond
 
-// awaitClosed waits until the epoch has ended in favor of the former source, or is known to continue.
+// awaitClosed waits until the cluster has become read-only so that the former source can take over. It fails
+// if the primary could not be made read-only.
 func (svc *Service) awaitClosed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writableTimeout)
 	defer cancel()

@@ -13,8 +13,8 @@ import (
 // sourceInterval is the interval between checks whether the external source accepts writes.
 const sourceInterval = 10 * time.Second
 
-// watchSource checks whether the external source accepts writes. If a failed cutover or an operator left it
-// read-only, no server does.
+// watchSource periodically checks whether the external source accepts writes. If a failed cutover or an
+// operator has left it read-only, then no server accepts writes.
 func (svc *Service) watchSource(ctx context.Context) {
 	opened := "" // address of a source that was seen writable
 	for before := false; wait.Idle(ctx, sourceInterval) == nil; {
@@ -28,14 +28,14 @@ func (svc *Service) watchSource(ctx context.Context) {
 				opened = o.Address()
 			}
 		}
-		svc.sourceClosed.Store(closed && before) // two checks in a row, which is longer than a cutover takes
+		svc.sourceClosed.Store(closed && before) // require two checks in a row, because the source is briefly read-only in every cutover
 		before = closed
 	}
 }
 
-// probeWrites reports whether a source has stopped accepting writes, or accepts them. A source that is
-// itself a replica is read-only by design. If the account lacks the privilege to see that, the source
-// counts as closed only if it was writable before.
+// probeWrites reports whether the external source has stopped accepting writes (closed) or accepts them
+// (takes). A read-only source that is itself a replica does not count as closed. If the account may not read
+// the replication status, the source counts as closed only if it was writable before.
 func probeWrites(ctx context.Context, o raftfsm.ExternalSource, wasOpen bool) (closed, takes bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()

@@ -26,8 +26,8 @@ func (svc *addresses) ConfigureNode(c *node.Config) {
 // addressState is the file in the data directory that records the addresses that point to this node.
 const addressState = "addresses.json"
 
-// NewAddresses returns the component that moves addresses to the primary with commands, or nil if none
-// are configured.
+// NewAddresses returns the component that runs the operator's commands to point addresses at the primary,
+// or nil if no addresses are configured.
 func NewAddresses(env *component.Env) component.Component {
 	svc := &addresses{Env: env}
 	if len(svc.Config.Addresses) == 0 {
@@ -43,7 +43,7 @@ func NewAddresses(env *component.Env) component.Component {
 	return svc
 }
 
-// addressEnv returns the environment of a hook, plus the address's name.
+// addressEnv returns the environment variables for an address command: those of a hook, plus the address's name.
 func (svc *addresses) addressEnv(x *address.Address, e address.Event, epoch uint64) []string {
 	role := hook.Promote
 	if e == address.Demote {

@@ -41,7 +41,7 @@ func NewHooks(env *component.Env) component.Component {
 	return svc
 }
 
-// hookEnv is documented in docs/reference/configuration.md.
+// hookEnv returns the environment variables for a hook. docs/reference/configuration.md describes them.
 func hookEnv(svc *component.Env, e hook.Event) []string {
 	role := "replica"
 	if e.Kind == hook.Promote {

@@ -26,7 +26,7 @@ import (
 	"ha/vip"
 )
 
-// VIP holds the virtual IPs while the node's lease lasts.
+// VIP assigns the virtual IPs to this host for as long as the node's lease is valid.
 type VIP struct {
 	*component.Env
 	vip    *vip.Manager // nil if none are configured
@@ -46,14 +46,14 @@ func (svc *VIP) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// Close releases what [OpenVIP] opened.
+// Close releases the resources that [OpenVIP] acquired.
 func (svc *VIP) Close() {
 	if svc.vip != nil {
 		svc.vip.Close()
 	}
 }
 
-// Problems reports addresses that cannot be held, or that mysqld does not listen on.
+// Problems reports virtual IPs that cannot be assigned to this host, or that mysqld does not listen on.
 func (svc *VIP) Problems() (out []raftfsm.Problem) {
 	if svc.vip == nil {
 		return nil
@@ -69,12 +69,12 @@ func (svc *VIP) Problems() (out []raftfsm.Problem) {
 	return out
 }
 
-// Routes receives the primary's list of connected clients.
+// Routes adds the route on which other agents send the list of clients that are connected to a virtual IP.
 func (svc *VIP) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathConnected, rpc.Post(svc.receiveConnected))
 }
 
-// Promoted holds the primary's addresses until the lease ends.
+// Promoted assigns the primary's virtual IPs to this host until the lease ends.
 func (svc *VIP) Promoted(_ uint64, until time.Duration) {
 	if svc.vip != nil {
 		svc.vip.Hold(vip.Primary, until)
@@ -92,7 +92,7 @@ func (svc *VIP) Demoted(succession bool) {
 	}
 }
 
-// ConfigureNode lets the node report the addresses and control those of the readers.
+// ConfigureNode lets the node report the state of the virtual IPs, and acquire and release those for read traffic.
 func (svc *VIP) ConfigureNode(c *node.Config) {
 	if svc.vip == nil {
 		return
@@ -107,8 +107,8 @@ func (svc *VIP) ConfigureNode(c *node.Config) {
 	}
 }
 
-// OpenVIP opens what the virtual IPs need. The agent calls it first, so that a host that cannot hold them
-// fails now and not at the first failover. clock is nil for the host's own.
+// OpenVIP prepares to manage the virtual IPs. The agent calls it at startup, so that a host that cannot assign
+// them fails immediately and not at the first failover. A nil clock means the host's clock.
 func OpenVIP(env *component.Env, clock lease.Clock, gossip func() *gossip.Gossip) (*VIP, error) {
 	svc := &VIP{Env: env, gossip: gossip}
 	if len(svc.Config.VIPs) == 0 {
@@ -166,7 +166,7 @@ func (svc *VIP) MACs() string {
 // maxMACs keeps the gossip metadata within one packet.
 const maxMACs = 8
 
-// isAlone reports whether no other member has a mysqld, so none can have held an address.
+// isAlone reports whether no other member has a mysqld, in which case no other member can have held a virtual IP.
 func (svc *VIP) isAlone() bool {
 	s := svc.Cluster.State()
 	return len(s.DataMembers()) <= 1
@@ -186,12 +186,12 @@ func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
 	return false
 }
 
-// vipProbeTimeout is how long a virtual IP may keep answering before it counts as another host's. It is
-// longer than the lease of a previous cluster that used the address.
+// vipProbeTimeout is how long to wait for a virtual IP to stop answering before concluding that another host
+// owns it. It is longer than a lease, so an address left over from a stopped cluster expires in time.
 const vipProbeTimeout = 8 * time.Second
 
-// CheckUnused fails if another host has a virtual IP. Its cluster would lose the address to a new, empty
-// server.
+// CheckUnused fails if another host is using one of the virtual IPs. Otherwise a new, empty server could take
+// the address away from a running cluster.
 func (svc *VIP) CheckUnused(ctx context.Context) error {
 	if svc.vip == nil || svc.Config.Follow { // the external source holds the address until the cutover
 		return nil

@@ -21,8 +21,8 @@ import (
 // connectedEvery is how often changes to the list of virtual IP clients are sent to the other agents.
 const connectedEvery = time.Second
 
-// shareConnected sends the other agents the clients to notify if this host fails. Those clients would
-// otherwise wait until their own timeouts, or forever.
+// shareConnected sends the list of clients connected to a virtual IP to the other agents. If this host fails, the
+// next holder of the address can then notify those clients, which would otherwise wait for a timeout or forever.
 func (svc *VIP) shareConnected(ctx context.Context) {
 	type known struct {
 		node raftfsm.NodeID
@@ -52,7 +52,7 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 	}
 }
 
-// sendConnected sends c to members and returns those that need no retry.
+// sendConnected sends the client list c to the members, and returns the members to which it need not be sent again.
 func (svc *VIP) sendConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (delivered []raftfsm.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, connectedEvery)
 	defer cancel()
@@ -74,7 +74,7 @@ func (svc *VIP) sendConnected(ctx context.Context, members []raftfsm.Member, c a
 	return delivered
 }
 
-// receiveConnected answers api.PathConnected.
+// receiveConnected stores the list of clients that another agent has sent for a virtual IP.
 func (svc *VIP) receiveConnected(_ context.Context, c api.Connected) (struct{}, error) {
 	if svc.vip != nil {
 		svc.vip.Remember(c.VIP, c.Port, c.Clients)

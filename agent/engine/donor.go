@@ -19,12 +19,12 @@ import (
 	"ha/xtra"
 )
 
-// outputTimeout is how long a tool may write nothing while the recipient is ready. DDL on the donor can block
-// the tool for a while, and so can a commit waiting for its acknowledgement, since the tool needs a position
-// between transactions. Before the first byte, while the tool opens all tables, CPU or disk use counts as output.
+// outputTimeout is how long the copy tool may produce no output before it is killed. The tool can be blocked for
+// a while by DDL, or by a commit that waits for its acknowledgement. Until its first output, CPU or disk
+// activity also counts as progress, because the tool first opens all tables.
 const outputTimeout = 2 * time.Minute
 
-// Login is how a tool reaches the server that it copies.
+// Login holds the paths and credentials with which the copy tool connects to the server.
 type Login struct {
 	DataDir, Socket string
 	User, Password  string
@@ -33,7 +33,7 @@ type Login struct {
 // Donor serves copies of one server. Set its fields before calling its methods.
 type Donor struct {
 	Login Login
-	Node  string // name
+	Node  string // the name of this node
 	// Dir is the tool's private working directory. It exists only while the tool runs.
 	Dir string
 	// Version asks the server for its version.
@@ -48,7 +48,7 @@ type Donor struct {
 	timeout time.Duration // overrides the default timeout in tests
 }
 
-// Tidy removes the working directory that a crashed agent left behind. The tool died with that agent.
+// Tidy removes the copy tool's working directory, in case a crashed agent left it behind.
 func (d *Donor) Tidy() {
 	d.busy.Lock()
 	defer d.busy.Unlock()
@@ -171,8 +171,8 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
-	// Throttle the tool's output, as CLONE does. The aim is to protect the donor's disk, and far
-	// fewer bytes may cross the network.
+	// Throttle the tool's uncompressed output, as CLONE does. The limit is meant to protect the donor's disk;
+	// the network may carry far fewer bytes.
 	pace := stream.Pace{Limit: throttle}
 	timeout := cmp.Or(d.timeout, outputTimeout)
 	moved := time.Now()
@@ -200,7 +200,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			if err == nil && !stderr.done() {
 				err = fmt.Errorf("%s exited without reporting success: %s", e.backup, stderr.last(3))
 			}
-			d.remove() // before the recipient learns that the copy is done
+			d.remove() // clean up before the recipient learns that the copy is done
 			return sum.Sum(), err
 		}
 	}

@@ -22,14 +22,15 @@ import (
 // Engine describes a copy tool. Both tools have the same interface, as one is a fork of the other.
 type Engine struct {
 	Name   string
-	Server string // whose data it copies: MySQL or MariaDB
-	backup string // the program that reads data, and prepares copies
-	unpack string // the program that unpacks what it streams
-	// positions and states are the names of the position and state files across versions, newest first.
+	Server string // the kind of server that the tool copies: MySQL or MariaDB
+	backup string // the program that takes and prepares a copy
+	unpack string // the program that unpacks the backup stream
+	// positions and states list the names that versions of the tool give to the binary log position file and the
+	// checkpoints file, newest first.
 	positions, states []string
-	// prepared is the state of a copy that a server can be started on.
+	// prepared is the backup_type that the tool records once a server can be started on the copy.
 	prepared string
-	// options are added to --backup.
+	// options are extra command-line options for the tool's --backup run.
 	options []string
 }
 
@@ -37,7 +38,7 @@ type Engine struct {
 var XtraBackup = Engine{
 	Name: "xtrabackup", Server: "MySQL", backup: "xtrabackup", unpack: "xbstream",
 	positions: []string{"xtrabackup_binlog_info"}, states: []string{"xtrabackup_checkpoints"}, prepared: "full-prepared",
-	// The version check reports to Percona. Not every series has the option.
+	// Disable the version check, which contacts Percona. The --loose prefix is for versions that lack the option.
 	options: []string{"--loose-no-version-check"},
 }
 
@@ -48,7 +49,7 @@ var MariaDBBackup = Engine{
 	states:    []string{"mariadb_backup_checkpoints", "xtrabackup_checkpoints"}, prepared: "log-applied",
 }
 
-// All are the engines of this package.
+// All lists the supported copy tools.
 var All = []Engine{XtraBackup, MariaDBBackup}
 
 // Find returns the engine with the given name, or an error if there is none.

@@ -22,12 +22,12 @@ import (
 type Copy struct {
 	Position
 	Server string // version of the donor's server
-	Bytes  int64  // of the stream
+	Bytes  int64  // size of the backup stream
 }
 
-// Fetch copies the data of the agent at addr (host:port) into dir and prepares it, so that a server can
-// start on it. dir must not exist; its parent must, and determines the owner of the files. After an error
-// or cancellation, dir is removed and no process is left. Nothing is synced: see xtra.Place.Take.
+// Fetch copies the MySQL data from the agent at addr (host:port) into dir, and prepares the copy so that a server
+// can start on it. dir must not exist yet, and the files get the owner of its parent. After an error or
+// cancellation, dir is removed and no process is left. The files are not synced; xtra.Place.Take does that.
 // client comes from wire.StreamClient. throttle is in bytes per second, or 0 for no limit.
 func (e Engine) Fetch(ctx context.Context, client *http.Client, addr, dir string, throttle int64, progress func(api.BackupProgress)) (Copy, error) {
 	if err := os.Mkdir(dir, 0o750); err != nil {
@@ -48,7 +48,7 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 	if why := e.Check(ctx, end.Server); why != "" {
 		return Copy{}, coded.Refused(coded.CodeNoEngine, "the copy cannot be prepared here: %s", why)
 	}
-	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the donor has done its part
+	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the rest of the work does not involve the donor
 	if err := e.prepare(ctx, dir); err != nil {
 		return Copy{}, fmt.Errorf("prepare the copy: %w", err)
 	}
@@ -65,8 +65,8 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 	return c, chownLikeParent(dir)
 }
 
-// removeLogs removes the donor's last binary log, which xtrabackup includes, and the index. The position
-// covers their contents, and the index may hold absolute paths that point to the recipient's old data.
+// removeLogs removes the binary log and the index file that xtrabackup includes in a copy. They are not needed,
+// and the index may contain absolute paths that point to the recipient's old data.
 func removeLogs(dir, last string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -78,7 +78,7 @@ func removeLogs(dir, last string) error {
 	return err
 }
 
-// receive unpacks the stream into dir and compares it with what the donor has sent.
+// receive unpacks the backup stream into dir, and verifies its size and checksum against the donor's.
 func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir string, throttle int64, progress func(api.BackupProgress)) (api.CopyEnd, error) {
 	var end api.CopyEnd
 	in, err := stream.Open(ctx, client, addr, api.PathCopy, api.CopyRequest{Engine: e.Name, Throttle: throttle})

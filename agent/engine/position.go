@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Position is where in the donor's binary log a copy ends.
+// Position is the point in the donor's binary log up to which a copy contains transactions.
 type Position struct {
 	File   string
 	Offset uint64
@@ -20,8 +20,8 @@ type Position struct {
 	GTID string
 }
 
-// parsePosition reads "file TAB offset [TAB gtids] NEWLINE". A MySQL set of several
-// servers has a line for each, as @@gtid_executed has.
+// parsePosition parses "file TAB offset [TAB gtids] NEWLINE". As in @@gtid_executed, a MySQL GTID set has
+// one line per server UUID.
 func parsePosition(text string) (Position, error) {
 	fields := strings.SplitN(strings.TrimSpace(text), "\t", 3)
 	if len(fields) < 2 || fields[0] == "" {

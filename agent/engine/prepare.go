@@ -12,7 +12,7 @@ const (
 	// prepareIdle is how long --prepare may use neither CPU nor disk before it is killed. An active
 	// --prepare may take hours: it applies everything written during the copy.
 	prepareIdle = 10 * time.Minute
-	// The tools default to the lower limit; Percona recommends up to the upper one.
+	// Limits for --use-memory. The minimum is the tools' default, and the maximum is the most that Percona recommends.
 	minPrepareMemory = 100 << 20
 	maxPrepareMemory = 2 << 30
 )
@@ -21,9 +21,9 @@ const (
 func (e Engine) prepare(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	meminfo, _ := os.ReadFile("/proc/meminfo") // without it the lower limit applies
+	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
-	// Its other options are in the copy itself.
+	// The tool reads the remaining options from the copy itself.
 	cmd := tool(ctx, stderr, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
@@ -38,7 +38,8 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	return nil
 }
 
-// prepareMemory returns a quarter of the available memory, within the limits: mysqld may be running too.
+// prepareMemory returns the value for --use-memory. It takes only a quarter of the available memory, because
+// mysqld may be running too.
 func prepareMemory(meminfo string) int64 {
 	var kB int64
 	_, rest, _ := strings.Cut(meminfo, "MemAvailable:")

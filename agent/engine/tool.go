@@ -35,7 +35,7 @@ func tool(ctx context.Context, said *tail, name string, args ...string) *exec.Cm
 // pollEvery is how often a tool is checked for activity.
 const pollEvery = 10 * time.Second
 
-// work is a tool's activity as of the last check.
+// work holds the CPU and disk usage of a copy tool at the last check.
 type work struct {
 	pid   int
 	every time.Duration // check interval
@@ -84,8 +84,8 @@ func (t *tail) last(n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "; ")
 }
 
-// done reports whether the last line is the success message. Both tools print it to standard error
-// after a backup and a prepare; their exit codes alone have been unreliable.
+// done reports whether the tool's last line of output is its success message. The exit code alone is not
+// a reliable sign of success.
 func (t *tail) done() bool { return strings.HasSuffix(t.last(1), "completed OK!") }
 
 // optionFile writes the login to a file, so that the password does not appear in the process list.

@@ -35,7 +35,7 @@ const (
 // Event is one change of this node's role.
 type Event struct {
 	Kind  Kind   `json:"kind"`
-	Epoch uint64 `json:"epoch"` // in which the node is or was the primary
+	Epoch uint64 `json:"epoch"` // the epoch in which the node is or was the primary
 	// Ended is true once the command has finished, successfully or not.
 	Ended bool `json:"ended"`
 }
@@ -50,9 +50,9 @@ type Result struct {
 
 // Config configures a [Runner].
 type Config struct {
-	// Commands has the argument list for each kind. A kind without one runs nothing.
+	// Commands holds the command line for each kind of hook. A kind without an entry runs nothing.
 	Commands map[Kind][]string
-	Timeout  time.Duration // for one command
+	Timeout  time.Duration // time limit for each command
 	// State is the file that records which hooks have run, across agent restarts.
 	State string
 	// Env returns the additional environment variables for an event.
@@ -62,8 +62,8 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Runner runs the hooks of one node. After a restart it reruns an unfinished hook; otherwise on_promote
-// runs once per epoch.
+// Runner runs the hooks of one node. on_promote runs once per epoch, unless the agent restarts before the
+// hook has finished; an unfinished hook is run again.
 type Runner struct {
 	cfg  Config
 	wake chan struct{}
@@ -98,8 +98,8 @@ func (r *Runner) Closed() {
 	})
 }
 
-// enqueue queues the event that next returns, if it is new. In memory a queued event counts as
-// ended, so only a hook that an earlier run of the agent left unfinished is repeated.
+// enqueue queues the event that next returns, unless it is a repetition. A queued event is marked as ended in
+// memory, so a hook is repeated only if the agent restarted before the hook finished.
 func (r *Runner) enqueue(next func(last Event) (Event, bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -169,7 +169,7 @@ func (r *Runner) run(ctx context.Context, e Event, argv []string) Result {
 	return Result{Event: e, Took: time.Since(began), Output: output, Err: err}
 }
 
-// save persists e. If that fails, a restarted agent may repeat the hook.
+// save writes the event to the state file. If that fails, a restarted agent may repeat the hook.
 func (r *Runner) save(e Event) {
 	b, err := json.Marshal(e)
 	if err == nil {

@@ -31,12 +31,12 @@ type Comparer struct {
 	reader *localdb.Reader
 }
 
-// NewComparer returns a comparer, which connects to mysqld when it is needed.
+// NewComparer returns a Comparer. It does not connect to mysqld until a comparison starts.
 func NewComparer(env *component.Env) *Comparer {
 	return &Comparer{Env: env, reader: &localdb.Reader{Env: env}}
 }
 
-// Routes serves comparisons on the primary, and this node's data for them.
+// Routes adds two routes: one runs a comparison on the primary, and the other lets the primary read this node's data.
 func (cp *Comparer) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathVerify, cp.handler(nil))
 	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open))
@@ -187,12 +187,12 @@ func (cp *Comparer) rows(ctx context.Context, m raftfsm.Member) (string, error) 
 	return "", nil
 }
 
-// recordComparison applies the result of `ha verify --data` to the members' fitness.
+// recordComparison records which members `ha verify --data` found equal to the primary and which it found different.
 func recordComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
 	for _, name := range result.Nodes {
 		m, _ := s.MemberByName(name)
 		of := func(d api.Difference) bool { return d.Node == name }
-		// MEMORY tables are refilled without a rebuild.
+		// Ignore differences in MEMORY tables, because they can be reloaded without a rebuild.
 		i := slices.IndexFunc(result.Differences, func(d api.Difference) bool { return of(d) && !strings.EqualFold(d.Engine, "MEMORY") })
 		switch {
 		case s.External != nil || m.Follower:

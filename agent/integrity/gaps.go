@@ -11,17 +11,17 @@ import (
 	"ha/raftfsm"
 )
 
-// Data that are written with sql_log_bin=0 leave no trace in the GTID sets. The primary finds them
-// by comparing table names, and by comparing rows after a dump was loaded.
+// Writes made with sql_log_bin=0 leave no trace in the GTID sets. The primary detects them by comparing table
+// names with its replicas, and by comparing rows after a mysqldump file was loaded.
 
 const (
 	tablesEvery = 2 * time.Minute
-	// dumpsEvery is how often the primary checks whether a dump was loaded.
+	// dumpsEvery is how often the primary checks whether a mysqldump file was loaded.
 	dumpsEvery = 10 * time.Second
-	// tablesAgain is the shorter interval while tables differ, so that a fix is noticed soon.
+	// tablesAgain is the interval between comparisons while tables differ. It is short, so that a repair is noticed soon.
 	tablesAgain = 5 * time.Second
-	// rowsAgain is the pause after a comparison of rows that could not be made, and rowsAgainLater
-	// after one that found a difference.
+	// rowsAgain is the delay after a comparison of rows has failed to run, and rowsAgainLater is the delay
+	// after a comparison has found a difference.
 	rowsAgain      = 20 * time.Second
 	rowsAgainLater = 5 * time.Minute
 )
@@ -31,11 +31,11 @@ var ErrBehind = errors.New("the member has not caught up with the primary")
 
 type tableDiff struct{ lacks, extra string }
 
-// suspect is a member whose rows differ from this primary's, or may differ because a dump was loaded.
+// suspect is a member whose rows differ from this primary's, or may differ because a mysqldump file was loaded.
 type suspect struct {
 	raftfsm.Gap
-	// Replacing is the member's server_uuid when its rebuild was first seen; a different UUID then means
-	// that the rebuild succeeded. A new server_uuid alone proves nothing: a truncation also changes it.
+	// Replacing is the server_uuid that the member had when its rebuild began. A different UUID afterwards shows
+	// that the rebuild succeeded. Without a rebuild a new UUID proves nothing, because a truncation changes it too.
 	Replacing string `json:"replacing,omitempty"`
 }
 
@@ -78,7 +78,7 @@ func (w *Watcher) compareTablesLoop(ctx context.Context) {
 	}
 }
 
-// compareAll compares the tables of all members. It returns false if a switchover interrupts it.
+// compareAll compares every member's table names with the primary's. It returns false if a switchover interrupts it.
 func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 	if s.Primary != w.cfg.Self || s.Phase != raftfsm.PhaseSettled {
 		return true
@@ -94,8 +94,8 @@ func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 	return true
 }
 
-// checkTarget rechecks this primary and the target of a switchover, and returns false if it must be
-// repeated. Other errors do not block the switchover, which is the way to leave an unhealthy primary.
+// checkTarget compares this primary with the target of a switchover. It returns false if the target is still
+// catching up. Other errors do not block the switchover, because it may be needed to replace an unhealthy primary.
 func (w *Watcher) checkTarget(ctx context.Context, s *raftfsm.State) bool {
 	w.poll(ctx, true)
 	w.suspectAfterDump(ctx, s)
@@ -149,8 +149,8 @@ func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	}
 }
 
-// adoptGaps adopts the recorded gaps, which an earlier primary or agent may have found.
-// Each is adopted once per epoch. It reports whether any were new.
+// adoptGaps loads the differences between members that the replicated state records, for example from an earlier
+// primary. It loads each difference once per epoch, and reports whether any were new.
 func (w *Watcher) adoptGaps(s *raftfsm.State) (taken bool) {
 	if s.Primary != w.cfg.Self {
 		return false
@@ -190,7 +190,7 @@ func (w *Watcher) dropSuspects(drop func(suspect) bool) {
 	}
 }
 
-// countDumps reports whether a dump was loaded since the last count.
+// countDumps reports whether a mysqldump file was loaded since the previous call.
 func (w *Watcher) countDumps(ctx context.Context) (more bool) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -203,7 +203,8 @@ func (w *Watcher) countDumps(ctx context.Context) (more bool) {
 	return more
 }
 
-// suspectAfterDump notices a dump that has replaced existing tables without changing gtid_purged.
+// suspectAfterDump marks the other members as possibly different if a mysqldump file was loaded on this primary.
+// Such a load can replace existing tables without changing gtid_purged.
 func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	if !w.countDumps(ctx) || w.findings().Break != nil {
 		return
@@ -218,10 +219,10 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	w.update(func(l *ledger) { l.Suspects = all })
 }
 
-// Comparison is a comparison of members with this primary that the Watcher did not start.
+// Comparison tracks a run of `ha verify --data`, so that the Watcher can use its result.
 type Comparison struct {
 	w       *Watcher
-	loads   *int64 // the number of dump loads when the comparison began
+	loads   *int64 // how many mysqldump files had been loaded when the comparison began
 	loading bool
 }
 
@@ -230,14 +231,14 @@ func (w *Watcher) BeginComparison() Comparison {
 	return Comparison{w: w, loads: w.findings().DumpLoads, loading: w.Integrity().Loading != ""}
 }
 
-// loadedSince reports whether a dump was counted after an earlier value of ledger.DumpLoads.
+// loadedSince reports whether a mysqldump file was loaded since ledger.DumpLoads had the value loads.
 func (w *Watcher) loadedSince(loads *int64) bool {
 	now := w.findings().DumpLoads
 	return loads != nil && now != nil && *now != *loads
 }
 
-// Found records the result for a member: the first difference, or "" if all data were equal. If a dump
-// was being loaded at any time during the comparison, equality proves nothing.
+// Found records the result for a member: the first difference, or "" if all data were equal. An equal result is
+// ignored if a mysqldump file was being loaded at any time during the comparison.
 func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string) {
 	w := c.w
 	known := slices.ContainsFunc(w.findings().Suspects, func(x suspect) bool { return x.Node == id })
@@ -251,7 +252,7 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	w.cfg.Notify()
 }
 
-// compareRowsLoop compares the suspects with this primary, once the load has ended.
+// compareRowsLoop compares this primary's rows with those of members that may differ after a mysqldump file was loaded.
 func (w *Watcher) compareRowsLoop(ctx context.Context) {
 	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
 		pause = tablesAgain
@@ -263,7 +264,7 @@ func (w *Watcher) compareRowsLoop(ctx context.Context) {
 	}
 }
 
-// compareRows returns how long to wait before the next comparison.
+// compareRows compares one member's rows with this primary's, and returns the delay until the next comparison.
 func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	limited, cancel := context.WithTimeout(ctx, pollTimeout)
 	sessions, err := w.cfg.Server.UnloggedSessions(limited)

@@ -14,14 +14,14 @@ import (
 	"ha/raftfsm"
 )
 
-// loadPause is how long no session must have sql_log_bin=0 before a load counts as finished.
-// Dumps are often loaded back to back.
+// loadPause is how long the server must have no session with sql_log_bin=0 before a data load is considered
+// finished. Several mysqldump files are often loaded one after another.
 const loadPause = 10 * time.Second
 
 var errChanged = errors.New("the server changed while it was being read")
 
-// poll compares the server's history with the previous poll. Unless exact is set, it
-// runs no query while the node's reports show no change.
+// poll compares the server's GTID sets and binary logs with those of the previous poll. Unless exact is set, it
+// skips the queries if the node's last report shows no change.
 func (w *Watcher) poll(ctx context.Context, exact bool) {
 	w.polling.Lock()
 	defer w.polling.Unlock()
@@ -49,9 +49,9 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	}
 }
 
-// advance reads the server's position and records what changed since the previous poll.
+// advance reads the server's GTID sets and binary log names, and records what changed since the previous poll.
 func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
-	if raftfsm.HasProblem(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
+	if raftfsm.HasProblem(r, coded.CodeBinlogOff) { // such a server adds every replicated transaction to gtid_purged
 		return errors.New("the server does not write replicated transactions to its binary log")
 	}
 	l := w.findings()
@@ -60,7 +60,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	if now.Process == "" {
 		return mysqlctl.ErrNotRunning
 	}
-	// Compare only polls of the same process: crash recovery and truncation change the logs.
+	// Compare two polls only if mysqld has not restarted in between, because crash recovery and truncation change the logs.
 	same := now.Process == last.Process
 	fateOfLast := func() (mysqlctl.BinlogFate, error) {
 		if !same {
@@ -76,7 +76,8 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		return nil
 	}
 
-	// The order matters. A purge updates the index, then gtid_purged, and then removes the files.
+	// Keep the following reads in this order, because a purge first updates the index file, then gtid_purged, and
+	// then removes the files.
 	if now.Oldest, _, err = srv.BinlogSpan(); err != nil {
 		return err
 	}
@@ -119,10 +120,10 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	return nil
 }
 
-// findBreak compares two positions of one process. fate describes the file that was newest in last,
-// and purging is true if the oldest file has changed.
+// findBreak compares two polls of one mysqld process, and detects a reset of the GTIDs or a SET gtid_purged. fate
+// tells what happened to the newest binary log of the earlier poll. purging is true if the oldest log has changed.
 func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *raftfsm.Report) *raftfsm.Break {
-	// Busy clients may have pushed the set past its former end already, so check the files too.
+	// After a reset, new writes may already have refilled gtid_executed, so check the binary log files too.
 	replaced := fate == mysqlctl.BinlogReplaced || fate == mysqlctl.BinlogRemoved && !now.Purged.Contains(last.Executed)
 	if !last.Executed.IsEmpty() && (replaced || !now.Executed.Contains(last.Executed)) {
 		return &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "the binary logs and GTIDs were reset"}
@@ -157,7 +158,8 @@ func skipping(r *raftfsm.Report) string {
 	return ""
 }
 
-// beginLoad assumes that a load follows a break, until the sessions have been checked.
+// beginLoad assumes that data are being loaded with sql_log_bin=0, until a check of the sessions shows otherwise.
+// Such a load often follows a GTID reset or a SET gtid_purged.
 func (w *Watcher) beginLoad() {
 	w.lastLoader = time.Now()
 	w.setLoading("a session may be writing with sql_log_bin=0")
@@ -169,9 +171,9 @@ func (w *Watcher) setLoading(why string) {
 	w.loading = why
 }
 
-// followLoad checks on the primary whether the load that caused a break or gap is still running.
+// followLoad checks whether a data load that bypasses the binary log is still running on the primary.
 func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
-	if w.findings().Skipped != "" && s.Phase == raftfsm.PhaseSettled { // its data are the reference now
+	if w.findings().Skipped != "" && s.Phase == raftfsm.PhaseSettled { // as the primary, this node now defines the correct data
 		w.update(func(l *ledger) { l.Skipped = "" })
 	}
 	i := w.Integrity()
@@ -191,18 +193,18 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 		w.lastLoader = time.Now()
 		w.setLoading(sessions[0] + " has sql_log_bin=0")
 	case time.Since(w.lastLoader) >= loadPause:
-		if i.Break != nil { // the rebuilds account for this load
+		if i.Break != nil { // the replicas will be rebuilt anyway, so this load needs no comparison
 			w.countDumps(ctx)
 		}
 		w.setLoading("")
 	}
 }
 
-// distrustReplica marks a replica's data as unverified after a break, and after a setting that
-// skipped changes was removed: the skipped rows are still missing.
+// distrustReplica marks this replica's data as unverified after a GTID reset or a SET gtid_purged. It also does so
+// once a setting that skipped replicated changes is removed, because the skipped rows are still missing.
 func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	w.setLoading("")
-	// Require two polls in a row: one report may catch the temporary filter for refilling MEMORY tables.
+	// Require two polls in a row, because a replication filter is set briefly while MEMORY tables are reloaded.
 	if code := skipping(r); code != "" && w.wasSkipping && w.findings().Skipped == "" {
 		w.update(func(l *ledger) { l.Skipped = code })
 	}
@@ -216,7 +218,8 @@ func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	case l.Break == nil:
 		return
 	}
-	// A replica of an external source has no primary to compare with. The cutover compares it with that source.
+	// The node that replicates from an external source has no primary to compare with. `ha cutover` compares it
+	// with that source instead.
 	if why != "" && (s.External == nil || s.External.Receiver != w.cfg.Self) {
 		if err := w.cfg.Distrust(why); err != nil {
 			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)

@@ -16,20 +16,21 @@ import (
 	"ha/raftfsm"
 )
 
-// saveEvery is how often the position alone is saved.
+// saveEvery is how often the ledger is saved if only its binary log position has changed.
 const saveEvery = time.Minute
 
 // ledger is the saved record of one server's GTID history and of the findings about it.
 type ledger struct {
 	ServerUUID string   `json:"server_uuid"`
 	Position   position `json:"position"`
-	// Break is kept until the replicated state has recorded it and the load that caused it has ended.
+	// Break describes a GTID reset or a SET gtid_purged. It is kept until the replicated state has recorded it and
+	// the data load that followed has ended.
 	Break *raftfsm.Break `json:"break,omitempty"`
-	// Skipped is the code of a setting with which this replica may have left out changes.
+	// Skipped is the HA- code of a setting that may have made this replica skip replicated changes.
 	Skipped string `json:"skipped,omitempty"`
-	// DumpLoads is the last value of [Server.DumpLoads] that is accounted for, or nil if none was read.
+	// DumpLoads is the number of loaded mysqldump files that [Server.DumpLoads] last returned, or nil.
 	DumpLoads *int64 `json:"dump_loads,omitempty"`
-	// Suspects are the members that have not been found equal since a dump was loaded here.
+	// Suspects are the members whose data have not been confirmed equal since a mysqldump file was loaded on this node.
 	Suspects []suspect `json:"suspects,omitempty"`
 }
 
@@ -38,12 +39,12 @@ type position struct {
 	Process  string              `json:"process"`
 	Executed gtid.Set            `json:"executed"`
 	Purged   gtid.Set            `json:"purged"`
-	Oldest   string              `json:"oldest"` // the oldest binary log before the sets were read
-	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest after that
+	Oldest   string              `json:"oldest"` // the oldest binary log just before the GTID sets were read
+	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest binary log just after the GTID sets were read
 }
 
-// equivalent reports whether a restarted agent would find the same breaks from p as from later. It
-// would mistake purged transactions for an import if their server_uuid is not in p.
+// equivalent reports whether the saved position p can stand in for the later one after the agent restarts. It cannot
+// if a new server_uuid has appeared, because that server's purged transactions would look like an import.
 func (p position) equivalent(later position) bool {
 	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }
@@ -62,7 +63,7 @@ func readLedger(path string) (l ledger, err error) {
 	return l, nil
 }
 
-// saveLoop saves the ledger. It has a goroutine of its own, so that a stalled disk delays no check.
+// saveLoop writes the ledger to disk. It runs in its own goroutine, so that a stalled disk does not delay the checks.
 func (w *Watcher) saveLoop(ctx context.Context) {
 	saved, at := w.findings(), time.Now()
 	for ctx.Err() == nil {
@@ -90,7 +91,7 @@ func writeLedger(path string, l ledger) error {
 	if err != nil {
 		return err
 	}
-	if l.Break == nil && l.Skipped == "" && len(l.Suspects) == 0 { // a position alone is of no use after a reboot
+	if l.Break == nil && l.Skipped == "" && len(l.Suspects) == 0 { // there are no findings that must survive a reboot, so skip the fsync
 		return fsutil.Replace(path, text, 0o600)
 	}
 	return fsutil.ReplaceDurably(path, text, 0o600)

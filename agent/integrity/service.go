@@ -24,7 +24,7 @@ type service struct {
 	announce func(context.Context) (bool, error)
 }
 
-// integrityFile is the file in the agent's data_dir that holds the ledger.
+// integrityFile is the file in the agent's data_dir that stores the findings about the server's GTID history.
 const integrityFile = "history.json"
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil for a
@@ -37,7 +37,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	if admin == nil {
 		return svc
 	}
-	peers := NewComparer(comparer.Env) // with its own connections, which it closes after use
+	peers := NewComparer(comparer.Env) // a second comparer, because the watcher closes its connections after each use
 	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: admin, Log: svc.Log,
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
@@ -67,12 +67,12 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 	return append(out, integrityProblems(&s, svc.ID, svc.watcher)...)
 }
 
-// Routes replaces the comparer's route with one whose results count for the members' fitness.
+// Routes replaces the route for `ha verify --data` with one that also records which members differ from the primary.
 func (svc *service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher))
 }
 
-// ConfigureNode must run after c.Engines is set.
+// ConfigureNode adds the watcher's findings to the node's reports. It must run after c.Engines is set.
 func (svc *service) ConfigureNode(c *node.Config) {
 	w := svc.watcher
 	if w == nil {

@@ -18,17 +18,19 @@ import (
 )
 
 const (
-	// verifyEvery is how often to check whether unverified data can be compared. retryAfterError is the delay
-	// after a comparison that could not run, retryAfterDifference after one that found a difference.
+	// verifyEvery is the interval between checks for unverified data. retryAfterError is the delay after a
+	// comparison has failed to run, and retryAfterDifference is the delay after a comparison has found a difference.
 	verifyEvery          = 2 * time.Second
 	retryAfterError      = 20 * time.Second
 	retryAfterDifference = 5 * time.Minute
 )
 
-// backgroundShare is the share of time spent reading tables if the comparison only serves to remove old data.
+// backgroundShare is the fraction of time that a comparison may spend reading tables when it is not urgent,
+// because its only purpose is to allow deleting the data that a rebuild replaced.
 const backgroundShare = 0.2
 
-// verifyLoop verifies data that this node joined with, and copies for which old data is still kept.
+// verifyLoop has this node's data compared with the primary's if they are unverified, or if a rebuild is still
+// keeping the old data until the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
 	for was := host.Unverified(svc.Config); wait.Idle(ctx, pause) == nil; {
@@ -36,7 +38,7 @@ func (svc *service) verifyLoop(ctx context.Context) {
 			pause = svc.verifyOwn(ctx)
 		}
 		if now := host.Unverified(svc.Config); was && !now {
-			if announced, err := svc.announce(ctx); err != nil || !announced { // it may be promoted from now on
+			if announced, err := svc.announce(ctx); err != nil || !announced { // tell the cluster that this node may now be promoted
 				continue
 			}
 			was = now
@@ -46,8 +48,8 @@ func (svc *service) verifyLoop(ctx context.Context) {
 	}
 }
 
-// verifyOwn asks the primary to compare its data with this replica's. Only if they are equal may the
-// replica acknowledge and remove the data that was replaced. It returns the delay until the next attempt.
+// verifyOwn asks the primary to compare its data with this replica's, and returns the delay until the next attempt.
+// Only if the data are equal may the replica acknowledge commits and delete the data that a rebuild replaced.
 func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
 	n := svc.Node()
@@ -59,14 +61,14 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	r, doubted := n.Report(), host.Unverified(svc.Config)
 	p, ok := s.Member(s.Primary)
 	switch {
-	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // its data is the reference
+	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // this node is the primary, so its data are correct by definition
 		_ = os.Remove(path)
 		return verifyEvery
-	case s.Primary == svc.ID: // it replicates from an external source, so there is no reference
+	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
 		return verifyEvery
 	case !ok || r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
 		return verifyEvery
-	case !doubted && r.Replica.Lag > verifyEvery: // not urgent
+	case !doubted && r.Replica.Lag > verifyEvery: // the comparison is not urgent, so let the replica catch up first
 		return verifyEvery
 	}
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}

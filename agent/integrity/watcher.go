@@ -34,15 +34,15 @@ type Server interface {
 // Config configures a Watcher.
 type Config struct {
 	Self   raftfsm.NodeID
-	File   string // keeps the findings across restarts of the agent
+	File   string // the file that keeps the findings across restarts of the agent
 	Server Server
 	// State returns the replicated state, and a channel that is closed when it changes.
 	State func() (raftfsm.State, <-chan struct{})
 	// Report returns this node's last report, and Notify makes the node send a new one.
 	Report func() raftfsm.Report
 	Notify func()
-	// CompareTables compares the names of a member's tables with this server's. It returns what the
-	// member lacks, and what only the member has.
+	// CompareTables compares a member's table names with this server's. It describes the tables that the
+	// member lacks, and the tables that only the member has.
 	CompareTables func(ctx context.Context, m raftfsm.Member) (lacks, extra string, err error)
 	// CompareRows compares all data of a member with this server's, and returns how they differ.
 	CompareRows func(ctx context.Context, m raftfsm.Member) (string, error)
@@ -51,14 +51,14 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Watcher watches one server. Make it with New and run it once.
+// Watcher watches one server for changes that bypass the binary log. Create it with New, and call Run once.
 type Watcher struct {
 	cfg  Config
 	save chan struct{}
 
-	polling     sync.Mutex // held while the server's history is read; guards the next two
-	lastLoader  time.Time  // when a load was last seen
-	wasSkipping bool       // the last poll saw a setting that leaves out changes
+	polling     sync.Mutex // held during a poll; guards lastLoader and wasSkipping
+	lastLoader  time.Time  // when a session with sql_log_bin=0 was last seen
+	wasSkipping bool       // the last poll found a setting that makes replication skip changes
 
 	mu       sync.Mutex
 	ledger   ledger
@@ -66,8 +66,8 @@ type Watcher struct {
 	loading  string
 	tables   map[raftfsm.NodeID]tableDiff
 	checked  uint64
-	epoch    uint64           // the last one in which this node was the primary
-	adopted  []raftfsm.NodeID // members whose recorded gaps were adopted in that epoch
+	epoch    uint64           // the last epoch in which this node was the primary
+	adopted  []raftfsm.NodeID // members whose differences were loaded from the replicated state in the current epoch
 }
 
 // New returns a Watcher that starts from the saved findings.
@@ -83,7 +83,7 @@ func New(cfg Config) *Watcher {
 	return w
 }
 
-// Run watches until ctx ends.
+// Run watches the server until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -139,7 +139,7 @@ func (w *Watcher) Differences() []string {
 	return out
 }
 
-// update changes the findings, and has them saved.
+// update applies change to the findings, and schedules a write to disk.
 func (w *Watcher) update(change func(l *ledger)) {
 	w.mu.Lock()
 	change(&w.ledger)
@@ -147,7 +147,7 @@ func (w *Watcher) update(change func(l *ledger)) {
 	wait.Signal(w.save)
 }
 
-// findings returns a copy of the ledger. Its slices and pointers are replaced, never changed.
+// findings returns a shallow copy of the ledger. That is safe because its slices and pointers are never modified in place.
 func (w *Watcher) findings() ledger {
 	w.mu.Lock()
 	defer w.mu.Unlock()

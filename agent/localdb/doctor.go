@@ -51,7 +51,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	for _, i := range st.Issues {
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
-		// The cluster's value of a variable may be seconds older than the one just read from mysqld.
+		// Skip the cluster's issues about variables that were just read from mysqld, because those issues may be stale.
 		over := asked && mysqlctl.Settable(i.Code)
 		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !over {
 			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})

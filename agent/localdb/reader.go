@@ -15,14 +15,14 @@ import (
 // readerIdleTimeout is how long unused connections stay open.
 const readerIdleTimeout = time.Minute
 
-// Reader holds connections to mysqld for long reads, apart from the node's own, so that orders need not
-// wait for them.
+// Reader holds separate connections to mysqld for long reads, so that those reads do not delay the
+// coordinator's orders.
 type Reader struct {
 	*component.Env
 
 	mu    sync.Mutex
-	own   *mysqlctl.Server // reused, because each instance watches its mysqld until that exits
-	up    bool             // own is connected
+	own   *mysqlctl.Server // reused, because each Server keeps watching mysqld until mysqld exits
+	up    bool             // whether the server in the field own is connected
 	users int
 	idle  *time.Timer
 }
@@ -63,7 +63,7 @@ func (d *Reader) free() {
 	}
 }
 
-// Close disconnects, unless the server is in use.
+// Close closes the connections to mysqld, unless a caller is still using them.
 func (d *Reader) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -73,11 +73,11 @@ func (d *Reader) Close() {
 	}
 }
 
-// adoptTimeout is how long a starting agent has to adopt its mysqld before a copy is refused.
+// adoptTimeout is how long a request for data waits for a starting agent to connect to its mysqld.
 const adoptTimeout = 5 * time.Second
 
-// AwaitReadable returns why mysqld's data cannot be copied, or "". It waits for a starting agent, which
-// kills the sessions of its predecessor and would kill those of a copy too.
+// AwaitReadable returns why mysqld's data cannot be copied, or "". If the agent is starting, it waits, because
+// a starting agent kills the previous agent's sessions and would also kill the sessions of a copy.
 func AwaitReadable(env *component.Env) string {
 	for end := time.Now().Add(adoptTimeout); ; time.Sleep(20 * time.Millisecond) {
 		why, starting := Unreadable(env)

@@ -20,18 +20,18 @@ import (
 	"ha/vip"
 )
 
-// NewServer decorates md, the local server that run configures, so that it prepares the host before it
-// starts. open returns the server that initializes a new data directory.
+// NewServer wraps the local server md so that the host is prepared before mysqld starts. run is md's
+// configuration, and open creates the temporary server that initializes a new data directory.
 func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open func(mysqlctl.Config) Base) node.Mysqld {
 	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
 }
 
-// Base is a mysqld without the agent's decorators.
+// Base is a mysqld without the checks that the agent wraps around it.
 type Base struct {
 	node.Mysqld
-	// ReadID returns the server's current or next server_id, and whether its data have used that ID before.
+	// ReadID returns the server_id that mysqld has or will start with, and whether it has run with that ID before.
 	ReadID func() (id uint32, kept bool, err error)
-	// Admin is the same server, for the features outside the node. It is nil for a simulated server.
+	// Admin gives the agent's components direct access to the server. It is nil for a simulated server.
 	Admin *mysqlctl.Server
 }
 
@@ -44,7 +44,7 @@ type ownServer struct {
 	log    *slog.Logger
 }
 
-// Initialized fails where the data may be on a disk that is not mounted.
+// Initialized reports whether the data directory is initialized. It fails if the data may be on an unmounted disk.
 func (s ownServer) Initialized() (bool, error) {
 	ok, err := s.Mysqld.Initialized()
 	if ok || err != nil {
@@ -77,7 +77,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	return s.Mysqld.Initialize(ctx)
 }
 
-// Start first makes mysqld's user the owner of the data, if necessary.
+// Start starts mysqld, after making mysqld's user the owner of the data directory if necessary.
 func (s ownServer) Start(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (s ownServer) Start(ctx context.Context) error {
 	return err
 }
 
-// ScratchConfig returns how to run a temporary server in dir that only its agent can reach.
+// ScratchConfig returns the configuration for a temporary server in dir that only this agent can connect to.
 func ScratchConfig(env *component.Env, dir, password string) mysqlctl.Config {
 	c := env.MysqldConfig(password)
 	c.DataDir, c.Host, c.Port = dir, "", 0
@@ -110,8 +110,8 @@ func ScratchConfig(env *component.Env, dir, password string) mysqlctl.Config {
 	return c.WithOptions(slices.Concat(mysqlctl.InsideOptions(dir), backup.ThrowawayOptions, backup.RecipientOptions)...)
 }
 
-// CloseConnections resets the connections to a dead mysqld, which would stay open until its process has
-// exited.
+// CloseConnections resets the clients' TCP connections to a dead mysqld. They would otherwise stay open until
+// the process has fully exited.
 func CloseConnections(env *component.Env) {
 	c := host.MysqldConfig(env.Config, 0, "")
 	at, err := netip.ParseAddr(c.Host)

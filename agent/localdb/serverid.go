@@ -22,11 +22,11 @@ const pingTimeout = 500 * time.Millisecond
 // ServerIDs keeps the server_id of this node's mysqld unique in the cluster.
 type ServerIDs struct {
 	*component.Env
-	// Used is mysqld's server_id, and Wanted is the ID that it is about to take. Other agents ask for both.
+	// Used is mysqld's current server_id, and Wanted is the ID that mysqld is about to start with. Other agents read both.
 	Used, Wanted atomic.Uint32
 }
 
-// Checking decorates a server with the checks before its start.
+// Checking wraps a server so that its server_id and inherited settings are checked before it starts.
 func (ids *ServerIDs) Checking(server Base) node.Mysqld { return checkedServer{server, ids.Env, ids} }
 
 type checkedServer struct {
@@ -35,8 +35,8 @@ type checkedServer struct {
 	ids *ServerIDs
 }
 
-// claim refuses a server_id that another member has, because replicas with the same ID disconnect each
-// other. A server that has had its ID before keeps it, so the others are asked only before a first start.
+// claim fails if another member has the same server_id, because such replicas disconnect each other. It asks
+// the other members only if this server has not run with that ID before.
 func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 	id, kept, err := server.ReadID()
 	if err != nil || id == 0 {
@@ -80,7 +80,8 @@ func (ids *ServerIDs) memberWithID(ctx context.Context, id uint32) string {
 	return found
 }
 
-// Start fails if another member has the server_id, or if the inherited settings are unavailable.
+// Start starts mysqld. It fails if another member has the same server_id, or if the settings that were saved
+// when ha took over the server cannot be read.
 func (v checkedServer) Start(ctx context.Context) error {
 	if err := v.ids.claim(ctx, v.Base); err != nil {
 		return component.WithCodeInText(err)
@@ -91,7 +92,7 @@ func (v checkedServer) Start(ctx context.Context) error {
 	return v.Mysqld.Start(ctx)
 }
 
-// Adopt records the server_id, which other agents ask for.
+// Adopt attaches to a running mysqld and records its server_id, so that other agents can check for duplicates.
 func (v checkedServer) Adopt(ctx context.Context) (bool, error) {
 	found, err := v.Mysqld.Adopt(ctx)
 	if found {
@@ -102,7 +103,7 @@ func (v checkedServer) Adopt(ctx context.Context) (bool, error) {
 	return found, err
 }
 
-// EnableEvents adds the events that stay disabled to the cluster's history.
+// EnableEvents enables the scheduled events, and records in the cluster's history which of them stay disabled.
 func (v checkedServer) EnableEvents(ctx context.Context) error {
 	if v.Admin == nil {
 		return v.Mysqld.EnableEvents(ctx)

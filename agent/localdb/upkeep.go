@@ -49,7 +49,7 @@ const (
 	compressTimeout  = 2 * time.Second
 )
 
-// compress applies the policy on binary log compression, unless something else sets it.
+// compress keeps mysqld's binary log compression in line with the cluster's policy, unless it is configured elsewhere.
 func (svc *upkeep) compress(ctx context.Context) error {
 	type setting struct {
 		pid int
@@ -91,7 +91,7 @@ func (svc *upkeep) maintainDelay(ctx context.Context) {
 	}
 }
 
-// markInterval is the interval between checks of the marker file.
+// markInterval is the interval between checks of the cluster ID file and of the persisted super_read_only.
 const markInterval = 2 * time.Second
 
 func (svc *upkeep) maintainFiles(ctx context.Context) {
@@ -124,8 +124,8 @@ func (svc *upkeep) writeClusterFile() {
 	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // the data belong to this cluster now, and must not bootstrap another
 }
 
-// persistReadOnly restores the persisted super_read_only of a running server: RESET PERSIST removes
-// it, and an earlier release did not write it.
+// persistReadOnly makes sure that super_read_only is persisted for a running server. The setting is missing
+// after RESET PERSIST, and on servers that an earlier release of ha set up.
 func (svc *upkeep) persistReadOnly() error {
 	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.InMaintenance() || svc.Cluster.Removed() {
 		return nil

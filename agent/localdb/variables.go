@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// NewVariables returns the component that sets mysqld's variables by its role, or nil if none are configured.
+// NewVariables returns the component that sets mysqld's variables for the primary or replica role, or nil if none are configured.
 func NewVariables(env *component.Env, admin *mysqlctl.Server) component.Component {
 	if m := &env.Config.MySQL; admin == nil || len(m.PrimaryVariables)+len(m.ReplicaVariables) == 0 {
 		return nil
@@ -36,7 +36,8 @@ func (v *variables) ConfigureNode(c *node.Config) {
 	c.Background = append(c.Background, v.reconciler.Run) // starts once the node has adopted mysqld
 }
 
-// maintenanceServer reports no process while an operator works on mysqld. Afterwards all variables are set again.
+// maintenanceServer pretends that mysqld is not running during maintenance. As a result no variable is set
+// during maintenance, and all are set again afterwards.
 type maintenanceServer struct {
 	sysvar.Server
 	handsOff func() bool

@@ -76,13 +76,13 @@ func restored(dir string) bool {
 	return err == nil
 }
 
-// An agent without --join bootstraps a cluster unless it already belongs to one. A host with wiped disks
-// has forgotten its cluster, but the cluster contacts it within a second. The host records that contact
+// An agent without --join bootstraps a cluster unless it already belongs to one. A host whose disks were wiped
+// no longer knows its cluster, but the cluster contacts the host within a second. The host records that contact
 // and never bootstraps automatically afterwards.
 
 const (
-	// bootstrapDelay is how long an agent waits for such contact before it bootstraps. A leader calls
-	// immediately; an agent without a leader calls after leaderlessAfter.
+	// bootstrapDelay is how long an agent waits to be contacted by an existing cluster before it bootstraps a
+	// new one. A Raft leader makes contact immediately, and an agent without a leader does so after leaderlessAfter.
 	bootstrapDelay = 1500 * time.Millisecond
 )
 
@@ -109,8 +109,8 @@ func (svc *Service) knownPeers() []string {
 	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == svc.Config.Advertise })
 }
 
-// checkBeforeBootstrap refuses to create a cluster where that would do harm, and joins a cluster that has
-// this host as a member.
+// checkBeforeBootstrap returns an error if it is unsafe to create a cluster on this host. If a running cluster
+// already has this host as a member, it joins that cluster instead.
 func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err error) {
 	if svc.conn.Raft.LastIndex() > 0 {
 		return false, nil // bootstrap has finished or begun
@@ -179,7 +179,8 @@ func (svc *Service) awaitContact(ctx context.Context) (addr string, p api.Ping, 
 	}
 }
 
-// checkExistingData fails if a server's data cannot become a cluster's as they are.
+// checkExistingData fails if a cluster cannot be bootstrapped on the existing MySQL data, for example because
+// a mysqld is still running on them.
 func (svc *Service) checkExistingData(ctx context.Context) error {
 	c := svc.Config.MySQL
 	if pid, running := host.LockedBy(filepath.Join(c.DataDir, "ibdata1")); running {
@@ -193,8 +194,8 @@ func (svc *Service) checkExistingData(ctx context.Context) error {
 	return svc.detectSource(ctx)
 }
 
-// detectSource briefly starts mysqld, unreachable for clients, to check whether it is a replica: no file
-// shows that. It records the source if the cluster is to follow it.
+// detectSource briefly starts mysqld, closed to clients, because only a running server can tell whether it is a
+// replica. With --follow, it saves the replica's source as the cluster's external source.
 func (svc *Service) detectSource(ctx context.Context) error {
 	if err := host.PrepareDirs(svc.Config); err != nil {
 		return coded.Failed("prepare directories for mysqld's socket: %w", err)
@@ -250,9 +251,9 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 	return acks > 0, err
 }
 
-// mayBeReplica reports whether a data directory without schemas has to be checked for a
-// replication channel before a cluster is bootstrapped on it: it is being taken over, or it has relay
-// logs under their usual name.
+// mayBeReplica reports whether a data directory without schemas might belong to a replica, and so must be
+// checked before a cluster is bootstrapped on it. That is the case if ha is taking over an existing server, or if
+// the directory contains relay logs.
 func mayBeReplica(dir string, takenOver bool) bool {
 	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {
 		return false

@@ -16,7 +16,7 @@ import (
 	"ha/wire"
 )
 
-// candidacy answers api.PathBootstrap. Only an agent that is waiting to bootstrap counts as blank.
+// candidacy tells another initial host whether this agent is also waiting to bootstrap a cluster.
 func (svc *Service) candidacy(context.Context) (api.Candidate, error) {
 	if c := svc.candidate.Load(); c != nil && !svc.conn.Raft.HasState() {
 		return *c, nil
@@ -41,8 +41,8 @@ func (svc *Service) newCandidate() api.Candidate {
 	return self
 }
 
-// awaitInitialHosts joins the cluster of the hosts in the join list, or creates it if they all agree that
-// there is none and that this host is to create it.
+// awaitInitialHosts joins the cluster that the hosts in the join list belong to. If they all agree that no cluster
+// exists and that this host should create one, it bootstraps the cluster.
 func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 	if _, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
 		return svc.join(ctx)
@@ -89,7 +89,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 // round is the result of asking all entries of the join list once.
 type round struct {
 	answers []api.Candidate
-	silent  []string // entries none of whose addresses answered
+	silent  []string // entries of the join list that did not answer
 	member  string   // the address of an agent that belongs to a cluster
 	err     error
 }
@@ -114,7 +114,7 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 			r.err = wrongSecret(addr)
 		case p.Cluster != "":
 			r.member = addr
-		case errors.Is(err, rpc.ErrNotFound): // an earlier release
+		case errors.Is(err, rpc.ErrNotFound): // the agent runs an earlier release, which lacks the route
 			r.answers, answered[i] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
 		case err == nil:
 			r.answers, answered[i] = append(r.answers, c), true

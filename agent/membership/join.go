@@ -27,7 +27,7 @@ const (
 	noBootstrapWarnAfter = 10 * time.Second // delay before reporting that no host has bootstrapped
 )
 
-// member returns this node's member record as the cluster's current level allows it.
+// member returns this node's member record, without the fields that the cluster's oldest agents do not support.
 func (svc *Service) member() raftfsm.Member {
 	c := svc.Config
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
@@ -44,15 +44,16 @@ func (svc *Service) member() raftfsm.Member {
 	return m
 }
 
-// requestedMember returns the record for a join request. The coordinator drops what its level does not allow.
+// requestedMember returns the member record for a join request. The coordinator drops any fields that the
+// cluster does not support yet.
 func (svc *Service) requestedMember() raftfsm.Member {
 	m := svc.member()
 	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
 	return m
 }
 
-// join asks the known agents and the seeds until a coordinator accepts this node, or refuses it
-// permanently. It never bootstraps.
+// join sends join requests to the known agents and the configured join addresses, until a coordinator accepts
+// this node or refuses it permanently. It never bootstraps a cluster.
 func (svc *Service) join(ctx context.Context, known ...string) error {
 	svc.conn.Raft.ExpectJoin()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
@@ -96,7 +97,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	}
 }
 
-// askToJoin sends a join request to one seed. done means that the join succeeded or failed permanently.
+// askToJoin sends a join request to one agent. done is true if the join succeeded or failed permanently.
 func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
 	req.Level = raftfsm.LevelCurrent
 	sctx, cancel := context.WithTimeout(ctx, seedTimeout)
@@ -166,8 +167,8 @@ func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.Jo
 	return r, nil
 }
 
-// resume checks in an existing member: it verifies that the seeds still belong to this cluster, announces
-// a changed address, and learns whether the node was removed. It returns once a coordinator has replied.
+// resume reconnects an existing member to its cluster. It verifies that the join addresses belong to this cluster,
+// announces a changed address, and learns whether the node was removed. It returns once a coordinator has replied.
 func (svc *Service) resume(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := svc.checkSeeds(ctx); err != nil {
@@ -189,8 +190,8 @@ func (svc *Service) resume(ctx context.Context) error {
 	return nil
 }
 
-// checkSeeds refuses a join list that leads only to another cluster. If a member's host has bootstrapped a
-// second cluster, the list is not at fault: this agent then continues and reports the conflict.
+// checkSeeds fails if the join addresses lead only to a different cluster. The exception is a member's host that
+// has bootstrapped a second cluster: the addresses are then correct, so the agent continues and reports the conflict.
 func (svc *Service) checkSeeds(ctx context.Context) error {
 	s := svc.Cluster.State()
 	var other error
@@ -221,11 +222,11 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 	return other
 }
 
-// Announce sends this node's current configuration to the cluster. It goes through any member, because a
-// leader that knows only the old address cannot reach this node.
+// Announce sends this node's current configuration to the cluster. It may send it through any member, because
+// after a change of address the Raft leader cannot reach this node.
 func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 	own := svc.Cluster.ClusterID()
-	// The node learned of its cluster through Raft, so it was a member.
+	// A node that knows its cluster's ID must have been a member before.
 	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelCurrent, Was: own != ""}
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil
@@ -233,7 +234,7 @@ func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 	for _, addr := range svc.conn.Peers() {
 		done, err := svc.askToJoin(ctx, addr, req)
 		if e := new(coded.Error); errors.As(err, &e) && e.Word == coded.CodeOtherCluster {
-			continue // checkSeeds decides whether that is a mistake of this host
+			continue // checkSeeds decides whether this host's join addresses are wrong
 		}
 		if done {
 			return true, err
@@ -248,7 +249,7 @@ func (svc *Service) upToDate(s raftfsm.State) bool {
 	return ok && m == svc.member().WithRecorded(m)
 }
 
-// keepsLog reports whether this witness may announce that it stores the log.
+// keepsLog reports whether this witness is configured to store the binary log, and the cluster supports that.
 func (svc *Service) keepsLog() bool {
 	s := svc.Cluster.State()
 	return svc.Config.Acknowledge && s.At(raftfsm.LevelKeepsLog)

@@ -33,11 +33,11 @@ type Service struct {
 	checkVIP   func(context.Context) error
 	notifyInit func(state string)
 
-	// candidate is set while this host waits for the other initial hosts.
+	// candidate is set while this host waits for the other hosts with which it will bootstrap a cluster.
 	candidate atomic.Pointer[api.Candidate]
 	// external is the external source that a new cluster is to replicate from, if any.
 	external *raftfsm.ExternalSource
-	// inspected is true once this run has checked whether the existing data are a replica's.
+	// inspected is true once this agent has checked whether the existing MySQL data belong to a replica.
 	inspected bool
 }
 
@@ -54,17 +54,17 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathKnown, rpc.Post(svc.handleInvitation))
 }
 
-// RunAsMember does the work that starts once the node has joined. It waits for the last write to
-// data_dir, which may be unmounted after the agent has stopped.
+// RunAsMember runs the background tasks of a node that has joined. It returns only after its last write to
+// data_dir, because that directory may be unmounted once the agent has stopped.
 func (svc *Service) RunAsMember(ctx context.Context) {
 	component.RunAll(ctx, svc.savePeers, func(ctx context.Context) {
 		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced)
 	})
 }
 
-// Join makes this node a member of the cluster recorded in its data directory, of its seeds' cluster, or of
-// a new cluster. fresh means that the node ID is new. An existing member checks in with the cluster in a
-// task that is passed to background.
+// Join makes this node a cluster member: it resumes the membership recorded in data_dir, joins through the
+// configured addresses, or bootstraps a new cluster. fresh is true if the node ID is new. An existing member
+// reconnects asynchronously, in a task that Join passes to background.
 func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
 	servers := svc.conn.RaftServers()
 	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // bootstrap was interrupted
@@ -108,8 +108,8 @@ func (svc *Service) withRemovedIssue(ctx context.Context, st api.Status) api.Sta
 	return st
 }
 
-// askRemoved asks the cluster whether this node was removed. A node that had just started or was unreachable
-// may have left the Raft group before the removal reached its copy of the state.
+// askRemoved asks the cluster whether this node was removed. The local copy of the state may not show the
+// removal if this node was starting or unreachable at the time.
 func (svc *Service) askRemoved(ctx context.Context) {
 	if _, err := svc.Announce(ctx); isRemovedError(err) {
 		svc.conn.MarkRemoved()
@@ -157,7 +157,8 @@ func writePeers(path string, addrs []string) error {
 // announceInterval is the interval between checks that the cluster knows this node's configuration.
 const announceInterval = 10 * time.Second
 
-// keepAnnounced announces settings that the cluster's level did not support when this node joined.
+// keepAnnounced periodically announces this node's settings, in case the cluster did not support all of them
+// when the node joined.
 func (svc *Service) keepAnnounced(ctx context.Context) {
 	for !svc.Config.Witness && wait.Idle(ctx, announceInterval) == nil {
 		s := svc.Cluster.State()
@@ -170,7 +171,7 @@ func (svc *Service) keepAnnounced(ctx context.Context) {
 	}
 }
 
-// Problems reports agents of other clusters that gossip has found. Those agents report this cluster in turn.
+// Problems reports agents of other clusters that gossip has discovered.
 func (svc *Service) Problems() []raftfsm.Problem {
 	g := svc.conn.Gossip()
 	if g == nil {

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// leaderlessAfter is how long a node goes without contact from its leader before it searches for wiped
-	// hosts. Raft keeps naming a dead leader for up to three heartbeat timeouts.
+	// leaderlessAfter is how long a node may have no contact with the Raft leader before it looks for members whose
+	// disks were wiped. The timer is needed because Raft reports a dead leader for up to three heartbeat timeouts.
 	leaderlessAfter = 400 * time.Millisecond
-	// inviteInterval is the interval between invitations to a wiped host, and between searches without a leader.
+	// inviteInterval is the interval at which an agent looks for hosts whose disks were wiped, and invites them to rejoin.
 	inviteInterval = 600 * time.Millisecond
 )
 
@@ -25,8 +25,8 @@ func (svc *Service) handleInvitation(_ context.Context, k api.Known) (struct{}, 
 	return struct{}{}, nil
 }
 
-// inviteWipedHosts sends this agent's address to hosts that have a member's address but a new node ID, so
-// that they rejoin. While there is a leader, Raft detects such hosts.
+// inviteWipedHosts finds hosts that have a member's address but a new node ID, and sends them this agent's address
+// so that they rejoin. A Raft leader detects such hosts itself; without a leader, this function polls for them.
 func (svc *Service) inviteWipedHosts(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()

@@ -21,9 +21,9 @@ const maxScrapes = 4
 
 // Input is the in-memory data for one scrape.
 type Input struct {
-	Node    string // name
-	Version string // of the agent
-	Role    string // as reported to load balancers
+	Node    string // the node's name
+	Version string // the agent's version
+	Role    string // the role that is reported to load balancers
 	Epoch   uint64 // from this node's copy of the state
 	Raft    Raft
 	Witness bool
@@ -44,7 +44,7 @@ type Raft struct {
 	Voter   bool
 	Full    bool // the disk is full
 	Term    uint64
-	Applied uint64 // index
+	Applied uint64 // index of the last applied log entry
 }
 
 // Cluster is the data that only the coordinator has.
@@ -55,7 +55,7 @@ type Cluster struct {
 	Failed map[string]int
 }
 
-// Exporter answers Prometheus.
+// Exporter serves the metrics to Prometheus.
 type Exporter struct {
 	input    func() Input
 	descs    []*prometheus.Desc // in the order of Table

@@ -10,10 +10,10 @@ import (
 	"ha/raftfsm"
 )
 
-// Type is one of Prometheus' types.
+// Type is a Prometheus metric type.
 type Type string
 
-// The types that are used.
+// The metric types that ha uses.
 const (
 	Gauge     Type = "gauge"
 	Counter   Type = "counter"
@@ -206,7 +206,7 @@ func stamp(t time.Time, put func(float64, ...string)) {
 
 type values = func(in *Input, put func(v float64, labels ...string))
 
-// mysqld builds a metric for any node with a mysqld; running builds one only while mysqld responds.
+// mysqld builds a metric that is exported by every node with a mysqld, whether or not mysqld responds.
 func mysqld(get func(r *raftfsm.Report, put func(float64))) values {
 	return func(in *Input, put func(float64, ...string)) {
 		if in.Report != nil && !in.Witness {

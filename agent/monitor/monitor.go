@@ -28,7 +28,7 @@ type Measurer interface {
 	Measure(in *metrics.Input)
 }
 
-// Service answers load balancers, Prometheus and browsers.
+// Service serves health checks to load balancers, metrics to Prometheus, and the status page to browsers.
 type Service struct {
 	*component.Env
 	Metrics *metrics.Exporter
@@ -36,11 +36,11 @@ type Service struct {
 	conn          *cluster.Conn
 	clusterStatus func(context.Context) (api.Status, error)
 	components    func() []component.Component
-	webProblems   sync.Map    // configuration key → why its address is not served
+	webProblems   sync.Map    // maps a configuration key to the reason why its listen address cannot be served
 	open          atomic.Bool // this agent has opened mysqld for writes
 }
 
-// New returns the service. components returns those that may implement [Measurer].
+// New returns the service. components returns the running components, of which any [Measurer] adds to the metrics.
 func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
 	svc := &Service{Env: env, conn: conn, clusterStatus: status, components: components}
 	svc.Metrics = metrics.New(svc.metricsInput)
@@ -50,13 +50,13 @@ func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (a
 // Promoted records that mysqld is open for writes.
 func (svc *Service) Promoted(uint64, time.Duration) { svc.open.Store(true) }
 
-// Demoted records that mysqld is closed for writes, before a report shows it.
+// Demoted records that mysqld no longer accepts writes, so that health checks need not wait for the next report.
 func (svc *Service) Demoted(bool) { svc.open.Store(false) }
 
 // nodeCacheTTL is how long the node's state is cached for health checks.
 const nodeCacheTTL = 5 * time.Millisecond
 
-// Run answers load balancers and monitoring, if that is configured.
+// Run serves health checks and monitoring on the configured addresses, if there are any.
 func (svc *Service) Run(ctx context.Context) error {
 	h := svc.Config.HTTP
 	if h.Listen == "" && h.AgentCheck == "" {
@@ -66,7 +66,7 @@ func (svc *Service) Run(ctx context.Context) error {
 	if err != nil {
 		svc.Log.Warn("metrics and the status page are disabled", "err", coded.Usage("http.token_file: %w", err))
 	}
-	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs a verdict, which an older coordinator omits
+	withVerdict := func(ctx context.Context) (api.Status, error) { // the status page needs the health verdict, which an older coordinator omits
 		st, err := svc.clusterStatus(ctx)
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
@@ -98,7 +98,7 @@ func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(conte
 		if err == nil {
 			svc.webProblems.Delete(key)
 			lastErr, err = "", do(ctx, l)
-			_ = l.Close() // do may have done so
+			_ = l.Close() // the listener may already be closed
 		}
 		if err != nil {
 			svc.webProblems.Store(key, key+": "+err.Error())
@@ -153,11 +153,11 @@ func (svc *Service) publicNode(repointing bool) web.Node {
 	return out
 }
 
-// dataNode describes a node with a mysqld. open is true if the server is open for writes, which a report
-// shows only later. repointing is true if a switchover has just ended.
+// dataNode returns the state that load balancers see for a node with a mysqld. open is true if the agent has
+// opened the server for writes, which its report may not show yet. repointing is true if a switchover has just ended.
 //
-// Load balancers close the sessions of a server that they remove, so a switchover changes nothing
-// here while it can still be abandoned.
+// The result does not change while a switchover can still be canceled, because load balancers close the
+// sessions of a server that they take out of service.
 func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone, Running: r.Mysqld == raftfsm.MysqldRunning, LagLimit: s.Policy.MaxAckerLag}
 	m, member := s.Member(id)
@@ -167,7 +167,7 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained()
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
-			// An acker may be pointed at the target of a switchover, and back.
+			// Keep an acknowledging replica in service during a switchover, although its source changes temporarily.
 			_, acker := s.Acker(id)
 			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
 			out.Lag = c.Lag
@@ -178,12 +178,12 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 	return out
 }
 
-// handsOver reports whether a change of the primary is under way that the primary may decline.
+// handsOver reports whether a planned change of primary is in progress. Unlike a failover, it can still be canceled.
 func handsOver(s *raftfsm.State) bool {
 	return s.Request != nil && (s.Request.Kind == raftfsm.RequestSwitchover || s.Request.Kind == raftfsm.RequestHandBack)
 }
 
-// repointTime is how long ackers have to connect to the primary after a switchover, whatever its outcome.
+// repointTime is how long replicas may take to reconnect to the primary after a switchover has succeeded or failed.
 const repointTime = 3 * time.Second
 
 // handOverWatch records when a switchover ends, by this host's clock.

@@ -14,11 +14,11 @@ var (
 	// slackMarkup escapes what Slack and Mattermost would read as a mention or a link.
 	slackMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "] (",
 		"@channel", "@ channel", "@here", "@ here", "@all", "@ all", "@everyone", "@ everyone")
-	// googleMarkup replaces the brackets, because Google Chat documents no escape for them.
+	// googleMarkup replaces angle brackets with similar characters, because Google Chat has no way to escape them.
 	googleMarkup = strings.NewReplacer("<", "‹", ">", "›")
 )
 
-// webhookBody returns what is posted to a webhook. Only the field text, which chats display, is escaped.
+// webhookBody returns the JSON to post to a webhook. Only the "text" field is escaped, because chat services display it.
 func webhookBody(m Message, to *url.URL) ([]byte, error) {
 	if strings.EqualFold(to.Hostname(), googleChat) {
 		return json.Marshal(map[string]string{"text": googleMarkup.Replace(m.Text)})
@@ -27,8 +27,8 @@ func webhookBody(m Message, to *url.URL) ([]byte, error) {
 	return m.document()
 }
 
-// rowValues match the places where MySQL's errors quote user data. Values may contain quotes, so each
-// match is as long as possible, and runs to the end of a text that was cut short.
+// rowValues match the user data that MySQL quotes in error messages. A value may itself contain quotes, so each
+// pattern matches as much as possible, up to the end of a truncated message.
 var rowValues = []*regexp.Regexp{
 	regexp.MustCompile(`(?s)(Duplicate entry )'(?:.*'( for key)|.*)`),
 	regexp.MustCompile(`(?s)((?i:incorrect) \w+ value: )'(?:.*'( for column)|.*)`),

@@ -7,21 +7,21 @@ import (
 
 // Delivery is the state machine that delivers messages through one channel, in order. It does no I/O.
 //
-// A message is claimed in the Outbox before sending and marked done afterwards, so it is sent twice only
-// if the sending agent dies before recording the result.
+// An agent claims a message in the Outbox before sending it, and marks it done afterwards. A message is
+// therefore sent twice only if the agent dies before it records the result.
 type Delivery struct {
 	Channel string
 	Self    string // id of the agent
 	// ClaimTimeout is how long another agent's claim on a message is respected.
 	ClaimTimeout time.Duration
 
-	born    int64     // identifies the Outbox
-	arrived uint64    // the last finished message; the Outbox may lag behind
-	at      uint64    // the message last attempted
-	tries   int       // number of attempts for that message
+	born    int64     // creation time of the Outbox, which identifies it
+	arrived uint64    // number of the last message delivered or dropped, which the Outbox may not show yet
+	at      uint64    // number of the message that was last attempted
+	tries   int       // number of attempts to send the current message
 	until   time.Time // end of the current backoff
 	other   Progress  // another agent's claim
-	since   time.Time // when that claim was first seen
+	since   time.Time // when the other agent's claim was first seen
 }
 
 // Step is the next action of a [Delivery].
@@ -36,10 +36,10 @@ const (
 )
 
 const (
-	// sendInterval is the delay between messages: chats accept one per second.
+	// sendInterval is the delay between messages, because chat services accept only one per second.
 	sendInterval  = time.Second
 	maxBackoff    = 5 * time.Minute // maximum delay between attempts
-	maxMessageAge = time.Hour       // counted from when the message was queued
+	maxMessageAge = time.Hour       // age, since it was queued, at which an undeliverable message is dropped
 	maxRejections = 3               // attempts for a message whose content is rejected
 )
 

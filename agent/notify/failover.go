@@ -30,7 +30,7 @@ func (b *Outbox) queueChanges(now time.Time, s *raftfsm.State, from api.Severity
 	}
 }
 
-// change returns the message for the primary change that event number at completed, if any.
+// change returns the notification for s.Events[at], if that event completed a change of primary.
 func change(s *raftfsm.State, at int) (Message, bool) {
 	e := &s.Events[at]
 	if e.Kind != raftfsm.CmdSettle || e.Epoch < 2 {
@@ -75,7 +75,7 @@ type history struct {
 }
 
 func before(s *raftfsm.State, at int) (h history) {
-	over := false // earlier requests were abandoned
+	over := false // true once the loop reaches the end of an earlier request, which is unrelated to this promotion
 	for i := at - 1; i >= 0; i-- {
 		switch o := &s.Events[i]; {
 		case o.Kind == raftfsm.CmdSettle:

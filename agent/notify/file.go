@@ -9,7 +9,7 @@ import (
 	"ha/internal/fsutil"
 )
 
-// File stores one agent's [Outbox]. If the file cannot be written, the Outbox lasts until the agent exits.
+// File stores one agent's [Outbox] on disk. If the file cannot be written, the Outbox is kept in memory only.
 type File struct {
 	path string
 	log  *slog.Logger

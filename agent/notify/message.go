@@ -17,14 +17,14 @@ type Event string
 
 // The events.
 const (
-	Appeared   Event = "appeared"   // an issue of `ha status`
+	Appeared   Event = "appeared"   // a new issue has appeared in `ha status`
 	Gone       Event = "gone"       // the issue is resolved
 	Failover   Event = "failover"   // the primary failed and was replaced
 	Switchover Event = "switchover" // an operator requested another primary
 	Test       Event = "test"
 )
 
-// Message is the body of a webhook request and the input of a command. Fields are only ever added.
+// Message is the body of a webhook request and the input of a command. Fields may be added, but never removed or changed.
 type Message struct {
 	// ID stays the same when a message is resent.
 	ID       string       `json:"id"`
@@ -32,30 +32,30 @@ type Message struct {
 	Code     string       `json:"code,omitempty"`
 	Severity api.Severity `json:"severity"`
 	Node     string       `json:"node,omitempty"` // the affected node
-	Text     string       `json:"text"`           // one-line summary, which chats display
+	Text     string       `json:"text"`           // one-line summary for display in a chat
 	What     string       `json:"what"`           // what is wrong, as in `ha status`
 	Next     string       `json:"next,omitempty"` // what to do
 	Since    time.Time    `json:"since"`
 	Until    *time.Time   `json:"until,omitempty"` // when the issue was resolved
-	Primary  string       `json:"primary"`         // empty: none
+	Primary  string       `json:"primary"`         // the current primary, or "" if there is none
 	// Former and Outage are set for a primary change.
 	Former  string `json:"former_primary,omitempty"`
 	Outage  int64  `json:"outage_ms,omitempty"` // duration of the write outage
-	Cluster string `json:"cluster"`             // its id
+	Cluster string `json:"cluster"`             // the cluster's ID
 	Name    string `json:"cluster_name,omitempty"`
 	By      string `json:"by"` // the sending agent
-	// Health and Outlook are the verdict of the status when the message is sent.
+	// Health and Outlook are taken from `ha status` at the time the message is sent.
 	Health  api.Health `json:"health,omitempty"`
-	Outlook string     `json:"outlook,omitempty"` // what would follow if the primary's host were lost
+	Outlook string     `json:"outlook,omitempty"` // what would happen if the primary's host failed
 }
 
-// Longest texts, in bytes: a webhook may refuse long messages.
+// Maximum lengths of a message's texts, in bytes. A webhook may reject long messages.
 const (
 	maxWhat = 400
 	maxNext = 300
 )
 
-// oneLine removes line breaks and control characters from s and truncates it to most bytes.
+// oneLine removes line breaks and control characters from s, and truncates it to the given number of bytes.
 func oneLine(s string, most int) string {
 	s = strings.Join(strings.Fields(strings.ToValidUTF8(s, "?")), " ")
 	s = strings.Map(func(r rune) rune {
@@ -123,7 +123,7 @@ func (m *Message) env() []string {
 	return append(out, "HA_UNTIL="+until)
 }
 
-// rank orders severities. It returns 0 for none.
+// rank returns a number that is higher for a more severe issue, and 0 for an empty severity.
 func rank(s api.Severity) int {
 	switch s {
 	case api.Critical:

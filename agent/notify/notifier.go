@@ -21,7 +21,7 @@ type Store interface {
 	Change(ctx context.Context, change func(*Outbox)) error
 }
 
-// Channel is a notification channel.
+// Channel is a way to send notifications: a command or a webhook.
 type Channel interface {
 	Name() string // the channel's configuration key
 	Send(context.Context, Message) error
@@ -36,14 +36,14 @@ type Source struct {
 	last   atomic.Pointer[Snapshot]
 }
 
-// Snapshot is a snapshot of the cluster status.
+// Snapshot holds the parts of the cluster's status that notifications use.
 type Snapshot struct {
 	Issues  []api.Issue
 	Primary string
 	// Health and Outlook come from the status, and are empty if this agent does not know it.
 	Health  api.Health
 	Outlook string
-	// State supplies the events for primary changes. If it is nil, none are reported.
+	// State supplies the events from which changes of primary are detected. If it is nil, no change is reported.
 	State *raftfsm.State
 }
 
@@ -55,7 +55,7 @@ type Config struct {
 	Name     string // display name of the cluster
 	From     api.Severity
 	After    time.Duration
-	Timeout  time.Duration // for one message
+	Timeout  time.Duration // time limit for sending one message
 	Channels []Channel
 	Sources  []*Source
 	Log      *slog.Logger
@@ -64,18 +64,18 @@ type Config struct {
 // Notifier sends notifications without blocking the rest of the agent.
 type Notifier struct {
 	Config
-	names   []string // of the channels
+	names   []string // the names of the channels
 	mu      sync.Mutex
 	trouble map[origin]trouble
 }
 
-// trouble is the error of the last failed attempt.
+// trouble is the most recent error in sending or saving notifications.
 type trouble struct {
 	text string
 	at   time.Time
 }
 
-// origin identifies what failed: a channel of a source or, if channel is empty, the source's store.
+// origin identifies where an error occurred: in one of a Source's channels or, if channel is empty, in its Store.
 type origin struct {
 	source  *Source
 	channel string
@@ -190,7 +190,7 @@ func (t *Notifier) step(ctx context.Context, w Channel, d *Source, c *Delivery) 
 		m.Health, m.Outlook = last.Health, last.Outlook
 	}
 	err := t.send(ctx, w, b.id(l.Number), m)
-	if ctx.Err() != nil { // the next agent sends the message, possibly as a duplicate
+	if ctx.Err() != nil { // the agent is stopping; the next responsible agent sends the message, possibly as a duplicate
 		return false
 	}
 	givenUp := c.Ended(time.Now(), l, err)
@@ -245,8 +245,9 @@ func (t *Notifier) clearErrors(d *Source) {
 	maps.DeleteFunc(t.trouble, func(at origin, _ trouble) bool { return at.source == d })
 }
 
-// Trouble returns the current delivery errors. With a single channel an error expires, because the
-// channel may recover with nothing to send for weeks. With several, expiry would be reported as a resolution.
+// Trouble returns the current delivery errors. If there is only one channel, its error expires after an hour,
+// because the channel may have recovered and have nothing to send for weeks. With several channels errors do
+// not expire, because the working channel would then wrongly announce that the problem is resolved.
 func (t *Notifier) Trouble() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,7 +18,7 @@ type Outbox struct {
 	// Event is the index of the last cluster event processed.
 	Event uint64 `json:"event,omitempty"`
 	By    string `json:"by,omitempty"` // ID of the agent responsible for sending
-	// Busy is the rate limiter's state: when all messages would be sent at the steady rate, in Unix milliseconds.
+	// Busy is the rate limiter's state: the time, in Unix milliseconds, at which a full burst is allowed again.
 	Busy     int64               `json:"busy,omitempty"`
 	Reported []Reported          `json:"told,omitempty"`
 	Waiting  []QueuedMessage     `json:"waiting,omitempty"`
@@ -31,7 +31,7 @@ type Reported struct {
 	Node     string       `json:"node,omitempty"`
 	Severity api.Severity `json:"severity,omitempty"` // highest severity reported; empty once resolved
 	Since    int64        `json:"since"`              // when the issue appeared or was resolved, in Unix milliseconds
-	Times    int          `json:"times"`              // occurrences less than an hour apart
+	Times    int          `json:"times"`              // how often the issue has occurred, with less than an hour between occurrences
 	What     string       `json:"what,omitempty"`
 }
 
@@ -45,7 +45,7 @@ type QueuedMessage struct {
 // Progress is the delivery position of one channel.
 type Progress struct {
 	Done uint64 `json:"done"` // the last message delivered or dropped
-	// Taken is the message that agent By is sending.
+	// Taken is the number of the message that is being sent, and By is the ID of the agent that is sending it.
 	Taken uint64 `json:"taken,omitempty"`
 	By    string `json:"by,omitempty"`
 }
@@ -57,12 +57,13 @@ const (
 	maxText     = 60 << 10 // size of the encoded Outbox
 	// quietPeriod is how long an issue must be absent before it counts as new.
 	quietPeriod = time.Hour
-	// The rate limit allows burst messages at once, and then one per pace.
+	// The rate limit allows 20 messages at once (burst), and after that one message every 30 seconds (pace).
 	burst = 20
 	pace  = 30 * time.Second
 )
 
-// ParseOutbox parses the output of String. Invalid text yields an empty Outbox: duplicates are better than silence.
+// ParseOutbox parses the output of String. Invalid text yields an empty Outbox, because repeating
+// notifications is better than sending none.
 func ParseOutbox(text string) Outbox {
 	var b Outbox
 	if text != "" && json.Unmarshal([]byte(text), &b) != nil {
@@ -117,7 +118,7 @@ func (b *Outbox) allows(now time.Time) bool {
 }
 
 func (b *Outbox) busy(now time.Time) time.Time {
-	return time.UnixMilli(min(b.Busy, now.Add(burst*pace).UnixMilli())) // the limit matters if a clock was set back
+	return time.UnixMilli(min(b.Busy, now.Add(burst*pace).UnixMilli())) // cap the stored time, in case a clock was set back
 }
 
 // add appends a message to the queue.
@@ -171,7 +172,8 @@ func (b *Outbox) next(channel string) (QueuedMessage, bool) {
 	return QueuedMessage{}, false
 }
 
-// claim claims a message for an agent. It fails if the channel's progress no longer equals was.
+// claim reserves a message for the agent that will send it. It fails if the channel's progress has changed
+// since the caller read it.
 func (b *Outbox) claim(channel string, number uint64, by string, was Progress) bool {
 	if p, known := b.Channels[channel]; !known || p != was {
 		return false

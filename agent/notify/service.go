@@ -37,7 +37,7 @@ const (
 )
 
 // NewService returns the component that sends notifications, or nil if none are configured. The coordinator
-// notifies for the cluster. Every agent notifies by itself when no coordinator does.
+// sends the cluster's notifications. If it cannot, each agent sends a notification about that.
 func NewService(env *component.Env, conn StatusSource) component.Component {
 	svc := &service{Env: env, conn: conn}
 	n := &svc.Config.Notify
@@ -59,7 +59,8 @@ func NewService(env *component.Env, conn StatusSource) component.Component {
 	return svc
 }
 
-// pollCluster returns what the coordinator reports. A failing channel can only be reported through another.
+// pollCluster returns the cluster's issues if this agent is the coordinator. It includes failures of a
+// notification channel only if there is another channel to report them through.
 func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bool) {
 	st, leading := svc.conn.CoordinatorStatus(ctx)
 	if !leading {
@@ -70,7 +71,8 @@ func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bo
 	return Snapshot{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
-// pollLocal returns what each agent reports itself: that no coordinator sends notifications.
+// pollLocal returns the issues that this agent must report itself: that there is no coordinator, or that the
+// coordinator sends no notifications.
 func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 	var out Snapshot
 	s := svc.Cluster.State()
@@ -95,8 +97,8 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 	return out
 }
 
-// sharedStore keeps the Outbox in a shared record. Until all agents support shared records, each uses
-// its own file. The first agent to write the record initializes it from that file.
+// sharedStore keeps the Outbox in the replicated state. Until all agents support that, each agent uses its own
+// file. The first agent to write the replicated Outbox initializes it from its file.
 type sharedStore struct {
 	*component.Env
 	own *File

@@ -26,14 +26,14 @@ type observation struct {
 	api.Issue
 	rank  int // current severity; 0 if the issue is absent
 	since time.Time
-	// worse grows while the issue is more severe than reported and shrinks otherwise, so that constant
-	// flapping is reported but brief occurrences are not.
+	// worse accumulates the time for which the issue is more severe than last reported, and decreases otherwise.
+	// An issue that keeps flapping is thus reported, but a brief occurrence is not.
 	worse time.Duration
 	gone  time.Duration // how long the issue has been absent
 }
 
 const (
-	// longestStep caps the time credited per poll: a stalled agent has observed nothing.
+	// longestStep limits how much time may count between two polls, because a stalled agent observes nothing meanwhile.
 	longestStep     = 5 * time.Second
 	maxResolveDelay = 15 * time.Minute
 )
@@ -69,7 +69,7 @@ func (w *Watch) Poll(now time.Time, issues []api.Issue, b *Outbox) {
 	}
 }
 
-// update credits the time since the last poll to a condition only if it held at both polls.
+// update adds the time since the last poll to how long the issue has been present or absent, but only if both polls agree.
 func (s *observation) update(is api.Issue, here bool, known int, now time.Time, step, after time.Duration) {
 	before := s.rank
 	s.rank = 0
@@ -115,7 +115,8 @@ func merged(issues []api.Issue) map[key]api.Issue {
 	return out
 }
 
-// Queue queues due messages, most severe first, and reports whether it queued any. Rate-limited messages stay due.
+// Queue queues the messages that are due, most severe first, and reports whether it queued any. Messages that
+// exceed the rate limit are left for a later call.
 func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
 	var due []*observation
 	for k, s := range w.seen {
@@ -137,7 +138,7 @@ func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
 	return queued
 }
 
-// queue queues a message for the issue and reports whether b had room.
+// queue queues a message for the issue. It returns false if the Outbox already tracks too many issues.
 func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
 	t, known := b.reported(key{s.Code, s.Node})
 	m := Message{Code: s.Code, Node: s.Node, Primary: primary}

@@ -97,7 +97,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	return classify(resp, fmt.Errorf("%s: %s%s", where, resp.Status, output))
 }
 
-// classify classifies err for retries by the HTTP status.
+// classify uses the HTTP status to mark err with whether and when the request should be retried.
 func classify(resp *http.Response, err error) error {
 	a := answerError{error: err}
 	switch resp.StatusCode {

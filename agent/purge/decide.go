@@ -10,42 +10,42 @@ import (
 )
 
 const (
-	// grace is the extra retention for a member that lacks the logs: a weekend. After that it needs a rebuild.
+	// grace is how much longer expired logs are kept for a member that still needs them. It covers a weekend.
 	grace = 72 * time.Hour
 	// maxBytes and maxFiles limit the bytes and files per purge, because purging takes server locks.
 	maxBytes = 10 << 30
 	maxFiles = 200
-	// 1/reserveShare of the file system should stay free, up to maxReserve bytes.
+	// The purger tries to keep 1/reserveShare of the file system free, but no more than maxReserve bytes.
 	reserveShare = 20
 	maxReserve   = 10 << 30
-	// minFree is the free space that PURGE needs. On a full disk it blocks, and with it
-	// all other binary log statements.
+	// minFree is the free space that PURGE BINARY LOGS needs. On a full disk the statement hangs, and blocks
+	// all other statements that use the binary log.
 	minFree = 1 << 20
 )
 
 // Holder is a member or archive that may need the server's binary logs.
 type Holder struct {
 	Name    string
-	Has     gtid.Set // a lower bound
-	Archive bool     // has no other source for missing transactions
+	Has     gtid.Set // transactions that the holder is known to have; it may have more
+	Archive bool     // true for the archive, which cannot get missing transactions from anywhere else
 }
 
 // facts are the inputs of decide.
 type facts struct {
 	now        time.Time
 	retention  time.Duration // binlog_expire_logs_seconds
-	size, free int64         // of the file system
+	size, free int64         // total and free bytes of the file system
 	holders    []Holder
 }
 
-// missing returns the shortfall in free space.
+// missing returns how many bytes must be freed to restore the reserve of free space.
 func (f *facts) missing() int64 { return min(f.size/reserveShare, maxReserve) - f.free }
 
 // verdict is the result of decide.
 type verdict struct {
 	n     int      // number of files to purge, oldest first
-	early bool     // some have not expired, but the disk is nearly full
-	lack  []string // members that lack transactions in those files
+	early bool     // some files are purged before they expire, because the disk is nearly full
+	lack  []string // members that lack transactions from the files to be purged
 	held  string   // why the next file is kept
 }
 

@@ -19,7 +19,7 @@ import (
 const (
 	// Every is the default interval between checks.
 	Every   = 10 * time.Second
-	timeout = 5 * time.Second // for a round
+	timeout = 5 * time.Second // time limit for one check and purge
 )
 
 // Server is the local mysqld.
@@ -35,10 +35,10 @@ type Server interface {
 type Config struct {
 	Server      Server
 	Holders     func() []Holder
-	RecordEvent func(text string) // records that logs were purged that may still be needed
+	RecordEvent func(text string) // adds a cluster event when logs are purged that may still be needed
 	// HandsOff, if set, reports whether an operator has taken control of the server.
 	HandsOff func() bool
-	Every    time.Duration // default Every
+	Every    time.Duration // interval between checks; 0 means the constant Every
 	Log      *slog.Logger
 }
 
@@ -141,7 +141,7 @@ func (p *Purger) purge(ctx context.Context, files []mysqlctl.Binlog, v verdict, 
 		return fmt.Errorf("purge binary logs before %s: %w", to, err)
 	}
 	left, err := p.cfg.Server.Binlogs()
-	if err != nil || len(left) == 0 || left[0].Name == files[0].Name { // a replica is reading it
+	if err != nil || len(left) == 0 || left[0].Name == files[0].Name { // nothing was purged if a replica is still reading the oldest log
 		return err
 	}
 	text := fmt.Sprintf("binary logs from %s up to but not including %s purged", files[0].Name, left[0].Name)

@@ -17,16 +17,16 @@ import (
 	"ha/raftnode"
 )
 
-// Abandoned hosts may return with their old data and form a majority of the old Raft group. So each agent
-// announces the latest recovery that it knows and queries agents that know a later one. An agent that
-// learns that it was abandoned kills mysqld and then exits.
+// Hosts that `ha recover` excluded may return with their old data and form a majority of the old Raft group. To
+// prevent that, each agent announces the latest recovery that it knows of, and queries agents that know of a later
+// one. An agent that learns that it was excluded kills mysqld and exits.
 
-// generationInterval is the interval between checks for a later recovery.
+// generationInterval is the interval between checks whether another agent knows of a newer run of `ha recover`.
 const generationInterval = time.Second
 
 // Run watches for recoveries that this agent has missed, and removes the hosts that a recovery declared lost.
 func (svc *Service) Run(ctx context.Context) error {
-	svc.askGeneration(ctx, svc.conn.Peers()) // gossip begins later
+	svc.askGeneration(ctx, svc.conn.Peers()) // ask the known peers directly, because gossip has not started yet
 	for wait.Idle(ctx, generationInterval) == nil {
 		svc.askGeneration(ctx, svc.newerPeers())
 		svc.removeLostHosts(ctx)
@@ -50,7 +50,8 @@ func (svc *Service) newerPeers() []string {
 	return out
 }
 
-// askGeneration asks other agents for their recovery generation. Earlier releases have none.
+// askGeneration asks other agents for the latest recovery that they know of, and records it. Agents of earlier
+// releases do not answer.
 func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 	if len(addrs) == 0 {
 		return
@@ -76,7 +77,7 @@ func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 	wg.Wait()
 }
 
-// removeLostHosts removes the lost hosts of a recovery once nothing depends on them.
+// removeLostHosts removes the members that `ha recover` declared lost, once the cluster no longer depends on them.
 func (svc *Service) removeLostHosts(ctx context.Context) {
 	l := svc.conn.Raft.Generation()
 	if l.Number == 0 {
@@ -93,8 +94,8 @@ func (svc *Service) removeLostHosts(ctx context.Context) {
 	}
 }
 
-// removableHost returns a lost host that nothing depends on. A cluster that follows an external source has
-// a receiver in place of a settled primary.
+// removableHost returns a lost host that the cluster no longer depends on. In a cluster that replicates from an
+// external source, the node that is connected to that source counts as the primary.
 func removableHost(s *raftfsm.State, l raftnode.Generation) raftnode.GivenUp {
 	now := s.WithReceiverAsPrimary()
 	if now.Phase != raftfsm.PhaseSettled || now.Request != nil || now.Intent != nil {
@@ -108,8 +109,8 @@ func removableHost(s *raftfsm.State, l raftnode.Generation) raftnode.GivenUp {
 	return raftnode.GivenUp{}
 }
 
-// KillIfGivenUp kills mysqld if reason shows that a recovery abandoned this node, because the cluster no
-// longer controls what that server acknowledges.
+// KillIfGivenUp kills mysqld if reason shows that `ha recover` excluded this node. The cluster no longer
+// controls that server, so it must not confirm any more commits to clients.
 func (svc *Service) KillIfGivenUp(reason error) {
 	if !errors.Is(reason, raftnode.ErrGivenUp) {
 		return
@@ -126,7 +127,7 @@ func (svc *Service) KillIfGivenUp(reason error) {
 	}
 }
 
-// Problems reports hosts that were declared lost and have returned. An agent of this release stops by itself.
+// Problems reports hosts that were declared lost but whose agents are running again and have not stopped by themselves.
 func (svc *Service) Problems() []raftfsm.Problem {
 	l, g := svc.conn.Raft.Generation(), svc.conn.Gossip()
 	if l.Number == 0 || g == nil {
@@ -141,5 +142,5 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	return out
 }
 
-// lostBackAfter is the time that an abandoned agent gets to stop by itself.
+// lostBackAfter is how long an agent that `ha recover` excluded may take to stop by itself before it is reported.
 const lostBackAfter = 10 * time.Second

@@ -1,6 +1,6 @@
-// Package recovery brings a cluster back after most of its voting agents are lost for good. An operator
-// names the lost hosts on a survivor. Its agent records that and restarts alone in its Raft group, and the
-// other survivors rejoin as ordinary members.
+// Package recovery restores a cluster after most of its voting agents are permanently lost. An operator runs
+// `ha recover` on a surviving host and names the lost hosts. That host's agent restarts as the only member of a
+// new Raft group, and the other surviving agents join it.
 package recovery
 
 import (
@@ -22,7 +22,7 @@ import (
 	"ha/wire"
 )
 
-// restartDelay gives the reply time to leave before the agent restarts.
+// restartDelay leaves time to send the reply to `ha recover` before the agent restarts.
 const restartDelay = 200 * time.Millisecond
 
 // Service answers `ha recover`, and learns of recoveries on other hosts.
@@ -33,12 +33,12 @@ type Service struct {
 	stop    func(error)
 }
 
-// New returns the service. network is nil for the host's own. stop ends the agent with an error.
+// New returns the service. A nil network means the real network. stop ends the agent with an error.
 func New(env *component.Env, conn *cluster.Conn, network wire.Network, stop func(error)) *Service {
 	return &Service{Env: env, conn: conn, network: network, stop: stop}
 }
 
-// Routes serves other survivors.
+// Routes adds the route that other surviving agents call during a recovery.
 func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathSurvivor, rpc.Post(svc.survivor))
 }
@@ -71,7 +71,7 @@ func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recove
 	return doc, nil
 }
 
-// giveUp records that the lost hosts are abandoned. After that write the recovery cannot be undone.
+// giveUp permanently excludes the lost hosts from the Raft group. Once that is recorded, the recovery cannot be undone.
 func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 	if busy := svc.conn.Raft.Promise(string(svc.ID)); busy != "" {
 		return recovering(r.state.Name(raftfsm.NodeID(busy)))
@@ -116,7 +116,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 		return coded.Failed("nothing was changed: %w", err)
 	}
 	svc.Log.Warn("the cluster continues without the lost hosts", "recovery", l, "lost", r.names(r.lost))
-	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // on failure they learn of the recovery through gossip
+	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // an agent that misses this request learns of the recovery through gossip
 	time.AfterFunc(restartDelay, func() { svc.stop(ErrRestart) })
 	return nil
 }
@@ -156,7 +156,7 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	return s, nil
 }
 
-// coordinating returns the coordinator. A leader that has just lost its majority does not count.
+// coordinating returns the coordinator's node ID, or "". It ignores this node if it has just lost its majority.
 func (svc *Service) coordinating(ctx context.Context) raftfsm.NodeID {
 	id, _ := svc.conn.Raft.Leader()
 	if id == string(svc.ID) {

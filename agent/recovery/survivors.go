@@ -24,20 +24,20 @@ import (
 	"ha/status"
 )
 
-// survey is the state of the cluster's hosts, as seen from one survivor.
+// survey records which of the cluster's hosts are reachable and which are lost, as seen from this host.
 type survey struct {
 	svc      *Service
 	state    raftfsm.State
 	members  []raftfsm.Member // includes Raft servers that are no longer members
 	here     api.Survivor
-	up       []api.Survivor // includes here
+	up       []api.Survivor // the agents that answered, including this one
 	lost     []raftfsm.Member
 	older    []string // names of the agents that run an earlier release
 	reached  map[raftfsm.NodeID]string
 	lastSeen time.Time
 }
 
-// survey finds the surviving and the lost hosts. Every agent that responds probes those that do not.
+// survey finds the surviving and the lost hosts. Every agent that responds is asked to probe the hosts that do not.
 func (svc *Service) survey(ctx context.Context) *survey {
 	r := &survey{svc: svc, state: svc.Cluster.State(), lastSeen: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
 	r.members = slices.Clone(r.state.Members)
@@ -109,7 +109,7 @@ const (
 	gossipGrace = 10 * time.Second
 )
 
-// probeHosts describes what still responds on each of the members, whose agents do not answer.
+// probeHosts checks the hosts of members whose agents do not answer, and describes any sign that a host is still running.
 func (svc *Service) probeHosts(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
 	out := map[raftfsm.NodeID]string{}
 	var mu sync.Mutex
@@ -150,7 +150,7 @@ func (svc *Service) gossips(id raftfsm.NodeID) bool {
 }
 
 func (svc *Service) probePorts(ctx context.Context, m raftfsm.Member) string {
-	mysqld, at := make(chan bool, 1), mysqlAt(m) // probe concurrently: a dead host causes a timeout, not a refusal
+	mysqld, at := make(chan bool, 1), mysqlAt(m) // probe mysqld concurrently, because each probe of a dead host waits for a timeout
 	go func() { mysqld <- at != "" && svc.accepts(ctx, at) }()
 	pctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -215,7 +215,7 @@ func (*survey) names(members []raftfsm.Member) string {
 	return strings.Join(out, ", ")
 }
 
-// refusal returns why a recovery must not run, at all or on this host.
+// refusal returns why the recovery must not run, or must run on another host. It returns nil if it may run here.
 func (r *survey) refusal() *coded.Error {
 	voters, up := 0, 0
 	for _, s := range r.svc.conn.RaftServers() {
@@ -236,7 +236,7 @@ func (r *survey) refusal() *coded.Error {
 			WithHint("install this host's release there and restart those agents; mysqld keeps running meanwhile")
 	}
 	for _, s := range r.up {
-		if s.Leader == s.Node { // other agents' view may be out of date
+		if s.Leader == s.Node { // trust only an agent's claim about itself, because its view of others may be out of date
 			return coded.Refused(coded.CodeQuorum, "%s is the coordinator: the cluster needs no recovery", s.Name).
 				WithHint("`ha status` shows what is wrong; remove a permanently lost host with `ha remove NODE --gone`")
 		}
@@ -303,7 +303,7 @@ type unknownEpoch struct {
 	primary raftfsm.NodeID
 }
 
-// laterEpoch finds a later epoch in the orders that survivors have stored.
+// laterEpoch returns an epoch that is newer than this host's state, if a surviving agent has received an order from one.
 func (r *survey) laterEpoch() *unknownEpoch {
 	var later *unknownEpoch
 	for _, s := range r.up {
@@ -311,7 +311,7 @@ func (r *survey) laterEpoch() *unknownEpoch {
 			continue
 		}
 		later = &unknownEpoch{epoch: s.Report.Token.Epoch, primary: r.state.Primary}
-		if s.Report.LeaseEpoch == later.epoch { // it held that epoch's lease
+		if s.Report.LeaseEpoch == later.epoch { // this survivor held the epoch's lease, so it was the primary
 			later.primary = s.Node
 		} else if i := slices.IndexFunc(r.lost, func(m raftfsm.Member) bool { return !m.Witness }); i >= 0 && (later.primary == "" || r.isUp(later.primary)) {
 			later.primary = r.lost[i].ID
@@ -328,13 +328,13 @@ func (r *survey) lastEpoch() unknownEpoch {
 	return unknownEpoch{r.state.Epoch, r.state.Primary}
 }
 
-// canClose reports whether the reachable hosts can close the last epoch.
+// canClose reports whether the reachable hosts can end the last epoch without losing an acknowledged commit.
 func (r *survey) canClose() bool {
 	s, later := &r.state, r.laterEpoch()
 	switch {
 	case later != nil:
 		return r.isUp(later.primary)
-	case s.External != nil: // no epoch was begun
+	case s.External != nil: // the cluster replicates from an external source and has no primary
 		return true
 	case s.Primary == "":
 		return r.isUp(s.Founder)
@@ -395,7 +395,7 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` accepts their loss", doc.Epoch))
 }
 
-// loss describes what may be lost. What the lost hosts committed among themselves is unknown.
+// loss describes the data that the recovery may lose. It cannot know what the lost hosts committed after contact was lost.
 func (r *survey) loss(doc *api.Recovery) []string {
 	if len(r.lost) == 0 {
 		return []string{}

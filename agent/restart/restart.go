@@ -1,5 +1,5 @@
-// Package restart stops, starts and restarts this node's mysqld. It decides when mysqld can be stopped without
-// leaving the primary short of acknowledgements, and when a restarted node has its duties back.
+// Package restart stops, starts and restarts this node's mysqld. It decides when mysqld can be stopped without leaving
+// too few replicas to acknowledge commits, and when a restarted node is fully back in service.
 package restart
 
 import (
@@ -13,7 +13,7 @@ import (
 // Cluster is a snapshot of what the members' agents report.
 type Cluster struct {
 	State raftfsm.State
-	// Reports are those of the agents that answered.
+	// Reports holds the last report of each agent that answered.
 	Reports map[raftfsm.NodeID]*raftfsm.Report
 	// Stopping are the members whose agents are stopping or restarting their mysqld.
 	Stopping map[raftfsm.NodeID]bool
@@ -35,8 +35,8 @@ func (c Cluster) primary() *raftfsm.Report {
 	return nil
 }
 
-// acknowledges reports whether a member is in the ack set and connected, by the primary's report
-// and, if there is one, its own.
+// acknowledges reports whether a member currently acknowledges commits. The primary's report must show it as
+// connected, and the member's own report, if there is one, must agree.
 func (c Cluster) acknowledges(id raftfsm.NodeID) bool {
 	a, acker := c.State.Acker(id)
 	p, own := c.primary(), c.Reports[id]
@@ -61,7 +61,7 @@ func (c Cluster) replicates(id raftfsm.NodeID) bool {
 	return r != nil && r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
 }
 
-// returning reports whether a member that does not acknowledge now is expected to do so without help.
+// returning reports whether a member that is not acknowledging commits is expected to resume without an operator's help.
 func (c Cluster) returning(id raftfsm.NodeID) bool {
 	r := c.Reports[id]
 	if r == nil || raftfsm.HasProblem(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
@@ -73,17 +73,18 @@ func (c Cluster) returning(id raftfsm.NodeID) bool {
 
 // Verdict reports whether a mysqld can be stopped now. The zero value means that it can.
 type Verdict struct {
-	// WaitFor is the name of a member that should acknowledge again first.
+	// WaitFor names a member that should resume acknowledging commits before this mysqld is stopped.
 	WaitFor string
-	// Warning is set if the stop leaves too few ackers, whether or not waiting helps.
+	// Warning is set if stopping mysqld now would leave too few replicas to acknowledge commits.
 	Warning string
 }
 
-// MayStop judges a stop of a member's mysqld. A primary hands its role to an acker first.
+// MayStop decides whether a member's mysqld can be stopped now. For the primary, it assumes that one of the
+// acknowledging replicas takes over first.
 func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	s := &c.State
 	wanted, primary := s.KPolicy(), id == s.Primary
-	// A member of the ack set counts although it is not connected yet, as after a switchover.
+	// A member that is expected to acknowledge counts even if it has not connected yet, as happens after a switchover.
 	_, acker := s.Acker(id)
 	if own := c.Reports[id]; c.primary() == nil || wanted == 0 || !primary && (!acker || own != nil && own.Mysqld != raftfsm.MysqldRunning) {
 		return Verdict{}
@@ -93,10 +94,10 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	for _, m := range s.Members {
 		switch {
 		case m.ID == id:
-		case c.Stopping[m.ID]: // regardless of its report: a mysqld that is shutting down may appear hung
+		case c.Stopping[m.ID]: // ignore the member's report, because a mysqld that is shutting down may appear hung
 			v.WaitFor = m.Name
 			if m.ID == s.Primary {
-				left-- // one acker will succeed the primary
+				left-- // one acknowledging replica will become the primary
 			}
 		case c.acknowledges(m.ID):
 			left++
@@ -123,13 +124,13 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 // Duties are what a member did for the cluster before a restart.
 type Duties struct {
 	id      raftfsm.NodeID
-	serves  bool     // it was the primary, or replicated
-	ackers  int      // number of ackers; 0 if the member was neither an acker nor the primary
+	serves  bool     // the member was the primary or a running replica
+	ackers  int      // number of acknowledging replicas; 0 if the member was neither one of them nor the primary
 	k       int      // how many acknowledgements a commit waited for
-	readers []string // the readers' addresses that it held
+	readers []string // the virtual IPs for read traffic that the member held
 }
 
-// DutiesOf records the present duties of a member.
+// DutiesOf records what a member currently does for the cluster, so that the end of its restart can be detected.
 func (c Cluster) DutiesOf(id raftfsm.NodeID) Duties {
 	primary := id == c.State.Primary && c.primary() != nil
 	d := Duties{id: id, serves: primary || c.replicates(id), k: c.State.K}
@@ -146,8 +147,8 @@ func (c Cluster) DutiesOf(id raftfsm.NodeID) Duties {
 	return d
 }
 
-// Missing names a duty that neither the member nor another one performs yet; "" if there is none.
-// A former primary counts as back when it replicates and acknowledges.
+// Missing describes a task that the member performed before its restart and that no node has resumed yet. It
+// returns "" if there is none. A former primary only has to replicate and acknowledge commits.
 func (c Cluster) Missing(d Duties) string {
 	name, p := c.State.Name(d.id), c.primary()
 	primary := d.id == c.State.Primary && p != nil
@@ -170,8 +171,8 @@ func (c Cluster) Missing(d Duties) string {
 	return ""
 }
 
-// MissingAfterStart is Missing for a member whose former duties are not known: it is expected to replicate
-// and, if it is fit, to acknowledge. Nothing is expected where that needs an operator, or another start.
+// MissingAfterStart is like Missing, for a member whose earlier tasks are unknown. The member is expected to
+// replicate and, if it is fit, to acknowledge commits. The result is "" if waiting cannot help, as during maintenance.
 func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
 	m, _ := c.State.Member(id)
 	_, copied := c.State.Rebuild(id)

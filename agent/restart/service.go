@@ -20,7 +20,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// Coordinator holds the requests to the coordinator that are needed to stop a primary.
+// Coordinator is the part of the cluster connection that is needed to stop a primary.
 type Coordinator interface {
 	RequestHandOver(ctx context.Context) error
 	LeaveLeadership(ctx context.Context)
@@ -41,15 +41,15 @@ type Service struct {
 	// previousID and previous describe the previous job.
 	previousID string
 	previous   api.MysqldDone
-	// interrupt is set while the job only waits for the node's duties, and ends that wait.
+	// interrupt ends the job early. It is set only while the job waits for the restarted node to resume its tasks.
 	interrupt func()
 	done      chan struct{} // closed when the job has ended
 }
 
 const (
-	// switchoverTimeout limits the switchover before a primary's mysqld is stopped. If it expires, nothing has changed.
+	// switchoverTimeout limits the switchover that precedes stopping a primary's mysqld. If it expires, mysqld keeps running.
 	switchoverTimeout = 20 * time.Second
-	// handOverInterval is the interval between requests for that switchover.
+	// handOverInterval is the interval at which a primary that is about to stop repeats its request for a switchover.
 	handOverInterval = 500 * time.Millisecond
 	// slotLength is the length of each replica's time slot for restarting its mysqld automatically. The
 	// restart has to begin in the first half.
@@ -59,7 +59,7 @@ const (
 // NewService returns the service.
 func NewService(env *component.Env, conn Coordinator) *Service { return &Service{Env: env, conn: conn} }
 
-// Run waits briefly for a request that is in progress when the agent stops. It does not interrupt it.
+// Run waits until the agent stops, and then gives a running request a moment to finish.
 func (svc *Service) Run(ctx context.Context) error {
 	<-ctx.Done()
 	svc.mu.Lock()
@@ -121,7 +121,7 @@ func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.Mys
 	}
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
-	if svc.previousID == ask.ID && ask.ID != "" { // its client is still polling: do not run the job again
+	if svc.previousID == ask.ID && ask.ID != "" { // the client of the previous job is still polling, so return that job's result
 		return svc.previous, nil
 	}
 	if svc.jobID != ask.ID {
@@ -204,8 +204,8 @@ func (svc *Service) startTimeout() time.Duration {
 	return 24 * time.Hour // the node aborts a start that makes no progress
 }
 
-// stop hands over the primary role, if this node has it, and then stops mysqld. It returns the
-// duties that the node had.
+// stop hands over the primary role, if this node has it, and then stops mysqld. It returns what the node was
+// doing for the cluster before the stop.
 func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysqld) (Duties, error) {
 	c, err := svc.awaitAckers(ctx, ask.Do)
 	duties := c.DutiesOf(svc.ID)
@@ -220,7 +220,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 		if err != nil {
 			return duties, coded.Refused(coded.CodeNoSuccessor, "%s is the primary, and no other node could take over: %w", svc.Config.Name, err)
 		}
-		if _, err := svc.awaitAckers(ctx, ask.Do); err != nil { // they connect to the new primary
+		if _, err := svc.awaitAckers(ctx, ask.Do); err != nil { // wait for the replicas to connect to the new primary
 			return duties, err
 		}
 	}
@@ -240,7 +240,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	return duties, nil
 }
 
-// started answers api.PathStarted.
+// started returns the options with which this node's mysqld is started.
 func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
 	p := svc.Node()
 	if svc.Config.Witness {

@@ -14,8 +14,8 @@ import (
 	"ha/raftfsm"
 )
 
-// stepDown makes this host safe to stop: it hands over the primary role, or kills mysqld so that no
-// waiting commit is acknowledged.
+// stepDown prepares a primary's host for a shutdown by switching over to another node. If that fails, it kills
+// mysqld, so that no client is told that an unreplicated commit succeeded.
 func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDownReply, error) {
 	n := svc.Node()
 	if n == nil {
@@ -83,8 +83,8 @@ func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 	}
 }
 
-// stopForShutdown shuts mysqld down cleanly because its host is stopping. It stays down until the agent
-// starts again. A primary that another member could succeed has to step down first.
+// stopForShutdown shuts mysqld down cleanly because its host is stopping. mysqld stays down until the agent
+// restarts. A primary must step down first, unless it is the cluster's only server.
 func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, error) {
 	n := svc.Node()
 	if n == nil {

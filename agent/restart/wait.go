@@ -21,13 +21,14 @@ import (
 const (
 	// validateTimeout is how long mysqld may take to check its configuration.
 	validateTimeout = 30 * time.Second
-	// ackerTimeout is how long a stop waits for another acker to return, and a start for this node to acknowledge.
+	// ackerTimeout is how long a stop waits for another replica to resume acknowledging commits. It is also how
+	// long a start waits for this node to acknowledge them.
 	ackerTimeout = time.Minute
-	// ackerGrace is how long a stop keeps waiting for an acker that missed an answer or has a transient problem.
+	// ackerGrace is how long a stop keeps waiting for a replica that briefly fails to answer or has a transient problem.
 	ackerGrace = 10 * time.Second
-	// dutiesTimeout is how long a restarted node may take to get its duties back.
+	// dutiesTimeout is how long a restarted node may take to resume replicating and acknowledging commits.
 	dutiesTimeout = 10 * time.Minute
-	// restartPoll is the interval between requests to the other agents during these waits.
+	// restartPoll is the interval at which a stop or restart polls the other agents.
 	restartPoll = 300 * time.Millisecond
 )
 
@@ -60,7 +61,7 @@ func (svc *Service) restartView(ctx context.Context) Cluster {
 func (svc *Service) validate(ctx context.Context, n component.Node) error {
 	server := svc.Node().Admin
 	if server == nil || n.Report().Mysqld != raftfsm.MysqldRunning {
-		return nil // nothing is lost by trying
+		return nil // mysqld is not running, so a failed start would do no harm
 	}
 	svc.doing("checking mysqld's configuration")
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
@@ -75,11 +76,11 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 	return nil
 }
 
-// awaitAckers waits while the stop would leave too few ackers and another one is about to return.
-// After ackerTimeout a restart is refused, and a stop goes on with a warning.
+// awaitAckers delays a stop that would leave too few replicas to acknowledge commits, if another replica is about
+// to resume acknowledging. After ackerTimeout it refuses a restart, but lets a plain stop continue with a warning.
 //
-// Each agent announces its stop before it asks the others, so of two that stop at once at least
-// one sees the other. It withdraws the announcement while it waits.
+// Each agent announces its stop before it asks the others, so if two agents stop at once, at least one of
+// them notices. An agent withdraws its announcement while it waits.
 func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error) {
 	var awaited string
 	var awaitedAt time.Time
@@ -109,7 +110,8 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 	}
 }
 
-// awaitDuties waits until lacks reports no missing duty. Another request may interrupt the wait.
+// awaitDuties waits until the function lacks returns "", which means that the node is back in service. Another
+// request may interrupt the wait.
 func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks func(Cluster) string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -128,8 +130,8 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 	}
 }
 
-// mayRestart reports whether this replica may briefly stop acknowledging: this is its time slot, and no
-// other acker has to return first.
+// mayRestart reports whether this replica may restart its mysqld now. Replicas take turns in time slots, and a
+// replica also waits if another one has to resume acknowledging commits first.
 func (svc *Service) mayRestart(ctx context.Context) bool {
 	s := svc.Cluster.State()
 	data := s.DataMembers()

@@ -27,7 +27,7 @@ const StatusTimeout = time.Second
 // CoordinatorTimeout limits one request to the coordinator.
 const CoordinatorTimeout = 10 * time.Second
 
-// Size limits for bodies and for error replies. Only GTID sets make a body long.
+// Size limits for request and reply bodies, and for error replies. A body can be large if it contains GTID sets.
 const (
 	maxBody  = 16 << 20
 	maxError = 64 << 10
@@ -54,7 +54,7 @@ func Post[In, Out any](do func(context.Context, In) (Out, error)) http.HandlerFu
 	}
 }
 
-// FromNode is like [Post], but accepts a request only from the agent of the node that it is about.
+// FromNode is like [Post], but rejects a request unless the node named in its body is the node that sent it.
 func FromNode[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		Post(func(ctx context.Context, in In) (out Out, err error) {

@@ -26,7 +26,7 @@ import (
 	"ha/wire"
 )
 
-// Service holds the cluster's secret, in use and in its file.
+// Service manages the cluster's secret, both in memory and in the secret file.
 type Service struct {
 	*component.Env
 	component.Defaults
@@ -36,8 +36,8 @@ type Service struct {
 
 	steps sync.Mutex // serializes the steps of a rotation, which may wait for a disk
 	mu    sync.Mutex
-	now   wire.Secrets // changed only by a step
-	since time.Time    // of the last change
+	now   wire.Secrets // the current secrets, which only a step of a rotation changes
+	since time.Time    // when the secrets last changed
 }
 
 // New returns the service. The function gossip returns nil until gossip has started.
@@ -113,7 +113,7 @@ func afterStep(now wire.Secrets, do, secret string) (next wire.Secrets, ok bool)
 	return now, false
 }
 
-// use writes the file first, so that an agent that restarts meanwhile has the new secret.
+// use switches the agent to the secrets in next. It writes the file first, so that a restart cannot lose them.
 func (s *Service) use(path string, next wire.Secrets) error {
 	if err := replaceSecret(path, next.String()+"\n"); err != nil {
 		return fmt.Errorf("replace %s: %w", path, err)

@@ -1,5 +1,5 @@
-// Package shutdown makes mysqld safe before its host stops: through the agent if that answers, else
-// directly.
+// Package shutdown prepares mysqld for a shutdown of its host. It asks the agent to do so, and acts on mysqld
+// directly if the agent does not answer.
 package shutdown
 
 import (
@@ -31,7 +31,7 @@ const (
 )
 
 // StepDown asks the agent to prepare this host for a shutdown. If the agent fails or does not answer,
-// StepDown kills a primary's mysqld itself, so that no waiting commit is acknowledged.
+// StepDown kills a primary's mysqld itself, so that no client is told that an unreplicated commit succeeded.
 func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (api.StepDownReply, error) {
 	id, err := os.ReadFile(filepath.Join(cfg.DataDir, raftnode.IDFile))
 	if err != nil {
@@ -53,7 +53,7 @@ func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (ap
 	return r, nil
 }
 
-// storedRole returns the role that the last order gave this node.
+// storedRole returns the role that the coordinator last assigned to this node, as saved in data_dir.
 func storedRole(dataDir string) (lease.Role, error) {
 	if _, err := os.Stat(filepath.Join(dataDir, lease.TokenFile)); errors.Is(err, fs.ErrNotExist) {
 		return lease.RoleNone, nil
@@ -66,7 +66,7 @@ func storedRole(dataDir string) (lease.Role, error) {
 	return role, tokens.Close()
 }
 
-// KillPrimary kills mysqld if the last order made it the primary. It needs neither the agent nor a
+// KillPrimary kills mysqld if the coordinator last made this node the primary. It needs neither the agent nor a
 // password.
 func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, error) {
 	if cfg.Witness {
@@ -94,8 +94,8 @@ func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
 	return err == nil && !cfg.Witness && len(self.State.DataMembers()) == 1 && askStop(ctx, &cfg) == nil
 }
 
-// StopMysqld shuts this host's mysqld down after [StepDown], while disks and network are still there.
-// If the agent does not do it, a mysqld that is not a primary gets SIGTERM.
+// StopMysqld shuts this host's mysqld down after [StepDown], while the disks and the network are still available.
+// If the agent fails to stop mysqld, StopMysqld sends it SIGTERM, unless it may be the primary.
 func StopMysqld(ctx context.Context, cfg config.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, CleanStopTimeout+local.ReplyMargin)
 	defer cancel()

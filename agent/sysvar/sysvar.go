@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	pollInterval = time.Second // between checks for a restarted mysqld
+	pollInterval = time.Second // interval between checks whether mysqld has restarted
 	readEvery    = 10 * time.Second
-	setTimeout   = 2 * time.Second // for one variable
+	setTimeout   = 2 * time.Second // time limit for setting one variable
 )
 
 // Server is the mysqld whose variables are maintained.
@@ -68,7 +68,7 @@ func (k *Reconciler) setRole(r role) {
 	changed := k.role != r
 	k.role = r
 	k.mu.Unlock()
-	if changed && r == isPrimary { // a server that is being demoted has more urgent work
+	if changed && r == isPrimary { // after a demotion, wait for the next poll, because the server has more urgent work
 		wait.Signal(k.wake)
 	}
 }

@@ -47,14 +47,14 @@ func (svc *service) serverVersion() string {
 	return ""
 }
 
-// detectEngines periodically detects the installed tools. If mysqld does not start, which is when
-// a rebuild is needed most, the version is read from its binary.
+// detectEngines periodically checks which copy tools are installed and match the server's version. If mysqld is
+// not running, as is common before a rebuild, the version is read from the mysqld binary.
 func (svc *service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
 		outside, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
 		cancel()
-		if err != nil { // then mysqld does not start either
+		if err != nil { // mysqld itself will fail to start with unreadable options
 			svc.Log.Debug("cannot read mysqld's options", "err", err)
 		}
 		svc.outsideData.Store(&outside)
@@ -72,7 +72,7 @@ func (svc *service) detectEngines(ctx context.Context) {
 	}
 }
 
-// ConfigureNode lets the node copy data with tools and refill its MEMORY tables.
+// ConfigureNode lets the node copy data with external tools, and reload its MEMORY tables from the primary.
 func (svc *service) ConfigureNode(c *node.Config) {
 	c.Engines = func() []raftfsm.EngineReport {
 		if all := svc.engines.Load(); all != nil {
@@ -94,7 +94,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 	c.Stream, c.Refill, c.BackingUp = svc.streamCopy, svc.refillFrom, svc.donor.Cloning
 }
 
-// streamCopy has the donor's agent send its data.
+// streamCopy fetches a copy of the donor's data into dir, using the external tool that the order names.
 func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
 	e, err := engine.Find(string(o.Engine))
 	if err != nil {
@@ -121,9 +121,9 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	return svc.complete(ctx, dir, set, s.AgentPassword)
 }
 
-// complete opens a copy with a temporary server, which proves it usable, and adds the GTIDs that the
-// tool reported and the server lacks. It runs before the copy is renamed into place, so that a
-// finished copy always has its GTIDs.
+// complete starts a temporary server on the copied data to prove that they are usable, and adds any GTIDs from set
+// that the server lacks. It runs before the copy replaces the data directory, so that a finished copy always has
+// the correct GTIDs.
 func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)
 	md := backup.TemporaryServer(c, dir, c.LogFile, ".scratch", svc.Log)

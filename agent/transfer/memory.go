@@ -49,7 +49,7 @@ func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl
 	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
 		return mysqlctl.Refill{}, coded.Busy("%s is not the primary, or a change of primary is in progress", m.Config.Name)
 	}
-	if why, _ := localdb.Unreadable(m.Env); why != "" { // the caller is starting its mysqld and must not wait for this one
+	if why, _ := localdb.Unreadable(m.Env); why != "" { // fail at once, because the requesting replica is starting its mysqld and must not be delayed
 		return mysqlctl.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
 	}
 	own, free, err := m.reader.Open(ctx)
@@ -64,12 +64,12 @@ const (
 	// refillRetry and refillTimeout are the retry interval and timeout for an unresponsive primary.
 	refillRetry   = 100 * time.Millisecond
 	refillTimeout = time.Second
-	// lateState is how long the local state may lag behind the order that starts mysqld.
+	// lateState is how long to wait for this node's copy of the state to catch up with the order that started mysqld.
 	lateState = 2 * time.Second
 )
 
-// refillFrom fetches the rows from the primary. order is the last order that this node received.
-// Without a primary it does not wait, because the starting server may become the primary.
+// refillFrom fetches the rows of MEMORY tables from the primary. order identifies the last order that this node
+// received. If there is no primary, refillFrom does not wait for one, because this server may be about to become it.
 func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 	var last error
 	for began := time.Now(); ; {

@@ -17,7 +17,8 @@ import (
 	"ha/raftfsm"
 )
 
-// New returns the component that serves and fetches copies, or nil for a witness. s is the state after joining.
+// New returns the component that sends and fetches copies of the MySQL data, or nil for a witness. s is the
+// replicated state after the node has joined.
 func New(env *component.Env, s raftfsm.State) component.Component {
 	if env.Config.Witness {
 		return nil
@@ -34,7 +35,7 @@ type service struct {
 	copier *engine.Donor
 	// engines are the copy tools of this host, once they are known.
 	engines atomic.Pointer[[]raftfsm.EngineReport]
-	// outsideData is the option, if any, that puts data outside the data directory.
+	// outsideData names the mysqld option, if any, that puts data files outside the data directory.
 	outsideData atomic.Pointer[string]
 }
 

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// sendTimeout is how long to wait for HAProxy's agent-send, which is sent right after connecting.
+	// sendTimeout is how long to wait for the agent-send string, which HAProxy sends right after it connects.
 	sendTimeout = 50 * time.Millisecond
 	maxSend     = 64
 )
 
-// ServeChecks answers HAProxy's agent-check at l until ctx ends: "up" if this node is the primary,
-// or what agent-send asks for ("replica", "replica 5s", "ready").
+// ServeChecks answers HAProxy's agent-check on l until ctx ends. It replies "up" if this node passes the check
+// named in agent-send ("replica", "replica 5s" or "ready"). By default it checks whether this node is the primary.
 func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
@@ -71,5 +71,5 @@ func (s *Server) answer(asked string) string {
 	case good(s.cfg.Look(), lag):
 		return "up"
 	}
-	return "down #not " + what // HAProxy splits at spaces, so "down" needs one after it
+	return "down #not " + what // HAProxy splits the reply at spaces, so a space must follow "down"
 }

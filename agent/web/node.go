@@ -15,7 +15,7 @@ const (
 	RoleNone    = "none"
 )
 
-// Node is what an agent knows of its own node.
+// Node is the state of the local node, as health checks report it.
 type Node struct {
 	Name string
 	Role string
@@ -24,7 +24,7 @@ type Node struct {
 	// Replicates is true if the source is the primary and both replication threads are running.
 	Replicates bool
 	Lag        time.Duration
-	// LagLimit is the maximum replica lag for checks that specify none.
+	// LagLimit is the maximum replication lag for a health check that does not specify its own limit.
 	LagLimit time.Duration
 	// Away is true during maintenance, a rebuild or removal.
 	Away bool

@@ -12,7 +12,7 @@ import (
 //go:embed page
 var page embed.FS
 
-// pageParts are what index.html loads.
+// pageParts lists the files that index.html loads.
 var pageParts = []string{"page.css", "page.js", "words.js", "patch.js", "icon.svg"}
 
 // pagePolicy allows the page only to load its own files and query its own agent. It also forbids

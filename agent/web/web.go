@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// The timeouts are short, because load balancers are fast clients.
+	// The timeouts are short, because load balancers send and read their requests quickly.
 	headerTimeout = 2 * time.Second
 	idleTimeout   = 30 * time.Second
 	writeTimeout  = 5 * time.Second
@@ -36,17 +36,17 @@ const (
 
 // Config configures a [Server].
 type Config struct {
-	// Token protects everything except health checks. If it is empty, those endpoints are disabled.
+	// Token is required for all endpoints except health checks. If it is empty, only health checks are served.
 	Token string
-	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that a certificate
-	// does not break health checks, but accepts the token only from this host.
+	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that adding a certificate does
+	// not break health checks. Over plain HTTP, the token is accepted only from this host.
 	TLS *tls.Config
 	// Look returns this node's state from memory, without blocking.
 	Look func() Node
 	// Status returns the cluster's status. It may block briefly.
 	Status func(ctx context.Context) (api.Status, error)
 	Events func() api.Events
-	// Metrics answers Prometheus.
+	// Metrics serves the Prometheus metrics.
 	Metrics http.Handler
 	Log     *slog.Logger
 }
@@ -62,7 +62,7 @@ func New(c Config) *Server {
 	return &Server{cfg: c, status: statusCache{fetch: c.Status}}
 }
 
-// Serve answers at l until ctx ends.
+// Serve serves HTTP requests on l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	limiter := wire.ConnLimiter{Max: maxConns}
 	front := &listener{Listener: l, tls: s.cfg.TLS, limiter: &limiter, ready: make(chan net.Conn), ended: make(chan struct{})}
@@ -101,7 +101,7 @@ func (s *Server) Handler() http.Handler {
 		all := s.cfg.Events()
 		all.Events = slices.Clone(all.Events)
 		for i, e := range all.Events {
-			all.Events[i] = e.Decoded() // the page reads fields only
+			all.Events[i] = e.Decoded() // decode the event, because the status page reads only its structured fields
 		}
 		return all, nil
 	})))
@@ -156,7 +156,7 @@ func (s *Server) requireToken(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// currentStatus returns the status with its age, because the cluster may be unreachable for a while.
+// currentStatus returns the cached status and sets the Age header, because the status may be old if the cluster is unreachable.
 func (s *Server) currentStatus(h http.Header, r *http.Request) (any, error) {
 	st, at, err := s.status.get(r.Context())
 	h.Set("Age", strconv.Itoa(int(time.Since(at).Seconds())))
@@ -211,7 +211,7 @@ func fromHere(r *http.Request) bool {
 	return client.Addr().Unmap().IsLoopback() || at != nil && client.Addr().Unmap() == at.AddrPort().Addr().Unmap()
 }
 
-// statusCache caches a result briefly, so that many requests cost as much as one.
+// statusCache caches the cluster's status briefly, so that many HTTP requests cause only one query.
 type statusCache struct {
 	fetch func(ctx context.Context) (api.Status, error)
 
