@@ -69,7 +69,7 @@ func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 	defer cancel()
 	_, purged, err := f.Source.History(ctx)
 	if err == nil && !have.Contains(purged) {
-		return errors.New("gtid_purged has grown")
+		return errors.New("gtid_purged has grown: the server has transactions that are neither in its binary logs nor in the archive")
 	}
 	return err
 }
@@ -100,7 +100,7 @@ func beganAfterReset(dir, reset string) error {
 		logs, err = logstore.Files(dir)
 	}
 	if err == nil && len(logs) > 0 {
-		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move them away, and take a new backup", dir)
+		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move those logs to another directory, and take a new backup", dir)
 	}
 	if err == nil {
 		err = os.WriteFile(path, []byte(reset), 0o600)

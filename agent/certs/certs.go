@@ -212,7 +212,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		return mysqlctl.Trust{Plain: o.Plain}, "", nil // keep the TLS setting that the replica used before ha managed it
 	}
 	if i < 0 {
-		return how, "it is not a member of the cluster", nil
+		return how, "the server is not a member of the cluster", nil
 	}
 	m := s.Members[i]
 	t.mu.Lock()
@@ -229,7 +229,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld
 			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
-				WithHint("start that agent")
+				WithHint("start the agent on the source's host")
 		}
 	}
 	return k.judge(s.Policy.SourceTLS, m.Name)
@@ -247,7 +247,7 @@ func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host stri
 }
 
 // noTLSHint tells an operator how to fix a mysqld without TLS.
-const noTLSHint = "give it certificates that have not expired (its error log shows why it has none; tls_version must not be empty), or allow replication without TLS: ha config set source_tls=any"
+const noTLSHint = "give that mysqld valid TLS certificates and a non-empty tls_version (its error log shows why TLS is off), or allow replication without TLS: ha config set source_tls=any"
 
 // judge returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
 func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
@@ -261,7 +261,7 @@ func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Tr
 		return k.Trust, "", nil
 	case policy == raftfsm.TLSVerified:
 		return how, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
-			WithHint("fix that, or allow replication from unverified sources: ha config set source_tls=%s", raftfsm.TLSAuto)
+			WithHint("fix the source's certificate, or allow replication from unverified sources: ha config set source_tls=%s", raftfsm.TLSAuto)
 	}
 	return how, k.why, nil
 }
@@ -293,7 +293,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		if code == coded.CodeNoTLS { // the source's own agent reports the missing TLS
 			code = coded.CodeSourceUnverified
 		}
-		return []raftfsm.Problem{{Code: code, Text: "it refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
+		return []raftfsm.Problem{{Code: code, Text: "this replica refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
 	}
 	c, err := t.admin.Channel(ctx)
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
@@ -310,10 +310,10 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	switch {
 	case allowAny:
 	case c.VerificationFailed():
-		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it rejects the server that answers for %s at %s:%d, whose certificate is not that of %s (%s): check which host has that address; if it is %s: ha config set source_tls=%s",
+		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("this replica rejects the server at the address of %s (%s:%d), because its certificate is not that of %s (%s): check which host has that address; if it really is %s, turn verification off: ha config set source_tls=%s",
 			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
 	case why != "":
-		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot verify that its source is " + p.Name + ": " + why}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica cannot verify that its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its replication channel does not verify the source yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
 	}

@@ -26,7 +26,7 @@ func RaftError(err error) error {
 	}
 	if errors.Is(err, raftnode.ErrOldStore) {
 		return coded.Refused(coded.CodeOldStore, "%w: using it could elect a coordinator that lacks committed entries", err).
-			WithHint("move all but mysqld's data out of the agent's data_dir and start it with --join: it comes back as a new node under its old name")
+			WithHint("move everything except MySQL's data out of the agent's data_dir, and start the agent with --join: the host rejoins as a new node under its old name")
 	}
 	if errors.Is(err, raftnode.ErrDamaged) {
 		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
@@ -36,7 +36,7 @@ func RaftError(err error) error {
 	}
 	if errors.Is(err, state.ErrTooNew) {
 		return coded.Refused(coded.CodeOldRelease, "%w; mysqld is left as it is", err).
-			WithHint("install the release that the other agents have, and start this one again")
+			WithHint("install the release that the other agents have, and start this agent again")
 	}
 	return coded.Failed("Raft: %w", err)
 }
@@ -86,13 +86,13 @@ func (cn *Conn) leaveFullDisk(ctx context.Context) {
 			continue
 		}
 		if to := coordinator.OtherVoter(&s, &v); to != "" {
-			cn.Coordinator.Handover(ctx, s, to, "the disk of the Raft store is full here")
+			cn.Coordinator.Handover(ctx, s, to, "the disk that holds this node's Raft store is full")
 		}
 	}
 }
 
 // givenUpError explains [raftnode.ErrGivenUp] to an operator.
 func givenUpError(err error) error {
-	return coded.Refused(coded.CodeLeftBehind, "%w: together with other abandoned nodes it could elect a second primary", err).
+	return coded.Refused(coded.CodeLeftBehind, "%w: if this agent ran, it and the other excluded agents could elect a second primary", err).
 		WithHint("%s", RemovedHint)
 }

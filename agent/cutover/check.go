@@ -60,7 +60,7 @@ func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(don
 func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error {
 	const skip = "to cut over without a comparison: --skip-verify"
 	if err := verify.CheckPrivileges(ctx, c.external, c.address); err != nil {
-		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("grant them, or give another --user; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("grant the missing privileges, or name another account with --user; %s", skip)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -87,7 +87,7 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
 	case len(result.Differences) > 0:
 		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
-			WithHint("%s still accepts writes: keep its data. Repair the replica or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
+			WithHint("%s still accepts writes, so treat its data as correct. Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
 	case len(result.Open) > 0:
 		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).WithHint("try again when fewer clients write; %s", skip)
 	}
@@ -124,7 +124,7 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	}
 	if len(running) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
-			WithHint("run ALTER EVENT ... DISABLE for them on %s, with the binary log on: that reaches all replicas", c.address)
+			WithHint("run ALTER EVENT ... DISABLE for each of these events on %s with binary logging on, so that the change reaches all replicas", c.address)
 	}
 	if len(unknown) > 0 {
 		c.warn("events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
@@ -152,7 +152,7 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 		}
 		if len(missing) > 0 {
-			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
+			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's events on %s", c.address).WithHint("grant EVENT ON *.* to the account, or name another account with --user")
 		}
 	}
 	own, external, err := c.profiles(ctx)
@@ -184,7 +184,7 @@ func (c *cutoverCheck) compareSettings(now, next mysqlctl.Profile, name string, 
 			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
 	}
 	if len(changed) > 0 {
-		c.warn("settings change for clients: %s", strings.Join(changed, "; "))
+		c.warn("clients will see different server settings: %s", strings.Join(changed, "; "))
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, er
 		}
 		enough := len(ready) >= s.KPolicy()
 		if !enough && len(others) > 0 && !dryRun && c.external != nil && time.Now().Before(until) {
-			c.setCheck("waiting until " + strings.Join(others, ", ") + " can acknowledge")
+			c.setCheck("waiting until " + strings.Join(others, ", ") + " can acknowledge commits")
 			if err := wait.For(ctx, 200*time.Millisecond); err != nil {
 				return "", err
 			}
@@ -216,7 +216,7 @@ func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, er
 		}
 		switch {
 		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.external != nil:
-			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` shows why")
+			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge commits yet, so writes would block because availability is strict", strings.Join(others, ", ")).WithHint("`ha status` shows why")
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
 		}

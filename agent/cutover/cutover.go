@@ -204,7 +204,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	began := time.Now()
 	durable, err := f.CloseWrites(ctx)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "stop what is blocking it, or give an account with the privilege, and try again")
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET super_read_only, or use an account that may set it, and try again")
 	}
 	last, err := svc.awaitLastTransaction(ctx, f, ask.Timeout)
 	if err != nil {
@@ -273,7 +273,7 @@ func reopenHint(source string) string {
 }
 
 func cutoverPlan(source, node, acks string, off bool) []string {
-	first := source + " becomes read-only, also after a restart; writers wait from here on"
+	first := source + " becomes read-only, also after a restart; from this step on, no server accepts writes"
 	if off {
 		first = source + " is declared down: transactions that were not replicated are lost"
 	}
@@ -296,9 +296,9 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	case unfit.Code == coded.CodeMaintenance:
 		return coded.Refused(unfit.Code, "%s replicates from the source, but is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
 	case unfit.Code != "":
-		return coded.Refused(coded.CodeNotReady, "%s replicates from the source, but cannot become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node replicate from the source: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s replicates from the source, but cannot become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that problem, or let another node replicate from the source: `ha status`")
 	case c.Lag > cutoverLag && !off:
-		return coded.Refused(coded.CodeNotReady, "%s lags by %s, and writers would wait as long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s lags by %s, and a cutover would block writes for that long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
 	case len(s.Rebuilds) > 0:
 		return coded.Busy("a rebuild is in progress").WithHint("wait until it has finished: ha rebuild status")
 	}
@@ -314,7 +314,7 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	}
 	r := n.Report()
 	if err := f.LockCutover(ctx); err != nil {
-		return coded.Busy("%w", err).WithHint("wait until that has finished")
+		return coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
 	}
 	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
 	if err != nil {
@@ -322,7 +322,7 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	}
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
-			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two. Or let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
+			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two servers. Alternatively, let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
 	}
 	return refuseChainedSource(ctx, f, s)
 }

@@ -26,14 +26,14 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		o = s.External
 	}
 	if o == nil {
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has never replicated from an external source").WithHint("only a cluster that was taken over can be handed back")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has never replicated from an external source").WithHint("writes can be handed back only after `ha cutover` has moved them to this cluster")
 	}
 	if now := s.WithReceiverAsPrimary(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
-		return api.Cutover{}, coded.Busy("%s is not the settled primary now", svc.Config.Name).WithHint("try again when `ha status` shows one")
+		return api.Cutover{}, coded.Busy("%s is not the primary, or a change of primary is in progress", svc.Config.Name).WithHint("try again when `ha status` shows a primary")
 	}
 	done := api.Cutover{Source: o.Address(), Plan: []string{
 		o.Address() + " replicates from " + svc.Config.Name + " and catches up",
-		svc.Config.Name + " becomes read-only; writers wait from here on",
+		svc.Config.Name + " becomes read-only; from this step on, no server accepts writes",
 		o.Address() + " applies the last transaction and accepts writes; the cluster replicates from it",
 	}}
 	f, err := verify.ConnectExternal(ctx, o, ask.User, ask.Password)
@@ -42,7 +42,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}
 	defer f.Close()
 	if err := f.LockCutover(ctx); err != nil {
-		return done, coded.Busy("%w", err).WithHint("wait until that has finished")
+		return done, coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
 	}
 	if err := refuseChainedSource(ctx, f, &s); err != nil {
 		return done, err
@@ -64,7 +64,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, nil
 	}
 	if !svc.clientWaiting() {
-		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("it keeps replicating: run this again")
+		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("that server keeps replicating from the cluster: run this command again")
 	}
 	began := time.Now()
 	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
@@ -82,7 +82,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}
 	events, eventsErr := check.own.EventStates(ctx) // the cluster is read-only, so the states are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
-		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("it has every transaction: run SET GLOBAL super_read_only=OFF, read_only=OFF on it")
+		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("that server has every transaction: run SET GLOBAL super_read_only=OFF, read_only=OFF on it")
 	}
 	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
 	if eventsErr == nil {
@@ -111,7 +111,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 		return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 	}
 	if more := has.Minus(own); !more.IsEmpty() {
-		hint := "a client wrote there after the cutover: inspect those transactions first"
+		hint := "a client wrote to the former source after the cutover: inspect those transactions first"
 		if !ask.DryRun {
 			hint += "; that server is read-only until then"
 		}
@@ -129,7 +129,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 		began := time.Now()
 		if err := f.Await(limited, own); err != nil {
 			return coded.Failed("%s cannot catch up: %w", o.Address(), err).
-				WithHint("nothing has changed for the cluster. If its binary logs do not go back far enough, copy the data manually")
+				WithHint("nothing has changed for the cluster. If the cluster's binary logs do not go back far enough, copy the data manually")
 		}
 		if time.Since(began) < handBackLag {
 			return nil
@@ -155,7 +155,7 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 		case s.External != nil:
 			return nil
 		case began && s.Phase == raftfsm.PhaseSettled:
-			return coded.Busy("the cluster keeps the writes: %s could not be made read-only in time", s.Name(s.Primary)).WithHint("`ha events` shows why; stop what is blocking it and try again")
+			return coded.Busy("the cluster continues to accept writes: %s could not be made read-only in time", s.Name(s.Primary)).WithHint("`ha events` shows why; end the sessions that block the primary, and try again")
 		}
 		if wait.For(ctx, pollInterval) != nil {
 			return coded.Timeout("the cluster is not read-only yet").WithHint("`ha status` shows what it is waiting for; then run this again")

@@ -69,7 +69,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !d.busy.TryLock() {
-		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait for it, or choose another donor with --from"))
+		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait until that copy has finished, or choose another donor with --from"))
 		return
 	}
 	defer d.busy.Unlock()

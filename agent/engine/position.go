@@ -60,7 +60,7 @@ func (e Engine) checkPrepared(dir string) error {
 			continue
 		}
 		if state := strings.TrimSpace(value); state != e.prepared {
-			return fmt.Errorf("the copy is %s, not %s", state, e.prepared)
+			return fmt.Errorf("the copy is %s, not %s, according to the backup_type in its checkpoints file", state, e.prepared)
 		}
 		return nil
 	}

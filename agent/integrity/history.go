@@ -107,7 +107,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		if l.Break != nil && l.Break.Code == coded.CodeGTIDReset { // an import often follows a reset, and does not undo it
 			found.Code, found.Text = l.Break.Code, l.Break.Text
 		}
-		w.cfg.Log.Warn("the server's GTIDs no longer describe its data", "code", found.Code, "why", found.Text)
+		w.cfg.Log.Warn("the server was changed without binary logging, so its GTID set no longer identifies its data", "code", found.Code, "why", found.Text)
 		w.beginLoad()
 		defer w.cfg.Notify()
 	}
@@ -137,7 +137,7 @@ func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *ra
 	if added.IsEmpty() {
 		return nil
 	}
-	return &raftfsm.Break{Code: coded.CodeUnlogged, Text: "a dump, or another SET gtid_purged, added " + brief(added) + " without a binary log"}
+	return &raftfsm.Break{Code: coded.CodeUnlogged, Text: "SET gtid_purged, for example from a mysqldump file, added " + brief(added) + " without a binary log"}
 }
 
 func brief(set gtid.Set) string {

@@ -105,7 +105,7 @@ func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out [
 			"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` lists the differences, and clears this problem if there are none"})
 	}
 	if i.Loading != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "it cannot be a donor while a load that bypasses the binary log may be running: " + i.Loading})
+		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "this node cannot be a donor, because a data load that bypasses the binary log may be running: " + i.Loading})
 	}
 	return out
 }

@@ -87,7 +87,7 @@ func (v checkedServer) Start(ctx context.Context) error {
 		return component.WithCodeInText(err)
 	}
 	if _, err := host.ReadInheritance(v.Config); err != nil {
-		return fmt.Errorf("the settings kept at the takeover cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.Config.DataDir, host.InheritedFile), err)
+		return fmt.Errorf("the settings that were saved when ha took over this server cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.Config.DataDir, host.InheritedFile), err)
 	}
 	return v.Mysqld.Start(ctx)
 }

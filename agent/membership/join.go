@@ -88,7 +88,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 		}
 		if !warned && time.Since(began) > noBootstrapWarnAfter {
 			warned = true
-			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to bootstrap it?",
+			svc.Log.Warn("none of the agents named in --join belongs to a cluster yet: to create the cluster, start one agent without --join",
 				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
 		}
 		if err := wait.For(ctx, seedInterval); err != nil {
@@ -266,5 +266,5 @@ func (svc *Service) markUnverified() error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	return os.WriteFile(path, []byte("they are compared once it has applied what the primary has"), 0o644) //nolint:gosec // no secret
+	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644) //nolint:gosec // no secret
 }

@@ -122,7 +122,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 }
 
 func recovering(by string) *coded.Error {
-	e := coded.Busy("%s is recovering the cluster", by).WithHint("wait for `ha status`, or try again in %s", raftnode.PromiseDuration)
+	e := coded.Busy("%s is recovering the cluster", by).WithHint("follow the recovery with `ha status`, or try again in %s", raftnode.PromiseDuration)
 	e.Word = coded.CodeInProgress
 	return e
 }

@@ -292,7 +292,7 @@ func (r *survey) checkConfirmed(lost []string) *coded.Error {
 	}
 	if len(missing) > 0 {
 		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", r.names(missing)).
-			WithHint("make sure that each is off and stays off, then name them all: --lost NODE for each")
+			WithHint("make sure that every lost host is powered off and stays off, then name each one with --lost NODE")
 	}
 	return nil
 }
@@ -388,11 +388,11 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	case r.state.Policy.Paused:
 		return append(plan, "automatic failover is paused: no server accepts writes until you run `ha resume` or `ha failover`")
 	case r.isUp(r.lastEpoch().primary):
-		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: it or a replica will accept writes again", doc.Primary, doc.Epoch))
+		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again", doc.Primary, doc.Epoch))
 	case doc.Closes:
 		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed: the best replica becomes the primary", doc.Epoch, doc.Primary))
 	}
-	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` accepts their loss", doc.Epoch))
+	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` continues without those rows", doc.Epoch))
 }
 
 // loss describes the data that the recovery may lose. It cannot know what the lost hosts committed after contact was lost.
@@ -404,7 +404,7 @@ func (r *survey) loss(doc *api.Recovery) []string {
 	if doc.Heard != nil {
 		since = "at " + doc.Heard.Format(time.DateTime) + " UTC"
 	}
-	loss := []string{fmt.Sprintf("everything that the lost hosts acknowledged, if they kept running, after %s last had contact with a majority %s", r.svc.Config.Name, since)}
+	loss := []string{fmt.Sprintf("if the lost hosts kept running, every transaction that they committed after %s last had contact with a majority %s", r.svc.Config.Name, since)}
 	if later := r.laterEpoch(); later != nil {
 		loss = append(loss, fmt.Sprintf("the lost hosts did keep running: they began epoch %d, of which %s has no record", later.epoch, r.svc.Config.Name))
 	}

@@ -116,7 +116,7 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	case left <= 0:
 		v.Warning = fmt.Sprintf("no replica acknowledges while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", s.Name(id))
 	default:
-		v.Warning = fmt.Sprintf("only %d of %d wanted replicas acknowledge while %s is down", left, wanted, s.Name(id))
+		v.Warning = fmt.Sprintf("only %d of the %d required replicas acknowledge commits while %s is down", left, wanted, s.Name(id))
 	}
 	return v
 }

@@ -76,7 +76,7 @@ func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("no switchover in time: %w", why)
+			return fmt.Errorf("the switchover did not finish in time: %w", why)
 		case <-changed:
 		case <-time.After(handOverInterval):
 		}

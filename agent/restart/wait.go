@@ -100,7 +100,7 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 		svc.stopping.Store(false)
 		if late {
 			name := svc.Config.Name
-			return c, coded.Busy("%s was not restarted: %s does not acknowledge yet, and too few others do", name, v.WaitFor).
+			return c, coded.Busy("%s was not restarted: %s does not acknowledge commits yet, and too few other replicas do", name, v.WaitFor).
 				WithHint("Try again when `ha status` shows that %s acknowledges. To restart regardless: `ha mysqld stop %s`, then `ha mysqld start %[2]s`.", v.WaitFor, name)
 		}
 		svc.doing("waiting until " + v.WaitFor + " acknowledges again")

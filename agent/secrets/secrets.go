@@ -77,7 +77,7 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 		return s.state(), nil
 	}
 	if len(ask.Secret) < config.MinSecret {
-		return api.SecretState{}, coded.Usage("a secret of %d characters can be guessed", len(ask.Secret))
+		return api.SecretState{}, coded.Usage("the secret is too short: %d characters can be guessed", len(ask.Secret))
 	}
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {

@@ -116,7 +116,7 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	}
 	set, err := gtid.Parse(c.GTID)
 	if err != nil {
-		return fmt.Errorf("position of the copy: %w", err)
+		return fmt.Errorf("parse the GTID set of the copied data: %w", err)
 	}
 	return svc.complete(ctx, dir, set, s.AgentPassword)
 }

@@ -77,7 +77,7 @@ func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables 
 		p, known := s.Member(s.Primary)
 		switch {
 		case s.Epoch < order.Epoch || s.Epoch == order.Epoch && s.AuthIndex < order.Index:
-			last, timeout = errors.New("the primary was not known yet"), lateState
+			last, timeout = errors.New("this node did not yet know which node is the primary"), lateState
 		case !known || s.Phase != raftfsm.PhaseSettled:
 			return nil, errors.New("there was no primary when mysqld started")
 		case p.ID == svc.ID:
