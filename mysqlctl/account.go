@@ -2,7 +2,7 @@ package mysqlctl
 
 import (
 	"context"
-	"crypto/sha1" //nolint:gosec // what servers before 8.0 store
+	"crypto/sha1" //nolint:gosec // servers before 8.0 store passwords as SHA-1 hashes
 	"crypto/tls"
 	"encoding/hex"
 	"fmt"
@@ -52,8 +52,8 @@ func (s *accountManager) grant(ctx context.Context, user string, grants []string
 	return nil
 }
 
-// ensureUser creates the account, or resets a wrong password. If ours is set, the account requires
-// TLS where the server supports it and has no limits.
+// ensureUser creates the account, or resets its password if that is wrong. If the parameter ours is
+// true, it also exempts the account from resource limits and requires TLS where the server supports it.
 func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *accountManager) ensureUser(ctx context.Context, user, password string, 
 		}
 	}
 	if err := s.conn.commit(ctx, fl.SetPassword(hashedLogin(fl, user, password), o)); err != nil {
-		return false, fmt.Errorf("account %s: %w", user, readOnly(err))
+		return false, fmt.Errorf("create or update the account %s: %w", user, readOnly(err))
 	}
 	return !exists, nil
 }

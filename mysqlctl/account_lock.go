@@ -7,8 +7,9 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// LockedAccounts returns the locked replication accounts, sorted, and never nil without an error.
-// Locks are set on the primary without being logged, so they stay when that server becomes a replica.
+// LockedAccounts returns the sorted names of the locked replication accounts. On success the slice is
+// not nil. A primary locks accounts without writing to the binary log, so the locks exist on that
+// server only, and remain when it becomes a replica.
 func (s *accountManager) LockedAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.LockedAccounts)
 }
@@ -20,7 +21,7 @@ func (s *accountManager) ReplicationAccounts(ctx context.Context) ([]string, err
 	return s.replicationAccounts(ctx, flavor.UsableAccounts)
 }
 
-// replicationAccounts never returns nil without an error.
+// replicationAccounts returns the replication accounts that match filter. On success the slice is not nil.
 func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.AccountFilter) ([]string, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

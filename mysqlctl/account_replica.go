@@ -20,8 +20,8 @@ func (s *accountManager) replicaAccount(ctx context.Context, user, password stri
 	return fl.ReplicationAccount(hashedLogin(fl, user, password), tls), nil
 }
 
-// LogReplicationAccount writes a replication account to the binary log even if it is correct on this
-// server, for servers that lack it.
+// LogReplicationAccount writes the statements that create a replication account to the binary log,
+// even if this server already has the account, so that replicas that lack the account get it.
 func (s *accountManager) LogReplicationAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *accountManager) LogReplicationAccount(ctx context.Context, user, passwo
 	}
 	for _, statement := range statements {
 		if err := s.conn.commit(ctx, statement); err != nil {
-			return fmt.Errorf("account %s: %w", user, readOnly(err))
+			return fmt.Errorf("create or update the account %s: %w", user, readOnly(err))
 		}
 	}
 	return nil
@@ -38,7 +38,7 @@ func (s *accountManager) LogReplicationAccount(ctx context.Context, user, passwo
 // errLongApply means that restoring super_read_only would have to wait for the applier.
 var errLongApply = errors.New("the applier is applying a long transaction")
 
-// refenceTimeout limits the statement that restores super_read_only.
+// refenceTimeout is the timeout of the statement that turns super_read_only back on.
 const refenceTimeout = 5 * time.Second
 
 // EnsureLocalAccount creates a replication account on this replica only, because its source lacks the
@@ -63,7 +63,7 @@ func (s *accountManager) EnsureLocalAccount(ctx context.Context, user, password 
 		err = errors.Join(err, s.conn.exec(closing, fl.Fence()))
 	}
 	if err != nil {
-		return fmt.Errorf("account %s on this server only: %w", user, err)
+		return fmt.Errorf("create the account %s on this replica only: %w", user, err)
 	}
 	return nil
 }

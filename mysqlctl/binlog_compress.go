@@ -36,8 +36,8 @@ func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
 	return nil
 }
 
-// compressionHazards reports who may be unable to read a compressed binary log: programs other than
-// the cluster's members, and replicas with a lowered packet limit.
+// compressionHazards returns a problem if the binary log is compressed and a reader may fail on it:
+// either a program outside the cluster, or a replica whose replica_max_allowed_packet was lowered.
 func (s *statusMonitor) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	if !fl.Has(flavor.BinlogCompression) {
 		return nil, nil
@@ -49,7 +49,7 @@ func (s *statusMonitor) compressionHazards(ctx context.Context, fl flavor.Flavor
 	}
 	var found []Problem
 	if size, _ := strconv.ParseInt(values[limit], 10, 64); size < maxPacket {
-		found = append(found, Problem{coded.CodeCompressed, fmt.Sprintf("the binary log is compressed and %s is %s: a larger transaction stops replication", limit, values[limit])})
+		found = append(found, Problem{coded.CodeCompressed, fmt.Sprintf("the binary log is compressed and %s is %s: a transaction larger than that limit stops replication", limit, values[limit])})
 	}
 	readers, err := fl.ExternalReaders(ctx, s.conn.read)
 	if len(readers) > 0 {

@@ -15,9 +15,9 @@ import (
 const (
 	// dumpServerID is the server_id that Dump presents to the server.
 	dumpServerID = 1<<32 - 2
-	// dumpHeartbeat is the heartbeat interval of an idle dump.
+	// dumpHeartbeat is how often the server sends a heartbeat on an idle binary log stream.
 	dumpHeartbeat = time.Second
-	// dumpReadTimeout ends a dump that receives nothing.
+	// dumpReadTimeout is how long a binary log stream may be silent before it is closed.
 	dumpReadTimeout = 30 * time.Second
 )
 
@@ -25,18 +25,18 @@ const (
 func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
-		return executed, purged, fmt.Errorf("history: %w", err)
+		return executed, purged, fmt.Errorf("read gtid_executed and gtid_purged: %w", err)
 	}
 	return fl.History(ctx, s.conn.read)
 }
 
-// Dump streams the binary logs, except the transactions in have, like an asynchronous replica. It
-// calls each for every event, in one goroutine, until ctx ends or an error occurs. The server waits
-// for a slow callback, up to net_write_timeout. The connection uses the agent's account, so killing
-// that account's sessions ends the dump.
+// Dump streams the binary logs like an asynchronous replica, skipping the transactions in the set
+// have. It passes every event to the callback, in one goroutine, until ctx ends or an error occurs. The
+// server waits for a slow callback, up to net_write_timeout. The connection uses the agent's account,
+// so killing that account's sessions ends the stream.
 func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	inner, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the connection
+	defer cancel() // closes the connection to mysqld
 	stream, err := s.subscribe(inner, dumpServerID, have)
 	for events := binlog.NewDecoder(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {
@@ -50,10 +50,10 @@ func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.E
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return fmt.Errorf("dump: %w", err)
+	return fmt.Errorf("stream the binary log: %w", err)
 }
 
-// subscribe requests the binary logs, except have, on a connection that is closed when ctx ends.
+// subscribe opens a binary log stream that skips the transactions in the set have, and closes it when ctx ends.
 func (s *binaryLogs) subscribe(ctx context.Context, serverID uint32, have gtid.Set) (*binlog.Stream, error) {
 	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
 	if err == nil {

@@ -21,7 +21,7 @@ import (
 	"ha/mysqlctl/osuser"
 )
 
-// ErrLogLocation means that a log cannot use its location. The wrapping error explains the fix.
+// ErrLogLocation means that the path of a binary or relay log cannot be used. The wrapping error says how to fix that.
 var ErrLogLocation = errors.New("cannot be used")
 
 // logLocation locates a binary or relay log, whose files are Base.000001 and so on. Paths inside the
@@ -29,14 +29,14 @@ var ErrLogLocation = errors.New("cannot be used")
 type logLocation struct {
 	Base  string `json:"base"`
 	Index string `json:"index"`
-	Take  string `json:"take,omitempty"` // takesLog or beginsLog; empty once claimed
+	Take  string `json:"take,omitempty"` // what the next start does with a log already at this path: takesLog or beginsLog; empty afterwards
 	bad   error  // the configured name is invalid
 }
 
 // outside reports whether the log is outside the data directory.
 func (p logLocation) outside() bool { return filepath.IsAbs(p.Base) || filepath.IsAbs(p.Index) }
 
-// owner is stored next to an index outside the data directory, and names the data that own the log.
+// owner identifies the data directory that an external log belongs to. It is stored next to the log's index file.
 type owner struct {
 	ID  string `json:"id"`
 	Dir string `json:"dir"`
@@ -86,11 +86,11 @@ func hostName() string {
 }
 
 func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
-	base := strings.TrimSuffix(name, filepath.Ext(name)) // as mysqld does
+	base := strings.TrimSuffix(name, filepath.Ext(name)) // mysqld also drops the extension of a log name
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
 		p.bad = fmt.Errorf("%s=%s %w: it is a directory; add a file name prefix", option, name, ErrLogLocation)
-	case strings.Contains(last, "."): // mysqld would treat it as the name of a single file
+	case strings.Contains(last, "."): // mysqld would write a single file of this name and never rotate it
 		p.bad = fmt.Errorf("%s=%s %w: MySQL cannot rotate a log with two dots in its name; remove one", option, name, ErrLogLocation)
 	}
 	index = cmp.Or(index, base)
@@ -111,7 +111,8 @@ func (s *dataFiles) relative(path string) string {
 	return filepath.Clean(path)
 }
 
-// ownerOf returns the recorded owner of the log at p. A log in the data directory has none.
+// ownerOf returns the data directory that the log at p is recorded as belonging to. Only logs outside
+// the data directory have such a record.
 func (s *dataFiles) ownerOf(p logLocation) (o owner) {
 	if !p.outside() {
 		return o
@@ -122,8 +123,8 @@ func (s *dataFiles) ownerOf(p logLocation) (o owner) {
 	return o
 }
 
-// ownerIsElsewhere reports whether the data that own a log are still in the other directory where
-// they were last started.
+// ownerIsElsewhere reports whether a log's recorded owner is a different data directory that still
+// exists and still has the recorded ID.
 func (s *dataFiles) ownerIsElsewhere(o owner) bool {
 	if o.ID == "" || filepath.Clean(o.Dir) == filepath.Clean(s.cfg.DataDir) {
 		return false
@@ -132,7 +133,8 @@ func (s *dataFiles) ownerIsElsewhere(o owner) bool {
 	return err == nil && known && w.ID == o.ID
 }
 
-// indexOf returns the path of the log index of the data with this ID, which may be quarantined.
+// indexOf returns the path of the log index that belongs to the data directory with this ID. The
+// index may have been renamed by quarantineIndex.
 func (s *dataFiles) indexOf(p logLocation, id string) string {
 	index := s.inDir(p.Index)
 	if !p.outside() || s.ownerOf(p).ID == id {
@@ -157,8 +159,8 @@ func lastWritten(files []string, err error) (at time.Time) {
 	return at
 }
 
-// claim assigns the log location p, outside the data directory, to the data with this ID. It
-// quarantines the index of other data and restores a quarantined index of these data.
+// claim makes the data directory with this ID the owner of the external log at p. It renames an index
+// that belongs to another data directory, and restores this directory's index if that was renamed earlier.
 func (s *dataFiles) claim(p logLocation, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
@@ -170,13 +172,13 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 	switch {
 	case now.ID == id:
 	case s.ownerIsElsewhere(now):
-		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogLocation, now.Dir)
+		return fmt.Errorf("%w: the log belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogLocation, now.Dir)
 	case p.Take == takesLog && now.ID != "":
-		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
+		return fmt.Errorf("%w: the log was written for other data in %s. If it does belong to the current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
 	case p.Take == "" && !fsutil.Exists(quarantinedIndex(index, id)):
-		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
+		return fmt.Errorf("%w: the log is missing. Mount its disk or restore its files; if they are lost, run rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && fsutil.Exists(index):
-		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogLocation, index)
+		return fmt.Errorf("%w: a log with an unknown owner already exists at that path. If another mysqld writes it, give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogLocation, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
 			return err
@@ -196,13 +198,13 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 		return nil
 	}
 	if fsutil.Exists(index) {
-		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogLocation, index, aside)
+		return fmt.Errorf("%w: the log has two index files, %s and %s; move one of them away", ErrLogLocation, index, aside)
 	}
 	return errors.Join(os.Rename(aside, index), fsutil.SyncDir(filepath.Dir(index)))
 }
 
-// quarantineIndex renames the index of the data with this ID. It also clears the index's crash
-// recovery files, which the next mysqld would take for its own.
+// quarantineIndex renames the log index of the data directory with this ID, so that mysqld no longer
+// finds it. It also clears the index's crash recovery files, which the next mysqld would otherwise use.
 func (s *dataFiles) quarantineIndex(index, id string) error {
 	safe := index + "_crash_safe"
 	if fsutil.Exists(safe) {
@@ -224,12 +226,12 @@ func (s *dataFiles) quarantineIndex(index, id string) error {
 		if fsutil.Exists(to) {
 			return nil
 		}
-		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // no files yet; without an index the log would count as missing
+		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // the log has no files yet; write an empty index so that it is not reported as missing
 	}
 	if fsutil.Exists(to) {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogLocation, to)
 	}
-	s.log.Info("renamed the log index of other data", "index", index, "now", to)
+	s.log.Info("renamed a log index file that belongs to another data directory", "index", index, "now", to)
 	return errors.Join(os.Rename(index, to), fsutil.SyncDir(filepath.Dir(index)))
 }
 

@@ -12,26 +12,26 @@ import (
 	"ha/internal/platform"
 )
 
-// BinlogMark identifies one binary log file. RESET BINARY LOGS AND GTIDS makes another file
-// under the same name.
+// BinlogMark identifies one binary log file by more than its name, because RESET BINARY LOGS AND GTIDS
+// creates a new file with the same name.
 type BinlogMark struct {
 	Path string `json:"path"`
-	// Created differs between two files that were created in different seconds.
+	// Created is an opaque form of the file's creation time, with a resolution of one second.
 	Created string `json:"created"`
 	Size    int64  `json:"size"`
 }
 
-// BinlogFate is what has become of a marked file.
+// BinlogFate says whether a binary log file still exists, was removed or was replaced.
 type BinlogFate int
 
 // Values of BinlogFate.
 const (
 	BinlogKept     BinlogFate = iota
-	BinlogRemoved             // from the index and the disk, by a purge or a reset
-	BinlogReplaced            // another file has its name
+	BinlogRemoved             // a purge or a reset removed the file from the index and the disk
+	BinlogReplaced            // a different file now has the same name
 )
 
-// BinlogSpan returns the path of the oldest binary log, and a mark of the newest. It runs no SQL.
+// BinlogSpan returns the path of the oldest binary log file and the identity of the newest. It runs no SQL.
 func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) {
 	files, err := s.files.binlogFiles()
 	if err != nil {
@@ -44,8 +44,8 @@ func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) 
 	return files[0], newest, err
 }
 
-// FateOf returns what has become of a marked file. A file that was deleted by hand is still in
-// the index and counts as kept. It runs no SQL.
+// FateOf reports whether the given binary log file was kept, removed or replaced. A file that was
+// deleted by hand is still in the index and counts as kept. It runs no SQL.
 func (s *binaryLogs) FateOf(mark BinlogMark) (BinlogFate, error) {
 	now, err := markBinlog(mark.Path)
 	switch {

@@ -62,7 +62,7 @@ func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, err
 	return found, nil
 }
 
-// maxGaps is the number of GTIDs that one call of FillGaps commits.
+// maxGaps is the largest number of empty transactions that one call of FillGaps commits.
 const maxGaps = 100
 
 // FillGaps commits an empty transaction for each of the first maxGaps GTIDs in set, which must be
@@ -79,12 +79,13 @@ func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 		err = fl.CommitEmpty(ctx, s.conn.commit, gaps)
 	}
 	if err != nil {
-		return fmt.Errorf("fill gaps: %w", err)
+		return fmt.Errorf("commit empty transactions for missing GTIDs: %w", err)
 	}
 	return nil
 }
 
-// noOpServerID differs from the archive's: a server ends the older of two dumps with one id.
+// noOpServerID is the server_id that dumpNoOps connects with. It differs from dumpServerID, because
+// mysqld closes the older of two binary log streams that use the same server_id.
 const noOpServerID = dumpServerID - 7
 
 var errAllSeen = errors.New("all transactions were seen")
@@ -98,11 +99,11 @@ func (s *binaryLogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Se
 		return noOps, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the connection
+	defer cancel() // closes the connection to mysqld
 	stream, err := s.subscribe(ctx, noOpServerID, executed.Minus(left))
 	events, unseen := binlog.NewDecoder(), left.Count()
-	var begun *binlog.TxHeader // the transaction whose second event is next
-	var rest int64             // its length after the GTID event
+	var begun *binlog.TxHeader // the transaction whose GTID event was just read
+	var rest int64             // the number of bytes in that transaction after its GTID event
 	each := func(p binlog.Piece) error {
 		sent, ours, err := events.Read(p)
 		switch {

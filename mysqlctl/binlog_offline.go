@@ -16,25 +16,25 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// baseFile stores the executed set at the last start. The binary log alone is not enough:
+// baseFile stores gtid_executed as it was when mysqld last started. The binary log alone is not enough:
 // transactions that came from a clone or SET gtid_purged are neither in the server's binary logs
 // nor in their Previous_gtids.
 const baseFile = ".ha_gtid_base"
 
-// base is the content of baseFile. Data is the dataMark: a restore into the same directory leaves
-// hidden files behind and must not inherit them.
+// base is the content of baseFile. Data identifies the data files that the GTID set describes, because
+// restoring a backup into the same directory leaves the old baseFile in place.
 type base struct {
 	Data     string   `json:"data"`
 	Executed gtid.Set `json:"executed"`
 }
 
-// dataMark identifies one incarnation of the data directory by its system tablespace, which is
-// created once and never replaced.
+// dataMark returns the file ID of the system tablespace. That file is created once and never replaced,
+// so the ID changes only when the data directory is reinitialized, restored or copied.
 func (s *dataFiles) dataMark() (string, error) {
 	return platform.FileID(filepath.Join(s.cfg.DataDir, "ibdata1"))
 }
 
-// saveBase writes the executed set of the server that has just been started.
+// saveBase writes the gtid_executed of a server that has just started to baseFile.
 func (s *binaryLogs) saveBase(ctx context.Context) error {
 	pos, err := s.replica.Position(ctx)
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 	}
 	if err := datadir.WriteDurably(name, text); err != nil {
 		// A full disk must not prevent the start. Without the file, OfflinePosition returns an error.
-		s.log.Warn("executed set not saved", "err", err)
+		s.log.Warn("cannot save gtid_executed to a file, so ha cannot read it while mysqld is stopped", "err", err)
 		_ = os.Remove(name)
 	}
 	return nil
@@ -89,19 +89,19 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 // encrypted or damaged or the last start is unknown; only starting the server gives the answer then.
 func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
-		return gtid.Set{}, fmt.Errorf("offline position: %w", ErrRunning)
+		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", ErrRunning)
 	}
 	set, err := s.readBase()
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("offline position: %w", err)
+		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", err)
 	}
 	files, err := s.binlogFiles()
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("offline position: %w", err)
+		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", err)
 	}
 	found, err := binlog.LastSet(files)
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("offline position: %w", err)
+		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", err)
 	}
 	return set.Union(found), nil
 }
@@ -110,11 +110,11 @@ func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 // received since its channel was created.
 func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
-		return gtid.Set{}, fmt.Errorf("offline received: %w", ErrRunning)
+		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", ErrRunning)
 	}
 	w, err := s.currentSettings()
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("offline received: %w", err)
+		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
 	}
 	files, err := s.logFiles(s.indexOf(w.Relay, w.ID))
 	if errors.Is(err, os.ErrNotExist) {
@@ -125,7 +125,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	}
 	set, err := binlog.LastSet(files)
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("offline received: %w", err)
+		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
 	}
 	return set, nil
 }

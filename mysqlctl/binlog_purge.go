@@ -19,7 +19,7 @@ import (
 type Binlog struct {
 	Name   string // without a directory
 	Size   int64
-	Closed time.Time // when it was last written to
+	Closed time.Time // when the file was last written to
 }
 
 // Binlogs lists the binary logs, oldest first; the last is the active one. It runs no SQL, because
@@ -75,7 +75,7 @@ func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, e
 	}
 	set, found, err := fl.PreviousGTIDs(ctx, s.conn.read, name)
 	if err == nil && !found {
-		err = fmt.Errorf("%w: it has no Previous_gtids", binlog.ErrUnreadable)
+		err = fmt.Errorf("%w: the file has no Previous_gtids event", binlog.ErrUnreadable)
 	}
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("binary log %s: %w", name, err)
@@ -108,8 +108,8 @@ func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err 
 	return r.After, nil
 }
 
-// PurgeTo removes the binary logs before name, stopping at the first that a replica is reading.
-// It is harmless if it takes effect late.
+// PurgeTo removes the binary logs older than the named one, but stops at the first log that a replica
+// is reading. The statement does no harm if it finishes after ctx has ended.
 func (s *binaryLogs) PurgeTo(ctx context.Context, name string) error {
 	return s.conn.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
 }

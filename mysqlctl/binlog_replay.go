@@ -23,14 +23,14 @@ type Replayed struct {
 	Files   int       // number of logs to replay
 	Reached bool      // the stop point was found
 	Last    time.Time // when the last wanted transaction was committed
-	Torn    string    // the last log, if it ends in a partial transaction, which is skipped
+	Torn    string    // the name of the last log if it ends in a partial transaction; that transaction is skipped
 }
 
-// PrepareReplay copies binary logs, in order and packed or not, into the data directory of a stopped
-// server as relay logs. The server's own applier then handles formats, compression and parallelism,
-// and skips what is in have, its executed set. Transactions past until and logs that have covers are
-// not copied. It returns ErrGap if the logs do not continue have or each other, ErrPastTarget if have is
-// past until, and ErrUnreadable if a log is damaged.
+// PrepareReplay copies binary logs, which may be compressed, into the data directory of a stopped server
+// as relay logs, so that the server's own applier can replay them. The parameter have is the server's
+// executed GTID set. Logs that hold only executed transactions, and transactions after the stop point
+// until, are left out. It returns ErrGap if transactions are missing before or between the logs,
+// ErrPastTarget if the server is already past the stop point, and ErrUnreadable if a log is damaged.
 func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
@@ -74,9 +74,9 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 	return r, s.cfg.chown(name)
 }
 
-// Replay applies the logs that PrepareReplay copied before this server started, and returns when
-// want is executed. It calls progress with the number of remaining transactions. It returns ErrApplier
-// if a transaction fails or the applier is idle for stall. A single transaction may take hours.
+// Replay applies the logs that PrepareReplay copied before this server started, until the GTID set want
+// is executed. It calls progress with the number of remaining transactions. It returns ErrApplier if a
+// transaction fails or the applier is idle for longer than stall. A single transaction may take hours.
 func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -105,7 +105,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
-			return fmt.Errorf("replay: %w: nothing to do for %s; not executed: %s", ErrApplier, stall, want.Minus(st.Executed))
+			return fmt.Errorf("replay: %w: the thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Minus(st.Executed))
 		}
 		if st.Executed.Contains(want) {
 			break

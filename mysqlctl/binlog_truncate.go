@@ -21,32 +21,32 @@ import (
 )
 
 const (
-	cutPrefix = ".ha_cut." // prefix of saved tails; mysqld never takes such a file for a log
-	cutCopies = 2          // number of saved tails to keep
+	cutPrefix = ".ha_cut." // name prefix of the files that keep truncated transactions; mysqld ignores these files
+	cutCopies = 2          // how many files with truncated transactions are kept
 )
 
-// Truncation describes what TruncateBinlog removed, which is nothing if Removed is empty.
+// Truncation describes what TruncateBinlog removed from a binary log. An empty Removed means no change.
 type Truncation struct {
 	Removed      gtid.Set `json:"removed"`
 	Transactions int      `json:"transactions"`
-	// Torn means that a partial transaction followed them and was removed too.
+	// Torn reports whether a partly written transaction at the end of the file was removed too.
 	Torn  bool   `json:"torn"`
 	File  string `json:"file"`  // the binary log
 	Bytes int64  `json:"bytes"` // bytes removed
-	// Copy is a binary log next to File that holds File's header and the removed bytes. mysqlbinlog
-	// reads it, and appending it without the header restores File. The newest two copies are kept.
+	// Copy is the path of a file that holds the truncated log's header and the removed bytes. mysqlbinlog
+	// can read it, and appending it without the header restores the log. The two newest such files are kept.
 	Copy string `json:"copy"`
 }
 
 // TruncateBinlog removes the transactions that are not in keep from the end of the last binary log
 // before mysqld starts. Recovery then rolls them back, because it commits only what is in the log.
 // The server gets a new server_uuid, since it would reuse the removed GTIDs for other content. keep
-// is the current executed set of the settled primary. The caller must know that no client received
+// is the current executed set of the new primary, once its promotion is complete. The caller must know that no client received
 // OK for the removed transactions; no file records that.
 //
-// If keep contains everything, nothing is removed. ErrNoTruncation means that truncating would not,
-// or not provably, undo what keep lacks; nothing was changed, and a start shows the divergence in the
-// executed set. It returns ErrRunning while mysqld runs. After any other error it may be retried.
+// If keep contains all of the server's transactions, nothing is removed. ErrNoTruncation means that
+// truncating might not undo the extra transactions; nothing was changed, and they appear in gtid_executed
+// after a start. It returns ErrRunning while mysqld runs. After any other error it may be retried.
 //
 // It truncates only if all of these hold:
 //   - The last log was never closed or recovered: its "in use" flag is set and it has no Rotate or
@@ -55,7 +55,7 @@ type Truncation struct {
 //     earlier files, which Previous_gtids describes, are committed. keep must also contain the executed
 //     set at the last start (see OfflinePosition): it adds what came from a clone or gtid_purged, and
 //     is committed even where it appears in the last log.
-//   - keep lacks every transaction after the first that it lacks.
+//   - After the first transaction that is not in keep, no later transaction is in keep.
 //   - mysqld rolls back each of them: it ends in an XID event or XA PREPARE, is logged with an XID
 //     (atomic DDL), or is an XA COMMIT, which leaves the transaction prepared. A compressed one is
 //     unpacked to check. A transaction with nothing to roll back also qualifies: it changes no row
@@ -70,7 +70,7 @@ type Truncation struct {
 // then the UUID is removed (a new UUID with an intact log is merely a diverged server), and only then
 // is the log truncated. The time depends on the size of the last log, not of the data.
 func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation, error) {
-	for !s.starting.TryLock() { // no Start meanwhile
+	for !s.starting.TryLock() { // keeps Start from running during the truncation
 		if !wait.Sleep(ctx, time.Millisecond) {
 			return Truncation{}, fmt.Errorf("truncate binary log: %w", ctx.Err())
 		}
@@ -88,14 +88,14 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 		return Truncation{}, ErrRunning
 	}
 	if keep.IsEmpty() {
-		return Truncation{}, fmt.Errorf("%w: the set to keep is empty", ErrNoTruncation)
+		return Truncation{}, fmt.Errorf("%w: the GTID set to keep is empty", ErrNoTruncation)
 	}
 	base, err := s.files.readBase()
 	if err != nil {
 		return Truncation{}, refuseUnreadable(err)
 	}
 	if lacking := base.Minus(keep); !lacking.IsEmpty() {
-		return Truncation{}, fmt.Errorf("%w: when ha last started the server it had executed %s already", ErrNoTruncation, lacking)
+		return Truncation{}, fmt.Errorf("%w: the server had already committed %s when ha last started it", ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 	inMemory := func(schema, table string) bool {
 		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
 	}
-	// A file that was just created has no Previous_gtids yet. The closed file before it decides then.
+	// A log file that was just created has no Previous_gtids event yet, so the previous file is read instead.
 	for i := len(files) - 1; i >= 0; i-- {
 		t, err := binlog.ReadTail(ctx, files[i], keep, inMemory)
 		switch {
@@ -123,7 +123,7 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 		case t.Refused != nil:
 			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(files[i]), t.Refused, t.Lacking)
 		case i < len(files)-1:
-			return Truncation{}, fmt.Errorf("%w: %s, which is not the last, has %s", ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
+			return Truncation{}, fmt.Errorf("%w: %s contains %s, but only the last binary log can be truncated", ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
 		}
 		return s.truncate(files[i], t)
 	}
@@ -145,13 +145,14 @@ func (s *dataFiles) dataLocked() bool {
 	if err != nil {
 		return false
 	}
-	defer f.Close() // closing drops this process's locks on the file, but it holds none
+	defer f.Close() // closing a file releases this process's locks on it, which is harmless because the agent holds none
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
 	return err == nil && lock.Type != unix.F_UNLCK
 }
 
-// truncate saves the tail, removes the UUID and truncates the log, making each step durable in turn.
+// truncate saves the bytes to be removed, deletes auto.cnf so that the server gets a new server_uuid,
+// and truncates the log. Each step is synced to disk before the next.
 func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -183,7 +184,7 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	return cut, nil
 }
 
-// saveTail writes the header and the tail of a binary log to a separate file.
+// saveTail copies a binary log's header and the bytes that will be truncated to a separate file.
 func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
 	part := aside + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -207,7 +208,7 @@ func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
 	return fsutil.SyncDir(filepath.Dir(aside))
 }
 
-// pruneCopies removes all but the newest saved tails, and always keeps last.
+// pruneCopies deletes old files of truncated transactions. It keeps cutCopies files, including the file last.
 func pruneCopies(last string) {
 	names, err := filepath.Glob(filepath.Join(filepath.Dir(last), cutPrefix+"*"))
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// connected returns the pool of the running server.
+// connected returns the connection pool of the running server, or ErrNotRunning.
 func (s *connections) connected() (*conn.Pool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,7 +32,7 @@ func (s *connections) flavor() (flavor.Flavor, error) {
 	return s.info.Flavor, nil
 }
 
-// lastInfo returns what was read from the server at the last connect.
+// lastInfo returns the server's version, UUID and flavor as they were read when the agent last connected.
 func (s *connections) lastInfo() flavor.Info {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,12 +67,12 @@ func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, quer
 	}
 }
 
-// readOne reads the first row into dest; sql.ErrNoRows if there is none.
+// readOne scans the first row of a query into dest. It returns sql.ErrNoRows if there is no row.
 func (s *connections) readOne(ctx context.Context, dest []any, query string, args ...any) error {
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 
-// textRows returns all rows of a query; NULL is "\x00".
+// textRows returns all rows of a query as strings, with "\x00" in place of NULL.
 func (s *connections) textRows(ctx context.Context, query string) ([][]string, error) {
 	return flavor.Querier(s.read).Text(ctx, query)
 }
@@ -123,14 +123,14 @@ func (s *connections) connect(ctx context.Context) error {
 		old.Close()
 	}
 	proc.WatchThreads()
-	_ = os.Remove(initFileOf(s.cfg.Socket)) // left by a Start that returned early
+	_ = os.Remove(initFileOf(s.cfg.Socket)) // the init file is still there if Start returned before mysqld was ready
 	s.emergency.reset(p)
 	err = s.emergency.do(ctx, func(*conn.Session) error { return nil })
 	if err == nil {
 		err = errors.Join(p.Warm(ctx, conn.ReadySessions), p.WarmTrackers(ctx, maxBarriers))
 	}
-	if conn.Exhausted(err) { // replenishSessions opens the rest later
-		s.log.Warn("max_connections or max_user_connections leaves too few sessions for the agent: raise it", "err", err)
+	if conn.Exhausted(err) { // replenishSessions opens the missing sessions later
+		s.log.Warn("max_connections or max_user_connections leaves too few sessions for the agent: raise the limit", "err", err)
 		return nil
 	}
 	return err
@@ -158,7 +158,7 @@ func (s *connections) Close() error {
 	return nil
 }
 
-// lockedOut reports whether a statement failed with err because the agent's account is refused.
+// lockedOut reports whether err means that mysqld refuses logins with the agent's account.
 func (s *connections) lockedOut(ctx context.Context, err error) bool {
 	if errors.Is(err, ErrNotRunning) { // the agent has never connected
 		err = s.connect(ctx)
@@ -166,8 +166,8 @@ func (s *connections) lockedOut(ctx context.Context, err error) bool {
 	return conn.AccountRefused(err)
 }
 
-// TryLogin opens and closes one session. The sessions that are open keep working when the account is
-// dropped or locked, so nothing else shows it before a new one is needed.
+// TryLogin tests the agent's account by opening and closing a session. Existing sessions keep working
+// when the account is dropped or locked, so only a new login reveals such a change.
 func (s *connections) TryLogin(ctx context.Context) error {
 	p, err := s.connected()
 	if err != nil {

@@ -38,7 +38,7 @@ func (s *connections) exec(ctx context.Context, query string, args ...any) error
 	return err
 }
 
-// uninterruptedTimeout limits a statement of execUninterrupted. Changing a channel takes 10 to 30 ms,
+// uninterruptedTimeout is the timeout of execUninterrupted. Changing a channel takes 10 to 30 ms,
 // and disabling semi-sync takes a second.
 const uninterruptedTimeout = 5 * time.Second
 
@@ -83,7 +83,7 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 	}
 	abandoned := <-gone
 	switch {
-	case err == nil: // it finished before the KILL
+	case err == nil: // the statement finished before the KILL arrived
 		return false, nil
 	case abandoned != nil:
 		s.pending.add(c.Pool.Proc, c.ID, query)
@@ -103,8 +103,8 @@ func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 	return s.killSession(c.ID, grace)
 }
 
-// commit runs a statement that may wait for an acknowledgement, cannot be killed while it does, and
-// is harmless if it takes effect late. It returns at the deadline.
+// commit runs a statement that may wait for a semi-sync acknowledgement. KILL cannot end that wait, so
+// commit returns at ctx's deadline and leaves the statement running. It must be harmless if it finishes late.
 func (s *connections) commit(ctx context.Context, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
@@ -128,18 +128,18 @@ type emergency struct {
 	pool *conn.Pool
 }
 
-// reset closes the connection. The next one is opened from p.
+// reset closes the connection reserved for KILL. The next such connection is opened from pool p.
 func (e *emergency) reset(p *conn.Pool) {
 	e.mu.Lock()
 	old := e.c
 	e.c, e.pool = nil, p
 	e.mu.Unlock()
 	if old != nil {
-		go old.Close() // may be in use on a frozen server
+		go old.Close() // Close can block if the connection is in use and the server is frozen
 	}
 }
 
-// get returns the open connection, or opens one.
+// get returns the connection reserved for KILL, and reopens it if necessary.
 func (e *emergency) get(ctx context.Context) (*conn.Session, error) {
 	e.mu.Lock()
 	c, p := e.c, e.pool
@@ -162,7 +162,8 @@ func (e *emergency) get(ctx context.Context) (*conn.Session, error) {
 	return fresh, err
 }
 
-// do runs f on the connection, and drops the connection if f fails.
+// do runs f on the connection reserved for KILL. It closes the connection if f fails with anything
+// other than an error returned by the server.
 func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 	for !e.use.TryLock() {
 		if !wait.Sleep(ctx, time.Millisecond) {
@@ -186,8 +187,8 @@ func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 	return err
 }
 
-// killSession KILLs a connection and waits, for grace at most, until it is gone from
-// the server. With grace 0 it only sends the KILL.
+// killSession kills a session and waits up to the duration grace for it to disappear from the server.
+// If grace is 0, it sends the KILL and does not wait.
 func (s *connections) killSession(id uint64, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(grace, KillGrace))
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hangUp closes the TCP connections of sessions from outside the server. It returns the sessions that
-// remain: those on the Unix socket or with an ambiguous port, or all if the agent may not access
-// mysqld's file descriptors.
+// hangUp disconnects the given sessions without KILL, by closing mysqld's TCP sockets directly. It returns
+// the sessions that it could not disconnect: those that use the Unix socket or share a client port
+// number, or all of them if the agent may not access mysqld's file descriptors.
 func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
 	proc := s.proc.current.Load()
 	if proc == nil || !proc.HasPidfd() || s.cfg.Port == 0 || len(ids) == 0 {
@@ -34,7 +34,7 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 		return true
 	})
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		s.log.Warn("killing client sessions one by one: closing them at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
+		s.log.Warn("killing client sessions one by one, because closing all their sockets at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
 	} else if err != nil {
 		s.log.Debug("cannot close client connections", "err", err)
 	}

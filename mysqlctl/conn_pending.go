@@ -14,22 +14,22 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// Some statements ignore KILL: STOP REPLICA waits for a long transaction, and anything may wait for a
-// busy disk. Such a statement is abandoned, but may still take effect. The Server remembers it until
-// its session is gone, and whatever it could undo waits for that. Everything else goes on.
+// Some statements ignore KILL: STOP REPLICA waits for a long transaction, and any statement may wait for
+// a busy disk. The agent stops waiting for such a statement (abandons it), but it may still take effect.
+// Until its session is gone, operations that the statement could undo wait; all others proceed.
 
 const (
 	pendingPoll = 20 * time.Millisecond
-	// pendingReported is how long an abandoned statement runs before it is reported.
+	// pendingReported is how long a timed-out statement may keep running before it is reported as a problem.
 	pendingReported = 5 * time.Second
 )
 
-// pendingStatement is an abandoned statement whose session may still exist.
+// pendingStatement is a statement that timed out and may still be running in the server.
 type pendingStatement struct {
 	proc    *process.Process
 	session uint64
 	effect  flavor.Effect
-	summary string // its first words: the rest may hold a password
+	summary string // only the statement's first words, because the rest may contain a password
 	since   time.Time
 }
 
@@ -38,7 +38,7 @@ type pendingStatements struct {
 	list []pendingStatement
 }
 
-// add remembers a statement, unless it does no harm when it is late.
+// add records a timed-out statement, unless the statement would do no harm by finishing late.
 func (p *pendingStatements) add(proc *process.Process, session uint64, query string) {
 	e := flavor.EffectOf(query)
 	if e == 0 {
@@ -50,7 +50,8 @@ func (p *pendingStatements) add(proc *process.Process, session uint64, query str
 	p.list = append(p.list, pendingStatement{proc, session, e, strings.Join(words[:min(3, len(words))], " "), time.Now()})
 }
 
-// with returns the statements that have one of the effects, and forgets those of servers that have ended.
+// with returns the timed-out statements that have any of the effects in e. It also drops the
+// statements whose mysqld has exited.
 func (p *pendingStatements) with(e flavor.Effect) []pendingStatement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,8 +81,8 @@ func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool,
 	return exists, nil
 }
 
-// awaitPending waits until no abandoned statement with one of the effects is left. It returns
-// ErrPending if ctx ends first.
+// awaitPending waits until all timed-out statements that have any of the effects in e have finished.
+// It returns ErrPending if ctx ends first.
 func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 	for _, st := range s.pending.with(e) {
 		for first := true; ; first = false {
@@ -89,7 +90,7 @@ func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 			if !runs {
 				break
 			}
-			if err == nil && first && st.effect&flavor.StartsThread == 0 { // a frozen server did not get the first KILL
+			if err == nil && first && st.effect&flavor.StartsThread == 0 { // send KILL again, in case the server was frozen and missed the first one
 				_ = s.killSession(st.session, 0)
 			}
 			if err == nil && !wait.Sleep(ctx, pendingPoll) {
@@ -103,10 +104,10 @@ func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 	return nil
 }
 
-// HasAbandoned reports whether an abandoned statement may still be running. It runs no SQL.
+// HasAbandoned reports whether a statement that timed out may still be running. It runs no SQL.
 func (s *connections) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
 
-// StuckStatements reports the abandoned statements that have been running for a while.
+// StuckStatements returns a problem for each statement that still runs several seconds after it timed out.
 func (s *connections) StuckStatements(ctx context.Context) []Problem {
 	var found []Problem
 	for _, st := range s.pending.with(^flavor.Effect(0)) {

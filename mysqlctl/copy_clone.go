@@ -12,16 +12,16 @@ import (
 
 const (
 	clonePoll         = 200 * time.Millisecond
-	workStep          = 10 * time.Millisecond // minimum CPU time that counts as work; an idle thread needs hours for it
+	workStep          = 10 * time.Millisecond // the least CPU time that counts as progress of a clone; an idle thread takes hours to use this much
 	cloneQueryTimeout = 2 * time.Second       // timeout of each progress query
 	cloneGrace        = 5 * time.Second       // a clone whose donor is dead takes 2.6 s to end after a KILL
-	cloneStart        = 3 * time.Second       // longest delay before a clone that has just started is killed
+	cloneStart        = 3 * time.Second       // how long cancelling a clone waits for the first data before it kills the statement
 )
 
 // clonePacket is the minimum max_allowed_packet of a donor and a recipient.
 const clonePacket = 2 << 20
 
-// allowClonePackets raises max_allowed_packet where CLONE would refuse to work with it.
+// allowClonePackets raises max_allowed_packet if it is below the minimum that CLONE requires.
 func allowClonePackets(ctx context.Context, p *conn.Pool) error {
 	c, err := p.Get(ctx)
 	if err != nil {
@@ -45,8 +45,8 @@ type CloneProgress = flavor.CloneProgress
 // means unlimited. progress, if not nil, is called about every 200 ms.
 //
 // The caller must remove the files of an interrupted clone. If ctx ends, the statement is killed once
-// data has arrived or 3 s have passed. With a dead donor that takes up to 3 s more. A frozen donor
-// blocks it (ErrAbandoned), and with it every later clone on this server.
+// data has arrived or 3 s have passed. If the donor is dead, the kill takes up to 3 s more. If the donor
+// is frozen, the statement cannot be killed (ErrAbandoned) and blocks every later clone on this server.
 func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	return nil
 }
 
-// cloneFailures are the causes of a failed clone that may go away.
+// cloneFailures maps the classes of clone failure that may be temporary to this package's errors.
 var cloneFailures = map[flavor.Class]error{
 	flavor.AccessDenied:       ErrDenied,
 	flavor.PrivilegeMissing:   ErrDenied,

@@ -38,8 +38,8 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	return nil
 }
 
-// CopyOptions returns the options, as --name=value, that a server needs to start on a clone of this
-// one: mysqld refuses values other than those that the data were initialized with.
+// CopyOptions returns the options, as --name=value, that mysqld needs to start on a clone of this
+// server. They must have the values that the data directory was initialized with.
 func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 	names := []string{"lower_case_table_names", "innodb_page_size", "innodb_data_file_path"}
 	values := make([]string, len(names))
@@ -65,14 +65,14 @@ func (s *cloner) ForgetCluster(ctx context.Context) error {
 	}
 	users, err := fl.ReplicationAccounts(ctx, s.conn.read, flavor.AllAccounts)
 	if err != nil {
-		return fmt.Errorf("forget cluster: %w", err)
+		return fmt.Errorf("drop the ha schema and the replication accounts: %w", err)
 	}
 	statements := []string{"DROP DATABASE IF EXISTS ha"}
 	for _, user := range users {
 		statements = append(statements, "DROP USER IF EXISTS "+flavor.Quote(user)+"@'%'")
 	}
 	if err := s.conn.exec(ctx, fl.WriteOffline(statements)); err != nil {
-		return fmt.Errorf("forget cluster: %w", err)
+		return fmt.Errorf("drop the ha schema and the replication accounts: %w", err)
 	}
 	return nil
 }

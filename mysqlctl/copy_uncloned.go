@@ -56,7 +56,7 @@ func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 		}
 		text, err := os.ReadFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // dropped just now
+			continue // the table has just been dropped
 		}
 		if err != nil {
 			return err
@@ -72,18 +72,19 @@ func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 	return nil
 }
 
-// hasRows checks a table's data files. base, from the .sdi file, ends in a number that they lack.
+// hasRows reports whether a non-InnoDB table has a data file that is not empty. base is the path of the
+// table's .sdi file without the extension; it ends in a number that the data file names do not have.
 func hasRows(base string, t tableFile) (bool, error) {
 	ending, keeps := rowFiles[t.Object.Engine]
 	if !keeps {
-		// BLACKHOLE, MERGE and FEDERATED store no rows themselves. MEMORY tables are refilled at every
-		// start, also of a clone (see Refill).
+		// BLACKHOLE, MERGE and FEDERATED tables store no rows themselves. MEMORY tables are reloaded from
+		// the primary whenever a replica starts, so a clone gets their rows too (see Refill).
 		return false, nil
 	}
 	if i := strings.LastIndexByte(base, '_'); i > 0 {
 		base = base[:i]
 	}
-	names, err := filepath.Glob(globQuoted(base) + "*" + ending) // with partitions
+	names, err := filepath.Glob(globQuoted(base) + "*" + ending) // the wildcard matches the files of partitions
 	if err != nil {
 		return false, err
 	}

@@ -9,7 +9,8 @@ import (
 	"ha/mysqlctl/conn"
 )
 
-// Reader opens a session for comparing. What it reads does not depend on the server's settings.
+// Reader opens a session for comparing table data between servers. The values that it reads do not
+// depend on the server's settings.
 func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -29,7 +30,7 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	err = c.Conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
  WHERE PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')`).Scan(&may)
 	if err == nil && may == 0 {
-		err = fmt.Errorf("%w: mysqld was started by an older agent, and does not show its tables to this one: restart it (ha mysqld restart)", ErrUnsupported)
+		err = fmt.Errorf("%w: mysqld was started by an older agent, so the agent's account lacks the SELECT privilege: restart mysqld (ha mysqld restart)", ErrUnsupported)
 	}
 	if err != nil {
 		r.Close()
@@ -38,7 +39,7 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	return r, nil
 }
 
-// Reader opens another session for comparing. The account needs [ComparePrivileges].
+// Reader opens a new session on the external server for comparing table data. The account needs [ComparePrivileges].
 func (f *Foreign) Reader(ctx context.Context) (*compare.Reader, error) {
 	db := f.db
 	c, err := db.Conn(ctx)
@@ -54,7 +55,7 @@ func (f *Foreign) Reader(ctx context.Context) (*compare.Reader, error) {
 		defer close(killed)
 		ctx, cancel := context.WithTimeout(context.Background(), conn.ConnectTimeout)
 		defer cancel()
-		_, _ = db.ExecContext(ctx, fmt.Sprintf("KILL %d", id)) // it may have ended
+		_, _ = db.ExecContext(ctx, fmt.Sprintf("KILL %d", id)) // an error is ignored because the session may already have ended
 	})
 	return compare.NewReader(ctx, c, f.flavor, func() {
 		_ = c.Close()

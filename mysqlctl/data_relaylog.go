@@ -7,9 +7,9 @@ import (
 	"ha/mysqlctl/binlog"
 )
 
-// relayLogName returns the relay log name to use if my.cnf sets none: the existing one. MySQL's default
-// contains the host name. When that changes, as with each new container, mysqld starts new relay logs
-// and loses transactions that were acknowledged but not yet applied.
+// relayLogName returns the base name of the existing relay log, for use when my.cnf sets no name. MySQL's
+// default name contains the host name. When the host name changes, as with each new container, mysqld
+// starts new relay logs and loses transactions that were acknowledged but not yet applied.
 func (s *dataFiles) relayLogName() string {
 	found, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*relay-bin.index"))
 	switch {
@@ -27,7 +27,7 @@ func (s *dataFiles) relayLogName() string {
 func (s *dataFiles) repairRelayLog(index string) {
 	files, err := s.logFiles(s.inDir(index))
 	if err != nil || len(files) == 0 {
-		return // nothing was received yet
+		return // this server has no relay log yet
 	}
 	last := files[len(files)-1]
 	cut, err := binlog.TruncateTorn(last)

@@ -14,7 +14,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// ClusterID returns the cluster that the data belong to, "" if none.
+// ClusterID returns the cluster ID stored in the table ha.cluster, or "" if there is none.
 func (s *tableData) ClusterID(ctx context.Context) (string, error) {
 	var tables int
 	err := s.conn.readOne(ctx, []any{&tables}, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'cluster'")
@@ -56,7 +56,7 @@ func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
 			}
 		}
 	}
-	if tables == 0 { // before ha.barrier: see eventNotes.legacy
+	if tables == 0 { // create ha.event_state first: ha.barrier without it indicates an older release (see eventNotes.legacy)
 		for _, statement := range []string{"CREATE DATABASE IF NOT EXISTS ha", createEventState} {
 			if err := s.conn.commit(ctx, statement); err != nil {
 				return readOnly(err)
@@ -88,9 +88,9 @@ func readOnly(err error) error {
 	return err
 }
 
-// wholeTable exists in the ha schema if every row and account of the cluster came through the binary
-// log. Equal GTID sets then mean equal data, and replaying all logs gives a new server everything. It
-// is a table rather than a row so that it is visible without a server. Clones and replicas inherit it.
+// wholeTable names a table in the ha schema that exists only if every row and account was written
+// through the binary log. In that case equal GTID sets mean equal data, and replaying all logs rebuilds a
+// server completely. A table is used because its file can be seen while mysqld is stopped.
 const wholeTable = "whole"
 
 // UnloggedHistory reports whether the data belong to a cluster and may include rows that predate
@@ -104,8 +104,8 @@ func UnloggedHistory(dataDir string) bool {
 	return err != nil
 }
 
-// untouched reports whether the server is as initialized, apart from ha's own objects: no schema, no
-// account and no root password. Everything written from now on is in the binary log.
+// untouched reports whether the server is still freshly initialized: apart from ha's own objects it has
+// no schemas, no accounts and no root password. All its future data will then be in the binary log.
 func (s *tableData) untouched(ctx context.Context) bool {
 	names, err := datadir.Contents(s.cfg.DataDir)
 	if err != nil || slices.ContainsFunc(names, func(name string) bool {

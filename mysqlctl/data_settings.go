@@ -20,15 +20,15 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// settingsFile in the data directory stores the log locations and the server_id. The data keep them
-// once ha has started a server on them, even if my.cnf changes.
+// settingsFile is the file in the data directory that stores the log locations and the server_id. Once
+// ha has started mysqld on the directory, these settings stay in force even if my.cnf changes.
 const settingsFile = ".ha_settings"
 
 // ownSettings is the content of settingsFile.
 type ownSettings struct {
-	// ID identifies these data as the owner of logs outside the data directory.
+	// ID identifies this data directory as the owner of binary and relay logs that are stored outside it.
 	ID string `json:"id"`
-	// Data is the dataMark. If it no longer matches, the directory was copied.
+	// Data is the file ID of the system tablespace. If it no longer matches, the directory was copied.
 	Data     string      `json:"data"`
 	Binary   logLocation `json:"binary"`
 	Relay    logLocation `json:"relay"`
@@ -37,10 +37,10 @@ type ownSettings struct {
 	Open bool `json:"open,omitempty"`
 }
 
-// What the first start does with a log outside the data directory.
+// These values say what the first start does with a log that already exists outside the data directory.
 const (
 	takesLog  = "take"  // adopt the existing log, whose owner is not recorded yet
-	beginsLog = "begin" // quarantine the existing log, which belongs to other data
+	beginsLog = "begin" // start a new log, and rename the index of the existing log, which belongs to another data directory
 )
 
 // printDefaultsTimeout limits a run of mysqld --print-defaults.
@@ -49,9 +49,10 @@ const printDefaultsTimeout = 10 * time.Second
 // settings is the only place that decides the log locations and the server_id. It only reads the
 // disk. userOpts are the options from my.cnf and Options.
 //
-//   - Data that ha has run keep their settings. Releases before settingsFile used DATADIR/binlog.
-//   - Other data, including new data, follow my.cnf.
-//   - A directory that was copied from elsewhere has only the logs inside it.
+//   - A data directory that ha has run before keeps its settings. Releases without settingsFile used
+//     DATADIR/binlog.
+//   - Any other data directory, including a new one, uses the settings in my.cnf.
+//   - A directory that was copied from elsewhere keeps only the logs that are inside it.
 //   - An operator may move the logs: see currentBinaryLog.
 func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
 	wanted := s.wanted(userOpts)
@@ -68,7 +69,7 @@ func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
 		now, known = s.legacySettings(wanted)
 	}
 	if !known {
-		// A clone has no UUID yet, so any log at its log locations belongs to other data.
+		// A fresh clone has no server_uuid yet, so any log at the configured paths was written by another server.
 		take := takesLog
 		if uuid, err := s.ServerUUIDOnDisk(); err != nil || uuid == "" {
 			take = beginsLog
@@ -113,7 +114,8 @@ func (s *dataFiles) wanted(userOpts map[string]string) ownSettings {
 	return w
 }
 
-// legacySettings returns the settings of data that a release without settingsFile has run.
+// legacySettings returns the log locations and server_id of a data directory that was last run by a
+// release of ha that did not write settingsFile.
 func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
@@ -139,8 +141,8 @@ func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	return ownSettings{}, false
 }
 
-// currentBinaryLog locates the binary log of data that were not copied. It stays at now, unless an
-// operator has moved it to the configured location or has run mysqld on these data without ha.
+// currentBinaryLog returns the location of the binary log. That is the recorded location (now), unless
+// an operator has moved the log to the configured location (wanted) or has run mysqld there without ha.
 func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLocation {
 	if now.Index == wanted.Index || wanted.bad != nil || !fsutil.Exists(s.inDir(wanted.Index)) {
 		return now
@@ -158,7 +160,7 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 		return now
 	}
 	there, err := binlog.LastSet(files)
-	if err != nil { // for example, it is encrypted
+	if err != nil { // the log cannot be read, for example because it is encrypted
 		return now
 	}
 	base, _ := s.readBase()
@@ -166,8 +168,8 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 		wanted.Take = takesLog
 		return wanted
 	}
-	// Only these data generate GTIDs with their UUID. Any that ha's logs lack were generated without
-	// ha, and the start has to recover them.
+	// Only this server generates GTIDs with its UUID. If the log at the configured location has such GTIDs
+	// and the recorded log does not, mysqld ran without ha, and the next start must recover from that log.
 	uuid, err := s.ServerUUIDOnDisk()
 	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
@@ -209,8 +211,8 @@ func (s *dataFiles) currentSettings() (ownSettings, error) {
 	return w, err
 }
 
-// ServerID returns the server_id of the running server, or the one that a start would use. kept
-// reports whether the data already had it.
+// ServerID returns the server_id of the running server, or the one that a start would use. The result
+// kept reports whether this ID is already recorded in the data directory.
 func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	w, err := s.currentSettings()
 	if err != nil {
@@ -223,8 +225,8 @@ func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	return w.ServerID, known && !now.Open && now.ServerID == w.ServerID, err
 }
 
-// commitSettings stores the settings and claims the logs before a start. It can be repeated after an
-// interruption at any point.
+// commitSettings stores the settings before a start, and records this data directory as the owner of
+// its external logs. It can be repeated after an interruption at any point.
 func (s *dataFiles) commitSettings(w ownSettings) error {
 	if err := cmp.Or(w.Binary.bad, w.Relay.bad); err != nil {
 		return err
@@ -255,8 +257,8 @@ func (s *dataFiles) commitSettings(w ownSettings) error {
 	return nil
 }
 
-// beginSettings writes the settings of a newly initialized server. Existing logs at its log
-// locations belong to other data.
+// beginSettings writes the settings file of a newly initialized server. Any logs that already exist at
+// the configured paths are treated as another server's.
 func (s *dataFiles) beginSettings(ctx context.Context) error {
 	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
@@ -287,7 +289,8 @@ func readSettings(dir string) (w ownSettings, known bool, err error) {
 	return w, true, nil
 }
 
-// writeSettings succeeds on a full disk if nothing has changed or the logs are in the data directory.
+// writeSettings writes settingsFile in dir if its content has changed. If all logs are inside the data
+// directory, a failed write is only logged, so that mysqld can start on a full disk.
 func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 	text, err := json.Marshal(w)
 	if err != nil {
@@ -306,13 +309,13 @@ func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 
 func newSettingsID() string {
 	b := make([]byte, 8)
-	_, _ = rand.Read(b) // it does not fail
+	_, _ = rand.Read(b) // crypto/rand.Read never fails
 	return hex.EncodeToString(b)
 }
 
-// PassLogLocations passes the log locations to a clone that is about to replace the data. The old logs still
-// belong to the old data: they are quarantined when the clone starts, and restored if the old data
-// start again. mysqld must be stopped.
+// PassLogLocations records this server's log locations in a clone that is about to replace its data
+// directory. The existing logs still belong to the old directory: their indexes are renamed when the
+// clone starts, and restored if the old directory is started again. mysqld must be stopped.
 func (s *dataFiles) PassLogLocations(to string) error {
 	s.persistReadOnly(to)
 	now := s.removedSettings.Load() // set if the data were removed before the clone was made
@@ -329,7 +332,7 @@ func (s *dataFiles) PassLogLocations(to string) error {
 		now = &w
 	}
 	if now == nil {
-		return nil // there were no data
+		return nil // there was no previous data directory, so there are no locations to pass on
 	}
 	w := *now
 	other := New(Config{DataDir: to}, s.log)
@@ -344,9 +347,9 @@ func (s *dataFiles) PassLogLocations(to string) error {
 	return s.cfg.chown(filepath.Join(to, settingsFile))
 }
 
-// DropLogs removes the outside logs, as listed in their indexes, of a data directory that is about to
-// be removed. pause, if not nil, is called between files. If it returns false, DropLogs stops and can
-// be called again.
+// DropLogs removes the binary and relay logs that are stored outside dir, a data directory that is about
+// to be removed. If pause is not nil, it is called between files. If it returns false, DropLogs stops
+// and can be called again later.
 func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {
 		if w, err := s.currentSettings(); err == nil {
@@ -369,7 +372,7 @@ func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err erro
 	return true, nil
 }
 
-// Initialized reports whether the data directory holds a server.
+// Initialized reports whether the data directory contains MySQL's system files.
 func (s *dataFiles) Initialized() (bool, error) {
 	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
 		_, err := os.Stat(filepath.Join(s.cfg.DataDir, name))

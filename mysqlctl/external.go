@@ -35,14 +35,14 @@ var ErrCutover = errors.New("another cutover of this server is under way")
 // ErrHeldOpen means that a session prevents the server from becoming read-only.
 var ErrHeldOpen = errors.New("a session prevents the server from becoming read-only")
 
-// closeWait is the lock_wait_timeout for making the server read-only. New writes block for as long.
-const closeWait = 1 // s
+// closeWait is the lock_wait_timeout used when making the server read-only. New writes may block that long.
+const closeWait = 1 // seconds
 
-// ConnectForeign logs in to src.
+// ConnectForeign logs in to src, a server that ha does not manage.
 func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c := mysql.NewConfig()
 	c.Net, c.Addr, c.User, c.Passwd = "tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password
-	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // its replicas do not verify it either
+	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server's own replicas do not verify its certificate either
 	c.AllowFallbackToPlaintext = src.NoTLS
 	c.Timeout, c.InterpolateParams = conn.ConnectTimeout, true
 	c.Logger = log.New(io.Discard, "", 0)
@@ -70,7 +70,7 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 // Close ends the session.
 func (f *Foreign) Close() error {
 	if f.conn != nil {
-		_ = f.conn.Close() // it may be gone
+		_ = f.conn.Close() // an error is ignored because the connection may already be lost
 	}
 	return f.db.Close()
 }
@@ -84,7 +84,8 @@ func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error
 	return err
 }
 
-// LockCutover acquires the cutover lock for the life of this session, which excludes other ha sessions.
+// LockCutover takes a named lock on the external server until this session ends, so that only one
+// cutover (moving its writes to or from the cluster) runs at a time.
 func (f *Foreign) LockCutover(ctx context.Context) error {
 	var got sql.NullInt64
 	if err := f.conn.QueryRowContext(ctx, "SELECT GET_LOCK('ha.cutover', 0)").Scan(&got); err != nil {

@@ -11,8 +11,8 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// ComparePrivileges are the global privileges without which a server hides objects from a
-// comparison, or refuses to lock rows for it.
+// ComparePrivileges are the global privileges that an account needs to compare data between servers.
+// Without them, the server hides some objects or refuses to lock rows.
 var ComparePrivileges = []string{"SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "LOCK TABLES"}
 
 func (f *Foreign) textRows(ctx context.Context, query string) (all [][]string, err error) {
@@ -55,14 +55,14 @@ func (f *Foreign) MissingPrivileges(ctx context.Context, wanted ...string) ([]st
 	}), nil
 }
 
-// Profile is what replication does not carry from one server to another, and clients rely on.
+// Profile holds the variables and authentication plugins that clients rely on but that are not replicated.
 type Profile struct {
 	Variables map[string]string
 	// Logins maps each active authentication plugin to an account that uses it, or to "".
 	Logins map[string]string
 }
 
-// protections are variables that may not go from ON to OFF when another server takes over.
+// protections are the security variables that must stay ON when another server takes over the writes.
 var protections = []string{"require_secure_transport", "default_table_encryption", "table_encryption_privilege_check",
 	"binlog_encryption", "innodb_redo_log_encrypt", "innodb_undo_log_encrypt"}
 
@@ -110,7 +110,7 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 	return p, nil
 }
 
-// Set applies a variable that will be set when the server becomes the primary.
+// Set updates the profile with a variable that will be set when the server becomes the primary.
 func (p Profile) Set(v Variable) {
 	value := fmt.Sprint(v.Value)
 	if now := p.Variables[v.Name]; now == "ON" || now == "OFF" {
@@ -119,9 +119,9 @@ func (p Profile) Set(v Variable) {
 	p.Variables[v.Name] = value
 }
 
-// Compare compares p with the profile of the server that would take over its writes. It returns what
-// clients would lose, keyed by variable or plugin, and what else would change. The event scheduler
-// matters only if events are enabled. Losses named in discard count as changes.
+// Compare compares p with the profile of the server that would take over the writes. It returns the
+// features that clients would lose, keyed by variable or plugin, and a list of other changes. A difference
+// in event_scheduler counts only if enabledEvents is true. A loss named in discard is listed as a change.
 func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
 	lost = make(map[string]string)
 	differs := func(name string) bool {
@@ -144,7 +144,7 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 	}
 	for plugin, account := range p.Logins {
 		if _, active := next.Logins[plugin]; account != "" && !active {
-			lost[plugin] = fmt.Sprintf("plugin %s, which %s logs in with, from active to inactive", plugin, account)
+			lost[plugin] = fmt.Sprintf("authentication plugin %s (used by the account %s) from active to inactive", plugin, account)
 		}
 	}
 	for _, name := range behaviours {

@@ -24,7 +24,8 @@ import (
 const (
 	localManifest  = "mysqld.my"
 	componentFiles = "component_keyring_*.cnf"
-	// fileComponent holds only a path. The files of other components may hold credentials.
+	// fileComponent is the configuration file of component_keyring_file, which contains only a path. The
+	// configuration files of other keyring components may contain credentials.
 	fileComponent = "component_keyring_file.cnf"
 )
 
@@ -40,19 +41,20 @@ func (s *cloner) KeyringKeys(ctx context.Context) (ids []string, err error) {
 	return fl.KeyringKeys(ctx, s.conn.read)
 }
 
-// Keyring gives a temporary server the keys of the live one. The zero value gives it nothing.
+// Keyring holds the options and files that give a temporary mysqld the live server's encryption keys.
+// The zero value provides no keys.
 type Keyring struct {
-	// Options are added to the temporary server's.
+	// Options are added to the temporary server's command line.
 	Options []string
-	// Private means that keys which the temporary server creates are lost with it.
+	// Private means that the temporary server uses a copy of the keyring, so any keys it creates are discarded.
 	Private bool
 
 	live  *Server
-	local map[string][]byte // files for its data directory
+	local map[string][]byte // keyring configuration files for the temporary server's data directory, by name
 }
 
-// SharedKeyring lets a temporary server use the live server's keyring directly, for a copy that
-// replaces the live data: CLONE encrypts that with a key that the recipient creates.
+// SharedKeyring lets a temporary server use the live server's keyring directly. It is for a clone that
+// will replace the live data, because CLONE encrypts the data with a key that the recipient creates.
 func SharedKeyring(live Config) (Keyring, error) {
 	k := Keyring{live: New(live, nil), local: map[string][]byte{}}
 	for _, path := range localKeyringFiles(live.DataDir) {
@@ -103,8 +105,9 @@ func (k *Keyring) copyPlugin(options map[string]string, dir string) error {
 	return nil
 }
 
-// copyComponents redirects the components' configuration files. A global one is in the plugin
-// directory, so the temporary server gets a directory of links to the plugins.
+// copyComponents points the keyring components' configuration at copies of their key files. A global
+// configuration file is in the plugin directory, so the temporary server gets its own plugin directory,
+// with symbolic links to the real plugins.
 func (k *Keyring) copyComponents(ctx context.Context, options map[string]string, dir string) (err error) {
 	for name, text := range k.local {
 		if k.local[name], err = k.redirect(text, dir, name); err != nil {
@@ -184,7 +187,8 @@ func privateDir(dir string) error {
 	return ownLikeParent(dir)
 }
 
-// replaceOwned replaces path without following a link: mysqld's user owns the directory.
+// replaceOwned replaces the file at path and gives it to the directory's owner. It does not follow a
+// symbolic link, because mysqld's user could have created one there.
 func replaceOwned(path string, text []byte) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -208,7 +212,7 @@ func ownLikeParent(path string) error {
 	return os.Lchown(path, int(parent.Uid), int(parent.Gid))
 }
 
-// Install puts the per-instance setup into the temporary server's data directory.
+// Install writes the keyring manifest and configuration files into the temporary server's data directory.
 func (k *Keyring) Install(dataDir string) error {
 	for name, text := range k.local {
 		if err := replaceOwned(filepath.Join(dataDir, name), text); err != nil {
@@ -218,8 +222,9 @@ func (k *Keyring) Install(dataDir string) error {
 	return nil
 }
 
-// KeepKeyringSetup replaces what Install put into a backup with the live server's own files, as
-// far as they hold no secret: a restore needs them, and its data directory starts empty.
+// KeepKeyringSetup replaces the temporary keyring configuration in a backup with the live server's
+// configuration files, except those that may contain secrets. A restore needs these files, because it
+// begins with an empty data directory.
 func KeepKeyringSetup(live Config, dataDir string) error {
 	for _, path := range localKeyringFiles(dataDir) {
 		if err := os.Remove(path); err != nil {
@@ -257,8 +262,7 @@ func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) str
 	return ""
 }
 
-// ReceivingAgents counts the agents that receive this server's binary log, which they store
-// without its encryption.
+// ReceivingAgents counts the agents that stream this server's binary log. They store it unencrypted.
 func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

@@ -19,27 +19,28 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// A restart empties MEMORY tables, so a replica could no longer apply changes to their rows. It
-// therefore loads the primary's rows from the init file, before it listens and without logging them.
-// Those rows are newer than its other data, so the applier ignores these tables until it reaches the
-// position at which the rows were read, and stops exactly there.
+// A restart empties MEMORY tables, so a replica could no longer apply changes to their rows. The replica
+// therefore refills them: it loads the primary's rows from the init file, before it listens and without
+// logging them. Those rows are newer than its other data, so the applier ignores these tables until it
+// reaches the position at which the rows were read, and stops exactly there.
 //
 // The ignored tables and that position are stored in the data directory, to survive an agent restart.
 
 // Refill is the content of a primary's MEMORY tables, as read by [Server.MemoryRows].
 type Refill struct {
-	At     gtid.Set      `json:"at"` // what the primary had executed
+	At     gtid.Set      `json:"at"` // the primary's gtid_executed when the rows were read
 	Tables []MemoryTable `json:"tables"`
-	// Why is the reason if the rows are unavailable. The tables then stay empty and are not replicated.
+	// Why explains why the rows could not be read, if so. The tables then stay empty and are not replicated.
 	Why string `json:"why,omitempty"`
 }
 
-// MemoryTable is a table with the statements that recreate it. Without statements it is only ignored.
+// MemoryTable is a MEMORY table and the statements that recreate it with its rows. If there are no
+// statements, it only names a table for the applier to ignore.
 type MemoryTable struct {
 	Schema     string   `json:"schema"`
 	Name       string   `json:"name"`
 	Rows       int64    `json:"rows"`
-	Gone       bool     `json:"gone,omitempty"` // the primary has none of this name
+	Gone       bool     `json:"gone,omitempty"` // the primary has no table of this name
 	Statements []string `json:"statements,omitempty"`
 }
 
@@ -47,15 +48,15 @@ func (t MemoryTable) quoted() string {
 	return compare.QuoteName(t.Schema) + "." + compare.QuoteName(t.Name)
 }
 
-// refillFile is in the data directory.
+// refillFile is the file in the data directory that lists the MEMORY tables that the applier must ignore.
 const refillFile = "ha.refill"
 
-// refillNote lists the tables that the applier ignores. Its file is removed when there are none.
+// refillNote is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
 type refillNote struct {
-	PID    int           `json:"pid"` // the mysqld that has the rows; 0 while it starts
+	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
 	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
 	Tables []MemoryTable `json:"tables"`
-	Why    string        `json:"why,omitempty"` // why the tables are empty; they are ignored until refilled
+	Why    string        `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
 }
 
 func (n refillNote) names() string {
@@ -89,7 +90,8 @@ func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
 // no other delimiter there.
 const statementEnd = "$$"
 
-// refillStatements come last in the init file, because the user's init_file may fill these tables too.
+// refillStatements returns the statements that load the primary's rows into the MEMORY tables. They
+// come last in the init file, because the user's init_file may fill these tables too.
 func refillStatements(r *Refill) string {
 	if r == nil || r.Why != "" || len(r.Tables) == 0 {
 		return ""
@@ -112,7 +114,7 @@ func refillStatements(r *Refill) string {
 // refillMode accepts existing rows that a stricter sql_mode would reject.
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
-// recordRefill records, before a start, which tables the start refills.
+// recordRefill records which MEMORY tables the next start will load with the primary's rows.
 func (s *dataFiles) recordRefill(r *Refill) error {
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
@@ -130,7 +132,7 @@ func (s *dataFiles) writeRefill(n refillNote) error {
 		return err
 	}
 	path := filepath.Join(s.cfg.DataDir, refillFile)
-	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // for mysqld's user, and no secret
+	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // mysqld's user may read the file, which contains no secret
 }
 
 func (s *dataFiles) forgetRefill() error {
@@ -140,8 +142,8 @@ func (s *dataFiles) forgetRefill() error {
 	return nil
 }
 
-// checkRefill verifies the row counts after the start: if a statement fails, mysqld skips the rest
-// of its init file and starts anyway.
+// checkRefill verifies the row counts of the MEMORY tables that the init file loaded. If a statement
+// fails, mysqld skips the rest of the init file and starts anyway.
 func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 	n, ok := s.files.refilled()
 	if r == nil || !ok {
@@ -167,7 +169,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 	return s.files.writeRefill(n)
 }
 
-// refilled returns the refill record and whether it lists tables to ignore.
+// refilled reads refillFile, and reports whether it lists MEMORY tables that the applier must ignore.
 func (s *dataFiles) refilled() (refillNote, bool) {
 	var n refillNote
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
@@ -189,8 +191,8 @@ func (s *dataFiles) UnfilledReason() string {
 	return n.Why
 }
 
-// LogEmptiedTables makes the replicas of this writable primary empty the MEMORY tables that a restart
-// emptied here. mysqld logs that when a table is first opened. The empty tables are authoritative then.
+// LogEmptiedTables opens each MEMORY table that a restart emptied on this writable primary. mysqld then
+// writes a statement to the binary log that empties the table on the replicas too.
 func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	n, ok := s.files.refilled()
 	if !ok {
@@ -204,8 +206,9 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	return s.files.forgetRefill()
 }
 
-// startApplier starts the applier, ignoring MEMORY tables that are unfilled or ahead of it. If they
-// are ahead, the applier stops at the position where they were read and must be started again.
+// startApplier starts the applier. It makes the applier ignore MEMORY tables that a restart left empty,
+// or that were loaded from the primary at a later position. In the second case the applier stops at that
+// position and must be started again.
 func (s *replicaRole) startApplier(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -224,7 +227,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	}
 	if n.Why == "" && pos.Executed.Contains(n.At) {
 		if err := s.conn.exec(ctx, fl.IgnoreTables(nil)); err != nil {
-			return fmt.Errorf("apply MEMORY tables again: %w", err)
+			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
 		}
 		if err := s.files.forgetRefill(); err != nil {
 			return err
@@ -247,8 +250,8 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 // passRefillTimeout is how long passRefill waits.
 const passRefillTimeout = 2 * time.Second
 
-// passRefill waits for a nearly caught-up replica to stop at the refill position, and restarts the
-// applier at once. If that takes longer, a later caller that finds the applier stopped restarts it.
+// passRefill waits briefly for the applier to stop at the position where the MEMORY tables were read
+// from the primary, and then restarts it. If the applier stops later than that, a later call restarts it.
 func (s *replicaRole) passRefill(ctx context.Context) error {
 	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {
 		if n, ok := s.files.refilled(); !ok || n.Why != "" {
@@ -268,7 +271,7 @@ func (s *replicaRole) passRefill(ctx context.Context) error {
 	return nil
 }
 
-// refillProblems reports unfilled MEMORY tables for Status.
+// refillProblems returns a problem if a replica's MEMORY tables are still empty after a restart.
 func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 	n, ok := s.refilled()
 	if r == nil || !ok || n.Why == "" {
@@ -278,14 +281,14 @@ func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 		n.names() + " (" + n.Why + ")"}}
 }
 
-// applicableRefill omits tables in schemas that this server does not have yet. Replication will
-// create those tables with all their rows.
+// applicableRefill returns r without the MEMORY tables whose schema this server does not have yet.
+// Replication will create those tables with all their rows.
 func (s *tableData) applicableRefill(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
 	}
 	uuid, err := s.files.ServerUUIDOnDisk()
-	if err != nil || uuid == "" { // a copy lacks the directories of schemas without InnoDB tables
+	if err != nil || uuid == "" { // a fresh clone lacks the directories of schemas without InnoDB tables, so keep every table
 		return r, err
 	}
 	own, err := s.files.MemoryTables()

@@ -20,17 +20,19 @@ const (
 	// read them. memoryPause is the pause between attempts.
 	memoryHold  = 500 * time.Millisecond
 	memoryPause = 300 * time.Millisecond
-	// maxRefillBytes limits the total size of the rows as statements.
+	// maxRefillBytes limits the total size of the INSERT statements that reload the MEMORY tables.
 	maxRefillBytes = 64 << 20
-	// statementSize is the target size of one statement: mysqld 9.7 accepts 60 kB in an init file, not 120.
+	// statementSize is the target size of one statement in the init file. mysqld 9.7 accepts a statement of
+	// 60 kB there, but not one of 120 kB.
 	statementSize = 32 << 10
 )
 
 // ErrTooManyRows means that the rows of the MEMORY tables exceed the size limit.
 var ErrTooManyRows = errors.New("too many rows")
 
-// MemoryRows reads a consistent snapshot of this primary's MEMORY tables, for a server that has the
-// tables in also. Each attempt blocks writes to them for at most half a second. It retries until ctx ends.
+// MemoryRows reads a consistent snapshot of this primary's MEMORY tables for a replica. The parameter
+// also lists the replica's MEMORY tables; those that the primary lacks are marked Gone. Each attempt
+// blocks writes to the tables for at most half a second. It retries until ctx ends.
 func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
@@ -61,7 +63,8 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		locks = append(locks, t.quoted()+" READ")
 	}
 	if len(locks) > 0 {
-		// A writer's GTID is in the executed set before it releases the table.
+		// A transaction's GTID enters gtid_executed before its table locks are released, so the rows read
+		// under this lock match the GTID set.
 		if err := r.Exec(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); err != nil {
 			return out, err
 		}
@@ -83,7 +86,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		if err := r.Rows(ctx, func([]string) { there = true }, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?", t.Schema, t.Name); err != nil {
 			return out, err
 		}
-		if !there { // otherwise its engine has changed, which the applier will replicate
+		if !there { // a table that still exists has changed its engine, and the applier will replicate that change
 			tables = append(tables, MemoryTable{Schema: t.Schema, Name: t.Name, Gone: true})
 		}
 	}
@@ -143,7 +146,7 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	}, "SELECT CONCAT_WS(', ', "+strings.Join(values, ", ")+") FROM "+t.quoted())
 	flush()
 	if err == nil && size > maxRefillBytes {
-		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooManyRows, maxRefillBytes>>20)
+		err = fmt.Errorf("%w: the MEMORY tables hold more than %d MB in total", ErrTooManyRows, maxRefillBytes>>20)
 	}
 	if err != nil {
 		return size, err
@@ -177,10 +180,10 @@ func literalExpr(c compare.Column) string {
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
 		n = "CAST(" + n + " AS UNSIGNED)" // an ENUM may hold a value outside its list
 	case c.Type == "double":
-		// A DOUBLE prints all its digits only as a column, and -0 survives only in quotes.
+		// MySQL prints all digits of a DOUBLE only if it is a plain column, and keeps -0 only if it is quoted.
 		n = "IF(" + n + " IS NULL, NULL, CONCAT('''', COALESCE(" + n + ", ''), ''''))"
 	case c.Type == "float":
-		n = "CONCAT('''', CAST(" + n + " AS DOUBLE), '''')" // enough digits
+		n = "CONCAT('''', CAST(" + n + " AS DOUBLE), '''')" // cast to DOUBLE so that no digits are lost
 	case c.IsTime():
 		n = "CONCAT('''', " + n + ", '''')"
 	default:

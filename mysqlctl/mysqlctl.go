@@ -22,64 +22,65 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Errors for errors.Is. Server errors are a *mysql.MySQLError of go-sql-driver; use errors.As.
+// These errors are meant for errors.Is. An error from the server is a *mysql.MySQLError; use errors.As.
 var (
-	// ErrNotRunning: there is no mysqld, or none that this Server knows of.
+	// ErrNotRunning means that no mysqld runs, or that this Server has not started or adopted it.
 	ErrNotRunning = errors.New("mysqld is not running")
-	// ErrRunning: refused while a mysqld runs on this data directory.
+	// ErrRunning means that the operation was refused because a mysqld runs on this data directory.
 	ErrRunning = errors.New("mysqld is running")
-	// ErrNotEmpty: the data directory holds something; nothing was touched.
+	// ErrNotEmpty means that the data directory already contains files. Nothing was changed.
 	ErrNotEmpty = errors.New("data directory is not empty")
-	// ErrExited: mysqld ended while it was being started.
+	// ErrExited means that mysqld exited while it was starting.
 	ErrExited = errors.New("mysqld exited")
-	// ErrAbandoned: a statement timed out and was killed but not confirmed gone, so it may take effect later.
+	// ErrAbandoned means that a statement timed out and KILL has not ended it, so it may take effect later.
 	ErrAbandoned = errors.New("statement abandoned, may still take effect")
-	// ErrPending: nothing was done, because an abandoned statement still runs and could undo it.
+	// ErrPending means that the operation was not started, because an earlier statement that timed out is
+	// still running and could undo it.
 	ErrPending = errors.New("an earlier statement has not finished")
-	// ErrNotFenced: the server may still commit.
+	// ErrNotFenced means that the server could not be stopped from committing transactions.
 	ErrNotFenced = errors.New("not fenced")
-	// ErrWaitingCommits: refused because a commit waits for an acknowledgement.
+	// ErrWaitingCommits means that the operation was refused because a commit waits for an acknowledgement.
 	ErrWaitingCommits = errors.New("a commit waits for an acknowledgement")
-	// ErrReadOnly: needs a writable server.
+	// ErrReadOnly means that the operation needs a writable server.
 	ErrReadOnly = errors.New("server is read-only")
-	// ErrApplier: the applier has failed or is not running.
+	// ErrApplier means that the replication SQL thread has failed or is not running.
 	ErrApplier = errors.New("replication SQL thread stopped")
-	// ErrChannels: more than one replication channel.
+	// ErrChannels means that the server has more than one replication channel, which ha does not support.
 	ErrChannels = errors.New("several replication channels")
-	// ErrNotSealed: a receiver still runs.
+	// ErrNotSealed means that a replication I/O thread is still running after it was told to stop.
 	ErrNotSealed = errors.New("not sealed")
-	// ErrNotConnected: the receiver is configured and retrying, but not connected yet.
+	// ErrNotConnected means that the replication I/O thread is trying to connect but has not succeeded yet.
 	ErrNotConnected = errors.New("receiver not connected")
-	// ErrNotAcking: the receiver is connected but does not acknowledge.
+	// ErrNotAcking means that the replication I/O thread is connected but sends no semi-sync acknowledgements.
 	ErrNotAcking = errors.New("replica does not acknowledge")
-	// ErrReceivedLost: transactions that had been received are gone.
+	// ErrReceivedLost means that received transactions were discarded from the relay log before being applied.
 	ErrReceivedLost = errors.New("received transactions were lost")
-	// ErrForeignCluster: the ha schema names another cluster.
+	// ErrForeignCluster means that the table ha.cluster holds the ID of another cluster.
 	ErrForeignCluster = errors.New("data belongs to another cluster")
-	// ErrBusy: too many calls of this kind still wait in the server.
+	// ErrBusy means that too many earlier statements of the same kind are still waiting in the server.
 	ErrBusy = errors.New("too many pending statements")
-	// ErrNoTruncation: truncating the binary log is unsafe, for the reason given. Nothing was changed.
+	// ErrNoTruncation means that truncating the binary log would be unsafe. Nothing was changed.
 	ErrNoTruncation = errors.New("unsafe to truncate the binary log")
-	// ErrDenied: the donor of a clone does not know the account.
+	// ErrDenied means that the donor of a clone rejects the account or finds that it lacks a privilege.
 	ErrDenied = errors.New("the donor denies access")
-	// ErrLocked: the account is locked on the donor of a clone.
+	// ErrLocked means that the account is locked on the donor of a clone.
 	ErrLocked = errors.New("the account is locked on the donor")
-	// ErrExpired: the account's password has expired on the donor of a clone.
+	// ErrExpired means that the account's password has expired on the donor of a clone.
 	ErrExpired = errors.New("the account's password has expired on the donor")
-	// ErrCloneBusy: a server is already running a clone, or has no free connection.
-	ErrCloneBusy = errors.New("a server is busy")
-	// ErrDataRemoved: mysqld runs on files that are no longer in its data directory.
+	// ErrCloneBusy means that the donor or the recipient is already running a clone, or has no free connection.
+	ErrCloneBusy = errors.New("the donor or the recipient is busy")
+	// ErrDataRemoved means that the data files were deleted or moved while mysqld was running.
 	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
-	// ErrDiskWait: the data's file system was full and has space again, but mysqld blocks all commits
-	// for up to a minute before it retries.
+	// ErrDiskWait means that a full disk has free space again, but mysqld still blocks all commits because
+	// it retries the failed write only once a minute.
 	ErrDiskWait = errors.New("mysqld is still waiting for disk space that has been freed")
-	// ErrDiskFull: no space is left on the file system of the data.
+	// ErrDiskFull means that the data directory's file system has no free space.
 	ErrDiskFull = errors.New("disk full")
-	// ErrDiskReadOnly: the file system of the data is mounted read-only.
+	// ErrDiskReadOnly means that the data directory's file system is mounted read-only.
 	ErrDiskReadOnly = errors.New("file system is read-only")
-	// ErrDiskHung: a write to the file system of the data does not return.
+	// ErrDiskHung means that a write to the data directory's file system does not return.
 	ErrDiskHung = errors.New("disk does not answer")
-	// ErrUnsupported: this server version does not support the operation.
+	// ErrUnsupported means that this server version does not support the operation.
 	ErrUnsupported = flavor.ErrUnsupported
 )
 
@@ -91,8 +92,8 @@ const KillGrace = 300 * time.Millisecond
 type Account struct {
 	User     string
 	Password string
-	// Extra are further privileges that Start gives the agent's own account,
-	// each WITH GRANT OPTION, like "ALL ON app.*". The sandbox needs them.
+	// Extra lists additional privileges, such as "ALL ON app.*", that Start grants to the agent's account
+	// WITH GRANT OPTION. Only tests set this field.
 	Extra []string
 }
 
@@ -102,36 +103,36 @@ type Config struct {
 	DataDir  string
 	Socket   string
 	PidFile  string
-	LogFile  string // mysqld's error log, stdout and stderr; appended to
+	LogFile  string // the file that mysqld's error log, stdout and stderr are appended to
 	Host     string // bind-address
 	Port     int
 	ServerID uint32
 	// ServerIDIsDefault means that ServerID is only a default: the data's previous ID and my.cnf take precedence.
 	ServerIDIsDefault bool
-	User              string   // --user, when the agent runs as root; "" = none
-	DefaultsFile      string   // a my.cnf, given first; "" = --no-defaults
-	Options           []string // further --name=value, before the ones that ha needs
-	Account           Account  // the agent's own account, made at each start, @localhost only
-	BootstrapFile     string   // a file of statements to run when a new server is initialized; "" = none
+	User              string   // the system user that mysqld runs as when the agent is root; empty omits --user
+	DefaultsFile      string   // the path of my.cnf; if empty, mysqld reads no option file
+	Options           []string // extra mysqld options as --name=value; the options that ha requires override them
+	Account           Account  // the agent's own MySQL account at localhost, which every start creates or repairs
+	BootstrapFile     string   // an optional file of statements to run when a new server is initialized
 	// BindAddress lists more addresses to listen on than Host. ReportHost is the default of report_host.
 	BindAddress, ReportHost string
-	// Inherited are settings that were kept at a takeover. They come after Options.
+	// Inherited lists the settings that the server had when ha took it over. They override Options.
 	Inherited []Inherited
 	// Delay is the replication delay. 0 leaves the channel's setting unchanged.
 	Delay time.Duration
 	// DieWithParent kills mysqld when this process dies. For tests: in
 	// production mysqld outlives its agent. It needs User "root" or "" to work.
 	DieWithParent bool
-	// ExtendStartTimeout extends the start timeout while mysqld makes progress: see Starting.
+	// ExtendStartTimeout lets a start exceed its timeout for as long as mysqld makes progress (see Starting).
 	ExtendStartTimeout bool
 	// InspectOnly means that the server is only inspected, and its files are not changed.
 	InspectOnly bool
 }
 
-// Position is what a server has received and what it has executed.
+// Position holds the GTID sets that a server has received and executed.
 type Position = flavor.Position
 
-// Source is where a replica or a clone gets its data.
+// Source is the address and account of the server that a replica or a clone gets its data from.
 type Source = flavor.Source
 
 // AtLeast reports whether a server's version is the given MySQL version or a later one.

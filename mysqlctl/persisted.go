@@ -13,8 +13,8 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// guarded are variables that must not come from mysqld-auto.cnf: a persisted
-// value wins over the command line, so one could open the server at its start.
+// guarded lists the variables that must not be set in mysqld-auto.cnf. A persisted value overrides the
+// command line, so it could, for example, make the server writable at startup.
 var guarded = []string{
 	"read_only", "super_read_only", "skip_replica_start", "skip_slave_start", "gtid_mode", "enforce_gtid_consistency",
 	"rpl_semi_sync", "sync_binlog", "innodb_flush_log_at_trx_commit", "relay_log_recovery", "sync_relay_log",
@@ -22,8 +22,9 @@ var guarded = []string{
 	"binlog_expire_logs_auto_purge", "transaction_read_only", "binlog_format", "replica_net_timeout", "slave_net_timeout", "performance_schema",
 }
 
-// harmless lists the values of guarded variables that match ha's. super_read_only is not among them:
-// a value from SET PERSIST applies before the init file creates ha's account. See [datadir.PersistReadOnly].
+// harmless lists the persisted values that may stay in mysqld-auto.cnf because ha sets the same values.
+// super_read_only is not listed: a value from SET PERSIST applies before the init file can create ha's
+// account. See [datadir.PersistReadOnly].
 var harmless = map[string]string{
 	"read_only": "ON", "gtid_mode": "ON", "enforce_gtid_consistency": "ON", "sync_binlog": "1", "innodb_flush_log_at_trx_commit": "1",
 	"sync_relay_log": "1", "log_replica_updates": "ON", "transaction_read_only": "OFF", "binlog_format": "ROW", "performance_schema": "ON",
@@ -38,7 +39,8 @@ func (s *dataFiles) resetGuardedPersisted() {
 	}
 }
 
-// persisted returns the guarded variables that mysqld-auto.cnf sets, and removes them if out is true.
+// persisted returns the variables in mysqld-auto.cnf that would override ha's settings. If out is
+// true, it also removes them from the file.
 func (s *dataFiles) persisted(out bool) []string {
 	name := filepath.Join(s.cfg.DataDir, datadir.PersistedFile)
 	text, err := os.ReadFile(name)
@@ -68,7 +70,8 @@ func (s *dataFiles) persisted(out bool) []string {
 	return found
 }
 
-// withoutGuarded removes guarded variables from a parsed mysqld-auto.cnf, at any nesting level.
+// withoutGuarded removes the variables that would override ha's settings from a parsed mysqld-auto.cnf,
+// at any nesting level, and returns their names.
 func withoutGuarded(m map[string]any) (names []string) {
 	for name, v := range m {
 		value, plain := v.(string)
@@ -88,8 +91,8 @@ func withoutGuarded(m map[string]any) (names []string) {
 	return names
 }
 
-// StartsReadOnly reports whether a server would start read-only after [RestorePersisted]: because of
-// its my.cnf or a variable that its user has persisted.
+// StartsReadOnly reports whether a server would start read-only without ha, because its my.cnf or the
+// operator's own persisted variables set super_read_only.
 func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 	userOpts, err := configured(ctx, c)
 	if err != nil {
@@ -118,7 +121,8 @@ func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 	return closed, nil
 }
 
-// persistReadOnly only logs a failure: a full disk must not keep a server from starting.
+// persistReadOnly sets super_read_only in mysqld-auto.cnf. A failure is only logged, because a full
+// disk must not keep a server from starting.
 func (s *dataFiles) persistReadOnly(dataDir string) {
 	if err := datadir.PersistReadOnly(dataDir); err != nil {
 		s.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)

@@ -14,9 +14,9 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// Adopt takes over any mysqld that runs on this data directory, and reports whether there is one.
-// True with an error means that it runs but does not answer SQL or refuses the agent's account. Kill
-// and Exited still work then.
+// Adopt takes over a mysqld that already runs on this data directory, and reports whether there is one.
+// It returns true and an error if that mysqld does not answer queries or refuses the agent's account.
+// Kill and Exited work even in that case.
 func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	s.starting.Lock()
 	defer s.starting.Unlock()
@@ -35,7 +35,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		if !process.IsServer(pid, s.cfg.DataDir) {
 			return false, nil
 		}
-		s.activeSettings.Store(nil) // it may have been started without ha
+		s.activeSettings.Store(nil) // this mysqld may have been started without ha, with other settings
 		s.setProcess(proc)
 	}
 	if err := s.connect(ctx); err != nil {
@@ -76,13 +76,13 @@ func (s *serverProcess) PID() int {
 	return proc.PID
 }
 
-// Alive reports whether the mysqld of the last Start or Adopt still runs. A
-// frozen one does; a zombie does not.
+// Alive reports whether the mysqld of the last Start or Adopt is still running. A frozen process
+// counts as alive, but a zombie does not.
 func (s *serverProcess) Alive() bool { return s.PID() != 0 }
 
-// Exited returns a channel that is closed when the mysqld of the last Start or
-// Adopt has exited. It is dead some time before that: see Dead and CoreDumping. Each
-// Start or Adopt makes a new channel; before the first the channel is closed.
+// Exited returns a channel that is closed when the mysqld of the last Start or Adopt has exited. A
+// crashed mysqld stops working some time before it exits: see Dead and CoreDumping. Each Start or Adopt
+// makes a new channel. Before the first of them, the returned channel is already closed.
 func (s *serverProcess) Exited() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Exited
@@ -90,8 +90,8 @@ func (s *serverProcess) Exited() <-chan struct{} {
 	return alreadyExited
 }
 
-// CoreDumping reports whether mysqld is dead already but still writes its core:
-// it accepts connections meanwhile, and Exited stays open.
+// CoreDumping reports whether mysqld has crashed and is still writing its core dump. During that time
+// its port still accepts connections, and the channel from Exited stays open.
 func (s *serverProcess) CoreDumping() bool {
 	pid := s.PID()
 	if pid == 0 {
@@ -185,14 +185,14 @@ func (s *serverProcess) Dead() <-chan struct{} {
 	return alreadyExited
 }
 
-// CheckDead polls whether mysqld is dead.
+// CheckDead checks whether all threads of mysqld have stopped for good, and if so closes the channel from Dead.
 func (s *serverProcess) CheckDead() {
 	if proc := s.current.Load(); proc != nil {
 		proc.CheckDead()
 	}
 }
 
-// ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
+// ProcessID returns an ID of the running mysqld process that is unique even across reboots, or "" if none runs.
 func (s *serverProcess) ProcessID() string {
 	if proc := s.current.Load(); proc != nil {
 		return proc.ID()
@@ -212,8 +212,8 @@ func StartedFor(args, socket string) bool {
 	return slices.Contains(strings.Split(args, "\x00"), "--init-file="+initFileOf(socket))
 }
 
-// Terminate sends SIGTERM, which needs no login, and waits until mysqld is gone. Waiting commits
-// return OK, so it must not be used on a primary.
+// Terminate sends SIGTERM, which needs no login, and waits until mysqld has exited. Do not use it on a
+// primary: during the shutdown, commits that still wait for an acknowledgement return OK to their clients.
 func (s *Server) Terminate(ctx context.Context) error {
 	p := s.current.Load()
 	if p == nil || !p.Alive() {

@@ -20,11 +20,11 @@ const (
 	warningsVerbosity = 2
 )
 
-// ErrErrorLog means that mysqld does not write what the agent needs to the file that the agent reads.
+// ErrErrorLog means that mysqld does not write its shutdown messages to the log file that the agent reads.
 var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's error log")
 
-// KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.ReleasedUnacked] look for: it adds the
-// file sink to log_error_services, and raises log_error_verbosity to warnings. Other sinks stay.
+// KeepErrorLog makes mysqld log the messages that [Server.AwaitStop] and [Server.ReleasedUnacked] need. It
+// adds log_sink_internal to log_error_services, and raises log_error_verbosity to include warnings.
 func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
@@ -45,7 +45,7 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 		if err := s.conn.exec(ctx, "SET GLOBAL "+verbosityName+" = ?", warningsVerbosity); err != nil {
 			return fmt.Errorf("%w: raise log_error_verbosity: %w", ErrErrorLog, err)
 		}
-		s.log.Warn("log_error_verbosity raised: the agent reads warnings in mysqld's error log", "was", verbosity, "is", warningsVerbosity)
+		s.log.Warn("raised log_error_verbosity, because the agent needs the warnings in mysqld's error log", "was", verbosity, "is", warningsVerbosity)
 	}
 	names := strings.FieldsFunc(services, func(r rune) bool { return r == ';' || r == ',' || r == ' ' })
 	if slices.Contains(names, fileSink) {
@@ -58,12 +58,12 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 	if err := s.conn.exec(ctx, "SET GLOBAL "+sinksName+" = ?", with); err != nil {
 		return fmt.Errorf("%w: add %s to log_error_services: %w", ErrErrorLog, fileSink, err)
 	}
-	s.log.Warn("log_error_services extended: the agent reads mysqld's error log", "was", services, "is", with)
+	s.log.Warn("added log_sink_internal to log_error_services, because the agent reads mysqld's error log file", "was", services, "is", with)
 	return nil
 }
 
-// markStart writes the line that separates this mysqld's messages from those of earlier ones, if
-// mysqld has written it to another sink.
+// markStart appends a startup line for the running mysqld to the error log file, unless the file has
+// one already. That line separates this process's messages from those of earlier processes.
 func (s *serverProcess) markStart() error {
 	pid := s.PID()
 	if process.StartLogged(s.cfg.LogFile, pid) {
@@ -77,16 +77,16 @@ func (s *serverProcess) markStart() error {
 	return errors.Join(err, f.Close())
 }
 
-// ReleasedUnacked reports whether the last mysqld on these data was shut down and returned OK to unacknowledged
-// commits as a result. Those commits are in its binary log.
+// ReleasedUnacked reports whether mysqld's last shutdown returned OK to commits that no replica had
+// acknowledged. Those commits are in this server's binary log.
 func (s *serverProcess) ReleasedUnacked() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
 
-// WasStopped returns who shut down the last mysqld on these data, or "" if it was not shut down.
+// WasStopped returns who requested mysqld's last shutdown, or "" if the error log shows no such request.
 func (s *serverProcess) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }
 
-// AwaitStop returns who requested a shutdown, within a millisecond of SHUTDOWN, RESTART or SIGTERM.
-// mysqld then takes seconds to exit and may return OK to unacknowledged commits meanwhile. It returns
-// "" if mysqld exits without a request, ctx ends, or this Server made the request.
+// AwaitStop waits until mysqld gets a SHUTDOWN, RESTART or SIGTERM, and within a millisecond returns who
+// sent it. mysqld then takes seconds to exit and may return OK to unacknowledged commits meanwhile. It
+// returns "" if mysqld exits without a request, ctx ends, or this Server made the request.
 func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
 	p := s.current.Load()
 	if p == nil || !p.Alive() {

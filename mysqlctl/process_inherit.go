@@ -15,18 +15,19 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Inheritance is what a running server has beyond the configuration that ha would start it with.
+// Inheritance lists the settings of a running server that are missing from the configuration that ha
+// would restart it with.
 type Inheritance struct {
-	// BindAddress is where it listens.
+	// BindAddress is the running server's bind_address.
 	BindAddress string      `json:"bind_address,omitempty"`
 	Options     []Inherited `json:"options,omitempty"`
-	// Lost is what a restart by ha cannot preserve.
+	// Lost lists the settings that a restart by ha cannot preserve.
 	Lost []Loss `json:"-"`
-	// Changes are harmless enough to be mentioned only.
+	// Changes lists the harmless effects of a restart, which are only shown to the operator.
 	Changes []string `json:"-"`
 }
 
-// Loss is something that a restart would drop, and how the user can keep it.
+// Loss describes a setting that a restart would drop, and how the operator can keep it.
 type Loss struct{ Name, What, Fix string }
 
 func (l Loss) String() string { return l.Name + " (" + l.What + ": " + l.Fix + ")" }
@@ -34,7 +35,7 @@ func (l Loss) String() string { return l.Name + " (" + l.What + ": " + l.Fix + "
 // shownLength is the length at which SHOW VARIABLES truncates a value.
 const shownLength = 1024
 
-// setOnly are the global variables that have no option, with their defaults.
+// setOnly maps the global variables that have no command-line option to their default values.
 var setOnly = map[string]string{
 	"foreign_key_checks": "ON", "unique_checks": "ON", "sql_auto_is_null": "OFF", "sql_buffer_result": "OFF", "sql_log_off": "OFF",
 	"sql_notes": "ON", "sql_quote_show_create": "ON", "sql_safe_updates": "OFF", "sql_select_limit": "18446744073709551615",
@@ -42,12 +43,12 @@ var setOnly = map[string]string{
 }
 
 var (
-	// notInherited are options of one start or one installation, variables that follow from
-	// others, and variables that trigger an action.
+	// notInherited matches the settings that ha does not carry over from a running server: options that are
+	// specific to one start or installation, variables derived from others, and variables that trigger an action.
 	notInherited = regexp.MustCompile(`^(no_defaults|defaults_.*|daemonize|console|gdb|basedir|plugin_dir|upgrade|initialize.*|skip_networking|skip_grant_tables|` +
 		`innodb_force_recovery|mysqlx.*|(character_set|collation)_(client|connection|results|database)|sql_big_selects|rbr_exec_mode|` +
 		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list)$`)
-	// placements are set by ha, which takes their configured value into account.
+	// placements are the options for the log paths and server_id. ha sets them itself, based on their configured values.
 	placements = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
 )
 
@@ -55,8 +56,8 @@ func inheritable(name string) bool {
 	return slices.Contains(placements, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
 }
 
-// Inheritance compares a server opened by Inspect with the Config given there. args and env are those
-// of its process. Settings named in discard are omitted.
+// Inheritance returns the settings that a server opened by Inspect has in addition to its Config. args
+// and env are the command line and environment of its process. Settings named in discard are omitted.
 func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
 	var in Inheritance
 	c := s.cfg
@@ -77,7 +78,7 @@ func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []str
 		return in, err
 	}
 	if _, named := options(append(inheritedArgs(in.Options), own...))["event_scheduler"]; !named && c.DefaultsFile == "" && running["event_scheduler"] == "ON" {
-		in.keep("--event-scheduler=ON", own, false) // without a my.cnf ha switches it off
+		in.keep("--event-scheduler=ON", own, false) // without a my.cnf, ha would turn the event scheduler off
 	}
 	if err := in.addRest(ctx, s, running, env); err != nil {
 		return in, err
@@ -106,11 +107,11 @@ func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, 
 func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 	i := Inherited{Option: option, Dynamic: dynamic}
 	if option == maskedOption {
-		in.lose(i.Name(), "options with this prefix, such as password_history, cannot be read from an option file", "set mysql.defaults_file to that file")
+		in.lose(i.Name(), "mysqld --print-defaults hides options whose names begin with password, such as password_history", "set mysql.defaults_file to the option file that contains them")
 		return
 	}
 	if IsSecretOption(option) {
-		in.lose(i.Name(), "a secret, which ha does not put on a command line", "add it to mysql.defaults_file")
+		in.lose(i.Name(), "the value is a secret, and ha does not put secrets on a command line", "add it to mysql.defaults_file")
 		return
 	}
 	if value, named := options(own)[i.Name()]; named {
@@ -119,7 +120,7 @@ func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 	in.Options = append(in.Options, i)
 }
 
-// addOptions keeps the options of the command line, and those of option files that ha does not read.
+// addOptions records the options from mysqld's command line and from option files that ha does not read.
 func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []string) error {
 	var line, defaults []string
 	for _, arg := range afterProgram(args) {
@@ -136,7 +137,7 @@ func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []str
 	if !slices.Contains(defaults, "--no-defaults") {
 		var err error
 		files, err = printDefaults(ctx, c.Mysqld, defaults...)
-		if err != nil && c.DefaultsFile == "" { // otherwise it is taken to be that file, by a relative path
+		if err != nil && c.DefaultsFile == "" { // with mysql.defaults_file set, assume that mysqld named the same file by a relative path
 			return err
 		}
 	}
@@ -150,7 +151,7 @@ func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []str
 			if !slices.Contains(own, arg) && !strings.Contains(arg, "semisync_") {
 				in.keep(arg, own, false)
 			}
-		case named && n < len(files): // the configured file replaces the other one
+		case named && n < len(files): // an option in ha's configuration overrides the same option in mysqld's own option files
 		case !named || value != options([]string{arg})[name] || slices.ContainsFunc(in.Options, func(i Inherited) bool { return i.Name() == name }):
 			in.keep(arg, own, false)
 		}
@@ -169,13 +170,13 @@ func afterProgram(args []string) []string {
 	return args[min(1, len(args)):]
 }
 
-// addVariables keeps the variables that were changed with SET GLOBAL.
+// addVariables records the variables that were changed with SET GLOBAL, so that a restart keeps them.
 func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []string, running map[string]string) error {
 	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
-	// SET SESSION marks a variable as DYNAMIC too, so the values decide.
+	// performance_schema also marks a variable as DYNAMIC after SET SESSION, so the values must be compared.
 	changed, persisted, err := s.conn.lastInfo().Flavor.ChangedVariables(ctx, s.conn.read)
 	if err != nil {
 		return err
@@ -204,11 +205,11 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 		start, builtIn := atStart[option]
 		switch stored, isPersisted := persisted[name]; {
 		case isPersisted && !sameSetting(stored, value):
-			in.lose(name, fmt.Sprintf("it is %q, and persisted as %q", value, stored), "SET PERSIST the value that it should have")
+			in.lose(name, fmt.Sprintf("the current value is %q, but the persisted value is %q", value, stored), "run SET PERSIST with the correct value")
 		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
 		case utf8.RuneCountInString(value) >= shownLength:
-			in.lose(name, "its value is too long to be read in full", "SET PERSIST it, or put it into my.cnf and restart mysqld")
-		default: // a later series may lack the variable, and a new data directory its plugin or component
+			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", "set the variable with SET PERSIST, or put it into my.cnf and restart mysqld")
+		default: // use --loose, because a later MySQL version or a new data directory may not know the variable
 			in.keep("--loose-"+option+"="+value, own, true)
 		}
 	}
@@ -216,8 +217,9 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 	return nil
 }
 
-// dropAliases keeps one name of a variable that has two: the configured one, or else the new one.
-// The other would go on overriding my.cnf after the user has set the variable there.
+// dropAliases removes one of the two names of a renamed variable (slave and replica, master and source).
+// It keeps the name that is configured, or else the new name. The other name would keep overriding
+// my.cnf after the operator has set the variable there.
 func (in *Inheritance) dropAliases() {
 	renamed := strings.NewReplacer("slave", "replica", "master", "source")
 	drop := make(map[string]bool)
@@ -255,20 +257,20 @@ func sameSetting(a, b string) bool {
 	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
-// addRest records the losses that no option can prevent.
+// addRest records what a restart would lose regardless of options, such as the version or the port.
 func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
 		return err
 	}
 	if now, next := s.conn.lastInfo().Flavor.Series(), installed.Series(); now != next {
-		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
+		in.lose("version", fmt.Sprintf("the server runs MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
-		in.lose("port", fmt.Sprintf("it listens on port %s, but would listen on %d", port, s.cfg.Port), "set mysql.port")
+		in.lose("port", fmt.Sprintf("the server listens on port %s, but would listen on %d after a restart", port, s.cfg.Port), "set mysql.port")
 	}
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
-		in.lose("time_zone", "it comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
+		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
 	}
 	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
 		return nil
@@ -281,7 +283,7 @@ func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map
 		in.lose("replication_filters", "CHANGE REPLICATION FILTER does not survive a restart", "put the filters into my.cnf and restart mysqld")
 	}
 	if volatile.MemoryTables > 0 {
-		in.Changes = append(in.Changes, fmt.Sprintf("the restart empties its MEMORY tables (%d)", volatile.MemoryTables))
+		in.Changes = append(in.Changes, fmt.Sprintf("the restart empties the server's MEMORY tables (%d)", volatile.MemoryTables))
 	}
 	return err
 }

@@ -12,16 +12,16 @@ import (
 
 func initFileOf(socket string) string { return socket + ".init" }
 
-// writeInitFile writes the statements that mysqld runs before it listens. They create or repair the
-// agent's account without a GTID. The statements of the user's init_file follow, because mysqld
-// accepts only one file, and then the rows of MEMORY tables.
+// writeInitFile writes the statements that mysqld runs before it listens. The first ones create or repair
+// the agent's account without a GTID. The statements of the user's init_file come next, because mysqld
+// accepts only one init file. The last ones load the rows of MEMORY tables.
 func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
 	theirs, err := s.configuredInitFile(ctx)
 	if err != nil {
 		return "", err
 	}
 	file := initFileOf(s.cfg.Socket)
-	_ = os.Remove(file) // left by a start that was killed
+	_ = os.Remove(file) // a start that was killed may have left the file behind
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", err

@@ -16,8 +16,8 @@ import (
 // deletes a finished file, which takes 0.4 ms per MB. MySQL's default is the binary log's size, 1 GB.
 const relayLogSize = 32 << 20
 
-// installed returns the flavor of the installed binary, which is asked each time:
-// a package upgrade may have changed it since.
+// installed returns the flavor of the installed mysqld binary. It runs the binary on every call,
+// because a package upgrade may have replaced it.
 func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	version, err := InstalledVersion(ctx, s.cfg.Mysqld)
 	if err != nil {
@@ -52,8 +52,8 @@ func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
 	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
 		"--skip-log-bin", // the initial content gets no GTID
 		"--init-file="+cmp.Or(s.cfg.BootstrapFile, "/dev/null"), // the init_file of my.cnf runs at the first start
-		"--log-error="+s.cfg.LogFile,                            // the my.cnf may name one that cannot be written yet
-		"--innodb-fast-shutdown=1",                              // a data directory initialized with 2 does not start
+		"--log-error="+s.cfg.LogFile,                            // my.cnf may name an error log that cannot be written yet
+		"--innodb-fast-shutdown=1",                              // mysqld cannot start on a data directory that was initialized with the value 2
 	)
 	return mysqldCommand(ctx, s.cfg.Mysqld, args, piped)
 }
@@ -89,8 +89,8 @@ func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSetting
 	return append(args, fl.RequiredOptions(start)...)
 }
 
-// RepairScript returns the statements with which an administrator restores the agent's account. They
-// go into the binary log, so on the primary they repair all members. They hold the password.
+// RepairScript returns the SQL that an operator can run to restore the agent's account. It is replicated,
+// so running it on the primary repairs all members. The script contains the account's password hash.
 func (s *startOptions) RepairScript(ctx context.Context) (string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {

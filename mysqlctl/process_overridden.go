@@ -27,21 +27,21 @@ var overrideReasons = map[string]string{
 	"relay_log_recovery":             "a replica must keep acknowledged transactions across a restart",
 	"master_info_repository":         "a replica's position must survive a crash",
 	"relay_log_info_repository":      "a replica's position must survive a crash",
-	"transaction_read_only":          "it would stop replication, because a replica could not record its position",
+	"transaction_read_only":          "turning this variable on would stop replication, because a replica could not record its position",
 	"binlog_expire_logs_auto_purge":  "the agent purges logs, and keeps those that a member needs",
 	"replica_net_timeout":            "a replica must detect a dead source within 4 s", "slave_net_timeout": "a replica must detect a dead source within 4 s",
 	"replicate_same_server_id": "a server restored from a backup must be able to replicate its own earlier transactions",
-	"performance_schema":       "the agent uses it to detect waiting commits", "mysqlx": "only the agent may open the server to clients",
+	"performance_schema":       "the agent uses performance_schema to detect waiting commits", "mysqlx": "only the agent may open the server to clients",
 	"persisted_globals_load": "persisted variables would make the server writable",
 	"ignore_db_dir":          "the data directory may contain the working directories of a rebuild",
 	"log_bin":                "any replica must be able to become the primary; the log's location is fixed once ha has started the server",
 	"log_bin_index":          "the log's location is fixed once ha has started the server",
 	"relay_log":              "the existing relay log may hold unapplied transactions",
 	"relay_log_index":        "the existing relay log may hold unapplied transactions",
-	"server_id":              "the ID is fixed once ha has started the server: see mysql.server_id",
-	"datadir":                "the agent replaces it in a rebuild: see mysql.data_dir",
+	"server_id":              "the server_id is fixed once ha has started the server: see mysql.server_id",
+	"datadir":                "the agent replaces the data directory during a rebuild: see mysql.data_dir",
 	"socket":                 "the agent connects through this socket: see mysql.socket", "pid_file": "the agent uses this file to find mysqld: see mysql.pid_file",
-	"log_error": "the agent reads it to report why mysqld exited: see mysql.log_file", "user": "see mysql.user",
+	"log_error": "the agent reads the error log to report why mysqld exited: see mysql.log_file", "user": "see mysql.user",
 	"port": "members connect to each other on this port: see mysql.port", "bind_address": "members connect to each other at this address: see mysql.host, and mysql.bind_address for more addresses",
 }
 
@@ -61,10 +61,10 @@ func (s *startOptions) logOverridden(userOpts map[string]string, args []string) 
 	}
 }
 
-// Started is what a mysqld was started with, or would be now.
+// Started describes the options that the running mysqld was started with, or that the next start would use.
 type Started struct {
 	Running bool `json:"running"`
-	// Args is the command line. It names the my.cnf, whose options come first.
+	// Args is mysqld's command line. The options in the my.cnf that it names are not included.
 	Args []string `json:"args"`
 	// Otherwise lists the options of my.cnf or mysql.options that ha overrides.
 	Otherwise []OverriddenOption `json:"otherwise"`
@@ -101,7 +101,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	for _, o := range differing(s.normalizeLogOptions(userOpts), st.Args) {
 		name, was, _ := strings.Cut(o[0], "=")
 		_, used, _ := strings.Cut(o[1], "=")
-		if name != "init_file" && name != "plugin_load_add" { // ha adds to them
+		if name != "init_file" && name != "plugin_load_add" { // ha extends these two options instead of overriding them
 			st.Otherwise = append(st.Otherwise, OverriddenOption{name, was, used, overrideReason(name)})
 		}
 	}
@@ -125,7 +125,8 @@ func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	return overridden(s.normalizeLogOptions(userOpts), s.startArgs(fl, "", w)), nil
 }
 
-// normalizeLogOptions rewrites the user's log options in the form that ha passes them.
+// normalizeLogOptions converts the user's binary and relay log options to the form that ha puts on the
+// command line, so that the two can be compared.
 func (s *startOptions) normalizeLogOptions(userOpts map[string]string) map[string]string {
 	out := maps.Clone(userOpts)
 	wanted := s.files.wanted(userOpts)
@@ -148,7 +149,7 @@ func (s *startOptions) normalizeLogOptions(userOpts map[string]string) map[strin
 	return out
 }
 
-// overridden is differing without the options that the agent manages.
+// overridden returns the user's options that args override, except those that the agent manages at run time.
 func overridden(userOpts map[string]string, args []string) [][2]string {
 	return slices.DeleteFunc(differing(userOpts, args), func(o [2]string) bool {
 		name, _, _ := strings.Cut(o[0], "=")

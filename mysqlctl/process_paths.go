@@ -62,7 +62,7 @@ func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFil
 		if path == "" || path == "stderr" {
 			return ""
 		}
-		if filepath.Ext(path) == "" { // as mysqld does
+		if filepath.Ext(path) == "" { // mysqld also adds the default extension to a name that has none
 			path += ending
 		}
 		if !filepath.IsAbs(path) {
@@ -73,9 +73,9 @@ func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFil
 	return place("socket", ""), place("pid_file", ""), place("log_error", ".err")
 }
 
-// PackagedPaths returns the paths that a distribution package uses by default, on which its systemd
-// unit, clients, logrotate and AppArmor profile agree. If the data directory is not the package's, it
-// returns only the socket, where clients connect by default.
+// PackagedPaths returns the default socket, PID file and error log of a distribution's MySQL package.
+// The package's systemd unit, clients, logrotate and AppArmor profile all expect these paths. If the data
+// directory is not the package's, it returns only the socket, where clients connect by default.
 func PackagedPaths(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	args := []string{"--verbose", "--help"}
 	if c.User != "" {

@@ -22,25 +22,25 @@ func runRepairs(steps []repair) {
 	}
 }
 
-// repairsBeforeStart returns, in order, the steps that run before the command line is built.
+// repairsBeforeStart returns, in order, the cleanup steps that run before mysqld's command line is built.
 func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 	mayEdit := !s.cfg.InspectOnly
 	return []repair{
 		{true, s.removeStaleLock},
-		{mayEdit, s.restoreCarriedPersisted}, // first, because the next two steps edit that file
+		{mayEdit, s.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
 		{mayEdit, s.resetGuardedPersisted},
 		{mayEdit, func() { s.persistReadOnly(s.cfg.DataDir) }},
 		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.repairRelayLog(w.Relay.Index) }},
 	}
 }
 
-// repairsAfterStart returns, in order, the steps that run once the server answers.
+// repairsAfterStart returns, in order, the cleanup steps that run once mysqld accepts queries.
 func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 	return []repair{
 		{true, func() { s.removeOrphanSchemaDirs(ctx) }},
 		{fill != nil, func() {
 			if err := s.checkRefill(ctx, fill); err != nil {
-				s.log.Warn("cannot record whether MEMORY tables were refilled: they are not replicated", "err", err)
+				s.log.Warn("cannot record whether the MEMORY tables were reloaded from the primary, so changes to them are not replicated", "err", err)
 			}
 		}},
 	}

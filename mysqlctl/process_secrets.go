@@ -24,8 +24,8 @@ const pipedDefaults = "--defaults-file=/dev/stdin"
 
 var optionEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`)
 
-// mysqldCommand prepares a short run of mysqld. If args begin with pipedDefaults, it reads the options
-// in piped as its option file. That keeps what is in my.cnf off the command line, which all users can read.
+// mysqldCommand prepares a short run of mysqld. If args begin with pipedDefaults, the options in piped are
+// passed on standard input. That keeps secrets from my.cnf off the command line, which all users can read.
 func mysqldCommand(ctx context.Context, mysqld string, args, piped []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, mysqld, args...)
 	if args[0] != pipedDefaults {

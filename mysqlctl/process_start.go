@@ -53,7 +53,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		said := process.LastErrorsSince(s.cfg.LogFile, logEnd)
-		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its log
+		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
 			said = process.LastErrors(bytes.NewReader(out))
 		}
 		left, _ := datadir.Contents(s.cfg.DataDir)
@@ -65,11 +65,10 @@ func (s *Server) Initialize(ctx context.Context) error {
 	return s.beginSettings(ctx)
 }
 
-// Start starts mysqld and returns when SQL answers and the agent's account works.
-// mysqld comes up super_read_only, with replication stopped and semi-sync off,
-// in its own session, and outlives this process. ErrRunning if there is one
-// already. If mysqld exits meanwhile the error is ErrExited and quotes the error
-// log. If ctx ends first, mysqld goes on starting: Adopt, Start or Kill it.
+// Start starts mysqld and returns when it answers queries from the agent's account. mysqld starts with
+// super_read_only on, replication stopped and semi-sync off, and it outlives this process. Start returns
+// ErrRunning if a mysqld already runs, and ErrExited with a quote from the error log if mysqld exits. If
+// ctx ends first, mysqld keeps starting, and the caller should adopt or kill it.
 //
 // An init file creates the agent's account, or repairs it after a clone. It runs before the server
 // listens and before super_read_only applies, and writes no GTID (tested on 9.7), so clients can
@@ -81,7 +80,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
 	}
 	if ok, err := s.Initialized(); err != nil || !ok {
-		return errors.Join(err, fmt.Errorf("%w: %s holds no server", ErrNotRunning, s.cfg.DataDir))
+		return errors.Join(err, fmt.Errorf("%w: %s is not an initialized data directory", ErrNotRunning, s.cfg.DataDir))
 	}
 	fl, err := s.installed(ctx)
 	if err != nil {
@@ -123,14 +122,14 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
-	// Check this before clients can write: everything later is in the binary log.
+	// Check whether the server is still empty before clients can write. If so, all its data will be in the binary log.
 	s.startedUntouched.Store(s.untouched(ctx))
 	info := s.lastInfo()
 	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
 	return nil
 }
 
-// openLog opens mysqld's error log, which its user may write.
+// openLog opens mysqld's error log for appending, and makes mysqld's user its owner.
 func (s *serverProcess) openLog() (*os.File, error) {
 	out, err := os.OpenFile(s.cfg.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
@@ -151,7 +150,7 @@ func (s *serverProcess) spawn(args []string) (*process.Process, error) {
 	defer out.Close()
 	cmd := exec.Command(s.cfg.Mysqld, args...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = append(os.Environ(), "MYSQLD_PARENT_PID="+strconv.Itoa(os.Getpid())) // else it refuses RESTART
+	cmd.Env = append(os.Environ(), "MYSQLD_PARENT_PID="+strconv.Itoa(os.Getpid())) // without this variable, mysqld refuses the RESTART statement
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if s.cfg.DieWithParent {
@@ -177,16 +176,16 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 		case <-proc.Exited:
 			_ = os.Remove(initFileOf(s.cfg.Socket))
 			if other := s.findRunning(); other != 0 {
-				return cameFirst(other) // the new mysqld hit the other's file locks, some of which are fatal
+				return cameFirst(other) // the new mysqld exited because another mysqld holds the file locks
 			}
 			return ErrExited
 		default:
 		}
-		// The socket of an earlier mysqld may still answer "refused" at once.
+		// A connection may be refused at first, because the socket file of an earlier mysqld can still exist.
 		if last = s.connect(ctx); last == nil {
 			if other := process.ReadPIDFile(s.cfg.PidFile); other != proc.PID && other > 0 && process.IsServer(other, s.cfg.DataDir) {
-				// Another mysqld was started too and holds the locks. Ours waits for them, and would come
-				// up when the other dies.
+				// Another mysqld started at the same time and holds the file locks. Kill the one started here, which
+				// is waiting for the locks and would take over when the other exits.
 				return errors.Join(cameFirst(other), s.Kill(ctx))
 			}
 			return s.saveBase(ctx)
@@ -203,7 +202,9 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 	}
 }
 
-func cameFirst(pid int) error { return fmt.Errorf("%w: process %d came first", ErrRunning, pid) }
+func cameFirst(pid int) error {
+	return fmt.Errorf("%w: process %d came first and has locked the data directory", ErrRunning, pid)
+}
 
 // chown makes mysqld's user the owner of path, when the agent is root.
 func (c Config) chown(path string) error {

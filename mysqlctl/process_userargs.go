@@ -18,22 +18,21 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Inherited is a setting that a server had when it was taken over, and that neither my.cnf nor
-// Options gave it.
+// Inherited is a setting that a server had when ha took it over, but that was in neither my.cnf nor Options.
 type Inherited struct {
 	// Option is the setting as a command-line option.
 	Option string `json:"option"`
-	// Configured is the value that my.cnf or Options had for it at that time, if any. Once that
-	// changes, the user has decided otherwise and Option no longer applies.
+	// Configured is the value that my.cnf or Options gave this setting when ha took the server over, if
+	// any. Once the operator changes that value, the inherited setting no longer applies.
 	Configured *string `json:"configured,omitempty"`
-	// Dynamic means that it was set with SET GLOBAL.
+	// Dynamic means that the setting was made with SET GLOBAL.
 	Dynamic bool `json:"dynamic,omitempty"`
 }
 
 // Name is the name of the variable.
 func (i Inherited) Name() string { return optionName(i.Option) }
 
-// IsOption is false for the variables that only SET can change.
+// IsOption reports whether the setting can be given on the command line, as opposed to only with SET.
 func (i Inherited) IsOption() bool { return setOnly[i.Name()] == "" }
 
 func (i Inherited) appliesTo(own map[string]string) bool {
@@ -44,7 +43,7 @@ func (i Inherited) appliesTo(own map[string]string) bool {
 	return named == (i.Configured != nil) && (!named || now == *i.Configured)
 }
 
-// WithOptions returns the configuration with further options, which no inherited setting overrides.
+// WithOptions returns the configuration with more options added, and drops the inherited settings that they replace.
 func (c Config) WithOptions(more ...string) Config {
 	named := options(more)
 	c.Options = slices.Concat(c.Options, more)
@@ -82,7 +81,7 @@ func printDefaults(ctx context.Context, mysqld string, args ...string) ([]string
 }
 
 func printedArgs(out []byte) (args []string) {
-	_, list, _ := strings.Cut(string(out), "\n--")      // a sentence comes first
+	_, list, _ := strings.Cut(string(out), "\n--")      // skip the introductory sentence that mysqld prints
 	for _, option := range strings.Split(list, " --") { // values may have spaces
 		if option = strings.TrimSpace(option); option != "" {
 			args = append(args, "--"+option)
@@ -118,7 +117,8 @@ func inheritedArgs(all []Inherited) (args []string) {
 	return args
 }
 
-// userOptions is configuredArgs for building a command line. Start reports an unreadable my.cnf.
+// userOptions returns the configured and inherited options for building a command line. It ignores an
+// unreadable my.cnf, because Start reports that error.
 func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
 	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
 	defer cancel()
@@ -137,9 +137,9 @@ func (s *startOptions) userArgs(fl flavor.Flavor) []string {
 	return append(args, fl.PluginOptions(all)...)
 }
 
-// userInitArgs begins the command line of --initialize. That loads no plugins and rejects their
-// options, so a configuration with plugins is passed with --loose. The first start still rejects
-// an option that is misspelled. piped is for mysqldCommand.
+// userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its
+// standard input. That mode loads no plugins and rejects their options, so if plugins are configured,
+// all options get the --loose prefix. The first real start still rejects a misspelled option.
 func (s *startOptions) userInitArgs() (args, piped []string) {
 	own, inherited := s.userOptions()
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
@@ -168,7 +168,8 @@ func (s *startOptions) userInitArgs() (args, piped []string) {
 	return args, piped
 }
 
-// inheritedStatements set the inherited variables that have no option, unless they are persisted.
+// inheritedStatements returns SET GLOBAL statements for the inherited variables that have no
+// command-line option and are not persisted.
 func (s *startOptions) inheritedStatements() string {
 	var persisted map[string]any
 	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, datadir.PersistedFile)); err == nil {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// received returns the bytes received on this host's connections to host:port, or 0 if unknown.
+// received returns how many bytes this host's TCP connections to host:port have received, or 0 if unknown.
 func received(host string, port int) uint64 {
 	ip := net.ParseIP(host)
 	var sum uint64

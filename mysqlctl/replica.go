@@ -23,8 +23,8 @@ const drainSlice = 50 * time.Millisecond
 // partial transaction it takes 2 to 4 ms.
 const applierStopGrace = 40 * time.Millisecond
 
-// Position reads what the server has received and executed, in this order. It is
-// a final position only where nothing can be added: see SealReplica and Fence.
+// Position reads the GTIDs that the server has received, and then those that it has executed. The sets
+// can still grow unless the receiver and writes have been stopped: see SealReplica and Fence.
 func (s *replicaRole) Position(ctx context.Context) (Position, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 	if err := s.conn.awaitPending(ctx, flavor.StartsReceiver); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	if len(s.conn.pending.with(flavor.ChangesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
+	if len(s.conn.pending.with(flavor.ChangesChannel)) > 0 { // STOP REPLICA would block behind the unfinished statement, even if no receiver runs
 		if pos, running, err := fl.Position(ctx, s.conn.read); err != nil || running == 0 {
 			return pos, err
 		}
@@ -55,7 +55,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 	}
 	pos, running, err := fl.Position(ctx, s.conn.read)
 	if err == nil && running > 0 {
-		return Position{}, fmt.Errorf("%w: %d receivers run", ErrNotSealed, running)
+		return Position{}, fmt.Errorf("%w: %d replication I/O threads are still running", ErrNotSealed, running)
 	}
 	return pos, err
 }
@@ -92,8 +92,8 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 		case a.Executed.Contains(first.Received):
 			return a.Executed, nil
 		case a.Channels == 0:
-			return a.Executed, fmt.Errorf("%w: no channel", ErrApplier)
-		case a.Running < a.Channels && a.Error.Number != 0 && started: // an earlier error may be gone
+			return a.Executed, fmt.Errorf("%w: the server has no replication channel", ErrApplier)
+		case a.Running < a.Channels && a.Error.Number != 0 && started: // an error counts only after the applier was restarted, because its cause may be gone
 			return a.Executed, fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 		case a.Running < a.Channels:
 			if err := s.disableSemiSyncSource(ctx); err != nil {
@@ -109,21 +109,22 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 		}
 		if time.Since(checked) > time.Second {
 			if err := s.disableSemiSyncSource(ctx); err != nil {
-				s.log.Debug("semi-sync not checked during a drain", "err", err)
+				s.log.Debug("cannot check that the semi-sync source is off while the relay log is being applied", "err", err)
 			}
 			checked = time.Now()
 		}
 	}
 }
 
-// disableSemiSyncSource disables the semi-sync source, which would make the applier wait forever for
-// an acknowledgement. It is enabled if an operator set it or a seal overtook a former primary's Follow.
+// disableSemiSyncSource turns off the source side of semi-sync on a replica, where it would make the
+// applier wait forever for an acknowledgement. It can be on because an operator enabled it, or because a
+// former primary was interrupted while becoming a replica.
 func (s *replicaRole) disableSemiSyncSource(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil || !st.Source.Enabled {
 		return err
 	}
-	if err := s.source.Fence(ctx); err != nil { // disabling must not release a client's commit
+	if err := s.source.Fence(ctx); err != nil { // make sure that no commit is waiting, because disabling semi-sync would return OK for it
 		return err
 	}
 	return s.source.ConfigureSource(ctx, 0)
@@ -160,7 +161,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 			}
 			return nil
 		case <-killTimer.C:
-			// Do not rely on performance_schema to report a partial transaction: it forgets at a restart.
+			// Kill without checking performance_schema for a partial transaction, because a restart clears that data.
 			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot kill applier threads", "err", err)
 			}
@@ -188,8 +189,8 @@ func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	return nil
 }
 
-// ResetReplica removes the replication channels of a new primary after it has opened for writes, in
-// 30 ms. It returns ErrApplier rather than lose received transactions that are not executed yet.
+// ResetReplica removes the replication channels of a new primary after it has opened for writes, which
+// takes 30 ms. If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
 func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -211,13 +212,13 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
-	return s.files.forgetRefill() // a primary's tables are authoritative
+	return s.files.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
 }
 
-// SetReplicaAck turns the receiver's acknowledgements on or off and verifies the result. The flag has
-// no effect on a running receiver, so that is restarted unless it is already as wanted. If it is the only
-// acker, commits wait for up to a second, so avoid that case. A stopped receiver stays stopped. Turning
-// off succeeds even if the receiver cannot connect, because it was started with the flag off.
+// SetReplicaAck turns the receiver's semi-sync acknowledgements on or off and verifies the result. The
+// setting takes effect only when the receiver starts, so a running receiver is restarted if necessary.
+// Avoid that on the only acknowledging replica, because commits then wait for up to a second. A stopped
+// receiver stays stopped. Turning acknowledgements off succeeds even if the receiver cannot reconnect.
 func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -259,8 +260,8 @@ func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 // event it would be slower than a busy asynchronous source, and never catch up to join the ack set.
 const lazyRelaySync = 10000
 
-// setAckFlag sets the flag while the receiver is stopped. Whatever the receiver acknowledges
-// afterwards is on disk, along with everything that it received earlier.
+// setAckFlag sets rpl_semi_sync_replica_enabled while the receiver is stopped. When enabling, it first
+// syncs the relay logs, so that an acknowledgement also covers everything received earlier.
 func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -284,14 +285,13 @@ func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
 	return s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.SemiSyncReplicaEnabled)+" = "+value)
 }
 
-// syncRelayLogs makes the receiver sync each event from now on, and what it has
-// written already.
+// syncRelayLogs sets sync_relay_log to 1 and syncs the existing relay log files to disk.
 func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
 	var base string
 	if err := s.conn.readOne(ctx, []any{&base}, "SELECT @@global.relay_log_basename"); err != nil {
 		return err
 	}
-	// Sync the files even if the variable is 1: a restart may have reset it since they were written.
+	// Sync the files even if sync_relay_log is already 1, because they may have been written with another value.
 	if err := s.conn.exec(ctx, "SET GLOBAL sync_relay_log = 1"); err != nil {
 		return err
 	}
@@ -300,7 +300,7 @@ func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
 		return fmt.Errorf("relay logs %s: %w", base, err)
 	}
 	for _, name := range files {
-		if err := syncFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // the applier purges them
+		if err := syncFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // the applier may have purged the file in the meantime
 			return fmt.Errorf("sync relay log: %w", err)
 		}
 	}
@@ -326,7 +326,7 @@ func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
 	if err != nil {
 		return err
 	}
-	last := errors.New("no channel")
+	last := errors.New("the server has no replication channel")
 	for {
 		r, err := fl.Receiver(ctx, s.conn.read)
 		switch {

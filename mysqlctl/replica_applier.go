@@ -10,8 +10,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// WorkerError returns the error of a failed applier worker, with its own number and table, to replace
-// the coordinator thread's generic error e from Status. It returns e if no worker has an error.
+// WorkerError returns the specific error of a failed applier worker, which is more useful than the
+// generic error e that Status shows for the coordinator thread. It returns e if no worker has an error.
 func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaError {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 		return err
 	}
 	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
-		return fmt.Errorf("discard received: %w", err)
+		return fmt.Errorf("discard the relay log: %w", err)
 	}
 	return nil
 }

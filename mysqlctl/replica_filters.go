@@ -12,20 +12,20 @@ import (
 	"ha/mysqlctl/conn"
 )
 
-// filterTimeout limits the query for the server's filters.
+// filterTimeout is the timeout for reading the server's binary log and replication filters.
 const filterTimeout = 2 * time.Second
 
 // filters caches the binary log and replication filters of a mysqld. They are not system variables,
 // and do not change while it runs.
 type filters struct {
 	mu    sync.Mutex
-	of    *conn.Pool // identifies the mysqld that found describes
+	of    *conn.Pool // the connection pool of the mysqld that the cached problems belong to
 	asked time.Time
 	found []Problem
 }
 
-// filterProblems returns the cached filter problems. The query can block behind waiting commits, so it
-// runs in the background and only when there are none.
+// filterProblems returns the cached problems with binary log and replication filters. The query that fills
+// the cache can block behind waiting commits, so it runs in the background and only when no commit waits.
 func (s *statusMonitor) filterProblems(st *Status) []Problem {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -68,7 +68,8 @@ func (s *statusMonitor) readFilters(of *conn.Pool) {
 	s.filters.of, s.filters.found = of, found
 }
 
-// namesData reports whether the list has a schema that stores rows. Ignoring the others is common.
+// namesData reports whether a comma-separated list has a schema other than information_schema and
+// performance_schema. Filtering out those two is common and harmless.
 func namesData(schemas string) bool {
 	return slices.ContainsFunc(strings.Split(schemas, ","), func(name string) bool {
 		return name != "information_schema" && name != "performance_schema"

@@ -40,12 +40,12 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	// This variable also applies to replication threads, which then cannot record their position.
+	// transaction_read_only also applies to replication threads, and would keep them from recording their position.
 	if err := s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	known := true
-	if st.Replica != nil && follows(st.Replica, src) { // otherwise the channel is reconfigured anyway
+	if st.Replica != nil && follows(st.Replica, src) { // a channel to a different source is reconfigured anyway, so its TLS settings need no check
 		if known, err = s.verifies(ctx); err != nil {
 			return fmt.Errorf("follow: %w", err)
 		}
@@ -55,13 +55,13 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 		err = s.followFirst(ctx, src, ack)
 	case r.Channels > 1:
 		err = fmt.Errorf("%w: %d", ErrChannels, r.Channels)
-	case !r.AutoPos && !ack: // left from a time without GTIDs
+	case !r.AutoPos && !ack: // the channel was set up before GTIDs were enabled
 		st.Replica = nil // the applier is removed with the channel
 		if err = s.DiscardReceived(ctx); err == nil {
 			err = s.followFirst(ctx, src, ack)
 		}
 	case !r.AutoPos:
-		err = fmt.Errorf("%w: the channel has no auto-positioning: reset it first", ErrApplier)
+		err = fmt.Errorf("%w: the replication channel does not use GTID auto-positioning: reset the channel first", ErrApplier)
 	case follows(r, src) && known:
 		err = s.followOn(ctx, st, ack)
 	default:
@@ -115,10 +115,10 @@ func (s *replicaRole) KeepDelay(ctx context.Context) error {
 }
 
 const (
-	// ackersLeave is how long a source may list an acker that has gone.
+	// ackersLeave is how long a source may keep listing a semi-sync replica that has disconnected.
 	ackersLeave = 1500 * time.Millisecond
 	ackersPoll  = 50 * time.Millisecond
-	// ackListenerLinger is how long the source keeps listening for acknowledgements after that.
+	// ackListenerLinger is how long a source keeps listening for acknowledgements after its last semi-sync replica has left.
 	ackListenerLinger = 1050 * time.Millisecond
 
 	// MaxFollowDelay is about how long a former primary waits before it follows a new source.
@@ -126,7 +126,8 @@ const (
 	MaxFollowDelay = ackersLeave + ackListenerLinger
 )
 
-// awaitAckListenerIdle waits until a former primary stops listening for acks, unless an acker stays.
+// awaitAckListenerIdle waits until a former primary stops listening for semi-sync acknowledgements. It
+// gives up after ackersLeave if a semi-sync replica stays connected.
 func (s *replicaRole) awaitAckListenerIdle(ctx context.Context) error {
 	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
 		st, err := s.monitor.Status(ctx)
@@ -146,9 +147,9 @@ func (st *Status) hasAckers() bool {
 	return slices.ContainsFunc(st.DumpThreads, func(d DumpThread) bool { return d.SemiSync })
 }
 
-// startApplying starts the applier, which must not wait for acks. Disabling the semi-sync source on a
-// former primary takes up to a second while it listens for acks, and meanwhile blocks logins and reads
-// of global variables, such as those of clients that search for the new primary.
+// startApplying disables the source side of semi-sync and starts the applier. While a former primary
+// still listens for acknowledgements, disabling takes up to a second and blocks logins and reads of global
+// variables. That would delay clients that search for the new primary, so it waits for the listener first.
 func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() {
@@ -169,14 +170,14 @@ func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	return s.passRefill(ctx)
 }
 
-// follows reports whether the channel leads to src. The password cannot be read
-// back: a receiver that is denied access is set up again.
+// follows reports whether the channel is configured for src. The password cannot be read back, so a
+// channel whose login is denied counts as not configured.
 func follows(r *ReplicaStatus, src Source) bool {
 	denied := r.IOState != "Yes" && r.IOError.Class() == flavor.AccessDenied
 	return r.SourceHost == src.Host && r.SourcePort == src.Port && r.User == src.User && !denied
 }
 
-// changeSource points the channel at src, with the verification that ctx asks for.
+// changeSource points the channel at src, with the TLS verification that WithTrust stored in ctx.
 func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
 	var verify *flavor.TLS
 	if t, ok := trustOf(ctx); ok {
@@ -189,7 +190,7 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 	return s.conn.execUninterrupted(ctx, statement(src, verify))
 }
 
-// followFirst sets up a channel where there is none.
+// followFirst creates the replication channel on a server that has none, and starts the receiver.
 func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -249,7 +250,7 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 		return err
 	}
 	if lost := before.All().Minus(after.All()); !lost.IsEmpty() {
-		// The applier died within the last millisecond. This replica must not acknowledge.
+		// The applier stopped just before the change, so mysqld discarded the relay log. This replica must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
 	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
@@ -258,8 +259,8 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	return s.awaitReceiver(ctx, ack)
 }
 
-// keepReceived ensures that CHANGE REPLICATION SOURCE discards no received transaction: the applier
-// is running or has executed everything.
+// keepReceived makes sure that the applier is running or has executed everything. Otherwise CHANGE
+// REPLICATION SOURCE would discard received transactions.
 func (s *replicaRole) keepReceived(ctx context.Context) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Drained() {

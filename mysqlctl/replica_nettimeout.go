@@ -17,25 +17,27 @@ const netTimeout = 4
 
 // attachTimeouts are the successive values of replica_net_timeout for a source that accepts the
 // connection but sends nothing, because it is scanning its binary logs for the replica's position. A
-// terabyte on a cold disk can take minutes, and each reconnect restarts the scan. The values are unusual
-// so that an agent recognizes those of its predecessor and leaves unmanaged servers alone.
+// terabyte on a cold disk can take minutes, and each reconnect restarts the scan. The values are unusual so
+// that a restarted agent can distinguish them from a value set by an operator, which it does not change.
 var attachTimeouts = []int{netTimeout, 61, 601}
 
-// shortScanTime is how long a source with few binary logs needs for the scan.
+// shortScanTime is how long a source with few binary logs needs to find a replica's position in them.
 const shortScanTime = 2 * time.Second
 
-// attaching tracks a connecting receiver. Its integers are indexes into attachTimeouts.
+// attaching tracks which replica_net_timeout a connecting receiver needs. The integer fields are indexes
+// into attachTimeouts.
 type attaching struct {
 	mu          sync.Mutex
 	source      string
-	since       time.Time // when it connected; zero if it is not connected
+	since       time.Time // when the receiver connected; zero if it is not connected
 	has         int       // timeout of this connection
 	next        int       // timeout for the next connection
 	known       bool      // serverValue has been read
-	serverValue int       // the server's setting; -1 if it is not in attachTimeouts
+	serverValue int       // the index of the server's current replica_net_timeout; -1 if that value is not in attachTimeouts
 }
 
-// adjustNetTimeout gives a receiver more time if its source is connected but sends nothing.
+// adjustNetTimeout raises replica_net_timeout while the source is connected but sends nothing, and
+// restores it afterwards.
 func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
 	now := time.Now()
 	name := "@@global." + fl.Name(flavor.ReplicaNetTimeout)
@@ -62,7 +64,7 @@ func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, 
 }
 
 // observe returns the timeout for the receiver's next connection and whether the server's setting must
-// change. A dead source accepts no new login, so it gets no more time.
+// change. The timeout grows only while the receiver is logged in, so a dead source never raises it.
 func (a *attaching) observe(r *ReplicaStatus, now time.Time) (next int, change bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 const (
 	// arrivingAfter is how long the receiver shows no progress before the kernel's byte count is checked.
 	arrivingAfter = 300 * time.Millisecond
-	// slowestDisk is the assumed minimum write speed of a replica, in bytes per second. A received event
-	// is written and synced in one step, which shows no progress either.
+	// slowestDisk is the assumed minimum write speed of a replica, in bytes per second. It limits how long
+	// the receiver may spend writing one large event, during which mysqld reports no progress.
 	slowestDisk = 20 << 20
 )
 
@@ -21,19 +21,20 @@ const (
 type progress struct {
 	mu         sync.Mutex
 	place      string    // the receiver's position at the last Status
-	read       time.Time // when that was; zero if never
+	read       time.Time // when the position was read; zero if it never was
 	heartbeats string
 	moved      time.Time // when the position or the heartbeat count was last seen to change; zero if never
 
-	eventMu sync.Mutex // separate, because reading the byte count lists all sockets of the host
+	eventMu sync.Mutex // event has its own lock, because reading the byte count lists all sockets of the host and is slow
 	event   largeEvent
 }
 
-// update sets r.HeartbeatAge from a full status.
+// update sets r.HeartbeatAge to the time since the replica last received anything from its source.
 func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	p.mu.Lock()
 	now := time.Now()
-	// The last Status may be seconds old. If a transaction has ended since, the server knows when.
+	// The previous Status may be seconds old. If a transaction has arrived since then, use the arrival
+	// time that the server reports instead of the current time.
 	explained := seen.Complete && seen.Age >= 0 && seen.Age <= now.Sub(p.read)
 	r.HeartbeatAge = p.age(seen.Arrival, seen.Position != p.place && !explained, now)
 	p.place, p.read = seen.Position, now
@@ -44,8 +45,8 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	p.event.observe(r, seen.Writing, now, received)
 }
 
-// age returns the smaller of the age that the server reports and the one that was observed. It is
-// negative if neither is known.
+// age returns the time since anything arrived from the source: the smaller of the server's value and the
+// agent's own observation. The result is negative if neither is known.
 func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Duration {
 	if !p.read.IsZero() && (advanced || a.Heartbeats != p.heartbeats) {
 		p.moved = now
@@ -62,11 +63,12 @@ func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Dura
 type largeEvent struct {
 	gtid  string
 	bytes uint64    // the connection's byte count at the last check
-	came  uint64    // how much it has grown since the first check
-	at    time.Time // when it last grew
+	came  uint64    // how much the byte count has grown since the first check
+	at    time.Time // when the byte count last grew
 }
 
-// observe lowers r.HeartbeatAge while bytes arrive. writing means that the receiver has the whole event.
+// observe lowers r.HeartbeatAge while the bytes of a large event are still arriving. The parameter
+// writing means that the receiver has the whole event and is writing it to the relay log.
 func (a *largeEvent) observe(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
 	if r.QueueingGTID == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
 		a.gtid = ""

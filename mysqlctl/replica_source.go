@@ -24,8 +24,8 @@ func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
 	return src, s.sourceHasGTIDs(ctx, src)
 }
 
-// sourceHasGTIDs asks the source. If that does not answer, a transaction of another server here
-// is taken as proof.
+// sourceHasGTIDs returns ErrNoGTIDs if the source does not use GTIDs. If the source is unreachable, it
+// is assumed to use them if this replica has executed a GTID of any other server.
 func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 	has := false
 	f, err := ConnectForeign(ctx, src)

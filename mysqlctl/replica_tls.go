@@ -91,19 +91,19 @@ func decodePEM(text string) []*x509.Certificate {
 	}
 }
 
-// Trust is how a replica or a clone verifies its source.
+// Trust holds the TLS settings with which a replica or a clone verifies its source's certificate.
 type Trust struct {
 	// CA holds the signing certificates in PEM, up to the root. If empty, any source with TLS is accepted.
 	CA string
 	// Named means that the source's certificate contains its address, which is then verified.
 	Named bool
-	// Plain: the source has no TLS.
+	// Plain means that the source does not support TLS.
 	Plain bool
 	// Source is an ID of the source that is stable across certificate changes and valid in a file name.
 	Source string
 }
 
-// minRSA is the shortest key that OpenSSL accepts as Debian and others set it up.
+// minRSA is the smallest RSA key size, in bits, that OpenSSL accepts by default on Debian and other distributions.
 const minRSA = 2048
 
 // Trust determines how MySQL can verify a source with these certificates at host. It returns an error
@@ -111,7 +111,7 @@ const minRSA = 2048
 func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	chain := decodePEM(c.Chain)
 	if len(chain) == 0 {
-		return Trust{}, errors.New("it presents no certificate")
+		return Trust{}, errors.New("the source presents no certificate")
 	}
 	roots, between := x509.NewCertPool(), x509.NewCertPool()
 	for _, ca := range append(decodePEM(c.CA), chain...) {
@@ -128,7 +128,7 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	var signers [][]byte
 	const handshakeUsage = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement
 	if use := chain[0].KeyUsage; use != 0 && use&handshakeUsage == 0 {
-		return Trust{}, errors.New("its certificate's key usage does not allow use by a server")
+		return Trust{}, errors.New("the key usage of the source's certificate does not allow use by a TLS server")
 	}
 	for i, at := range paths[0] {
 		if key, ok := at.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < minRSA {
@@ -153,10 +153,10 @@ func trustOf(ctx context.Context) (Trust, bool) {
 	return t, ok
 }
 
-// caPrefix begins the names of the files with the certificates of sources, in the data directory.
+// caPrefix is the name prefix of the files in the data directory that hold the CA certificates of sources.
 const caPrefix = "ha.ca-"
 
-// file is the name of the file that holds the CA; "" for none.
+// file returns the name of the file that holds the source's CA certificates, or "" if there are none.
 func (t Trust) file() string {
 	if t.CA == "" {
 		return ""
@@ -174,12 +174,12 @@ func (s *replicaRole) SaveTrust(t Trust) error {
 	if have, err := os.ReadFile(path); err == nil && string(have) == t.CA {
 		return nil
 	}
-	f, err := os.CreateTemp(s.cfg.DataDir, "."+caPrefix) // a random name, because mysqld's user could plant a link
+	f, err := os.CreateTemp(s.cfg.DataDir, "."+caPrefix) // use a random name, because mysqld's user could put a symbolic link at a predictable one
 	if err != nil {
 		return fmt.Errorf("write the source's CA: %w", err)
 	}
 	_, err = f.WriteString(t.CA)
-	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil { // not secret, and mysqld's user must read it
+	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil { // a CA certificate is not secret, and mysqld's user must be able to read it
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
@@ -207,7 +207,7 @@ type Channel struct {
 	Port       int
 	Connecting bool // the receiver is trying to connect
 	Verifies   bool
-	Error      ReplicaError // why it does not connect
+	Error      ReplicaError // why the receiver cannot connect
 	tls        flavor.TLS
 }
 
@@ -259,7 +259,7 @@ func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
 	return s.conn.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
 }
 
-// RequireTLS sets whether the replication accounts require TLS. It writes nothing if they match.
+// RequireTLS sets whether the replication accounts require TLS. It alters only accounts that differ.
 func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
 	want, others := "NONE", flavor.AccountsWithTLS
 	if on {

@@ -13,8 +13,8 @@ import (
 // Server is one mysqld: a data directory, and the process on it if there is one.
 // Its methods may be called from several goroutines.
 //
-// It is composed of parts. Each part owns its state and uses only parts listed before it. Server
-// itself has the operations that span them, such as Start and Stop.
+// Server is composed of embedded parts. Each part owns its state and uses only the parts listed before
+// it. Operations that need several parts, such as Start and Stop, are methods of Server itself.
 type Server struct {
 	*serverProcess
 	*dataFiles
@@ -31,10 +31,10 @@ type Server struct {
 
 	cfg      Config
 	log      *slog.Logger
-	starting sync.Mutex // one Start, Adopt or TruncateBinlog at a time
+	starting sync.Mutex // ensures that only one Start, Adopt or TruncateBinlog runs at a time
 }
 
-// New returns a Server for cfg. It does nothing else: see Adopt and Start.
+// New returns a Server for cfg. It neither starts nor connects to mysqld: use Start or Adopt for that.
 func New(cfg Config, log *slog.Logger) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -68,7 +68,7 @@ func (s *Server) Config() Config { return s.cfg }
 type serverProcess struct {
 	cfg Config
 
-	current atomic.Pointer[process.Process] // of the last Start or Adopt; nil before the first
+	current atomic.Pointer[process.Process] // the process from the last Start or Adopt; nil before the first
 }
 
 // dataFiles reads and writes the files of the data directory and the logs. It needs no connection.
@@ -77,8 +77,8 @@ type dataFiles struct {
 	log  *slog.Logger
 	proc *serverProcess
 
-	activeSettings  atomic.Pointer[ownSettings] // of the running mysqld
-	removedSettings atomic.Pointer[ownSettings] // of data that were removed to free space for a clone
+	activeSettings  atomic.Pointer[ownSettings] // the settings of the running mysqld
+	removedSettings atomic.Pointer[ownSettings] // the settings of a data directory that was removed to free space for a clone
 }
 
 // connections holds the agent's sessions and runs statements on them.
@@ -180,6 +180,6 @@ type tableData struct {
 	files *dataFiles
 	conn  *connections
 
-	startedUntouched atomic.Bool            // the server was untouched when it was started
-	refill           atomic.Pointer[Refill] // for the next Start
+	startedUntouched atomic.Bool            // the server had no user data or accounts when it was started
+	refill           atomic.Pointer[Refill] // the rows that the next Start loads into the MEMORY tables
 }

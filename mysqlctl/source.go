@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// releaseTimeout is how long a session may take to finish after its commit was released.
+	// releaseTimeout is how long a session may still appear to be waiting after its commit was acknowledged.
 	releaseTimeout = 500 * time.Millisecond
 	releasePoll    = 2 * time.Millisecond
 )
 
-// Fence makes the server read-only, in 0.1 ms if it is idle. nil means that the SET has returned and no
-// commit waits for an acknowledgement, so no client can commit or receive OK from then on. Otherwise the
-// error is ErrNotFenced and the SET was cancelled (or the error is also ErrAbandoned). Waiting commits
-// block the SET, and new writes queue behind it meanwhile.
+// Fence sets super_read_only, which takes 0.1 ms on an idle server. Success means that the SET has
+// returned and no commit waits for an acknowledgement, so no client can commit or receive OK from then on.
+// Otherwise it returns ErrNotFenced, and also ErrAbandoned if the SET could not be cancelled. Waiting
+// commits block the SET, and new writes queue behind it meanwhile.
 func (s *sourceRole) Fence(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err == nil {
@@ -30,7 +30,8 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
-	// A waiting commit appears in every poll. Released and reading sessions show the same states briefly.
+	// Only sessions that appear in every poll count as waiting commits, because acknowledged commits and
+	// reads briefly show the same thread states.
 	var waiting []uint64
 	for end := time.Now().Add(releaseTimeout); ; {
 		now, err := fl.WaitingCommits(ctx, s.conn.read)
@@ -51,7 +52,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	}
 }
 
-// FenceQueued reports whether the SET of a Fence waits for its lock. No write can begin while it does.
+// FenceQueued reports whether Fence's SET super_read_only is waiting for its lock, which blocks all new writes.
 func (s *sourceRole) FenceQueued(ctx context.Context) (bool, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -71,8 +72,8 @@ func (s *sourceRole) Poison(ctx context.Context) error {
 	return fl.Poison(ctx, s.conn.read, s.conn.exec)
 }
 
-// OpenWrites lets clients write. It is the last step of a promotion, and checks
-// nothing.
+// OpenWrites makes the server writable for clients. It is the last step of a promotion, and does not
+// check whether that is safe.
 func (s *sourceRole) OpenWrites(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -84,7 +85,7 @@ func (s *sourceRole) OpenWrites(ctx context.Context) error {
 // ConfigureSource sets how many acknowledgements a commit waits for, and verifies the result. k > 0
 // implies AFTER_SYNC, an infinite timeout, wait_no_replica ON and the status ON. k = 0 disables waiting,
 // which takes a second with replicas attached. Lowering k releases commits that wait for more
-// acknowledgements, so the caller must have recorded that first.
+// acknowledgements, so the caller must record the lower number in the cluster state first.
 func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
@@ -103,13 +104,13 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 	for {
 		st, err := fl.SourceStatus(ctx, s.conn.read)
 		if err != nil {
-			return fmt.Errorf("verify source: %w", err)
+			return fmt.Errorf("read the semi-sync source status: %w", err)
 		}
 		if k > 0 && st.On && st.Enabled && st.WaitForCount == k || k <= 0 && !st.Enabled {
 			return nil
 		}
 		if !wait.Sleep(ctx, 5*time.Millisecond) {
-			return fmt.Errorf("semi-sync source is not %v with %d acks: %w", k > 0, k, ctx.Err())
+			return fmt.Errorf("the semi-sync source has not reached the state enabled=%v with %d required acknowledgements: %w", k > 0, k, ctx.Err())
 		}
 	}
 }
@@ -136,9 +137,9 @@ func (s *sourceRole) KillClients(ctx context.Context) error {
 }
 
 // KillOwnSessions kills the sessions that a previous agent left and waits until they are gone, because
-// their abandoned SETs could take effect later. Waiting commits cannot be killed and stay; the agent's
-// hold only barriers and accounts. A statement that ignores KILL is remembered as abandoned. If it sets
-// super_read_only, which makes that variable unreliable, the error is ErrAbandoned.
+// their SET statements could still take effect. Commits that wait for an acknowledgement cannot be killed
+// and stay; they only write to ha.barrier or change accounts. Any other statement that ignores KILL is
+// tracked until it ends. If such a statement sets super_read_only, the error is ErrAbandoned.
 func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -194,7 +195,7 @@ func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) 
 	})
 }
 
-// endAll kills the sessions of a list, once each, until it is empty or ctx ends.
+// endAll calls list repeatedly and kills each session that it returns, until none is left or ctx ends.
 func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
 	killSent := make(map[uint64]bool)
 	for {
@@ -212,13 +213,13 @@ func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uin
 			}
 		}
 		if !wait.Sleep(ctx, killPoll) {
-			return fmt.Errorf("%d %s: still connected: %w", len(ids), what, ctx.Err())
+			return fmt.Errorf("%d %s are still open after KILL: %w", len(ids), what, ctx.Err())
 		}
 	}
 }
 
-// KillReadLocks ends the client sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
-// as dumps of a replica do. On a primary those locks stop writes. It returns the sessions' IDs.
+// KillReadLocks kills the client sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
+// as mysqldump does, and returns their IDs. Those locks would block writes on a promoted replica.
 func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	p, err := s.conn.connected()
 	if err != nil {

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	barrierRows = 64 // a barrier that waits holds its row: the next one takes another
-	maxBarriers = 4  // limit on barriers waiting in the server
-	// remindEvery is how often a waiting barrier checks for newly connected replicas.
+	barrierRows = 64 // number of rows in ha.barrier; a waiting commit keeps its row locked, so the next one uses another row
+	maxBarriers = 4  // how many commits to ha.barrier may wait for acknowledgements at the same time
+	// remindEvery is how often Barrier checks for newly connected replicas while its commit waits.
 	remindEvery = 400 * time.Millisecond
 )
 
-// ErrUnproven means that a barrier returned OK without proof that it was acknowledged.
-var ErrUnproven = errors.New("the barrier commit is inconclusive")
+// ErrUnproven means that a commit to ha.barrier succeeded, but without proof that replicas acknowledged it.
+var ErrUnproven = errors.New("the test commit to ha.barrier does not prove that replicas acknowledged it")
 
-// barriers counts the barriers that are waiting.
+// barriers counts the commits to ha.barrier that are waiting for acknowledgements.
 type barriers struct {
 	next      atomic.Uint64
 	waiting   atomic.Int64
-	reminders atomic.Int64 // reminders that are waiting
+	reminders atomic.Int64 // how many of the extra commits started by remind are waiting
 }
 
 // Barrier commits one row to ha.barrier. Success proves that the required number of attached replicas
@@ -87,13 +87,13 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 	}
 }
 
-// remind commits another row when a replica has connected while a barrier waits. A replica that
-// received the barrier before it began to acknowledge never acknowledges it, and all clients may
-// be waiting behind it. The acknowledgement of any later row releases them.
+// remind makes an extra commit to ha.barrier if a replica connects while an earlier commit is waiting. A
+// replica never acknowledges a transaction that it received before it turned semi-sync on, and all clients
+// may be queued behind that transaction. Acknowledging any later commit releases them.
 func (s *sourceRole) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
-	var seen, reminded uint64 // ids of the newest dump thread
+	var seen, reminded uint64 // IDs of the newest Binlog Dump thread that was seen, and of the newest that got an extra commit
 	for began := time.Now(); wait.Sleep(ctx, remindEvery); {
-		if seen > reminded { // it has had time to acknowledge by itself
+		if seen > reminded { // the new replica has had one interval to acknowledge, but the commit still waits
 			reminded = seen
 			go s.reminder(ctx, epoch, index)
 		}
@@ -115,12 +115,12 @@ func (s *sourceRole) reminder(ctx context.Context, epoch, index uint64) {
 	}
 }
 
-// barrier holds its session until the row is acknowledged, and returns its GTID.
+// barrier commits one row to ha.barrier, blocks until the commit is acknowledged, and returns its GTID.
 func (s *sourceRole) barrier(c *conn.Tracker, epoch, index uint64) (gtid string, err error) {
 	for try := 0; ; try++ {
 		row := s.barriers.next.Add(1) % barrierRows
 		gtid, err = c.Commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))
-		// A barrier of an earlier agent may still wait with its row locked.
+		// On a lock timeout, try the next row: a waiting commit of an earlier agent may still lock this one.
 		if !flavor.Is(err, flavor.LockTimeout) || try == barrierRows {
 			return gtid, err
 		}
@@ -135,13 +135,14 @@ func (s *sourceRole) evidence(ctx context.Context, gtid string) (flavor.CommitEv
 	return fl.CommitEvidence(ctx, s.conn.read, gtid)
 }
 
-// proves checks the server's state before and after the commit with this GTID.
+// proves returns ErrUnproven unless the server's state before and after a commit shows that the commit
+// was logged, was executed, and received the required acknowledgements.
 func proves(before, after flavor.CommitEvidence, gtid string) error {
 	switch {
 	case gtid == "":
-		return fmt.Errorf("%w: the row is not in the binary log: see binlog_do_db, binlog_ignore_db and sql_log_bin", ErrUnproven)
+		return fmt.Errorf("%w: the commit was not written to the binary log: check binlog_do_db, binlog_ignore_db and sql_log_bin", ErrUnproven)
 	case !after.Executed:
-		return fmt.Errorf("%w: %s is not executed", ErrUnproven, gtid)
+		return fmt.Errorf("%w: %s is not in gtid_executed", ErrUnproven, gtid)
 	case !before.Enabled && !after.Enabled:
 		return nil // no acknowledgement is required
 	case !before.Enabled || !after.Enabled || !before.On || !after.On || before.Fallbacks != after.Fallbacks || before.Acks != after.Acks:

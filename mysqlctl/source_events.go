@@ -25,8 +25,8 @@ import (
 // An event is enabled only on evidence that this very version of it, identified by
 // LAST_ALTERED, was enabled on the previous primary. The evidence is, in this order:
 //
-//  1. the state read from the outside source during a cutover (ExpectEvents),
-//  2. the previous primary's notes (NoteEvents),
+//  1. the state that was read from the external source during a cutover (ExpectEvents),
+//  2. the state that the previous primary recorded in the ha schema (RecordEvents),
 //  3. the CREATE EVENT or ALTER EVENT statement in the binary log.
 //
 // Without evidence the event stays disabled, and is reported to the caller.
@@ -34,7 +34,7 @@ import (
 // replicaSideStatuses are the statuses of a replicated event, as an SQL list.
 const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
 
-// expectedEventsFile in the data directory holds the states given to ExpectEvents.
+// expectedEventsFile is the file in the data directory in which ExpectEvents stores the states of scheduled events.
 const expectedEventsFile = "ha.events"
 
 // EventState records whether a scheduled event should run on the primary.
@@ -42,11 +42,11 @@ type EventState struct {
 	Schema  string `json:"schema"`
 	Name    string `json:"name"`
 	Enabled bool   `json:"enabled"`
-	// Unknown means that there is no evidence either way. Enabled is false then.
+	// Unknown means that ha could not determine whether the event was enabled. Enabled is false then.
 	Unknown bool `json:"-"`
 	// Active means that the event has the status ENABLED on the server that was asked.
 	Active bool `json:"-"`
-	// Altered is LAST_ALTERED on that server, in Unix seconds.
+	// Altered is the event's LAST_ALTERED on the server that was queried, in Unix seconds.
 	Altered int64 `json:"altered"`
 }
 
@@ -62,13 +62,13 @@ type scheduledEvent struct {
 	eventName
 	definer string // user@host
 	status  string
-	// ALTER EVENT overwrites these with the values of its session.
+	// ALTER EVENT replaces an event's character set and collation with those of the session, so they are saved here.
 	charset, collation string
 	// done is set for a preserved one-time event whose time has passed.
 	done             bool
 	created, altered int64
-	// settled means that any further change will have a different LAST_ALTERED, which
-	// has a resolution of one second.
+	// settled means that LAST_ALTERED is over a second old. That column has a resolution of one second, so
+	// only then is any further change certain to give it a new value.
 	settled bool
 }
 
@@ -77,11 +77,11 @@ func (e scheduledEvent) replicaSide() bool {
 }
 
 func (e scheduledEvent) definerClause() string {
-	at := max(strings.LastIndexByte(e.definer, '@'), 0) // a user name may contain one, a host name may not
+	at := max(strings.LastIndexByte(e.definer, '@'), 0) // use the last @, because a user name may contain an @ but a host name may not
 	return compare.QuoteName(e.definer[:at]) + "@" + compare.QuoteName(strings.TrimPrefix(e.definer[at:], "@"))
 }
 
-// state is the state that the event's own status shows.
+// state returns the EventState that follows from the event's STATUS column alone.
 func (e scheduledEvent) state() EventState {
 	on := e.status == "ENABLED"
 	return EventState{Schema: e.db, Name: e.name, Enabled: on, Active: on, Unknown: e.replicaSide(), Altered: e.altered}
@@ -139,8 +139,8 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 	return nil
 }
 
-// DisabledEvents counts the events that wait for EnableEvents: all on a replica, and none on a
-// primary afterwards.
+// DisabledEvents counts the scheduled events that are disabled only because they were replicated. It
+// returns 0 once EnableEvents has run on a new primary.
 func (s *eventScheduler) DisabledEvents(ctx context.Context) (n int, err error) {
 	err = s.conn.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
 	if fsutil.Exists(s.expectedEventsPath()) {
@@ -155,7 +155,7 @@ func (s *eventScheduler) EventStates(ctx context.Context) ([]EventState, error) 
 	return states, err
 }
 
-// resolveEvents lists the events and decides the state of each.
+// resolveEvents lists the scheduled events and decides whether each should be enabled on the primary.
 func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
 	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil || len(events) == 0 {
@@ -171,7 +171,7 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 		st := e.state()
 		if x, ok := expected[e.eventName]; ok && x.Altered == e.altered {
 			st.Enabled, st.Unknown = x.Enabled, false
-		} else if st.Unknown && e.done { // MySQL does not log that it ran
+		} else if st.Unknown && e.done { // a one-time event that is past its time stays disabled; MySQL does not log that it has run
 			st.Unknown = false
 		} else if enabled, known := notes.stateOf(e); st.Unknown && known {
 			st.Enabled, st.Unknown = enabled, false
@@ -194,7 +194,7 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 	return events, states, nil
 }
 
-// EnableEvents is RestoreEvents for callers that leave reporting to the log.
+// EnableEvents calls RestoreEvents and returns only its error. Events whose state is unknown are logged.
 func (s *eventScheduler) EnableEvents(ctx context.Context) error {
 	_, err := s.RestoreEvents(ctx)
 	return err
@@ -215,7 +215,7 @@ func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventStat
 	}
 	var failed []error
 	for i, e := range events {
-		// An expected state is logged even if this server has it: a replica may not.
+		// Apply a state from ExpectEvents even if this server already has it, because the replicas may not.
 		if x, ok := expected[e.eventName]; !e.replicaSide() && (!ok || x.Altered != e.altered) {
 			continue
 		}
@@ -239,7 +239,7 @@ func (s *eventScheduler) expectedEventsPath() string {
 	return filepath.Join(s.cfg.DataDir, expectedEventsFile)
 }
 
-// ExpectEvents stores the states that events have on the outside source, for RestoreEvents.
+// ExpectEvents stores the states that events have on the external source, for RestoreEvents.
 // The source must be read-only, and this server must have applied all its transactions. A
 // stored state is invalid once the event is altered.
 func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) error {
@@ -278,7 +278,7 @@ func (s *eventScheduler) expectedEvents() (map[eventName]EventState, error) {
 	}
 	var states []EventState
 	if err := json.Unmarshal(text, &states); err != nil {
-		s.log.Warn("ignoring a damaged file", "path", s.expectedEventsPath(), "err", err)
+		s.log.Warn("ignoring the saved states of scheduled events, because the file is damaged", "path", s.expectedEventsPath(), "err", err)
 		return nil, nil
 	}
 	return eventsByName(states), nil
@@ -302,7 +302,8 @@ func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
 	return states, err
 }
 
-// RestoreEvents gives the external server's events their states in the cluster. It must be writable.
+// RestoreEvents enables or disables each scheduled event on the external server to match its state in
+// the cluster. The external server must be writable.
 func (f *Foreign) RestoreEvents(ctx context.Context, cluster []EventState) error {
 	events, err := listEvents(ctx, f, "TRUE")
 	states := eventsByName(cluster)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// eventSearchTime bounds the search of the binary logs for statements about events.
+	// eventSearchTime limits how long the binary logs are searched for CREATE EVENT and ALTER EVENT statements.
 	eventSearchTime = 5 * time.Second
 	// eventSearchSkew allows for a source whose clock is ahead of this host's.
 	eventSearchSkew = time.Hour
@@ -19,16 +19,16 @@ const (
 
 // eventStatement is a CREATE EVENT or ALTER EVENT statement in a binary log.
 type eventStatement struct {
-	at          int64 // Unix seconds; it becomes LAST_ALTERED
+	at          int64 // when the statement ran, in Unix seconds; this becomes the event's LAST_ALTERED
 	event       eventName
-	renamed     eventName // the name afterwards
+	renamed     eventName // the event's name after the statement
 	ifNotExists bool
-	// sets means that the statement determines the state, and enabled is that state.
+	// sets reports whether the statement enables or disables the event, and enabled says which.
 	sets, enabled bool
 }
 
-// loggedEventStates returns the states that the binary log proves for the given events. Logs
-// that are encrypted, purged or not reached in time prove nothing.
+// loggedEventStates searches the binary logs to find out whether each of the given scheduled events was
+// enabled. It omits an event if the relevant log is encrypted or purged, or if the search times out.
 func (s *eventScheduler) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
 	if len(events) == 0 {
 		return nil, nil
@@ -70,8 +70,9 @@ func (s *eventScheduler) loggedEventStates(ctx context.Context, events []schedul
 	return states, ctx.Err()
 }
 
-// replayEventStatements returns the state of each event whose current version the statements
-// account for. They must be consecutive up to the end of the binary log.
+// replayEventStatements works out from CREATE EVENT and ALTER EVENT statements whether each event is
+// enabled. It omits an event unless the last statement's time equals its LAST_ALTERED. The statements must
+// have no gaps up to the end of the binary log.
 func replayEventStatements(statements []eventStatement, events []scheduledEvent, ignoreCase bool) map[eventName]bool {
 	key := func(n eventName) eventName {
 		if ignoreCase {
@@ -88,7 +89,7 @@ func replayEventStatements(statements []eventStatement, events []scheduledEvent,
 		before := last[key(st.event)]
 		switch {
 		case st.ifNotExists && st.at != created[key(st.event)]:
-			continue // it is logged even if it does nothing
+			continue // CREATE EVENT IF NOT EXISTS is logged even if it does nothing
 		case st.ifNotExists && before.at == st.at:
 			st.sets, st.enabled = before.sets, before.enabled && st.enabled
 		case !st.sets:
@@ -106,7 +107,7 @@ func replayEventStatements(statements []eventStatement, events []scheduledEvent,
 	return states
 }
 
-// parseEventStatement reads a statement up to the event's comment or body. schema is the
+// parseEventStatement parses CREATE EVENT or ALTER EVENT up to the event's comment or body. schema is the
 // default schema of the session that ran it.
 func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
 	l := &lexer{rest: query}
@@ -116,7 +117,7 @@ func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
 		return st, false
 	}
 	if l.accept("DEFINER") && l.accept("=") {
-		l.next() // the user
+		l.next() // skip the definer's user name
 		if l.accept("(") {
 			l.accept(")")
 		} else if l.accept("@") {
@@ -170,7 +171,7 @@ func (l *lexer) eventName(schema string) eventName {
 	return n
 }
 
-// identifier consumes the current token. One that is not UTF-8 is read as Latin-1.
+// identifier consumes and returns the current token. A token that is not valid UTF-8 is read as Latin-1.
 func (l *lexer) identifier() string {
 	text := l.token
 	l.next()
@@ -185,7 +186,7 @@ func (l *lexer) identifier() string {
 }
 
 func (l *lexer) next() {
-	for { // the content of a version comment counts
+	for { // skip comments, but read the content of a /*! version comment as SQL
 		l.rest = binlog.SkipComments(l.rest)
 		if rest, ok := strings.CutPrefix(l.rest, "/*!"); ok {
 			l.rest = strings.TrimLeft(rest, "0123456789")
@@ -198,7 +199,7 @@ func (l *lexer) next() {
 		return
 	}
 	if mark := l.rest[:1]; strings.Contains("`'\"", mark) {
-		for l.quoted = true; strings.HasPrefix(l.rest, mark); { // a doubled mark stands for itself
+		for l.quoted = true; strings.HasPrefix(l.rest, mark); { // a doubled quote character is a literal quote
 			var part string
 			part, l.rest, _ = strings.Cut(l.rest[1:], mark)
 			l.token += mark + part

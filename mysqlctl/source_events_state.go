@@ -9,9 +9,9 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// The primary records the state of its events in two replicated tables. ha.event_state has the
-// state of one version of each event. ha.event_off lists the disabled ones, and is all that
-// agents of earlier releases read and write.
+// The primary records whether its scheduled events are enabled in two replicated tables. ha.event_state
+// has each event's state and LAST_ALTERED. ha.event_off lists the disabled events, and is the only table
+// that agents of earlier releases use.
 const (
 	createEventState = "CREATE TABLE IF NOT EXISTS ha.event_state (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, enabled BOOL NOT NULL, altered BIGINT NOT NULL, settled BOOL NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
 	createEventOff   = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
@@ -23,24 +23,24 @@ type eventNote struct {
 	settled bool // see scheduledEvent
 }
 
-// eventNotes is the content of both tables.
+// eventNotes is the content of the tables ha.event_state and ha.event_off.
 type eventNotes struct {
 	states           map[eventName]eventNote
 	off              map[eventName]bool
-	hasState, hasOff bool // the table exists
+	hasState, hasOff bool // whether ha.event_state and ha.event_off exist
 	// legacy means that the previous primary's agent is of an earlier release. For such an
 	// agent, an event that is missing from ha.event_off is enabled.
 	legacy bool
 }
 
-// stateOf returns the noted state if it applies to this version of the event. A note of a later
-// version stems from a change made with sql_log_bin=0, and is trusted only to disable.
+// stateOf returns the recorded state of a scheduled event, if the record has the event's LAST_ALTERED. A
+// newer record comes from a change made with sql_log_bin=0, and is trusted only if it says disabled.
 func (n eventNotes) stateOf(e scheduledEvent) (enabled, known bool) {
 	note, ok := n.states[e.eventName]
 	if note.enabled {
 		return !n.off[e.eventName], note.altered == e.altered
 	}
-	// It may have been enabled again within the second of the note.
+	// Unless the record is settled, the event may have been enabled again in the same second.
 	return false, ok && (note.altered > e.altered || note.altered == e.altered && note.settled)
 }
 
@@ -78,15 +78,15 @@ func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error)
 }
 
 // RecordEvents records the state of each event on the writable primary, for the next primary. It
-// writes nothing if the notes are up to date. Its commits wait for acknowledgements.
+// writes nothing if the recorded states are up to date. Its commits wait for acknowledgements.
 func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 	notes, err := s.readEventNotes(ctx)
 	if err != nil {
-		return fmt.Errorf("note events: %w", err)
+		return fmt.Errorf("record the states of scheduled events: %w", err)
 	}
 	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil {
-		return fmt.Errorf("note events: %w", err)
+		return fmt.Errorf("record the states of scheduled events: %w", err)
 	}
 	for _, e := range events {
 		// MySQL disables a finished event without logging that. A replica that was cloned
@@ -99,21 +99,21 @@ func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 	}
 	for _, statement := range notes.update(events) {
 		if err := s.conn.commit(ctx, statement); err != nil {
-			return fmt.Errorf("note events: %w", readOnly(err))
+			return fmt.Errorf("record the states of scheduled events: %w", readOnly(err))
 		}
 	}
 	return nil
 }
 
-// update returns the statements that bring the notes up to date. The notes of events that wait
-// for RestoreEvents stay as they are.
+// update returns the statements that bring ha.event_state and ha.event_off up to date. It leaves the rows
+// of replicated events unchanged until RestoreEvents has handled those events.
 func (n eventNotes) update(events []scheduledEvent) (statements []string) {
 	values := func(e eventName) string { return flavor.Quote(e.db) + ", " + flavor.Quote(e.name) }
 	where := func(e eventName) string {
 		return " WHERE db = " + flavor.Quote(e.db) + " AND name = " + flavor.Quote(e.name)
 	}
-	// Creating ha.event_state changes what the notes of an earlier release mean, so it waits
-	// until every event can be noted there.
+	// Once ha.event_state exists, an event that is missing from ha.event_off no longer counts as enabled.
+	// So after an upgrade, the table is not created until every event can be recorded in it.
 	waiting := n.legacy && slices.ContainsFunc(events, func(e scheduledEvent) bool { return e.replicaSide() || !e.settled })
 	present := make(map[eventName]bool)
 	for _, e := range events {

@@ -44,7 +44,8 @@ func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set,
 	}
 }
 
-// flushMinFree is the free space that a rotation requires, because the applier keeps writing.
+// flushMinFree is the free space required to rotate a replica's binary log. It leaves room for what the
+// applier writes meanwhile.
 const flushMinFree = 16 << 20
 
 // FlushBinlog rotates the binary log on a replica, so that replicas that attach later find their

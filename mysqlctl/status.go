@@ -13,25 +13,24 @@ import (
 type Status struct {
 	ServerUUID string `json:"server_uuid"`
 	Version    string `json:"version"`
-	// ReadOnly and SuperReadOnly are the variables. They prove nothing: they read
-	// 1 while the SET still waits behind a commit. See Fence.
+	// ReadOnly and SuperReadOnly are the values of read_only and super_read_only. They do not prove that
+	// writes have stopped, because they are already 1 while the SET waits behind a commit. See Fence.
 	ReadOnly      bool `json:"read_only"`
 	SuperReadOnly bool `json:"super_read_only"`
 
-	Executed gtid.Set       `json:"executed"` // read after Received
-	Received gtid.Set       `json:"received"` // of all channels; complete transactions only
-	Purged   gtid.Set       `json:"purged"`   // executed, and not in the binary log
+	Executed gtid.Set       `json:"executed"` // gtid_executed, which is read after Received
+	Received gtid.Set       `json:"received"` // the complete transactions that all channels have received
+	Purged   gtid.Set       `json:"purged"`   // gtid_purged: transactions that were executed but are not in the binary log
 	Replica  *ReplicaStatus `json:"replica,omitempty"`
-	// ReplicaAck: the receiver acknowledges (Rpl_semi_sync_replica_status). It is
-	// what counts; the flag alone changes nothing while the receiver runs.
+	// ReplicaAck reports whether the receiver actually acknowledges (Rpl_semi_sync_replica_status).
 	ReplicaAck bool `json:"replica_ack"`
-	// ReplicaAckWanted is that flag (rpl_semi_sync_replica_enabled).
+	// ReplicaAckWanted is rpl_semi_sync_replica_enabled, which takes effect only when the receiver starts.
 	ReplicaAckWanted bool         `json:"replica_ack_wanted"`
 	Source           SourceStatus `json:"source"`
 	// Waiting counts the sessions that wait for an acknowledgement, including killed ones, and those
 	// behind them in the commit queue.
 	Waiting     int           `json:"waiting"`
-	WaitingFor  time.Duration `json:"waiting_for"` // the longest of them, since its statement began
+	WaitingFor  time.Duration `json:"waiting_for"` // how long the oldest waiting statement has been running
 	DumpThreads []DumpThread  `json:"dump_threads,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Uptime      time.Duration `json:"uptime"` // whole seconds
@@ -48,10 +47,10 @@ type ReplicaError = flavor.ReplicaError
 // SourceStatus is the source side of semi-sync.
 type SourceStatus = flavor.SourceStatus
 
-// DumpThread is an attached replica.
+// DumpThread describes the Binlog Dump thread that serves one connected replica.
 type DumpThread = flavor.DumpThread
 
-// Problem is a setting that breaks one of ha's guarantees. Code is stable.
+// Problem describes a setting that breaks one of ha's guarantees. Its Code does not change between releases.
 type Problem struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
@@ -74,14 +73,14 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	}
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {
-			_, refilling := s.files.refilled() // then the agent has set the filter itself
+			_, refilling := s.files.refilled() // the agent sets this filter itself while MEMORY tables are being reloaded
 			r.Filtered = r.Filtered || !refilling
 		}
 		s.progress.update(r, raw.Progress)
 		s.adjustNetTimeout(ctx, fl, r)
 	}
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
-	// A dump thread of the agent's own account is not a replica: see Dump.
+	// A Binlog Dump thread under the agent's own account serves the agent (see Dump), not a replica.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
@@ -114,5 +113,6 @@ func (s *connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Stat
 	return info, st, err
 }
 
-// AcksFor is the user variable in which an agent names the server that it acknowledges for.
+// AcksFor is the user variable that an agent sets when it sends semi-sync acknowledgements on behalf of
+// its own mysqld. The value identifies that server.
 const AcksFor = flavor.AcksFor

@@ -18,11 +18,13 @@ import (
 
 const (
 	probeSize = 4096
-	// fullBelow is the free space below which a disk counts as full: mysqld stops committing before it is 0.
+	// fullBelow is the free space below which a disk counts as full. mysqld stops committing before the
+	// free space reaches 0.
 	fullBelow = 1 << 20
 	// heldUpFor is how long a commit must be stalled before the error log is checked for a full disk.
 	heldUpFor = time.Second
-	// heldUpSlack allows for the time between the two queries, and between a commit's start and its write.
+	// heldUpSlack extends how far back the error log is searched for a full disk. It covers the time between
+	// the agent's queries, and between the start of a commit and its write.
 	heldUpSlack = time.Second
 	// fullRetry is how long mysqld waits before it retries a write to a full disk.
 	fullRetry = time.Minute
@@ -40,7 +42,7 @@ type diskProbe struct {
 
 const (
 	syncsKept  = 120
-	syncsKnown = 30 // minimum number of samples for SyncTime
+	syncsKnown = 30 // SyncTime returns 0 until this many syncs have been measured
 )
 
 // SyncTime returns the median sync time of the recent probes, or 0 if there are too few.
@@ -54,9 +56,9 @@ func (s *statusMonitor) SyncTime() time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-// ProbeDisk writes and syncs a block in a scratch file on the file systems of the data and of the binary
-// log. The block is preallocated, so a probe needs no space. It returns ErrDiskHung if ctx ends first,
-// ErrDiskFull, ErrDiskReadOnly, ErrDataRemoved, or ErrDiskWait if mysqld still waits on a healthy disk.
+// ProbeDisk tests the file systems of the data directory and the binary log by writing and syncing one
+// block, which it reuses each time. It returns ErrDiskFull, ErrDiskReadOnly or ErrDataRemoved for those
+// conditions, ErrDiskHung if ctx ends first, and ErrDiskWait if mysqld still waits although space was freed.
 func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
@@ -100,21 +102,21 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 func (s *statusMonitor) checkDiskWait(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
-		return nil //nolint:nilerr // see above
+		return nil //nolint:nilerr // a server that cannot be queried counts as healthy
 	}
 	stalls, err := fl.Stalls(ctx, s.conn.read)
 	held, what := stalls.Longest, "commits have been"
 	switch {
 	case err != nil:
-		return nil //nolint:nilerr // see above
+		return nil //nolint:nilerr // a server that cannot be queried counts as healthy
 	case stalls.Commits > 0 && stalls.AwaitingAck == 0 && held >= heldUpFor:
 	case stalls.SilentReceivers > 0:
-		held, what = fullRetry, "its receiver is"
+		held, what = fullRetry, "the replication I/O thread is"
 	default:
 		return nil
 	}
 	if full, err := fl.DiskWasFull(ctx, s.conn.read, held+heldUpSlack); err != nil || !full {
-		return nil //nolint:nilerr // see above
+		return nil //nolint:nilerr // a server whose error log cannot be queried counts as healthy
 	}
 	return fmt.Errorf("%w: %s held up", ErrDiskWait, what)
 }
@@ -165,5 +167,6 @@ func diskError(dir string, err error) error {
 	return fmt.Errorf("probe %s: %w", dir, err)
 }
 
-// SlowSync is the sync time from which acknowledgement by the agent makes writes twice as fast.
+// SlowSync is the disk sync time above which writes become twice as fast if the agent, instead of the
+// replica's mysqld, sends the semi-sync acknowledgements.
 const SlowSync = 800 * time.Microsecond

@@ -18,12 +18,12 @@ import (
 const (
 	// certificateLeft is how long before its expiry a certificate is reported.
 	certificateLeft = 30 * 24 * time.Hour
-	// fewConnections is what the agent (12 sessions, those of barriers, one for
-	// emergencies), comparisons, copies and five replicas that reconnect may have open.
+	// fewConnections is the lowest max_connections that causes no warning. It allows for the agent's own
+	// sessions, data comparisons, clones, and five replicas that reconnect.
 	fewConnections = 40
 )
 
-// hazards are the hazards that name objects, with their codes.
+// hazards lists the checks that find risky tables, accounts or plugins, each with the code it is reported under.
 var hazards = []struct {
 	code string
 	kind flavor.Hazard
@@ -76,7 +76,7 @@ func listed(names []string) string {
 // globalGrant matches the global privileges in a GRANT statement.
 var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO `)
 
-// missingPrivileges compares the agent's account with what a start gives it.
+// missingPrivileges returns a problem if the agent's account lacks privileges that Start grants it.
 func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	const agents = "ha_agent"
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
@@ -101,7 +101,8 @@ func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor)
 	return []Problem{{coded.CodePrivileges, "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": operations that need them fail, including failover"}}, nil
 }
 
-// sharedID finds a source or a replica with this server's server_id, or two replicas with one.
+// sharedID returns a problem if this server has the same server_id as its source or one of its replicas,
+// or if two of its replicas have the same server_id.
 func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
@@ -112,7 +113,7 @@ func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Probl
 		case ids.Unlisted == "":
 			return nil, err
 		case again:
-			return []Problem{{coded.CodeServerID, "its replica " + ids.Unlisted + " has the same server_id as another one"}}, nil
+			return []Problem{{coded.CodeServerID, "the replica " + ids.Unlisted + " has the same server_id as another replica of this server"}}, nil
 		}
 		if !wait.Sleep(ctx, time.Second) { // the replica may be connecting or disconnecting
 			return nil, ctx.Err()
@@ -135,7 +136,7 @@ func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) 
 	if n, _ := strconv.Atoi(values["max_connections"]); err != nil || n >= fewConnections {
 		return nil, err
 	}
-	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d, in addition to the applications", values["max_connections"], fewConnections)}}, nil
+	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d connections, in addition to those of the applications", values["max_connections"], fewConnections)}}, nil
 }
 
 // Globals reads global variables that every version has.
@@ -153,9 +154,9 @@ func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[strin
 	return sets["global"][0], nil
 }
 
-// UnreadableTablespaces names the first few tablespaces whose file is missing or cannot be decrypted;
-// "" if there is none. mysqld starts without them, and CLONE leaves them out without an error. One that
-// is being created or dropped may be named too. It takes seconds where there are very many tables.
+// UnreadableTablespaces lists the first few tablespaces whose file is missing or cannot be decrypted, or
+// returns "". mysqld starts without them, and CLONE omits them without an error. A tablespace that is being
+// created or dropped may be listed too. The query takes seconds on a server with very many tables.
 func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -165,8 +166,8 @@ func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, erro
 	return listed(names), err
 }
 
-// UnloggedSessions describes the client sessions that have sql_log_bin=0. It reads the variables
-// of every session, so it is only for times when a load is suspected.
+// UnloggedSessions describes the client sessions that have sql_log_bin=0. It reads the variables of every
+// session, which is slow, so call it only when an import that bypasses the binary log is suspected.
 func (s *statusMonitor) UnloggedSessions(ctx context.Context) ([]string, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

@@ -36,7 +36,7 @@ func Inspect(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// InspectStatus is Status that also waits for what Status reads in the background.
+// InspectStatus is like Status, but also reads the replication filters, which Status reads only in the background.
 func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
 	st, err := s.Status(ctx)
 	if err != nil || st.Waiting > 0 {
@@ -74,7 +74,7 @@ func (s *statusMonitor) FixProblem(ctx context.Context, code string) (string, er
 		return "", err
 	}
 	statement := "SET " + strings.Join(set, ", ")
-	_, err = c.Conn.ExecContext(ctx, statement) // harmless if it takes effect late
+	_, err = c.Conn.ExecContext(ctx, statement) // this SET does no harm if it finishes after ctx has ended
 	p.Put(c, err == nil)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", statement, conn.OrDeadline(ctx, err))

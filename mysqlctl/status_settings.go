@@ -18,7 +18,7 @@ type check struct {
 }
 
 var checks = []check{
-	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "positions cannot be compared"},
+	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "ha cannot compare the servers' transactions without GTIDs"},
 	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
 	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "this server cannot become the primary"},
 	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
@@ -33,13 +33,13 @@ var checks = []check{
 	{coded.CodeRefusesWrites, "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
 	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
 	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
-	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove it from the configuration, restart mysqld, and see what differs: ha verify --data"},
-	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
-	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "if the binary log cannot be written, mysqld continues without it and replicas receive nothing. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
+	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
+	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. Run SET GLOBAL replica_exec_mode=STRICT, make the same change in the configuration, and check for differences with ha verify --data"},
+	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "if the binary log cannot be written, mysqld continues without it and replicas receive nothing. Run SET GLOBAL binlog_error_action=ABORT_SERVER, and make the same change in the configuration"},
 	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
 }
 
-// checkedNames are the variables that problems needs.
+// checkedNames lists the system variables that the function problems examines.
 var checkedNames = func() []string {
 	names := []string{"replica_parallel_workers", "slave_parallel_workers", "default_storage_engine"}
 	for _, c := range checks {
@@ -60,9 +60,9 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 			value, ok = globals[c.old]
 		}
 		if c.code == coded.CodeCommitOrder && (globals["replica_parallel_workers"] == "0" || globals["slave_parallel_workers"] == "0") {
-			continue // a single applier thread preserves the order: the default before 8.0.27
+			continue // a single applier thread, the default before 8.0.27, always preserves the commit order
 		}
-		if !ok { // not in this version, or its plugin is not loaded: reported below
+		if !ok { // this version lacks the variable, or its plugin is not loaded; a missing plugin is reported below
 			continue
 		}
 		if !slices.ContainsFunc(c.want, func(want string) bool { return strings.EqualFold(value, want) }) {
@@ -84,9 +84,9 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 	if r.Filtered {
 		found = append(found, Problem{coded.CodeFilter, "a replication filter leaves out data: this replica acknowledges changes that it does not store"})
 	}
-	// CREATE TABLE is logged as it was typed.
+	// CREATE TABLE without an ENGINE clause is logged without one, so a replica uses its own default engine.
 	if strings.EqualFold(globals["default_storage_engine"], "BLACKHOLE") {
-		found = append(found, Problem{coded.CodeFilter, "default_storage_engine is BLACKHOLE: new tables keep no rows here"})
+		found = append(found, Problem{coded.CodeFilter, "default_storage_engine is BLACKHOLE: new tables will store no rows on this replica"})
 	}
 	if !r.AutoPos {
 		found = append(found, Problem{coded.CodeAutoPosition, "the channel does not use GTID auto-positioning"})

@@ -16,7 +16,7 @@ import (
 // Variable is a system variable with the value that it is to have: a string, a number (int64,
 // float64) or a bool.
 type Variable struct {
-	Name  string // as [VariableName] spells it
+	Name  string // in the form that [VariableName] returns
 	Value any
 }
 
@@ -32,15 +32,15 @@ func VariableName(name string) string {
 	return name
 }
 
-// reserved lists, with the reason, variables that users may not change. So does overrideReasons.
+// reserved maps variables that users may not change to the reason why. overrideReasons lists more of them.
 var reserved = map[string]string{
 	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
-	"tx_read_only":          "it would stop replication, because a replica could not record its position",
-	"offline_mode":          "it would prevent replicas and applications from connecting",
-	"innodb_force_recovery": "it would make InnoDB refuse changes to rows",
+	"tx_read_only":          "turning this variable on would stop replication, because a replica could not record its position",
+	"offline_mode":          "offline mode would prevent replicas and applications from connecting",
+	"innodb_force_recovery": "forced recovery would make InnoDB refuse changes to rows",
 	"sql_log_bin":           "every change must reach the replicas", "binlog_error_action": "every change must reach the replicas",
-	"gtid_purged": "ha relies on it to compare the servers' transactions", "gtid_next": "ha relies on it to compare the servers' transactions", "gtid_executed": "ha relies on it to compare the servers' transactions",
-	"server_uuid":        "ha relies on it to compare the servers' transactions",
+	"gtid_purged": "ha relies on GTIDs to compare the servers' transactions", "gtid_next": "ha relies on GTIDs to compare the servers' transactions", "gtid_executed": "ha relies on GTIDs to compare the servers' transactions",
+	"server_uuid":        "ha relies on the UUID in each GTID to compare the servers' transactions",
 	"innodb_doublewrite": "a power loss must not leave partially written pages",
 	"replica_exec_mode":  "a replica must not skip changes", "slave_exec_mode": "a replica must not skip changes",
 	"replica_skip_errors": "a replica must not skip changes", "slave_skip_errors": "a replica must not skip changes",
@@ -90,7 +90,7 @@ func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, er
 	return s.ReadVariable(ctx, v.Name)
 }
 
-// ReadVariable reads a global variable; one that is NULL is empty.
+// ReadVariable returns the value of a global variable, or "" if it is NULL.
 func (s *statusMonitor) ReadVariable(ctx context.Context, name string) (string, error) {
 	if VariableName(name) != name || name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", name)
