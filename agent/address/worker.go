@@ -148,7 +148,7 @@ func (k *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 	recorded := 0
 	record := func(text string) {
 		if recorded++; recorded == maxEvents {
-			text += "; further events about this address appear only in this agent's log"
+			text += "; further events are only in this agent's log"
 		}
 		if recorded <= maxEvents {
 			k.m.cfg.Record(text)

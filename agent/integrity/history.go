@@ -137,7 +137,7 @@ func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *ra
 	if added.IsEmpty() {
 		return nil
 	}
-	return &raftfsm.Break{Code: coded.CodeUnlogged, Text: "SET gtid_purged, for example from a mysqldump file, added " + brief(added) + " without a binary log"}
+	return &raftfsm.Break{Code: coded.CodeUnlogged, Text: "a dump, or another SET gtid_purged, added " + brief(added) + " without a binary log"}
 }
 
 func brief(set gtid.Set) string {

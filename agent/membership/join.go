@@ -266,5 +266,5 @@ func (svc *Service) markUnverified() error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644) //nolint:gosec // no secret
+	return os.WriteFile(path, []byte("they are compared once it has applied what the primary has"), 0o644) //nolint:gosec // no secret
 }
