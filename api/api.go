@@ -41,11 +41,11 @@ type Status struct {
 	Epoch       uint64       `json:"epoch"`
 	Phase       string       `json:"phase"`
 	Health      Health       `json:"health"`
-	Primary     string       `json:"primary"`     // name; empty: none
-	Coordinator string       `json:"coordinator"` // name; empty: none known
+	Primary     string       `json:"primary"`     // the primary's name; empty if there is no primary
+	Coordinator string       `json:"coordinator"` // the coordinator's name; empty if it is not known
 	Acks        int          `json:"acks"`        // acknowledgements that each commit waits for now
 	AcksWanted  int          `json:"acks_wanted"` // acknowledgements that the policy requires
-	AckSet      []string     `json:"ack_set"`     // names
+	AckSet      []string     `json:"ack_set"`     // the names of the members whose acknowledgements count
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
@@ -67,7 +67,7 @@ type Status struct {
 type VIPStatus struct {
 	Address string `json:"address"`
 	Role    string `json:"role"`             // primary, reader
-	Holder  string `json:"holder,omitempty"` // name; empty: none
+	Holder  string `json:"holder,omitempty"` // the name of the node that holds the address; empty if no node does
 	// Interface is the holder's network interface.
 	Interface string `json:"interface,omitempty"`
 }
@@ -75,7 +75,7 @@ type VIPStatus struct {
 // RequestStatus is a switchover or failover in progress.
 type RequestStatus struct {
 	Kind   raftfsm.RequestKind `json:"kind"`
-	Target string              `json:"target,omitempty"` // name; empty: the best one
+	Target string              `json:"target,omitempty"` // the next primary's name; empty if the best candidate is to be chosen
 	Index  uint64              `json:"index"`
 }
 
@@ -85,23 +85,23 @@ type NodeStatus struct {
 	Name         string              `json:"name"`
 	Address      string              `json:"address"`           // host:port of the agent
 	MySQL        string              `json:"mysql"`             // host:port; empty for a witness
-	Version      string              `json:"version"`           // of mysqld
+	Version      string              `json:"version"`           // the MySQL version
 	Role         string              `json:"role"`              // primary, replica, receiver, follower, witness, joining, leaving
-	Raft         string              `json:"raft"`              // leader, voter, nonvoter; empty: none yet
+	Raft         string              `json:"raft"`              // leader, voter or nonvoter; empty if the node is not in the Raft configuration yet
 	Agent        string              `json:"agent"`             // up, down
-	SeenMS       int64               `json:"seen_ms"`           // age of its last report; -1: none
+	SeenMS       int64               `json:"seen_ms"`           // the age of the node's last report; -1 if there is no report
 	Mysqld       raftfsm.MysqldState `json:"mysqld"`            // running, down, hung, starting, none
 	ReadOnly     bool                `json:"read_only"`         // super_read_only or read_only
-	GTIDExecuted string              `json:"gtid_executed"`     // last known
-	LagSeconds   *float64            `json:"lag_seconds"`       // null: not replicating
-	Missing      *uint64             `json:"missing"`           // transactions that the primary has executed and it has not; null: not known
-	Acker        bool                `json:"acker"`             // in the ack set
-	Attached     bool                `json:"attached"`          // acknowledging now
-	Doing        string              `json:"doing,omitempty"`   // rebuild progress and the like
+	GTIDExecuted string              `json:"gtid_executed"`     // the last known gtid_executed
+	LagSeconds   *float64            `json:"lag_seconds"`       // null if the node is not replicating
+	Missing      *uint64             `json:"missing"`           // how many of the primary's transactions the node has not executed; null if unknown
+	Acker        bool                `json:"acker"`             // the node is in the ack set
+	Attached     bool                `json:"attached"`          // the node is connected to the primary and acknowledges its commits
+	Doing        string              `json:"doing,omitempty"`   // the node's current activity, such as the progress of a rebuild
 	Leaving      bool                `json:"leaving,omitempty"` // being removed from the cluster
 	// DonorOf names the node that is being rebuilt from this one.
 	DonorOf string `json:"donor_of,omitempty"`
-	// RebuildPercent is the progress of its own rebuild, if that is known.
+	// RebuildPercent is the progress of this node's rebuild, if that is known.
 	RebuildPercent *int64 `json:"rebuild_percent,omitempty"`
 	// Maintenance names who put the node under maintenance, and why.
 	Maintenance string `json:"maintenance,omitempty"`
@@ -130,7 +130,7 @@ type Issue struct {
 	// Severity is critical (clients cannot write, or data is at risk),
 	// warning (the next fault may be critical) or info.
 	Severity Severity `json:"severity"`
-	Node     string   `json:"node,omitempty"` // name
+	Node     string   `json:"node,omitempty"` // the name of the affected node
 	Text     string   `json:"text"`           // what is wrong
 	Next     string   `json:"next,omitempty"` // what to do
 }
@@ -139,7 +139,7 @@ type Issue struct {
 type Self struct {
 	Node   raftfsm.NodeID `json:"node"`
 	Name   string         `json:"name"`
-	Leader raftfsm.NodeID `json:"leader"` // as its Raft sees it; empty: none
+	Leader raftfsm.NodeID `json:"leader"` // the Raft leader as this agent knows it; empty if there is none
 	// State is the agent's copy of the replicated state, without passwords.
 	State  raftfsm.State   `json:"state"`
 	Report *raftfsm.Report `json:"report"`
@@ -157,10 +157,10 @@ type Ping struct {
 	Node    raftfsm.NodeID `json:"node"`
 	Name    string         `json:"name"`
 	Cluster string         `json:"cluster"`
-	Leader  string         `json:"leader"` // host:port; empty: none known
+	Leader  string         `json:"leader"` // host:port of the Raft leader; empty if it is not known
 	Version string         `json:"version"`
-	Address string         `json:"address,omitempty"` // where others reach it
-	// ServerID is the server_id of its mysqld. WantsID is the server_id chosen for the first start.
+	Address string         `json:"address,omitempty"` // the address at which other agents reach this agent
+	// ServerID is the server_id of the agent's mysqld. WantsID is the server_id chosen for the first start.
 	ServerID uint32 `json:"server_id,omitempty"`
 	WantsID  uint32 `json:"wants_id,omitempty"`
 }
@@ -176,7 +176,7 @@ type JoinRequest struct {
 	Member raftfsm.Member `json:"member"`
 	// Cluster is the cluster id in the joining node's data directory; empty for a new node.
 	Cluster string `json:"cluster"`
-	Version string `json:"version"` // of the agent
+	Version string `json:"version"` // the version of the joining agent
 	// Was is true if the node has been a member before. A removed node must not rejoin.
 	Was bool `json:"was,omitempty"`
 	// Level is the highest raftfsm level that the agent supports; 0 means 1.
@@ -199,7 +199,7 @@ type JoinReply struct {
 // is being stopped.
 type HandOver struct {
 	From    raftfsm.NodeID `json:"from"`
-	Timeout time.Duration  `json:"timeout"` // for its preparation
+	Timeout time.Duration  `json:"timeout"` // how long the preparation of the switchover may take
 }
 
 // Note is an event on a node that is recorded for operators.
@@ -210,13 +210,13 @@ type Note struct {
 
 // StepDown asks an agent to prepare its host for shutdown.
 type StepDown struct {
-	Timeout time.Duration `json:"timeout"` // for a switchover; then mysqld is killed
+	Timeout time.Duration `json:"timeout"` // how long a switchover may take before mysqld is killed instead
 }
 
 // StepDownReply is the response to StepDown. It is sent only if the host can be stopped.
 type StepDownReply struct {
 	Done    StepDownDone `json:"done"`
-	Primary string       `json:"primary,omitempty"` // name
+	Primary string       `json:"primary,omitempty"` // the name of the current primary
 	Why     string       `json:"why,omitempty"`     // why mysqld was killed
 }
 
@@ -225,7 +225,7 @@ type StepDownDone string
 
 // Values of StepDownDone.
 const (
-	StepDownNothing  StepDownDone = "nothing"  // it was not the primary
+	StepDownNothing  StepDownDone = "nothing"  // the node was not the primary, so nothing was done
 	StepDownSwitched StepDownDone = "switched" // another node is the primary
 	StepDownKilled   StepDownDone = "killed"   // mysqld was killed, and stays down
 )

@@ -2,7 +2,7 @@ package api
 
 // BackupRequest asks for a backup.
 type BackupRequest struct {
-	Throttle int64 `json:"throttle,omitempty"` // bytes per second on the network; 0: no limit
+	Throttle int64 `json:"throttle,omitempty"` // the network limit in bytes per second; 0 means no limit
 	// WithoutRows allows the backup even if tables that CLONE does not copy will be empty in it.
 	WithoutRows bool `json:"without_rows,omitempty"`
 }
@@ -10,6 +10,6 @@ type BackupRequest struct {
 // BackupProgress is the progress of a backup.
 type BackupProgress struct {
 	Phase string `json:"phase"` // copy, prepare, send, clean up
-	Done  int64  `json:"done"`  // bytes of this phase
-	Total int64  `json:"total"` // an estimate; 0: not known
+	Done  int64  `json:"done"`  // the bytes processed so far in this phase
+	Total int64  `json:"total"` // the estimated total in bytes; 0 if unknown
 }

@@ -100,7 +100,7 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 	}
 	for began := time.Now(); ; {
 		var failures []Failure
-		var none *coded.Error // "no coordinator", which an election may soon resolve
+		var none *coded.Error // set if an agent knows no coordinator; an election may soon change that
 		for _, addr := range c.Addrs {
 			actx, cancel := context.WithTimeout(ctx, postTimeout)
 			a := c.do(actx, http.MethodPost, addr, path, body)
@@ -130,8 +130,8 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 }
 
 const (
-	postTimeout     = 5 * time.Second // for one address
-	electionTimeout = 4 * time.Second // for a coordinator to be elected
+	postTimeout     = 5 * time.Second // how long Post waits for one agent
+	electionTimeout = 4 * time.Second // how long Post retries while a coordinator is being elected
 )
 
 func (c *Client) do(ctx context.Context, method, addr, path string, content []byte) answer {
@@ -198,7 +198,7 @@ func readError(status int, body []byte) error {
 func unreachable(failures []Failure) error {
 	if len(failures) == 0 {
 		return coded.Unreachable("no agent address is known").
-			WithHint("Give one with --addr host:port, or a configuration with --config.")
+			WithHint("Give an agent's address with --addr host:port, or a configuration file with --config.")
 	}
 	lines := make([]string, len(failures))
 	wrong := false

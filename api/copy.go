@@ -3,11 +3,11 @@ package api
 // CopyRequest requests a copy of a donor's data.
 type CopyRequest struct {
 	Engine   string `json:"engine"`
-	Throttle int64  `json:"throttle,omitempty"` // bytes of data per second; 0: no limit
+	Throttle int64  `json:"throttle,omitempty"` // the limit in bytes of data per second; 0 means no limit
 }
 
-// CopyEnd is sent only after the copy tool has succeeded. The recipient compares it with what it
-// has received.
+// CopyEnd is the last message of a donor's data stream, sent only if the copy tool has succeeded. The recipient
+// compares its size and checksum with the data received.
 type CopyEnd struct {
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"`

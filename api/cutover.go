@@ -9,14 +9,14 @@ import (
 
 // Follows is the state of replication from an external source.
 type Follows struct {
-	Address  string `json:"address"`  // of the source
-	Receiver string `json:"receiver"` // name of the node that replicates from it
+	Address  string `json:"address"`  // host:port of the external source
+	Receiver string `json:"receiver"` // name of the node that replicates from the external source
 	// LagSeconds is the receiver's replication lag; null if it is not receiving.
 	LagSeconds *float64 `json:"lag_seconds"`
-	Why        string   `json:"why,omitempty"` // why it does not receive or apply
+	Why        string   `json:"why,omitempty"` // why the receiver is not receiving or applying transactions
 }
 
-// AskCutover asks the receiver to make the external source read-only and become the primary.
+// AskCutover asks the node that replicates from the external source to make that source read-only and become the primary.
 // Repeating the request with the same ID returns its progress.
 type AskCutover struct {
 	ID string `json:"id"`
@@ -25,23 +25,23 @@ type AskCutover struct {
 	Password string `json:"password,omitempty"`
 	// Off is the operator's assertion that the source will never accept writes again.
 	Off bool `json:"off,omitempty"`
-	// Back returns the writes to the external source. It is sent to the primary or the receiver.
+	// Back asks for the reverse of a cutover: the external source takes the writes again.
 	Back    bool          `json:"back,omitempty"`
 	DryRun  bool          `json:"dry_run,omitempty"`
-	Timeout time.Duration `json:"timeout"` // for the source's last row to arrive
+	Timeout time.Duration `json:"timeout"` // how long to wait for the external source's last transaction to arrive
 	By      string        `json:"by,omitempty"`
 	// SkipVerify skips the comparison of data with the source.
 	SkipVerify bool `json:"skip_verify,omitempty"`
-	// Discard names settings and authentication plugins whose loss is accepted.
+	// Discard names the source's settings and authentication plugins that the operator agrees not to carry over.
 	Discard []string `json:"discard,omitempty"`
 }
 
 // Cutover is the progress or result of AskCutover.
 type Cutover struct {
 	Done    bool     `json:"done"`
-	Doing   string   `json:"doing,omitempty"` // until it is done
+	Doing   string   `json:"doing,omitempty"` // the current step; empty once Done is true
 	Source  string   `json:"source"`
-	Primary string   `json:"primary,omitempty"` // name; empty in a dry run
+	Primary string   `json:"primary,omitempty"` // the new primary's name; empty in a dry run
 	Plan    []string `json:"plan"`
 	// Preparing is true while checks are running and nothing has been made read-only.
 	Preparing bool `json:"preparing,omitempty"`
@@ -55,7 +55,7 @@ type Cutover struct {
 type CutoverAt struct {
 	Node  raftfsm.NodeID `json:"node"` // the next primary
 	Floor gtid.Set       `json:"floor"`
-	// Off is true if the source is gone. Floor is then what this node has received.
+	// Off is true if the external source is gone. Floor is then the set of transactions that Node has received.
 	Off bool `json:"off,omitempty"`
 	// Confirm only checks that the cluster still replicates from its source through Node.
 	Confirm bool `json:"confirm,omitempty"`

@@ -8,7 +8,7 @@ type AskDoctor struct {
 // Diagnosis lists the current and potential problems of a host.
 type Diagnosis struct {
 	Findings []Finding `json:"findings"`
-	// Advice is what could be improved. It does not count for the exit code.
+	// Advice lists possible improvements. They do not affect the exit code.
 	Advice []Finding `json:"advice,omitempty"`
 	// Skipped lists the checks that could not run, and why.
 	Skipped []string `json:"skipped,omitempty"`

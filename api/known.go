@@ -1,7 +1,6 @@
 package api
 
-// Known notifies an agent that a cluster still lists its host as a member, from before the host's
-// disks were emptied.
+// Known tells an agent with empty disks that its host is still a member of an existing cluster.
 type Known struct {
-	Address string `json:"address"` // of the sending agent
+	Address string `json:"address"` // host:port of the sending agent
 }

@@ -4,7 +4,7 @@ import "time"
 
 // AskMaintenance starts or ends the maintenance of a node.
 type AskMaintenance struct {
-	Node string `json:"node"` // name or id
+	Node string `json:"node"` // the node's name or ID
 	On   bool   `json:"on"`
 	// For is the expected duration, or 0. Exceeding it only raises a warning.
 	For    time.Duration `json:"for,omitempty"`

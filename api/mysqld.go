@@ -9,23 +9,23 @@ const (
 
 // AskMysqld asks an agent to stop, start or restart its mysqld.
 type AskMysqld struct {
-	Node string `json:"node"` // id
+	Node string `json:"node"` // the node's ID
 	Do   string `json:"do"`   // stop, start, restart
 	ID   string `json:"id"`   // random request id
-	By   string `json:"by"`   // the requester
+	By   string `json:"by"`   // who made the request
 }
 
 // MysqldDone is the progress or result of AskMysqld.
 type MysqldDone struct {
-	Name    string `json:"name"` // of the node
+	Name    string `json:"name"` // the node's name
 	Do      string `json:"do"`
 	Done    bool   `json:"done"`
-	Doing   string `json:"doing,omitempty"`   // the current step, until done
-	Primary string `json:"primary,omitempty"` // name
+	Doing   string `json:"doing,omitempty"`   // the current step; empty once Done is true
+	Primary string `json:"primary,omitempty"` // the name of the current primary
 	// Failed is the error message, and Exit the corresponding exit code.
 	Failed string `json:"failed,omitempty"`
 	Exit   int    `json:"exit,omitempty"`
-	// Code and Hint belong to Failed: its HA- code, and what to do.
+	// Code is the HA- code of the error in Failed, and Hint says what to do about it.
 	Code string `json:"code,omitempty"`
 	Hint string `json:"hint,omitempty"`
 	// Started is true once mysqld has started, even if it does not replicate or acknowledge yet.

@@ -6,8 +6,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Ask requests a switchover, a failover or the removal of a node. It is idempotent if Seen and
-// Target are taken from an earlier response.
+// Ask requests a switchover, a failover or the removal of a node. A client can safely repeat it if it copies
+// Seen and the target node from an earlier response.
 type Ask struct {
 	// Node is a name or an id: the wanted primary (empty: the best one), or the
 	// node to be removed.
@@ -15,15 +15,15 @@ type Ask struct {
 	// DryRun returns the plan without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Seen is the index of the last event that the client has seen, or 0. An identical request
-	// recorded after that index is treated as this one.
+	// recorded after that index is taken to be an earlier attempt of this request.
 	Seen uint64 `json:"seen,omitempty"`
 
-	EndBlockers bool `json:"end_blockers,omitempty"` // switchover
+	EndBlockers bool `json:"end_blockers,omitempty"` // in a switchover, kill the sessions that keep the primary from becoming read-only
 	// Timeout limits the preparation of a switchover.
 	Timeout   time.Duration `json:"timeout,omitempty"`
-	AllowLoss bool          `json:"allow_loss,omitempty"` // failover
-	// Gone declares the host of the node to be removed permanently lost, so its agent is not asked
-	// whether its server still acknowledges.
+	AllowLoss bool          `json:"allow_loss,omitempty"` // in a failover, accept that acknowledged rows may be lost
+	// Gone confirms that the host of the node being removed is permanently lost. The node is then removed without
+	// checking that its mysqld has stopped acknowledging commits.
 	Gone bool `json:"gone,omitempty"`
 }
 
@@ -34,8 +34,8 @@ type Begun struct {
 	// Already is true if there is nothing to do; Text gives the reason.
 	Already bool           `json:"already,omitempty"`
 	Text    string         `json:"text,omitempty"`
-	Target  raftfsm.NodeID `json:"target,omitempty"`  // empty: the best candidate at the time
-	Name    string         `json:"name,omitempty"`    // of the target
+	Target  raftfsm.NodeID `json:"target,omitempty"`  // the next primary; empty if the best candidate will be chosen later
+	Name    string         `json:"name,omitempty"`    // the name of Target
 	Primary string         `json:"primary,omitempty"` // name of the current primary
 	Epoch   uint64         `json:"epoch"`             // the current epoch
 	// Plan describes the steps.
@@ -49,7 +49,7 @@ type Begun struct {
 type Outcome struct {
 	Done bool   `json:"done"`
 	OK   bool   `json:"ok"`
-	Text string `json:"text"` // once it is done
+	Text string `json:"text"` // the result; set once Done is true
 	// Doing is what the coordinator is doing or waits for.
 	Doing string `json:"doing,omitempty"`
 	// Exit, Code and Next are the exit code, HA- code and advice of a failed request.
@@ -57,9 +57,9 @@ type Outcome struct {
 	Code string `json:"code,omitempty"`
 	Next string `json:"next,omitempty"`
 
-	Primary string `json:"primary,omitempty"` // name
+	Primary string `json:"primary,omitempty"` // the name of the primary
 	Epoch   uint64 `json:"epoch,omitempty"`
-	TookMS  int64  `json:"took_ms,omitempty"` // from the request to the settled primary
+	TookMS  int64  `json:"took_ms,omitempty"` // the time from the request until the new primary accepted writes
 	// Events lists the events since the request was recorded.
 	Events []raftfsm.Event `json:"events"`
 }
@@ -106,7 +106,7 @@ func (e Events) After(index uint64) []raftfsm.Event {
 	return nil
 }
 
-// Outage returns how long no server accepted writes until the requested primary did; 0 if unknown.
+// Outage returns how long the cluster accepted no writes during the change of primary, or 0 if that is unknown.
 func (o Outcome) Outage() time.Duration {
 	for _, e := range o.Events {
 		if e.Kind == raftfsm.CmdSettle {

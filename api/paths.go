@@ -12,7 +12,7 @@ const (
 	PathStatus = "/v1/status" // GET → Status; any agent answers for the cluster
 	// GET → Status; refused by an agent that is not the coordinator.
 	PathCoordinator  = "/v1/coordinator"
-	PathCertificates = "/v1/mysqld/certificates" // GET → mysqlctl.Certificates, of its mysqld
+	PathCertificates = "/v1/mysqld/certificates" // GET → mysqlctl.Certificates of the agent's mysqld
 	PathBootstrap    = "/v1/bootstrap"           // GET → Candidate
 )
 
@@ -37,11 +37,11 @@ const (
 const (
 	// POST AskMysqld → MysqldDone. Repeating the request returns its progress. GET → MysqldStopping.
 	PathMysqld   = "/v1/mysqld"
-	PathStarted  = "/v1/mysqld/started" // GET → mysqlctl.Started, of its mysqld
+	PathStarted  = "/v1/mysqld/started" // GET → mysqlctl.Started, the options that the agent's mysqld was started with
 	PathCutover  = "/v1/cutover"        // POST AskCutover → Cutover; sent to the node that replicates from the external source
 	PathSecret   = "/v1/secret"         // POST SecretStep → SecretState
 	PathStepDown = "/v1/step-down"      // POST StepDown → StepDownReply; on the local unix socket only
-	PathDoctor   = "/v1/doctor"         // POST AskDoctor → Diagnosis, of its mysqld; on the local unix socket only
+	PathDoctor   = "/v1/doctor"         // POST AskDoctor → Diagnosis of the agent's mysqld; on the local unix socket only
 	PathRecover  = "/v1/recover"        // POST AskRecover → Recovery; on the local unix socket only
 	// PathStopForShutdown takes POST {} → nothing once mysqld has ended; on the local unix socket only.
 	PathStopForShutdown = "/v1/mysqld/shutdown"
@@ -51,19 +51,19 @@ const (
 const (
 	PathJoin      = "/v1/join"         // POST JoinRequest → JoinReply
 	PathReport    = "/v1/report"       // POST raftfsm.Report → raftfsm.Grant
-	PathHandOver  = "/v1/hand-over"    // POST HandOver → nothing once it is recorded
+	PathHandOver  = "/v1/hand-over"    // POST HandOver; an empty response means that the switchover request is recorded
 	PathCutoverAt = "/v1/cutover/at"   // POST CutoverAt → Begun: the external source is read-only
 	PathHandBack  = "/v1/cutover/back" // POST CutoverAt → Begun: the external source accepts writes again
-	PathNote      = "/v1/note"         // POST Note → nothing once it is recorded
-	PathPage      = "/v1/page"         // POST raftfsm.Page → raftfsm.Page, as it is now
+	PathNote      = "/v1/note"         // POST Note; an empty response means that the event is recorded
+	PathPage      = "/v1/page"         // POST raftfsm.SharedRecord → the record's current value
 )
 
 // Orders and notifications to an agent.
 const (
-	PathOrder = "/v1/order" // POST raftfsm.Order → raftfsm.Answer; by the coordinator
-	PathNews  = "/v1/news"  // POST {} → nothing: report immediately, and more often for a short time
+	PathOrder = "/v1/order" // POST raftfsm.Order → raftfsm.Answer; sent by the coordinator
+	PathNews  = "/v1/news"  // POST {} asks the agent to report immediately, and more often for a short time
 	PathKnown = "/v1/known" // POST Known → nothing
-	// PathConnected takes POST Connected → nothing, by the agent that holds a virtual IP.
+	// PathConnected takes POST Connected from the agent that holds a virtual IP. The response is empty.
 	PathConnected = "/v1/connected"
 )
 
@@ -79,6 +79,6 @@ const (
 	// PathData takes POST AskData → JSON DataNotes about the node's data; the last is the result.
 	PathData = "/v1/data"
 	// PathMemory takes POST AskMemory → JSON MemoryNotes with the rows of the primary's MEMORY
-	// tables; the last one is complete.
+	// tables; the last note ends the transfer.
 	PathMemory = "/v1/memory"
 )

@@ -66,7 +66,7 @@ const (
 
 // Phases of a rebuild that its recipient does not report.
 const (
-	PhaseWaiting   = "waiting"   // to leave the ack set, or for a donor; see Doing
+	PhaseWaiting   = "waiting"   // the node is waiting to leave the ack set or for a donor; see Doing
 	PhaseFollowing = "following" // the data is in place and the node is catching up
 	PhaseDone      = "done"
 )
@@ -82,7 +82,7 @@ type Rebuilds struct {
 type RebuildStatus struct {
 	Node  raftfsm.NodeID `json:"node"`
 	Name  string         `json:"name"`
-	Donor string         `json:"donor,omitempty"` // empty: none is chosen yet
+	Donor string         `json:"donor,omitempty"` // empty if no donor has been chosen yet
 	raftfsm.Copying
 	By string `json:"by,omitempty"` // the requester; empty for an automatic rebuild
 	// Request is the Raft index of the request; 0 for an automatic rebuild.
@@ -92,7 +92,7 @@ type RebuildStatus struct {
 	Phase string `json:"phase"`
 	Doing string `json:"doing,omitempty"` // what the rebuild is waiting for
 	Bytes int64  `json:"bytes"`
-	Total int64  `json:"total"`                // an estimate; 0: not known yet
+	Total int64  `json:"total"`                // the estimated total in bytes; 0 if not known yet
 	Rate  int64  `json:"rate"`                 // bytes per second
 	ETA   int64  `json:"eta_ms"`               // milliseconds left to copy; -1 if unknown
 	Tries int    `json:"failed"`               // failed attempts so far
@@ -104,5 +104,5 @@ type RebuildStatus struct {
 	Holds    string `json:"holds,omitempty"` // which data the node has after a failure
 	Canceled bool   `json:"canceled,omitempty"`
 	Err      string `json:"err,omitempty"`
-	TookMS   int64  `json:"took_ms,omitempty"` // from the lease to the end of the copy
+	TookMS   int64  `json:"took_ms,omitempty"` // the time from the start of the rebuild to the end of the copy
 }

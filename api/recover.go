@@ -49,8 +49,8 @@ type LostHost struct {
 	ID      raftfsm.NodeID `json:"id"`
 	Name    string         `json:"name"`
 	Address string         `json:"address"`         // host:port of its agent
-	MySQL   string         `json:"mysql,omitempty"` // host:port of its mysqld; empty: it has none
-	// Missing is a lower bound of the transactions that this host had and no survivor has.
+	MySQL   string         `json:"mysql,omitempty"` // host:port of the host's mysqld; empty for a witness
+	// Missing holds transactions that this host is known to have had and that no survivor has. There may be more.
 	Missing gtid.Set `json:"missing,omitzero"`
 }
 
@@ -59,7 +59,7 @@ type AskSurvivor struct {
 	Reach []raftfsm.NodeID `json:"reach,omitempty"`
 	// By is the node about to recover the cluster; empty for a query. Only one node may do so at a time.
 	By raftfsm.NodeID `json:"by,omitempty"`
-	// Lineage is the generation of a recovery that has just been recorded.
+	// Lineage announces a recovery that the sender has just recorded, by giving the cluster's new Raft generation.
 	Lineage *raftnode.Generation `json:"lineage,omitempty"`
 }
 
@@ -69,11 +69,11 @@ type Survivor struct {
 	Name    string              `json:"name"`
 	Cluster string              `json:"cluster"`
 	Leader  raftfsm.NodeID      `json:"leader,omitempty"`
-	Stored  raftnode.Stored     `json:"stored"` // its Raft log
+	Stored  raftnode.Stored     `json:"stored"` // what the agent's Raft store contains
 	Lineage raftnode.Generation `json:"lineage"`
 	Report  *raftfsm.Report     `json:"report,omitempty"`
 	// Reached describes, by id, what answers at the address of each requested member.
 	Reached map[raftfsm.NodeID]string `json:"reached,omitempty"`
-	// Busy is another node to which this agent has promised not to start a recovery; empty if none.
+	// Busy names another node that is already starting a recovery, which this agent has agreed to; empty if none.
 	Busy string `json:"busy,omitempty"`
 }

@@ -2,13 +2,13 @@ package api
 
 // Steps of a secret rotation. All agents complete a step before any starts the next.
 const (
-	SecretLook   = ""       // query only
+	SecretLook   = ""       // change nothing, and only return the agent's state
 	SecretAccept = "accept" // also accept the new secret
 	SecretUse    = "use"    // present the new secret, and still accept the old one
 	SecretEnd    = "end"    // stop accepting the old secret
 )
 
-// SecretStep asks an agent for one step.
+// SecretStep asks an agent to carry out one step of a secret rotation.
 type SecretStep struct {
 	Do     string `json:"do"`
 	Secret string `json:"secret,omitempty"` // the new secret

@@ -8,7 +8,7 @@ import (
 
 // AskVerify requests a data comparison.
 type AskVerify struct {
-	Nodes []string `json:"nodes,omitempty"` // names or ids; none: all other data nodes
+	Nodes []string `json:"nodes,omitempty"` // the names or IDs of the nodes to compare; empty means all other data nodes
 	// Tables lists schema.table patterns with * and ?. If empty, all tables and other schema objects
 	// are compared.
 	Tables []string `json:"tables,omitempty"`
@@ -23,10 +23,10 @@ type AskVerify struct {
 
 // VerifyNote is the progress or result of a comparison.
 type VerifyNote struct {
-	Table  string        `json:"table,omitempty"` // or a schema
-	Done   int           `json:"done,omitempty"`  // tables compared
+	Table  string        `json:"table,omitempty"` // the table or schema that is being compared
+	Done   int           `json:"done,omitempty"`  // the number of tables compared so far
 	Total  int           `json:"total,omitempty"`
-	Rows   int64         `json:"rows,omitempty"` // read so far
+	Rows   int64         `json:"rows,omitempty"` // the number of rows read so far
 	Result *VerifyResult `json:"result,omitempty"`
 	Error  *coded.Error  `json:"error,omitempty"`
 }
@@ -36,11 +36,11 @@ type VerifyResult struct {
 	Primary string   `json:"primary"`
 	Nodes   []string `json:"nodes"` // the nodes that were compared
 	Tables  int      `json:"tables"`
-	Objects int      `json:"objects,omitempty"` // whose definitions were compared
+	Objects int      `json:"objects,omitempty"` // the number of schema objects whose definitions were compared
 	Rows    int64    `json:"rows"`
-	// Differences lists what is not equal. For a table with many, only the first are listed.
+	// Differences lists the differences found. If a table has many, only its first few are listed.
 	Differences []Difference `json:"differences"`
-	// Open is what could not be compared, and why.
+	// Open lists the objects that could not be compared, with the reasons.
 	Open []Difference `json:"open"`
 }
 
@@ -49,9 +49,9 @@ type Difference struct {
 	Node   string `json:"node"`
 	Schema string `json:"schema"`
 	Object string `json:"object"`           // like "table orders"
-	Range  string `json:"range,omitempty"`  // of rows, by the table's key; empty: all of it
-	Text   string `json:"text"`             // how it differs
-	Engine string `json:"engine,omitempty"` // of a table
+	Range  string `json:"range,omitempty"`  // the range of key values in which rows differ; empty means the whole object
+	Text   string `json:"text"`             // how the object differs
+	Engine string `json:"engine,omitempty"` // the storage engine, if the object is a table
 }
 
 func (d Difference) String() string {

@@ -11,7 +11,7 @@ const (
 	ExitOK          = 0   // succeeded, or nothing to do
 	ExitFailed      = 1   // the operation failed
 	ExitUsage       = 2   // the command line or the configuration is wrong
-	ExitRefused     = 3   // refused: it would put data at risk
+	ExitRefused     = 3   // the operation was refused because it would put data at risk
 	ExitNoQuorum    = 4   // no majority of agents
 	ExitTimeout     = 5   // timed out; the outcome is unknown
 	ExitUnreachable = 6   // no agent answers at any known address
@@ -118,7 +118,7 @@ func ExitCode(err error) int {
 	return ExitFailed
 }
 
-// From returns err as a peer receives it: its exit code, whole message, HA- code and hint.
+// From converts err to the form that is sent to another process: its exit code, full message, HA- code and hint.
 func From(err error) Error {
 	e := Error{Code: ExitCode(err), Msg: err.Error()}
 	if own, ok := errors.AsType[*Error](err); ok {

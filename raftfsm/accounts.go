@@ -34,7 +34,7 @@ func (d accountPlanner) reconcile(p *NodeView) {
 			denied[account.User] = !repaired && r.IOWanted && !r.IORunning && r.ioClass() == ClassLoginDenied
 		}
 		if n := d.v.Node(m.ID); m.ID != d.s.Primary && d.fresh(n) && d.ackOrderPending(n) && d.follows(n.Report, false) {
-			d.ensure(Order{To: m.ID, Op: OpExclude}) // its configuration is correct; the order only delivers a newer token
+			d.ensure(Order{To: m.ID, Op: OpExclude}) // the replica is configured correctly; the order only gives its agent a newer token
 		}
 		if n := d.v.Node(m.ID); !acker && m.ID != d.s.Primary && d.fresh(n) && d.mayAckWithoutMysqld(n) {
 			d.ensure(Order{To: m.ID, Op: OpExclude})
@@ -47,7 +47,7 @@ func (d accountPlanner) reconcile(p *NodeView) {
 		}
 	}
 	switch {
-	case missing(ackers): // ackers first and alone: creating an account is a commit that waits for an acker
+	case missing(ackers): // create the ackers' accounts first, because creating an account is a commit that waits for an acker
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: ackers})
 	case missing(others) && d.s.Phase == PhaseSettled:
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: append(ackers, others...)})
@@ -57,13 +57,13 @@ func (d accountPlanner) reconcile(p *NodeView) {
 // unlockReportDelay is how long a replica may take to report an unlock that it has executed.
 const unlockReportDelay = 3 * time.Second
 
-// unlockOnReplicas removes account locks that have outlived their epoch. OpLockOut locks an account only on
-// the primary of that time. As a replica that server cannot unlock it, and would keep the node out when it
-// becomes the next primary, the target of a switchover or a donor. The current primary therefore unlocks the
-// account through its binary log.
+// unlockOnReplicas unlocks replication accounts that are still locked on a replica. OpLockOut locks an account
+// only on the primary. If that server later becomes a replica, it cannot remove the lock, and would reject the
+// account when it next serves as a primary, a switchover target or a donor. The current primary therefore
+// unlocks the account with a statement that replicates.
 func (d accountPlanner) unlockOnReplicas(p *NodeView) {
 	if p.Report == nil || p.Report.Locked == nil {
-		return // not checked yet, or an older agent that does not know this order
+		return // the primary's agent has not listed the locked accounts yet, or is too old to do so
 	}
 	if !slices.ContainsFunc(d.v.Nodes, func(n NodeView) bool { return n.ID != d.s.Primary && n.Report != nil && len(n.Report.Locked) > 0 }) {
 		return
@@ -101,8 +101,8 @@ func (d accountPlanner) lockedOn(p *NodeView, id NodeID, user string) bool {
 	return true
 }
 
-// createOnReceiver creates the accounts of the receiver's replicas on the receiver alone. The external source
-// does not have them.
+// createOnReceiver creates the other members' replication accounts on the member that replicates from the
+// external source (the receiver). The accounts do not exist on the external source.
 func (d accountPlanner) createOnReceiver(p *NodeView) {
 	if p.Report.Accounts == nil {
 		return

@@ -17,13 +17,13 @@ type ackPlanner struct {
 // maxEntryBacklog is how many transactions a node may lack when it enters the ack set.
 const maxEntryBacklog = 1000
 
-// changeAcks moves (A, k) towards the policy, one step at a time (R5). It reports whether other work has to
-// wait.
+// changeAcks changes the ack set or the number of required acknowledgements by one step towards what the
+// policy asks for (R5). It reports whether other decisions have to wait for that step.
 func (d ackPlanner) changeAcks(p *NodeView) bool {
 	raising := d.s.Intent != nil && d.s.Intent.Kind == IntentRaise
 	if k := d.wantedWaitCount(p); !raising && d.acksDiffer(p) && EnforcedAcks(p.Report) != k {
-		// The server waits for more acknowledgements than recorded, because a raise was aborted. Fix that
-		// first: the barrier of a removal would wait for acknowledgements that never come.
+		// The primary waits for more acknowledgements than the state records, because an increase was aborted.
+		// Correct the primary first, or a later commit would wait for acknowledgements that never come.
 		d.ensure(Order{To: d.s.Primary, Op: OpSetAcks, K: k})
 		return true
 	} else if have := len(d.attached()); k > d.s.K && have < k {
@@ -35,8 +35,8 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 	return d.addAcker(p) || d.removeAcker(p) || d.raiseK()
 }
 
-// addAcker adds one eligible member to the ack set. The change is committed first; the replica is then told
-// to acknowledge because its report shows that it does not.
+// addAcker commits the addition of one eligible member to the ack set. A later decision orders the replica to
+// acknowledge, when its report shows that it is not doing so yet.
 func (d ackPlanner) addAcker(p *NodeView) bool {
 	for _, m := range d.s.LogMembers() {
 		if _, acker := d.s.Acker(m.ID); acker || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
@@ -58,7 +58,7 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	}
 	r := n.Report
 	if r.Rebuild.inProgress() {
-		return false // even without a lease, until the end of the rebuild is confirmed
+		return false // the member stays out of the ack set until its agent reports that the rebuild has ended
 	}
 	c := r.Replica
 	if m.ServerUUID == "" || r.ServerUUID != m.ServerUUID || !d.follows(r, false) || !c.IORunning || c.SQLError != "" {
@@ -102,8 +102,8 @@ func (d ackPlanner) removeAcker(p *NodeView) bool {
 			return true
 		}
 		if d.acknowledgingExcept(a.Node) >= d.wantedWaitCount(p) {
-			// An intent is needed even while k is 0. Once k is raised, an acknowledgement by a node that was
-			// not excluded would count on the primary but not in Need.
+			// Announce the removal even while commits wait for no acknowledgements. Once they wait again, the
+			// primary would accept acknowledgements from this node, but a failover would not look for its rows.
 			d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRemove, Node: a.Node}})
 			return true
 		}
@@ -119,8 +119,8 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if _, requested := d.s.RebuildRequest(a.Node); requested {
 		return true
 	}
-	// An acker without an agent acknowledges but cannot be sealed. While it is in A, a dead primary could not
-	// be replaced.
+	// If an acker's agent is gone, its mysqld still acknowledges but cannot be stopped from doing so. While
+	// that member is in the ack set, a dead primary could not be replaced.
 	if n.Detached >= d.s.Policy.AckerGone || n.Age > d.s.Policy.Lease {
 		return true
 	}
@@ -131,14 +131,14 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 		return true
 	}
 	c := n.Report.Replica
-	// A lagging acker stays if there are too few. It would be allowed to enter again, and so would leave and
-	// enter forever.
+	// A lagging acker stays in the ack set if there are too few others. Otherwise it would be removed and
+	// added again in an endless loop.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy()
 	return !c.SQLRunning && c.SQLError != "" || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
 }
 
-// redundant reports whether a member is a second choice as an acker, and enough better ones are attached and
-// staying.
+// redundant reports whether a member is not needed as an acker: its data have a defect, and enough ackers
+// without defects are attached and will stay in the ack set.
 func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
 	if d.grade(id, UseAck) != avoid {
 		return false
@@ -147,14 +147,15 @@ func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
 	return len(better) >= max(1, d.s.KPolicy())
 }
 
-// continueIntent carries out the current intent, proves it with a barrier, and then commits it (R5).
+// continueIntent carries out the announced change of the ack set (State.Intent). It confirms the change with
+// a test commit on the primary (a barrier), and then records it in the state (R5).
 func (d ackPlanner) continueIntent(p *NodeView) bool {
 	switch i := d.s.Intent; i.Kind {
 	case IntentRemove:
 		remaining := without(d.s.Ackers, i.Node)
 		d.explainFor(i.Node, "is leaving the ack set")
 		if d.acknowledgingExcept(i.Node) < d.wantedWaitCount(p) {
-			d.commit(Command{Kind: CmdIntent}) // abort: its acknowledgements are needed
+			d.commit(Command{Kind: CmdIntent}) // abort the removal, because the node's acknowledgements are needed
 			return true
 		}
 		if !d.exclude(i.Node) {
@@ -168,7 +169,7 @@ func (d ackPlanner) continueIntent(p *NodeView) bool {
 	case IntentRaise:
 		d.explain("raising the number of required acknowledgements to %d", i.K)
 		if len(d.attached()) < i.K {
-			d.commit(Command{Kind: CmdIntent}) // abort; the recorded k is then restored
+			d.commit(Command{Kind: CmdIntent}) // abort the increase; the primary is then set back to the recorded count
 			return true
 		}
 		if okAnswer(d.send(Order{To: d.s.Primary, Op: OpSetAcks, K: i.K})) == nil ||
@@ -183,7 +184,7 @@ func (d ackPlanner) continueIntent(p *NodeView) bool {
 
 // exclude stops a node from acknowledging, and reports whether that is confirmed. Either its agent has
 // restarted the IO thread with semi-sync off, or the primary's agent has locked the node's account and seen
-// its dump thread end.
+// the node's Binlog Dump thread end.
 func (d ackPlanner) exclude(id NodeID) bool {
 	if okAnswer(d.v.Node(id).currentOrder(OpExclude, d.s)) != nil || okAnswer(d.v.Node(d.s.Primary).currentOrder(OpLockOut, d.s)) != nil {
 		return true
@@ -201,16 +202,16 @@ func (d ackPlanner) exclude(id NodeID) bool {
 	return okAnswer(d.send(Order{To: d.s.Primary, Op: OpLockOut, Account: m.ReplicationUser(), UUID: a.ServerUUID})) != nil
 }
 
-// maxExcludeFailures is how often in a row a node may fail to exclude itself
-// before the primary locks it out.
+// maxExcludeFailures is how many orders to stop acknowledging may fail in a row on a node before the primary
+// locks the node's replication account.
 const maxExcludeFailures = 3
 
 func without(as []Acker, id NodeID) []Acker {
 	return slices.DeleteFunc(slices.Clone(as), func(a Acker) bool { return a.Node == id })
 }
 
-// witnessFull reports whether a witness has to start a new log although its acknowledgements are needed. A
-// policy that prefers availability lowers k for that moment.
+// witnessFull reports whether a witness's log is full and the policy prefers availability. Commits may then
+// wait for fewer acknowledgements while the witness starts a new log.
 func (d ackPlanner) witnessFull(p *NodeView, a Acker) bool {
 	n := d.v.Node(a.Node)
 	return d.s.Policy.Availability != Strict && d.holdsLease(p) && d.fresh(n) && HasProblem(n.Report, coded.CodeWitnessFull)

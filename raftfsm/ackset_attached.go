@@ -16,9 +16,9 @@ func (d *facts) attached() []Acker {
 	return out
 }
 
-// IsAttached reports whether the latest reports show an acker alive and attached to the primary. The dump
-// thread of a dead host stays listed. So while commits wait, an acker does not count if its agent is silent
-// too, or if it receives nothing (its disk is full, or the network between the servers is down).
+// IsAttached reports whether the latest reports show an acker alive and attached to the primary. The primary
+// keeps listing a replica whose host has died. So while commits are waiting, an acker does not count if its
+// agent has stopped reporting, or if it receives nothing (its disk is full, or the network is down).
 func IsAttached(s *State, v *View, a Acker) bool {
 	p := v.Node(s.Primary).Report
 	if p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
@@ -27,16 +27,16 @@ func IsAttached(s *State, v *View, a Acker) bool {
 	n, short := v.Node(a.Node), p.WaitingFor >= s.Policy.AcksShort
 	if n.Report != nil && n.Age <= s.Policy.DeadAfter {
 		r := n.Report.Replica
-		// The report of a hung server shows its earlier state.
+		// If mysqld is hung, the report contains an outdated replication status.
 		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.SourceUUID == s.PrimaryUUID &&
 			(!short || r.Silence < s.Policy.DeadAfter)
 	}
 	return !short
 }
 
-// acknowledging returns the attached ackers, without those that have just entered and report that they do not
-// acknowledge yet. They are not told to while an acker is removed or a switchover is prepared, so code that
-// takes an acker away from the primary must count with this.
+// acknowledging returns the attached ackers, except new ones that report that they do not acknowledge yet.
+// A new acker is not ordered to acknowledge during the removal of another acker or during a switchover, so
+// code that takes an acker away from the primary must use this function instead of attached.
 func (d *facts) acknowledging() []Acker {
 	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
 		n := d.v.Node(a.Node)
@@ -58,8 +58,8 @@ func (d *facts) countRemaining(ackers []Acker, leaves NodeID) int {
 	}))
 }
 
-// isReceiving reports whether an acker receives what the primary sends. One with a stalled disk is attached
-// but does not, and commits would wait for it again.
+// isReceiving reports whether an acker receives what the primary sends. An acker with a stalled disk stays
+// connected but receives nothing, and would block commits.
 func (d ackPlanner) isReceiving(id NodeID) bool {
 	n := d.v.Node(id)
 	return n.Report == nil || n.Report.Replica == nil || n.Report.Replica.Silence < d.s.Policy.DeadAfter

@@ -4,12 +4,13 @@ import (
 	"time"
 )
 
-// rejoinTimeout is how long a rebuilt member is expected to enter the ack set, whatever it reports meanwhile.
+// rejoinTimeout is how long after a rebuild the coordinator assumes that the member will soon enter the ack
+// set, regardless of the member's reports.
 const rejoinTimeout = 30 * time.Second
 
-// awaitsOtherAcker reports whether a diverged acker must stay because another member is being rebuilt, is
-// about to be, or has been and will soon acknowledge. Ackers are rebuilt one at a time, and a diverged one
-// still stores what it acknowledges.
+// awaitsOtherAcker reports whether a diverged acker must stay in the ack set until another member, which is
+// being rebuilt or started, begins to acknowledge. Ackers are rebuilt one at a time, and a diverged acker still
+// stores the transactions that it acknowledges.
 func (d ackPlanner) awaitsOtherAcker(p *NodeView, diverged NodeID) bool {
 	for _, m := range d.s.DataMembers() {
 		if m.ID != d.s.Primary && m.ID != diverged && !m.barredFromAcks() && d.willAcknowledge(p, m) {
@@ -23,7 +24,7 @@ func (d ackPlanner) awaitsOtherAcker(p *NodeView, diverged NodeID) bool {
 func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 	n := d.v.Node(m.ID)
 	_, acker := d.s.Acker(m.ID)
-	// A rebuilt member restarts, gets a new server_uuid and may be compared before it counts as fit.
+	// After a rebuild, a member needs time to restart, register its new server_uuid and have its data checked.
 	if o := n.lastOrder(OpSwap); !acker && okAnswer(o) != nil && o.Age < rejoinTimeout {
 		d.recheck(rejoinTimeout - o.Age)
 		return true
@@ -33,7 +34,7 @@ func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 	}
 	notFailing := func(o *OrderView) bool { return o == nil || o.Failed == 0 }
 	switch {
-	case acker: // it has yet to be told to acknowledge
+	case acker: // the member is in the ack set, but may not have been ordered to acknowledge yet
 		return n.Report.Replica != nil && !n.Report.Replica.AckWanted && notFailing(n.lastOrder(OpFollow))
 	case n.Report.Mysqld == MysqldDown || n.Report.Mysqld == MysqldStarting:
 		return notFailing(n.lastOrder(OpStart))
@@ -49,8 +50,8 @@ func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 }
 
 // blocksOwnRebuild reports whether an acker has diverged and would be rebuilt if its acknowledgements were
-// not needed. It could not succeed the primary (S5), so a policy that prefers availability lowers k for the
-// duration of the rebuild.
+// not needed. A diverged acker cannot become the primary (S5), so a policy that prefers availability lets
+// commits wait for fewer acknowledgements during the rebuild.
 func (d ackPlanner) blocksOwnRebuild(p *NodeView, a Acker) bool {
 	m, _ := d.s.Member(a.Node)
 	n := d.v.Node(a.Node)

@@ -6,15 +6,15 @@ import (
 	"ha/coded"
 )
 
-// A replica that acknowledges outside the ack set releases commits that a failover does not look for. Three
-// things prevent that: an agent stops its own receiver (Dismissed), the primary reports who is attached to it
-// (Strays), and the coordinator keeps accounts locked (cannotAcknowledge).
+// If a replica outside the ack set acknowledges a commit, a failover may miss that commit. Three things
+// prevent this: an agent stops acknowledging once it is outside the ack set (Dismissed), the primary reports
+// its connected replicas (Strays), and the coordinator keeps replication accounts locked (cannotAcknowledge).
 
-// levelReceiverEnds is the first level at which an agent's receiver stops with its mysqld.
+// levelReceiverEnds is the first feature level at which an agent stops acknowledging when its mysqld stops.
 const levelReceiverEnds = 3
 
 // Dismissed reports whether a node must not acknowledge, because it is not in the ack set of a settled
-// primary. The token is that of the node's last order; a state that is older than the token dismisses nobody.
+// primary. The token is that of the node's last order; the result is false if the state is older than that order.
 func (s *State) Dismissed(id NodeID, token Token) bool {
 	_, acker := s.Acker(id)
 	return !acker && id != s.Primary && s.Phase == PhaseSettled && s.Request == nil && s.AuthIndex >= token.Index
@@ -28,9 +28,9 @@ func (s *State) Strays(primary *Report) []string {
 	})
 }
 
-// disconnectStrays disconnects replicas that acknowledge outside the ack set. It locks accounts that no
-// longer belong to a member, and the account of a stray member whose reports cannot show a receiver. Other
-// members get orders of their own. An unmanaged server reconnects, and the status reports it.
+// disconnectStrays disconnects replicas that acknowledge commits although they are not in the ack set. It locks
+// the replication accounts of former members, and of members whose agent or mysqld does not respond. Members
+// that respond are ordered to stop elsewhere. A server that ha does not manage reconnects; the status reports it.
 func (d ackPlanner) disconnectStrays(p *NodeView) {
 	members := d.s.LogMembers()
 	for _, user := range p.Report.Accounts {
@@ -40,7 +40,7 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 		}
 	}
 	if o := p.lastOrder(OpBarrier); d.s.K == 0 || okAnswer(o) != nil && p.Seen < o.Seen {
-		return // the report predates their disconnection
+		return // the primary's report may still list replicas that have since been disconnected
 	}
 	strays := d.s.Strays(p.Report)
 	if len(strays) == 0 {
@@ -65,9 +65,9 @@ func (d *facts) cannotAcknowledge(id NodeID) bool {
 	return d.fresh(n) && n.Report.Mysqld != MysqldHung && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
 }
 
-// mayAckWithoutMysqld reports whether an agent may acknowledge although its mysqld does not run, which its
-// reports would not show. Either the primary sees it attached, or it runs the release in which only an order
-// stops its receiver.
+// mayAckWithoutMysqld reports whether a node's agent may be acknowledging commits while its mysqld is down,
+// which the node's reports would not show. That is the case if the primary lists the node as connected, or if
+// the agent is of an older release that keeps acknowledging until it is ordered to stop.
 func (d *facts) mayAckWithoutMysqld(n *NodeView) bool {
 	m, _ := d.s.Member(n.ID)
 	if m.Witness || n.Report.Mysqld == MysqldRunning {
@@ -79,12 +79,12 @@ func (d *facts) mayAckWithoutMysqld(n *NodeView) bool {
 	if by := d.s.Policy.AcksBy; n.Report.Level >= levelReceiverEnds || by != AcksByAgent && by != AcksByAuto {
 		return false
 	}
-	o := n.currentOrder(OpExclude, d.s) // without a mysqld the order fails, but only after it has stopped the receiver
+	o := n.currentOrder(OpExclude, d.s) // the order fails if mysqld is down, but the agent has stopped acknowledging by then
 	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != coded.CodeFailed
 }
 
 // ackOrderPending reports whether an order to acknowledge, sent before the member left the ack set, may still
-// reach it. That is possible until its agent has stored a later token.
+// reach the member. Its agent rejects that order only after it has stored the token of a later one.
 func (d *facts) ackOrderPending(n *NodeView) bool {
 	return slices.ContainsFunc(d.s.Left, func(l Left) bool { return l.Node == n.ID && n.Report.Token.Index < l.Index })
 }

@@ -1,6 +1,6 @@
 package raftfsm
 
-// NegligibleBacklog is the number of unapplied transactions below which a replica has no real backlog.
+// NegligibleBacklog is the number of unapplied transactions below which a replica counts as caught up.
 const NegligibleBacklog = 50
 
 // ThrottleHelps reports whether a failover gets shorter if this member's agent delays its acknowledgements.

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// wantedWaitCount returns how many acknowledgements the server should wait for while k is not being raised.
-// That is the recorded k, except under strict availability: there the count is never set below what the
-// server enforces and the policy wants, even though k stays 0 after an unacknowledged commit until it is
-// raised again.
+// wantedWaitCount returns how many acknowledgements the primary should wait for, normally State.K. Under the
+// strict policy, State.K drops to 0 after an unacknowledged commit, but the primary must keep waiting. The
+// result is then the primary's current count, limited to what the policy asks for.
 func (d ackPlanner) wantedWaitCount(p *NodeView) int {
 	if d.s.Policy.Availability != Strict || !d.acksDiffer(p) {
 		return d.s.K
@@ -16,7 +15,8 @@ func (d ackPlanner) wantedWaitCount(p *NodeView) int {
 	return max(d.s.K, min(EnforcedAcks(p.Report), d.s.KPolicy()))
 }
 
-// raiseK starts to raise k when enough ackers are attached. It also lowers k to what the policy wants.
+// raiseK starts to increase the number of required acknowledgements when enough ackers are attached. It also
+// decreases that number if it exceeds what the policy asks for.
 func (d ackPlanner) raiseK() bool {
 	attached := 0
 	for _, a := range d.s.Ackers {
@@ -25,7 +25,7 @@ func (d ackPlanner) raiseK() bool {
 		}
 	}
 	if d.s.K >= min(d.s.KPolicy(), attached) {
-		if d.s.K > d.s.KPolicy() { // the policy or the membership asks for less
+		if d.s.K > d.s.KPolicy() { // fewer acknowledgements are wanted since the policy or the members changed
 			d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: d.s.KPolicy(), Why: "policy"})
 			return true
 		}
@@ -35,8 +35,8 @@ func (d ackPlanner) raiseK() bool {
 	return true
 }
 
-// lowerK lowers k if fewer than k ackers are available and the policy prefers availability. A change that
-// raises Need is committed first and carried out afterwards (R5).
+// lowerK decreases the number of required acknowledgements if too few ackers are available and the policy
+// prefers availability. The new number is recorded in the state before the primary is reconfigured (R5).
 func (d ackPlanner) lowerK() bool {
 	have := len(d.attached())
 	if d.s.K > 0 && d.stalled() {
@@ -62,15 +62,16 @@ func (d ackPlanner) explainBlockedWrites(have, k int) {
 	d.explain("writes wait: %d of %d ackers are attached to %s, and the policy is strict", have, k, d.name(d.s.Primary))
 }
 
-// holdsLease reports whether the primary is alive, responds and holds its lease. Only then is k lowered: the
-// ackers of a primary that has just died are detached too, and with k = 0 no member could succeed it.
+// holdsLease reports whether the primary is alive, responds and holds its lease. Only then may the number of
+// required acknowledgements be decreased. When a primary dies, its ackers disconnect too, and decreasing the
+// number to 0 at that moment would make a failover impossible.
 func (d *facts) holdsLease(p *NodeView) bool {
 	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge <= d.s.Policy.AcksShort/2
 }
 
-// stalled reports whether commits have waited for ack_stalled although their ackers are attached. The time
-// counts from when an acker last received part of a long transaction: the acker acknowledges only once it has
-// all of it, and later commits wait until then.
+// stalled reports whether commits have waited longer than ack_stalled although enough ackers are attached.
+// Time that an acker spends receiving a large transaction does not count, because the acker can acknowledge
+// only after it has received the whole transaction.
 func (d ackPlanner) stalled() bool {
 	p := d.v.Node(d.s.Primary).Report
 	if p == nil || p.Waiting == 0 {
@@ -107,16 +108,16 @@ func EnforcedAcks(r *Report) int {
 	return r.WaitFor
 }
 
-// recordActualK lowers the recorded k immediately if the primary, without an order, waits for fewer
-// acknowledgements or has completed commits without them.
+// recordActualK decreases State.K immediately if the primary waits for fewer acknowledgements than ha
+// configured, or has completed commits without any.
 func (d ackPlanner) recordActualK(p *NodeView) bool {
 	fewer := d.acksDiffer(p) && EnforcedAcks(p.Report) < d.s.K
 	if d.s.K == 0 || !fewer && p.Report.Unacked == 0 {
 		return false
 	}
 	for _, op := range []Op{OpSetAcks, OpPromote, OpBarrier} {
-		// A report that predates an order says nothing about its effect. Commits that completed
-		// unacknowledged before a barrier do not count, because the barrier's acknowledgement covers them.
+		// Wait for a report that is newer than these orders. Earlier unacknowledged commits no longer matter
+		// once a later commit (the barrier) has been acknowledged.
 		o := p.lastOrder(op)
 		if o == nil || op == OpBarrier && okAnswer(o) == nil {
 			continue
@@ -134,11 +135,11 @@ func (d ackPlanner) recordActualK(p *NodeView) bool {
 	return true
 }
 
-// lostAckAfter is how long a commit may wait although enough ackers are attached. After that its
-// acknowledgement is assumed lost, and that of any later commit releases it.
+// lostAckAfter is how long a commit may wait, with enough ackers attached, before its acknowledgement is
+// assumed to be lost. The acknowledgement of any later commit also releases the waiting one.
 const lostAckAfter = time.Second
 
-// repairLostAck writes a barrier to release a commit that is waiting on an otherwise idle primary.
+// repairLostAck makes an idle primary commit a row, whose acknowledgement releases an earlier waiting commit.
 func (d ackPlanner) repairLostAck(p *NodeView) {
 	if d.s.K > 0 && p.Report.Waiting > 0 && p.Report.WaitingFor >= lostAckAfter && len(d.attached()) >= d.s.K {
 		d.explain("a commit on %s is waiting although enough ackers are attached", d.name(d.s.Primary))

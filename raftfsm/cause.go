@@ -4,7 +4,7 @@ package raftfsm
 // with [DecodeCause].
 type Cause string
 
-// The causes. Level 2 stores the first two, level 3 all of them.
+// The causes. Feature level 2 stores only CauseCrash and CauseAnswered; level 3 stores all causes.
 const (
 	CauseCrash    Cause = "crash"    // the primary's mysqld died or hung
 	CauseAnswered Cause = "answered" // mysqld died after returning OK for commits that no replica had

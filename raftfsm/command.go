@@ -13,25 +13,25 @@ type Kind string
 
 // The kinds of commands.
 const (
-	CmdBootstrap      Kind = "found"         // first entry: cluster id, policy, the founder as member
+	CmdBootstrap      Kind = "found"         // the first log entry, with the cluster ID, the policy and the first member
 	CmdMember         Kind = "member"        // add a member or change its description
 	CmdRemoveMember   Kind = "remove_member" // remove a member
 	CmdPolicy         Kind = "policy"
 	CmdRevoke         Kind = "revoke"  // begin to close the current epoch
-	CmdPromote        Kind = "promote" // R4: the next epoch's primary, ack set, k and floor
-	CmdSettle         Kind = "settle"  // the epoch's first barrier was acknowledged
+	CmdPromote        Kind = "promote" // start the next epoch with a new primary and ack set (R4)
+	CmdSettle         Kind = "settle"  // the new primary's first commit was acknowledged
 	CmdRequest        Kind = "request" // an operator requests a switchover or failover; a nil Request aborts it
 	CmdResume         Kind = "resume"  // the primary declined a switchover, and its epoch continues
-	CmdIntent         Kind = "intent"  // R5: announce a change that lowers Need
-	CmdAcks           Kind = "acks"    // change (A, k)
+	CmdIntent         Kind = "intent"  // announce the removal of an acker, or an increase of K (R5)
+	CmdAcks           Kind = "acks"    // change the ack set or the number of required acknowledgements
 	CmdCheckpoint     Kind = "checkpoint"
-	CmdRebuild        Kind = "rebuild"        // grant a rebuild lease
-	CmdRebuildEnd     Kind = "rebuild_end"    // end a rebuild lease
+	CmdRebuild        Kind = "rebuild"        // allow the rebuild of a member to start
+	CmdRebuildEnd     Kind = "rebuild_end"    // record that a rebuild has ended
 	CmdRebuildRequest Kind = "rebuild_wish"   // an operator requests a rebuild
 	CmdCancel         Kind = "rebuild_cancel" // an operator cancels a requested or automatic rebuild
 	CmdNote           Kind = "note"           // record an event of a node, and change nothing else
 	CmdExternal       Kind = "outside"        // choose the member that replicates from the external source
-	CmdCutover        Kind = "cutover"        // the external source is closed: the cluster gets its own primary
+	CmdCutover        Kind = "cutover"        // the external source has stopped taking writes, and a member becomes the primary
 	CmdHandBack       Kind = "hand_back"      // return writes to the former external source
 	CmdMaintain       Kind = "maintain"       // begin or end the maintenance of a node
 	CmdSharedRecord   Kind = "page"           // write a record that agents share (shared_records.go)
@@ -68,7 +68,7 @@ type Command struct {
 	Checkpoints    []Checkpoint    `json:"checkpoints,omitempty"`
 	Rebuild        *Rebuild        `json:"rebuild,omitempty"`
 	RebuildRequest *RebuildRequest `json:"wish,omitempty"`
-	// Lossy marks a promotion after an epoch that could not be closed.
+	// Lossy is true for a promotion that may lose acknowledged transactions, which an operator has accepted.
 	Lossy bool   `json:"lossy,omitempty"`
 	Why   string `json:"why,omitempty"`
 	// Cause is the machine-readable form of Why.
@@ -82,13 +82,14 @@ type Command struct {
 	SharedRecord *SharedRecord `json:"page,omitempty" level:"2"`
 	// Outage is how many milliseconds the cluster accepted no writes before the epoch was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
-	// Steps break the outage down.
+	// Steps lists the stages of the outage and when each of them finished.
 	Steps []Step `json:"steps,omitempty" level:"2"`
-	// Break is what the primary has reported. After a reset, Floor is its executed set.
+	// Break is a change on the primary that cannot be replicated. If it was a GTID reset, Floor is the primary's
+	// new gtid_executed.
 	Break *Break `json:"break,omitempty" level:"3"`
-	// Gaps replace those of the state.
+	// Gaps is the new value of State.Gaps: the members that lack data that are in no binary log.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
-	// Unverified marks the promotion of a member that reports that it may lack rows.
+	// Unverified is true if the member being promoted has reported that it may lack rows.
 	Unverified bool `json:"unverified,omitempty" level:"3"`
 	// Level is the level that CmdLevel enables, or that a new cluster starts with.
 	Level int `json:"level,omitempty" level:"2"`

@@ -24,7 +24,7 @@ func Decide(s State, v View) Decision {
 	}
 	d.requestReports()
 	if len(d.out.Commit) > 0 {
-		d.out.Do = nil // record, then act: orders are decided on the new state
+		d.out.Do = nil // commit first; orders are decided again once the state has changed
 	}
 	d.out.Recheck = d.recheckIn
 	return d.out
@@ -52,8 +52,8 @@ func newDecider(s *State, v *View) *decider {
 	return d
 }
 
-// openFirstEpoch starts the first epoch once the founder's mysqld runs. It takes the same path as any other
-// epoch: close (epoch 0, which has nothing to close), then promote.
+// openFirstEpoch starts to promote the cluster's first member once its mysqld runs. It takes the same steps as
+// a failover, although there is no earlier primary to close.
 func (d *decider) openFirstEpoch() {
 	switch {
 	case d.s.Cluster == "":
@@ -67,8 +67,8 @@ func (d *decider) openFirstEpoch() {
 	}
 }
 
-// GrantFor returns the lease that answers a node's report. The caller must have verified its leadership after
-// the report arrived.
+// GrantFor returns the coordinator's reply to a node's report, which includes a lease if the node is the
+// primary. The caller must have verified its Raft leadership after the report arrived.
 func GrantFor(s *State, node NodeID) Grant {
 	g := Grant{Epoch: s.Epoch, Primary: s.Primary}
 	if node == s.Primary && (s.Phase == PhasePromote || s.Phase == PhaseSettled) {

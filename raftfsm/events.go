@@ -10,7 +10,7 @@ const maxEvents = 300
 
 // Event is something that happened to the cluster, as shown by `ha events`.
 type Event struct {
-	Index uint64 `json:"index"` // of the command
+	Index uint64 `json:"index"` // the Raft index of the command that caused the event
 	At    int64  `json:"at"`    // the coordinator's wall clock, in Unix milliseconds
 	Epoch uint64 `json:"epoch"` // the epoch after the event
 	Kind  Kind   `json:"kind"`
@@ -18,18 +18,18 @@ type Event struct {
 	// Node is the member that the event is about: the requested primary, the new primary, or the member that
 	// joined or was removed.
 	Node NodeID `json:"node,omitempty" level:"2"`
-	// Request is the kind of an operator's request, and Outcome is what became of it.
+	// Request is the kind of an operator's request, and Outcome says whether it was made or aborted.
 	Request RequestKind `json:"request,omitempty" level:"2"`
 	Outcome Outcome     `json:"outcome,omitempty" level:"2"`
 	// Loss is true if acknowledged rows may have been lost.
 	Loss bool `json:"loss,omitempty" level:"2"`
 	// Outage is how many milliseconds the cluster accepted no writes before this primary was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
-	// Steps break the outage down.
+	// Steps lists the stages of the outage and when each of them finished.
 	Steps []Step `json:"steps,omitempty" level:"2"`
 
-	// Events recorded below level 3 have the remaining facts only in their text: read them
-	// with [Event.Decoded].
+	// In events recorded below feature level 3, the following fields are empty. [Event.Decoded] fills them in
+	// from the event's text.
 
 	// Name is the name of the new primary, of the target of a switchover that closes an epoch, or of the
 	// member that joined or was removed. It remains available after the member has left.
@@ -54,7 +54,7 @@ type Step struct {
 	After int64 `json:"after_ms"`
 }
 
-// Outcome is what became of an operator's request. Events of level 1 have none.
+// Outcome says whether an operator's request was made or aborted. It is empty in events of feature level 1.
 type Outcome string
 
 // The outcomes. A request that was carried out ends with a new primary.
@@ -85,7 +85,7 @@ func (s *State) recordEvent(index uint64, before *State, c Command) {
 	}
 }
 
-// addLevel2Fields fills in the fields of level 2, which repeat the text for programs.
+// addLevel2Fields fills in the machine-readable fields that an event has from feature level 2 on.
 func (e *Event) addLevel2Fields(s *State, c Command) {
 	switch c.Kind {
 	case CmdMember:
@@ -103,7 +103,7 @@ func (e *Event) addLevel2Fields(s *State, c Command) {
 	}
 }
 
-// addLevel3Fields fills in the fields of level 3.
+// addLevel3Fields fills in the machine-readable fields that an event has from feature level 3 on.
 func (e *Event) addLevel3Fields(s, before *State, c Command) {
 	switch c.Kind {
 	case CmdMember:
@@ -121,7 +121,7 @@ func (e *Event) addLevel3Fields(s, before *State, c Command) {
 	}
 }
 
-// switchoverTarget returns the name of the member for which a switchover closes the epoch, if one does.
+// switchoverTarget returns the name of the next primary if a switchover is closing the epoch, and "" otherwise.
 func (s *State) switchoverTarget() string {
 	if s.Cause != CauseSwitchover || s.Request == nil || s.Request.Kind != RequestSwitchover {
 		return ""
@@ -200,8 +200,8 @@ func (s *State) eventText(before *State, c Command) string {
 	return ""
 }
 
-// checkNote validates a note, which only adds an event. It drops a duplicate, because a sender that got no
-// confirmation sends the note again.
+// checkNote validates a CmdNote command, which only adds an event. It drops a duplicate, because a node
+// sends the command again if it gets no confirmation.
 func (s mutation) checkNote(c Command) string {
 	if _, ok := s.Member(c.Node); !ok {
 		return "no such member"

@@ -10,10 +10,9 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// ExternalSource is an external source: a server that ha does not manage and that the cluster replicates from. All
-// members are read-only. One of them, the receiver, replicates from the source, and the others from the
-// receiver. No acknowledgement is counted, because the source has already answered its clients. So no epoch
-// is open, and none has to be closed before another member becomes the receiver.
+// ExternalSource is a MySQL server that ha does not manage and that the cluster replicates from. All members
+// are then read-only. One member, the receiver, replicates from the source, and the others from the receiver.
+// The cluster has no primary and waits for no acknowledgements, so the receiver can be replaced at any time.
 type ExternalSource struct {
 	Host     string `json:"host"`
 	Port     int    `json:"port"`
@@ -29,15 +28,15 @@ type ExternalSource struct {
 func (o ExternalSource) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
 
 // RequestCutover gives a cluster that has replicated from an external source its own primary. It is recorded
-// once the source is closed, and Floor is everything that the source ever committed.
+// once the source has stopped taking writes. The new primary must have every transaction of the source.
 const RequestCutover RequestKind = "cutover"
 
 // RequestHandBack returns the writes to the former external source, and makes the cluster replicate from it
 // again.
 const RequestHandBack RequestKind = "handback"
 
-// setExternal chooses another receiver, or completes a handback. After a handback, the floor is everything
-// that the last epoch acknowledged.
+// setExternal changes which member replicates from the external source, or completes the return of the writes
+// to that source (a handback). In the second case it sets Floor to everything that the last primary acknowledged.
 func (s mutation) setExternal(c Command) string {
 	back := s.handsBack()
 	if s.External == nil && !back || c.External == nil {
@@ -88,7 +87,7 @@ func (s mutation) cutover(index uint64, c Command) string {
 		s.Request.Chain = c.Request.Chain
 	}
 	s.FormerExternal, s.External = s.External, nil
-	if !slices.Contains(s.Targets, c.Primary) { // other members have already been told to acknowledge to it
+	if !slices.Contains(s.Targets, c.Primary) { // other members have already been ordered to acknowledge the new primary's commits
 		s.Targets = append(s.Targets, c.Primary)
 		slices.Sort(s.Targets)
 	}
@@ -100,8 +99,8 @@ func (s *State) cutsOver() bool {
 	return s.Phase == PhaseRevoke && s.Primary == "" && s.FormerExternal != nil
 }
 
-// WithReceiverAsPrimary returns the state with the receiver in the role of the primary. The same rules then apply to its
-// replicas.
+// WithReceiverAsPrimary returns a copy of the state that treats the member that replicates from the external
+// source as the primary, so that the usual rules for replicas apply to the other members.
 func (s State) WithReceiverAsPrimary() State {
 	if s.External != nil {
 		m, _ := s.Member(s.External.Receiver)
@@ -139,7 +138,7 @@ func (d *decider) reconcileExternal() {
 		d.recheck(retryStep)
 		return
 	}
-	// A lagging receiver would acknowledge too late, and would catch up more slowly.
+	// Acknowledge to the external source only after catching up. Earlier acknowledgements would delay both servers.
 	c := p.Report.Replica
 	acks := o.Acks && c != nil && c.IORunning && (c.AckWanted || c.Lag < time.Second)
 	if !followsExternal(p.Report, o, acks) {
@@ -159,8 +158,8 @@ func (d *decider) reconcileExternal() {
 	d.membership.transferLeadership()
 }
 
-// futureAckers returns the receiver's replicas that will acknowledge once it is the primary. They are told to
-// in advance, while no client is waiting, so that its first commit finds them attached.
+// futureAckers returns the replicas that will acknowledge commits once p is the primary. They are configured
+// before the cutover, so that the first commit on p does not have to wait for them to connect.
 func (d *decider) futureAckers(p *NodeView) []Acker {
 	var out []Acker
 	for _, m := range d.s.DataMembers() {
@@ -179,8 +178,8 @@ func (d *decider) futureAckers(p *NodeView) []Acker {
 	return out
 }
 
-// PlanCutover returns the command that gives the cluster its own primary. The floor is everything that the
-// external source ever had.
+// PlanCutover returns the command that gives the cluster its own primary. The floor argument is the set of all
+// transactions of the external source.
 func PlanCutover(s *State, v *View, to NodeID, floor gtid.Set) Command {
 	with := s.Clone()
 	with.Request = &Request{Kind: RequestCutover, Target: to}
@@ -220,8 +219,8 @@ func (d *decider) chooseReceiver() NodeID {
 	n := d.v.Node(current)
 	others := slices.DeleteFunc(d.s.DataMembers(), func(m Member) bool { return !fit(m) })
 	if member && !m.barredFromAcks() && (n.Age <= d.s.Policy.DeadAfter && (n.Report == nil || n.Report.Mysqld != MysqldDown && !d.hangs(n))) {
-		// Replace a receiver whose data are unverified, because it could not be promoted, and one that
-		// receives nothing and has less than another member.
+		// Choose another member if the current one may not be promoted, or if its IO thread has failed and
+		// another member has more transactions.
 		proven := func(o Member) bool { return m.NoPromote && !o.NoPromote }
 		more := func(o Member) bool {
 			r := n.Report

@@ -7,8 +7,8 @@ import (
 	"ha/coded"
 )
 
-// facts answers the questions that all decisions ask about the state and the reports. It changes
-// neither. It only tracks how soon the passing of time may change an answer.
+// facts answers questions about the state and the nodes' reports without changing them. It also records how
+// soon an answer may change through a timeout, so that the coordinator knows when to decide again.
 type facts struct {
 	s         *State
 	v         *View
@@ -44,12 +44,13 @@ func (d *facts) target() NodeID {
 	return d.s.Request.Target
 }
 
-// inChain reports whether a member replicates from the target of a switchover, or has been told to.
+// inChain reports whether a member replicates from the target of a switchover, or has been ordered to do so.
 func (d *facts) inChain(id NodeID) bool {
 	return d.s.Request != nil && slices.Contains(d.s.Request.Chain, id)
 }
 
-// isChained reports whether the latest reports show a member attached to the target as an acker.
+// isChained reports whether the latest reports show a member connected to the target of a switchover and
+// acknowledging to it.
 func (d *facts) isChained(id NodeID) bool {
 	n, t := d.v.Node(id), d.v.Node(d.target())
 	if !d.inChain(id) || !d.fresh(n) || !d.fresh(t) || n.Report.Replica == nil {
@@ -84,8 +85,8 @@ func (d *facts) isDonor(id NodeID) bool {
 	return slices.ContainsFunc(d.s.Rebuilds, func(r Rebuild) bool { return r.Donor == id })
 }
 
-// isCopySource reports whether a member is being copied, for a rebuild or a backup. A server takes part in
-// one copy at a time, as either its source or its recipient.
+// isCopySource reports whether a member's data are being read for a rebuild or a backup. A server can take part
+// in only one rebuild or backup at a time.
 func (d *facts) isCopySource(id NodeID) bool {
 	r := d.v.Node(id).Report
 	return d.isDonor(id) || r != nil && r.BackupRunning

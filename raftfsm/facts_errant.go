@@ -11,8 +11,8 @@ func Errant(executed, received, known gtid.Set, primaryUUID string) gtid.Set {
 	return e.Minus(e.Only(primaryUUID))
 }
 
-// primaryExecuted returns what the settled primary has executed. It includes the floor, because the report
-// may predate the moment when the primary had applied all of it.
+// primaryExecuted returns the transactions that the primary has executed. It adds those that the primary had to
+// apply for its promotion (State.Floor), because its latest report may be older than the promotion.
 func (d *facts) primaryExecuted(p *NodeView) gtid.Set { return p.Report.Executed.Union(d.s.Floor) }
 
 // notAtPrimary returns the part of a member's set that the running primary has not executed. It leaves out
@@ -36,10 +36,10 @@ func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps))
 }
 
-// provenErrant returns the errant transactions that a member already had before the primary's set was read. A
-// subset is a subset whichever set was read first, but a surplus is not proof. Reports arrive at regular
-// intervals, so the primary's may always come just before the member's; then the member's checkpoint, which
-// is older than both, is the proof. Transactions that the member's agent has not examined yet prove nothing.
+// provenErrant returns the errant transactions that a member already had before the primary's GTID set was
+// read. A newer transaction may only seem errant because the primary's report is older. If the member's report
+// is the newer of the two, its checkpoint is used instead, provided that it predates the primary's report.
+// Transactions that the member's agent has not yet checked for row changes are left out.
 func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	switch {
@@ -51,8 +51,8 @@ func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 	return gtid.Set{}
 }
 
-// writtenByMembers returns the part of a set that the members' own servers wrote. The rest came from the
-// external source, and a replica may have more of that than the receiver.
+// writtenByMembers returns the transactions of set that originated on a member. All others came from the
+// external source, and are not errant even if the member that replicates from that source lacks them.
 func (d *facts) writtenByMembers(set gtid.Set) gtid.Set {
 	var own gtid.Set
 	for _, m := range d.s.DataMembers() {
@@ -61,16 +61,16 @@ func (d *facts) writtenByMembers(set gtid.Set) gtid.Set {
 	return own
 }
 
-// noOps returns the transactions that are known to change no row, given that the server uuid has reported own
-// as no-ops. A server is trusted only about its own transactions: a GTID that is a no-op in one log may be a
-// row in another.
+// noOps returns the transactions that are known to change no row. The argument own holds those that the server
+// with that uuid has reported. A server is trusted only about transactions that originated on it, because the
+// same GTID may be empty in one binary log and change rows in another.
 func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 	if !d.s.At(levelNoOps) {
 		return gtid.Set{}
 	}
 	out := own.Only(uuid)
 	for _, m := range d.s.DataMembers() {
-		// A primary that dies with an empty transaction for another server's GTID has not diverged.
+		// Another member may hold an empty transaction for one of these GTIDs, which is not a divergence.
 		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != uuid && !r.NoOps.IsEmpty() {
 			out = out.Union(r.NoOps.Only(r.ServerUUID))
 		}
@@ -78,8 +78,8 @@ func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 	return out
 }
 
-// unexamined returns the transactions that a member wrote itself and has not examined yet. Errant
-// transactions that originate elsewhere always count, whatever the member's log says.
+// unexamined returns the errant transactions that a member wrote itself and that its agent has not yet checked
+// for row changes. Errant transactions that originated on another server are never excused by that check.
 func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 	if !d.s.At(levelNoOps) || n.Report.Examined == nil {
 		return gtid.Set{}

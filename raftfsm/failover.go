@@ -17,22 +17,22 @@ type failoverPlanner struct {
 }
 
 const (
-	// sealGrace is how long a closed epoch waits for the positions of the remaining members. More ackers and
-	// the most advanced candidate are worth that delay.
+	// sealGrace is how long a failover that could proceed still waits for the final positions of the remaining
+	// members. The delay may yield a more advanced candidate and more ackers for the new primary.
 	sealGrace = 50 * time.Millisecond
-	// sealGraceLong replaces sealGrace when k would otherwise fall below the policy.
+	// sealGraceLong is used instead of sealGrace if the new primary would otherwise have too few ackers.
 	sealGraceLong = time.Second
 	// FenceSlack is the margin after which a lease has certainly expired.
 	FenceSlack = 1500 * time.Millisecond
 )
 
-// sealed is a member that has answered this epoch's seal order with a final position. The set of all such
-// members is called f.
+// sealed is a member that has stopped acknowledging the old primary's commits (OpSeal) and has reported its
+// final GTID position. A slice of all such members is named f in this package.
 type sealed struct {
 	m         Member
 	a         *Answer
 	age       time.Duration // of the answer
-	logSource *sealed       // the member that has the end of the log that this one lacks (failover_catchup.go)
+	logSource *sealed       // the member that can send the last transactions that this one lacks (failover_catchup.go)
 }
 
 // closeEpoch closes the current epoch (R1), chooses and prepares a candidate
@@ -41,10 +41,10 @@ func (d failoverPlanner) closeEpoch() {
 	f, waitFor, declined := d.sealAll()
 	closed := d.fullyClosed(f)
 	lossy := !closed && len(f) > 0 && d.lossAllowed()
-	if d.s.cutsOver() && d.lossAllowed() { // the member with the source's last row is gone
+	if d.s.cutsOver() && d.lossAllowed() { // the only member that had the external source's last transaction may be gone
 		lossy = !slices.ContainsFunc(f, func(x sealed) bool { return x.a.Position().Contains(d.s.Floor) })
 	}
-	if closed && !d.s.cutsOver() && d.lossAllowed() { // the members with the last rows may lack other rows, or be unable to apply them
+	if closed && !d.s.cutsOver() && d.lossAllowed() { // the members with the last transactions may lack other rows, or be unable to apply their relay logs
 		lossy = d.deadEnd(f) || d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
 			return !d.beingReplaced(c) && (d.target() == "" || c.m.ID == d.target() || d.grade(d.target(), UsePromote) < unfit)
 		})
@@ -108,8 +108,9 @@ func (d failoverPlanner) closeEpoch() {
 	d.recheck(time.Second)
 }
 
-// sealAll orders every member that holds the log to seal. It returns those that have, and those that still
-// may. If done is true, nothing else may be done now, because the primary of a switchover is sealed first.
+// sealAll orders every member that receives the binary log to stop acknowledging (OpSeal). It returns the members
+// that have done so, and those that may still answer. done is true if the caller must stop here, because a
+// switchover has to seal the primary first.
 func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 	primarySeal, done := d.switchover.sealPrimaryGently()
 	if done {
@@ -117,7 +118,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 	}
 	for _, m := range d.s.LogMembers() {
 		if _, leased := d.s.Rebuild(m.ID); leased {
-			continue // its data are incomplete
+			continue // the member is being rebuilt, so its data are incomplete
 		}
 		_, acker := d.s.Acker(m.ID)
 		if m.ID == d.s.Primary && d.skipDeadPrimary() || d.s.cutsOver() && d.isChained(m.ID) {
@@ -128,7 +129,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			ask.Former = false
 		}
 		if d.s.At(levelNoOps) {
-			ask.Keep, ask.UUID = d.s.Floor, cmp.Or(d.s.PrimaryUUID, "none") // also in the first epoch
+			ask.Keep, ask.UUID = d.s.Floor, cmp.Or(d.s.PrimaryUUID, "none") // "none" keeps UUID from being empty in the first epoch
 		}
 		switch {
 		case primarySeal == nil:
@@ -141,14 +142,14 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			}
 			ask.Await = primarySeal.Position()
 		case d.isChained(m.ID):
-			continue // it already acknowledges the target's commits
+			continue // the member already acknowledges to the next primary
 		}
 		o := d.send(ask)
 		a := okAnswer(o)
 		switch {
 		case a == nil:
 			n := d.v.Node(m.ID)
-			failed := o != nil && !o.InFlight // an answer may still come, but is not worth waiting for
+			failed := o != nil && !o.InFlight // the order has failed or timed out, so stop waiting for this member
 			// A newly elected coordinator cannot know which nodes are dead: after a power failure the others
 			// may start a moment later.
 			if starting := n.Report == nil && n.Age <= d.s.Policy.DeadAfter; starting || !failed && d.fresh(n) {
@@ -162,8 +163,8 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 	return f, waitFor, false
 }
 
-// readDeadPrimaryAfter is how long the ackers get to close the epoch of a dead mysqld before its binary log
-// is read as well.
+// readDeadPrimaryAfter is how long a failover relies on the ackers alone before it also reads the final
+// position from the binary log files of the dead primary.
 const readDeadPrimaryAfter = 300 * time.Millisecond
 
 // skipDeadPrimary reports whether the primary's mysqld is down and its ackers are about to close the epoch.
@@ -174,12 +175,12 @@ func (d failoverPlanner) skipDeadPrimary() bool {
 	return d.fresh(p) && p.Report.Mysqld == MysqldDown && d.closable() && !d.committedUnacked() && d.v.PhaseAge < readDeadPrimaryAfter && p.lastOrder(OpSeal).inPhase(d.s) == nil
 }
 
-// closed reports whether the sealed members close the epoch (R1). Nothing was acknowledged before the first
-// epoch, but only the founder may be the first primary.
+// closed reports whether enough members have stopped acknowledging that the old primary can complete no more
+// commits (R1). Before the first epoch, only the answer of the cluster's first member is required.
 func (d failoverPlanner) closed(f []sealed) bool { return closedBy(d.s, ids(f)) }
 
 func closedBy(s *State, f []NodeID) bool {
-	if s.cutsOver() { // the source was closed before the cutover was recorded
+	if s.cutsOver() { // the external source stopped taking writes before the cutover was recorded
 		return len(f) > 0
 	}
 	if s.Primary == "" {
@@ -198,7 +199,7 @@ func sealedAckers(s *State, f []NodeID) int {
 	return n
 }
 
-// neededToClose names the members that must be sealed, in addition to f, to close the epoch.
+// neededToClose names the members that must still answer the seal order before the epoch is closed.
 func (d failoverPlanner) neededToClose(f []NodeID) string {
 	if d.s.Primary == "" {
 		return d.name(d.s.Founder)
@@ -223,7 +224,7 @@ func (d failoverPlanner) neededToClose(f []NodeID) string {
 	return text
 }
 
-// waitForSeals returns how much longer a closed epoch waits for the seals of live members.
+// waitForSeals returns how much longer a failover waits for the final positions of members that are still alive.
 func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, waitFor []NodeID) time.Duration {
 	if len(waitFor) == 0 || d.s.Primary == "" && !d.s.cutsOver() {
 		return 0
@@ -235,8 +236,8 @@ func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, w
 	return limit - d.closedFor(f)
 }
 
-// waitForPrimary returns how much longer to wait for the seal of a primary whose agent responds, if the best
-// candidate lacks data that the primary has. Restarting the primary is then the better choice.
+// waitForPrimary returns how much longer a failover waits for the old primary's final position. It waits if the
+// best candidate has a defect and the primary's agent responds, because restarting the primary is then better.
 func (d failoverPlanner) waitForPrimary(f, cands []sealed) time.Duration {
 	if len(cands) == 0 || d.grade(cands[0].m.ID, UsePromote) != lastResort || d.s.Request != nil ||
 		slices.Contains(ids(f), d.s.Primary) || !d.fresh(d.v.Node(d.s.Primary)) {
@@ -245,7 +246,7 @@ func (d failoverPlanner) waitForPrimary(f, cands []sealed) time.Duration {
 	return drainTimeout - d.closedFor(f)
 }
 
-// closedFor returns the age of the answer that closed the epoch.
+// closedFor returns how long ago the epoch became closed, that is, when the last required member was sealed.
 func (d failoverPlanner) closedFor(f []sealed) time.Duration {
 	f = slices.Clone(f)
 	slices.SortFunc(f, func(a, b sealed) int { return cmp.Compare(b.age, a.age) })
@@ -273,9 +274,9 @@ func (d failoverPlanner) lossAllowed() bool {
 	return d.s.Request != nil && d.s.Request.AllowLoss && d.v.PhaseAge >= d.s.Policy.Lease+FenceSlack
 }
 
-// committedUnacked reports whether only the primary of the epoch being closed may know everything that was
-// committed in it. Either the primary has reported that, or so many ackers were shut down before it that its
-// own shutdown may have returned OK for all waiting commits.
+// committedUnacked reports whether the old primary may have confirmed commits to clients that no acker has
+// received. Either the primary has reported that, or its ackers were shut down first, in which case its own
+// shutdown may have returned OK for all waiting commits.
 func (d failoverPlanner) committedUnacked() bool {
 	r := d.v.Node(d.s.Primary).Report
 	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && reportsUnacked(r) {
@@ -290,9 +291,9 @@ func (d failoverPlanner) committedUnacked() bool {
 	return d.s.K > 0 && left >= Need(d.s.Ackers, d.s.K)
 }
 
-// startToSeal starts the primary's dead mysqld and seals it again if no other member can be promoted. A
-// position read from its files shows neither an import nor a reset since its last start, so it would be
-// rejected or never be reached. The result is true if the order was sent.
+// startToSeal starts the dead primary's mysqld to read its position, if no other member can be promoted. The
+// position in its binary log files would be wrong after a change of gtid_purged or a GTID reset. The result is
+// true if the order was sent.
 func (d failoverPlanner) startToSeal(f []sealed, closed bool) bool {
 	o := d.v.Node(d.s.Primary).lastOrder(OpSeal).inPhase(d.s)
 	if a := okAnswer(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() {

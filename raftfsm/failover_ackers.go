@@ -9,7 +9,7 @@ import (
 // promote commits the next epoch with its primary, ack set, k and floor in one command (R4).
 func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []sealed, lossy bool) {
 	var ackers []Acker
-	if d.s.Primary != "" || d.s.cutsOver() { // the first primary has no replication accounts yet; its ack set grows by R5
+	if d.s.Primary != "" || d.s.cutsOver() { // the first primary has no replication accounts yet, so it gets its ackers later (R5)
 		ackers = d.initialAckers(c, executed, f)
 	}
 	if c.m.ID == d.target() {
@@ -47,9 +47,8 @@ func (d failoverPlanner) chainedAckers(f []sealed) []Acker {
 }
 
 // initialAckers returns the sealed members that can acknowledge the candidate's commits immediately: they
-// run, and hold nothing that the candidate lacks. An empty member may have no replication account yet, and
-// creating one is a commit that waits for an acknowledgement, so it enters later by R5. So does a member
-// whose acknowledgements are unreliable now.
+// run, and hold no transaction that the candidate lacks. Members that are empty (and so may have no replication
+// account) or whose acknowledgements are unreliable are left out. They can enter the ack set later (R5).
 func (d failoverPlanner) initialAckers(c sealed, executed gtid.Set, f []sealed) []Acker {
 	var out []Acker
 	for _, x := range f {
@@ -88,10 +87,9 @@ func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []s
 	return out
 }
 
-// unsealedAckers returns the members that were not sealed but may be attached to the candidate, or attach
-// again, and acknowledge its commits. They were pointed at it in an earlier epoch or for a switchover, and
-// have been unreachable since. The server counts their acknowledgements, so they count in Need until they are
-// excluded. A primary that is known to have opened replicates from nobody.
+// unsealedAckers returns the unreachable members that may still be configured to replicate from the candidate,
+// since an earlier epoch or switchover. The candidate would accept their acknowledgements, so they must be in
+// the ack set until they are known to have stopped. An old primary that took writes has no replication source.
 func (d failoverPlanner) unsealedAckers(candidate NodeID, f []sealed) []Acker {
 	wasPrimary := func(r EpochRecord) bool { return r.Primary == candidate }
 	if !slices.ContainsFunc(d.s.History, wasPrimary) && len(d.s.History) < maxHistory && !slices.Contains(d.s.Targets, candidate) {

@@ -11,8 +11,8 @@ import (
 
 const (
 	// drainTimeout is how long a candidate may take to apply its relay log while there is an alternative.
-	// Restarting a mysqld also takes seconds, and commits its unacknowledged transactions, so it is not done
-	// lightly.
+	// The alternative is usually to restart the old primary, which also takes seconds and commits its
+	// unacknowledged transactions.
 	drainTimeout = 5 * time.Second
 	// restartTimeout is how long a failover waits for one mysqld to start before it tries other candidates.
 	restartTimeout = 15 * time.Second
@@ -27,8 +27,8 @@ func (d failoverPlanner) prepared(c sealed, required requirement) bool {
 	return a != nil && required.metBy(a.Executed) && a.ServerUUID == c.a.ServerUUID
 }
 
-// slow reports whether a candidate is not expected to become writable within seconds, judging before anything
-// is done to it. It has a large backlog, is delayed on purpose, or is down and unlikely to start.
+// slow reports whether a candidate is expected to need more than a few seconds to become writable: it has a
+// large backlog, is a delayed replica, or is down and unlikely to start.
 func (d failoverPlanner) slow(c sealed, required requirement) bool {
 	n := d.v.Node(c.m.ID)
 	if d.prepared(c, required) {
@@ -101,8 +101,8 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 	return f
 }
 
-// secondChoice reports whether any other candidate is better, because this one has a defect, or is delayed on
-// purpose and has yet to apply what is required.
+// secondChoice reports whether other candidates should be preferred to c, because c has a defect, or is a
+// delayed replica that has not applied the required transactions yet.
 func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
 	return d.grade(c.m.ID, UsePromote) != fit || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
 }
@@ -120,7 +120,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 		}
 		x.logSource = d.logSourceFor(x, f, lossy)
 		switch {
-		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the founder must be the first primary
+		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the cluster's first member is always its first primary
 		case !required.metBy(x.reachable()):
 		case !first && d.grade(x.m.ID, UsePromote) == unfit:
 			incomplete = append(incomplete, x)
@@ -158,8 +158,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 			trueFirst(a.a.Running, b.a.Running),
 			trueFirst(!d.diskUnhealthy(a), !d.diskUnhealthy(b)),
 			trueFirst(!d.promotionFailed(a), !d.promotionFailed(b)),
-			// A primary that was sealed alive has not failed. It keeps its role unless an operator wants
-			// another one.
+			// An old primary that is still running keeps its role, unless an operator wants another primary.
 			trueFirst(d.keepsRole(a), d.keepsRole(b)),
 			trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
 			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
@@ -199,7 +198,7 @@ func (d failoverPlanner) keepsRole(x sealed) bool {
 // errantSealed returns the transactions that keep a sealed member from being promoted: those that it wrote
 // itself and that are not known to be no-ops. Transactions that the primary has executed do not count.
 func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
-	if d.s.cutsOver() { // the floor is everything that the external source ever had
+	if d.s.cutsOver() { // in a cutover, Floor holds all transactions of the external source
 		return d.rowChanges(x).Minus(d.s.Floor)
 	}
 	if x.m.ID == d.s.Primary || d.s.Primary == "" {
@@ -214,10 +213,9 @@ func (d failoverPlanner) rowChanges(x sealed) gtid.Set {
 	return x.a.Position().Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
 }
 
-// skipEmptyMembers keeps empty members from succeeding a primary that died before its first barrier. Without
-// any GTIDs their sets equal the primary's, although the cluster may have been bootstrapped on existing data.
-// Only an operator who names the successor may abandon those data. A member whose mysqld does not run may be
-// empty too: its agent may not have inspected it yet.
+// skipEmptyMembers keeps empty members from replacing a primary that died before the cluster's first commit.
+// Their GTID sets are as empty as the primary's, but the cluster may have been bootstrapped on existing data.
+// Only an operator who names the successor may abandon those data. A member whose mysqld is down counts as empty.
 func (d failoverPlanner) skipEmptyMembers() {
 	p := d.v.Node(d.s.Primary).Report
 	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || p != nil && (p.noData() || p.ClusterOnDisk != "" && logsAreComplete(p)) {
@@ -242,7 +240,7 @@ func (d failoverPlanner) whyUnfit(f []sealed) (text string) {
 }
 
 const (
-	immediateRestarts = 3 // consecutive crashes from which restarts are delayed
+	immediateRestarts = 3 // the number of consecutive crashes after which restarts are delayed
 	maxRestartDelay   = 30 * time.Second
 )
 

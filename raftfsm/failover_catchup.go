@@ -16,9 +16,9 @@ func (r requirement) metBy(set gtid.Set) bool { return slices.ContainsFunc(r, se
 // stuck reports whether the applier had stopped with an error before it met the requirement.
 func (r requirement) stuck(a *Answer) bool { return a.ApplierError != "" && !r.metBy(a.Executed) }
 
-// required returns the floor plus every row that may have been acknowledged. Each proof that closes the epoch
-// gives its own bound: what the ackers hold, or what the primary holds. So a candidate needs neither a tail
-// that only the old primary has, nor what an acker has from an earlier epoch.
+// required returns the GTID sets of which a candidate must contain at least one, so that no acknowledged
+// transaction is lost. One set is what the sealed ackers hold, the other what the sealed primary holds; both
+// include State.Floor. Transactions that an acker has left over from an earlier primary are not required.
 func (d failoverPlanner) required(f []sealed) requirement {
 	if d.s.cutsOver() {
 		return requirement{d.s.Floor}
@@ -42,9 +42,8 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	return out
 }
 
-// formerTail returns the transactions of earlier primaries, including the server itself, that a server has
-// beyond the floor. They were not acknowledged at the time, or the next primary would have had them. They
-// were not acknowledged later, because the current primary does not have them either.
+// formerTail returns the transactions of earlier primaries that a server holds and the current primary was
+// promoted without. No client was told that they were committed, or the failover would have kept them.
 func (d failoverPlanner) formerTail(a *Answer) gtid.Set {
 	tail := a.Executed.Only(a.ServerUUID).Minus(a.Received)
 	for _, r := range d.s.History {
@@ -96,12 +95,12 @@ func (d failoverPlanner) prepareError(cands []sealed) string {
 	return strings.Join(out, "; ")
 }
 
-// logSourceFor returns the witness or replica that holds the end of the epoch's log that a sealed member
-// lacks, or nil. The source's log must begin within what the member has. If data loss was accepted and
-// fetching has failed, the member goes without.
+// logSourceFor returns the witness or replica from which the sealed member x can fetch the old primary's last
+// transactions, or nil. That source must not have purged anything that x lacks. If data loss was accepted and
+// fetching has failed, the result is nil.
 func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed {
 	n := d.v.Node(x.m.ID)
-	if !d.hasData(x, n.Report) { // it would have to replay everything, and some data may be in no binary log
+	if !d.hasData(x, n.Report) { // an empty member would have to replay everything, and some data may be in no binary log
 		return nil
 	}
 	o := n.lastOrder(OpPrepare).inPhase(d.s)
@@ -109,7 +108,7 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 		return nil
 	}
 	if lossy && okAnswer(o) != nil && o.Order.Source == nil {
-		return nil // it was prepared without the end of the log
+		return nil // the member was already prepared without fetching the last transactions
 	}
 	var from *sealed
 	for i, w := range f {
@@ -127,8 +126,8 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 	return from
 }
 
-// canRelay reports whether the sealed replica w, which cannot be promoted itself, may send x the end of the
-// epoch's log. A mysqld sends everything that x lacks, so w must hold nothing else.
+// canRelay reports whether the sealed replica w, which cannot be promoted itself, may send the old primary's last
+// transactions to x. A mysqld sends everything that its replica lacks, so w must hold no unwanted transactions.
 func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	if !d.s.At(levelRelay) || d.s.External != nil || d.s.Primary == "" {
 		return false
@@ -137,7 +136,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
 		return false
 	}
-	// A replica logs the rows as it changed them, so one whose rows differ may leave out an update.
+	// A replica logs the changes that it actually made, so a replica whose rows differ may omit an update.
 	if !w.m.NoPromote && !w.m.Leaving || d.grade(w.m.ID, UsePromote) == unfit {
 		return false
 	}
@@ -145,7 +144,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 		return false
 	}
 	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.Order.Source != nil && o.Order.Source.Node == w.m.ID {
-		return true // x has received it, and needs w no longer
+		return true // x has already fetched the transactions from w
 	}
 	r := d.v.Node(w.m.ID).Report
 	stopped := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.heldOfEpoch(w))
@@ -153,7 +152,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 		!HasProblem(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
 }
 
-// heldOfEpoch returns what a sealed member holds, without the tails of earlier epochs.
+// heldOfEpoch returns a sealed member's transactions, except unacknowledged ones from earlier primaries.
 func (d failoverPlanner) heldOfEpoch(w sealed) gtid.Set {
 	return w.a.Position().Minus(d.formerTail(w.a))
 }
@@ -169,7 +168,7 @@ func (d failoverPlanner) hasData(x sealed, r *Report) bool {
 		slices.ContainsFunc(d.s.History, func(e EpochRecord) bool { return e.UUID == x.a.ServerUUID })
 }
 
-// reachable returns what the member holds, or will hold once it has fetched the end of the log.
+// reachable returns the transactions that the member holds or can fetch from its logSource.
 func (x sealed) reachable() gtid.Set {
 	if x.logSource == nil {
 		return x.a.Position()

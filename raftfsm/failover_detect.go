@@ -42,18 +42,18 @@ func (d failoverPlanner) detectFailure(p *NodeView) (why reason, dead bool) {
 	case !d.closable():
 		d.explain("%s is not reporting, and its epoch cannot be closed: start %s", name, d.neededToClose(d.liveAckers()))
 		return reason{}, false
-	case !hears: // none of its commits is acknowledged, so a long silence is as bad as a crash
+	case !hears: // no acker receives from the primary, so it cannot complete commits
 		return unreachable(name), p.Age > 2*d.s.Policy.DeadAfter
 	case p.Age > d.s.Policy.Lease+FenceSlack:
-		return leaseExpired(name), true // it is fenced, or has no agent
+		return leaseExpired(name), true // the primary's agent has made mysqld read-only by now, or is dead
 	}
 	d.explain("the agent of %s is not reporting, but replicas still receive from its mysqld", name)
 	d.recheck(retryStep)
 	return reason{}, false
 }
 
-// DiskProblems are the codes of the problems for which a primary is replaced if they persist and another
-// member does not have them.
+// DiskProblems are the codes of disk problems. If one of them persists on the primary, the primary is replaced
+// by a member with a healthy disk.
 var DiskProblems = []string{coded.CodeDiskFull, coded.CodeReadOnlyFS, coded.CodeDiskStall, coded.CodeDiskWait}
 
 func diskProblem(r *Report) (Problem, bool) {
@@ -94,10 +94,10 @@ func (d failoverPlanner) hasHealthySuccessor() bool {
 // only if two signals agree: its agent's reports have stopped, and no live replica receives anything from its
 // mysqld. Both must last twice as long as the host's longest recent pause, but never longer than dead_after.
 const (
-	// minLostAfter is the shortest wait. It leaves time to repeat a lost report and a lost replication
-	// heartbeat.
+	// minLostAfter is the shortest silence after which the primary's host can count as lost. It leaves time to
+	// repeat a lost report and a lost replication heartbeat.
 	minLostAfter = 450 * time.Millisecond
-	// lostPollInterval is the poll interval while only a replica's confirmation is missing.
+	// lostPollInterval is how often to check again while waiting for a replica to confirm that the primary is silent.
 	lostPollInterval = 20 * time.Millisecond
 )
 
@@ -114,8 +114,8 @@ func (d *facts) lostAfter(p *NodeView) time.Duration {
 	return min(max(2*longest, minLostAfter), d.s.Policy.DeadAfter)
 }
 
-// primaryLost reports whether the primary's host is gone, as far as the members that would close its epoch
-// can tell.
+// primaryLost reports whether the primary's host is gone: neither the coordinator nor any live acker has
+// received anything from it for too long.
 func (d *facts) primaryLost(p *NodeView) bool {
 	after := d.lostAfter(p)
 	if p.Report == nil || p.Age <= after/2 || !d.closable() {
@@ -126,7 +126,7 @@ func (d *facts) primaryLost(p *NodeView) bool {
 		return false
 	}
 	silent, heard := d.primarySilence()
-	if heard && silent > after/2 && silent < after { // the replica's next report will tell
+	if heard && silent > after/2 && silent < after { // the replica's next report will show whether the primary is still silent
 		d.recheck(max(after-silent, lostPollInterval))
 	}
 	return !heard || silent >= after
@@ -153,11 +153,10 @@ func (d *facts) primarySilence() (shortest time.Duration, heard bool) {
 	return shortest, heard
 }
 
-// closable reports whether enough ackers are alive to close the epoch without the primary. Otherwise sealing
-// them would be pointless.
+// closable reports whether enough ackers are alive for a failover without the old primary's help.
 func (d *facts) closable() bool { return closedBy(d.s, d.liveAckers()) }
 
-// liveAckers returns the ackers that are fresh.
+// liveAckers returns the ackers whose agents have reported recently.
 func (d *facts) liveAckers() []NodeID {
 	var live []NodeID
 	for _, a := range d.s.Ackers {

@@ -17,7 +17,7 @@ import (
 const (
 	// StalledAfter is how long an applier may apply nothing before it counts as stalled.
 	StalledAfter = 10 * time.Second
-	// persistentFailures is how often in a row an order may fail before waiting is no longer advised.
+	// persistentFailures is the number of consecutive failures after which an order is not expected to succeed.
 	persistentFailures = 2
 )
 
@@ -99,7 +99,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 		switch r := n.Report; {
 		case a != nil:
 		case !d.fresh(n):
-			pending = pending || r == nil && n.Age <= d.s.Policy.DeadAfter // a new coordinator has no report from it yet
+			pending = pending || r == nil && n.Age <= d.s.Policy.DeadAfter // a new coordinator has no report from this member yet
 			continue
 		case o != nil && o.Failed >= persistentFailures && !isStarting(r):
 			failures = append(failures, m.Name+" cannot be sealed"+lastError(o))
@@ -122,12 +122,13 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 // isStarting reports whether mysqld is starting and no earlier attempt has failed.
 func isStarting(r *Report) bool { return r.Mysqld == MysqldStarting && r.MysqldErr == "" }
 
-// fullyClosed is R1, and also requires the primary's seal if only the primary knows what was acknowledged.
+// fullyClosed is like closed, but also requires the old primary's final position if the ackers may lack commits
+// that were confirmed to clients.
 func (d failoverPlanner) fullyClosed(f []sealed) bool {
 	return d.closed(f) && (!d.committedUnacked() || slices.Contains(ids(f), d.s.Primary))
 }
 
-// deadEnd reports whether no member of a closed epoch can be promoted without a loss.
+// deadEnd reports whether no sealed member can be promoted without losing acknowledged transactions.
 func (d failoverPlanner) deadEnd(f []sealed) bool {
 	if d.s.Primary == "" {
 		return false
@@ -151,7 +152,7 @@ func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy st
 		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
 	case isStarting(n.Report), n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning:
-	case o != nil && o.Order.Source != nil && c.logSource == nil: // the step that failed is no longer required
+	case o != nil && o.Order.Source != nil && c.logSource == nil: // the failed order fetched transactions that are no longer required
 	case o != nil && o.Failed >= persistentFailures:
 		return "cannot be prepared" + lastError(o), "see the log of the agent on " + c.m.Name
 	}
@@ -182,8 +183,8 @@ func (r requirement) lackedBy(set gtid.Set) gtid.Set {
 	return least
 }
 
-// lacksAcknowledged returns what keeps a member from succeeding a primary that has failed: the
-// transactions that may have been acknowledged and that it cannot get.
+// lacksAcknowledged returns the transactions that the failed primary may have confirmed to clients, and that a
+// member neither has nor can fetch.
 func (d failoverPlanner) lacksAcknowledged(id NodeID) gtid.Set {
 	f, _, _ := d.expectedSeals()
 	i := slices.Index(ids(f), id)
@@ -216,7 +217,7 @@ func CannotSeal(s *State, v *View, a Acker) string {
 	case HasProblem(r, coded.CodeLogLost):
 		return "has lost the log of what it acknowledged"
 	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
-		return "no longer has the data that it entered the ack set with"
+		return "has had its data replaced since it entered the ack set"
 	}
 	return ""
 }
@@ -231,9 +232,9 @@ func FailingOrder(s *State, v *View, id NodeID) string {
 	return ""
 }
 
-// TimeToPromote returns how soon a member could replace the primary, or why it could not. [Fitness] decides
-// whether it is fit; this adds whether it has the transactions, and how long it needs to apply them. The text
-// of a refusal does not begin with the member's name.
+// TimeToPromote returns how soon a member could replace the primary, or why it could not. In addition to the
+// checks of [Fitness], it considers whether the member has received the primary's transactions and how long it
+// needs to apply them. The text of a refusal does not begin with the member's name.
 func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	d := newDecider(s, v)
 	n, p := v.Node(id), v.Node(s.Primary)

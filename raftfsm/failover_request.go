@@ -19,7 +19,7 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	case to != "" && (!member || m.Witness):
 		return Request{}, Refusal{Code: coded.CodeNoData, Text: string(to) + " is not a member with a mysqld"}
 	case to == s.Primary && to != "":
-		return Request{}, Refusal{Code: coded.CodeIsPrimary, Text: s.Name(to) + " is the primary whose epoch would be closed"}
+		return Request{}, Refusal{Code: coded.CodeIsPrimary, Text: s.Name(to) + " is the primary that the failover would replace"}
 	case leased:
 		return Request{}, Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	case s.Phase == PhasePromote && (!allowLoss || d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartTimeout):
@@ -30,7 +30,7 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 		return Request{}, Refusal{Code: coded.CodeCannotClose, Text: "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
 			d.failover.neededToClose(d.liveAckers()) + ", or accept their loss"}
 	case !slices.ContainsFunc(s.DataMembers(), func(m Member) bool { return m.ID != s.Primary && d.fresh(v.Node(m.ID)) }):
-		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "no other member with a mysqld answers"}
+		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "no replica that could be promoted is reachable"}
 	}
 	if refusal := d.failover.noFitSuccessor(to); refusal.Code != "" && !allowLoss {
 		return Request{}, Refusal{Code: refusal.Code, Text: refusal.Text + "; --allow-data-loss promotes it anyway"}
@@ -42,7 +42,7 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 }
 
 // noFitSuccessor refuses a failover to a member whose data are incomplete. If no member is named, it refuses
-// only if that applies to all of them.
+// only if the data of all replicas are incomplete.
 func (d failoverPlanner) noFitSuccessor(to NodeID) (refusal Refusal) {
 	for _, m := range d.s.DataMembers() {
 		if m.ID == d.s.Primary || to != "" && m.ID != to {

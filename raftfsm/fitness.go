@@ -13,19 +13,19 @@ type judge struct{ facts }
 
 func newJudge(s *State, v *View) *judge { return &judge{facts{s: s, v: v}} }
 
-// Use is something that the cluster does with a member's data.
+// Use is a purpose for which the cluster may use a member. Each purpose has its own requirements.
 type Use string
 
-// The uses.
+// The purposes for which a member can be used.
 const (
-	UseAck       Use = "acknowledge" // count its acknowledgements
-	UsePromote   Use = "promote"     // make it the primary
-	UseCutover   Use = "cutover"     // make it the first primary after an outside source
-	UseDonate    Use = "donate"      // copy its data to another member
-	UseBackup    Use = "backup"      // take a backup of it
-	UseArchive   Use = "archive"     // send its binary log to the archive, or to a member that is behind
-	UseReplace   Use = "replace"     // rebuild it without being asked, keeping the old data beside the copy
-	UseOverwrite Use = "overwrite"   // delete its data before a copy exists
+	UseAck       Use = "acknowledge" // count the member's acknowledgements
+	UsePromote   Use = "promote"     // make the member the primary
+	UseCutover   Use = "cutover"     // make the member the first primary after an external source
+	UseDonate    Use = "donate"      // rebuild another member from this member's data
+	UseBackup    Use = "backup"      // take a backup of the member
+	UseArchive   Use = "archive"     // send the member's binary log to the archive, or to a member that is behind
+	UseReplace   Use = "replace"     // rebuild the member automatically, keeping its old data until the new data are complete
+	UseOverwrite Use = "overwrite"   // delete the member's data before a rebuild copies new data
 )
 
 // Uses lists every use.
@@ -49,7 +49,7 @@ func OwnFitness(s *State, r *Report, use Use) Refusal {
 	return Fitness(s, &View{Nodes: []NodeView{{ID: r.Node, Report: r}}}, r.Node, use)
 }
 
-// Avoided reports whether any other fit member is a better choice for a use than this one.
+// Avoided reports whether a member has a defect that makes other members a better choice for a use.
 func Avoided(s *State, v *View, id NodeID, use Use) bool {
 	return newJudge(s, v).grade(id, use) != fit
 }
@@ -100,11 +100,11 @@ func (m Member) refusal(code, text string) Refusal {
 // rebuilt, and has no defect that rules the use out.
 func (d *judge) checkReadable(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
-	// The archive has to get the last logs of data that are about to be replaced.
+	// The binary logs of a member that is being rebuilt must still be archived before they are deleted.
 	if _, leased := d.s.Rebuild(m.ID); leased && use != UseArchive {
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
-	// Maintenance stops orders, not reading.
+	// A member under maintenance gets no orders, but its data may still be read.
 	if n.Report == nil || n.Age > d.s.Policy.DeadAfter || n.Report.Mysqld != MysqldRunning {
 		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
 	}
@@ -195,7 +195,7 @@ func (d *judge) fitToCopy(m Member, use Use) Refusal {
 		return refusal
 	}
 	if d.isDonor(m.ID) {
-		return m.refusal(coded.CodeDonorBusy, "is already a donor, and a server can supply only one copy at a time")
+		return m.refusal(coded.CodeDonorBusy, "is already a donor, and a server can serve only one rebuild or backup at a time")
 	}
 	return d.checkNotErrant(m)
 }
@@ -216,11 +216,11 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	case !d.running(n):
 		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
 	case n.Report.BackupRunning:
-		return m.refusal(coded.CodeDonorBusy, "is being backed up, and a server can supply only one copy at a time")
+		return m.refusal(coded.CodeDonorBusy, "is being backed up, and a server can serve only one rebuild or backup at a time")
 	case m.ID == d.s.Primary || p.Report == nil:
 		return Refusal{}
 	}
-	// No-op transactions count here too: a copy has no binary log to prove that they change no row.
+	// Transactions that change no row count here too, because the rebuilt member could not prove that they are empty.
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
@@ -242,7 +242,7 @@ func (d *judge) fitToDiscard(m Member) Refusal {
 	case m.ID == d.s.Primary:
 		return m.refusal(coded.CodeIsPrimary, "is the primary")
 	case d.v.Node(m.ID).Report == nil:
-		return m.refusal(coded.CodeSilent, "does not answer: start its agent, which makes the copy")
+		return m.refusal(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
 	case d.v.Node(d.s.Primary).Report == nil:
 		return m.refusal(coded.CodeSilent, "cannot be compared with the primary, which does not answer")
 	case d.s.Outdated(m.ID) && d.s.Break.Lost:
@@ -269,13 +269,13 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return refusal
 	}
 	r, p := d.v.Node(m.ID).Report, d.v.Node(d.s.Primary)
-	holds := r.Position() // after data loss, its unapplied relay log may be the only copy
+	holds := r.Position() // after a failover with data loss, the member's relay log may hold the only copy of some transactions
 	if r.Mysqld != MysqldRunning {
 		holds = holds.Union(d.s.Checkpoint(m.ID))
 	}
 	errant := d.notAtPrimary(p, holds)
 	switch {
-	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // its last report may predate its last rows
+	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // mysqld may have committed more rows after the member's last report
 		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
 		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+errant.String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
@@ -290,13 +290,13 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		}
 	}
 	if HasProblem(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
-		return Refusal{} // it is not a good copy
+		return Refusal{} // the member's data could not replace the primary's anyway
 	}
-	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: it cannot be removed until there is another one")
+	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: its data cannot be deleted until another replica is healthy")
 }
 
-// lostData reports whether an answer comes from different data than the member acknowledged with, or has less
-// than the member once held. Such an answer proves nothing.
+// lostData reports whether a member's answer shows that it has lost data: its server_uuid has changed, or it has
+// fewer transactions than it once had. A failover cannot rely on such an answer.
 func (d *judge) lostData(m Member, a *Answer) bool {
 	if acker, ok := d.s.Acker(m.ID); ok && a.ServerUUID != acker.ServerUUID {
 		return true
@@ -359,8 +359,8 @@ func (d *judge) strandedBy(id NodeID) int {
 	return n
 }
 
-// purgedCount counts the transactions that a member's binary logs no longer hold. The fewer there are, the
-// further back a reader of its change stream can resume.
+// purgedCount counts the transactions that a member's binary logs no longer hold. With a lower count, a client
+// that reads the binary log can resume from an older position.
 func (d *judge) purgedCount(id NodeID) uint64 {
 	if r := d.v.Node(id).Report; r != nil {
 		return r.Purged.Count()

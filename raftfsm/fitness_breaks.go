@@ -8,28 +8,28 @@ import (
 )
 
 // Equal GTID sets imply equal data only while every change goes through the primary's binary log under a new
-// GTID. RESET BINARY LOGS AND GTIDS and SET GLOBAL gtid_purged break that. The primary's agent reports the
-// break, and the coordinator records it. From then on every other member is outdated until it is rebuilt from
-// a member that is not.
+// GTID. RESET BINARY LOGS AND GTIDS and SET GLOBAL gtid_purged violate that; such a change is called a break.
+// The primary's agent reports the break, and the coordinator records it. Every other member then counts as
+// outdated until it is rebuilt from an up-to-date member.
 
-// levelBreaks is the first level at which breaks are recorded.
+// levelBreaks is the first feature level at which the state records GTID resets and imports on the primary.
 const levelBreaks = 3
 
 // Integrity is an agent's report of changes that bypassed its server's binary log.
 type Integrity struct {
-	// Break is the latest break on this server while it was the primary. It is reported until
-	// the state has it.
+	// Break is the latest GTID reset or import on this server while it was the primary. The agent reports it
+	// until the replicated state has recorded it.
 	Break *Break `json:"break,omitempty"`
-	// Loading says why the load that caused a break or a gap may still be running. It is empty once the load
+	// Loading says why an import that bypasses the binary log may still be running. It is empty once the import
 	// has ended.
 	Loading string `json:"loading,omitempty"`
 	// Purged is the value of gtid_purged that the agent has accounted for, or nil if it cannot tell.
 	Purged *gtid.Set `json:"purged,omitempty"`
 	// Gaps are the members that lack tables or rows of this primary.
 	Gaps []Gap `json:"gaps,omitempty"`
-	// Epoch is the epoch in which this primary took over State.Gaps. Gaps replaces them from then on.
+	// Epoch is the epoch in which this primary's agent read State.Gaps. In that epoch, Gaps supersedes State.Gaps.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Checked is the index of the last request for which the agent repeated these checks.
+	// Checked is the Request.Index of the last request for which the agent looked for unlogged changes again.
 	Checked uint64 `json:"checked,omitempty"`
 }
 
@@ -39,18 +39,18 @@ type Break struct {
 	Code string `json:"code"` // coded.CodeGTIDReset or coded.CodeUnlogged
 	Text string `json:"text"` // what happened, and on which node
 
-	// The other fields are set in the state only.
+	// The following fields are set only in the replicated state, not in an agent's report.
 
 	// Loading is true while the data are still changing, so that a copy would be incomplete.
 	Loading bool `json:"loading,omitempty"`
-	// Index is the index of the last command about the break. Only a later copy is complete.
+	// Index is the Raft index of the last command about this change. A rebuild that began earlier is incomplete.
 	Index uint64 `json:"index,omitempty"`
-	// Outdated are the members, and their servers, whose data are from before the break.
+	// Outdated lists the members, with their server_uuids, whose data predate this change.
 	Outdated []Acker `json:"outdated,omitempty"`
 	// Lost is true if an operator promoted an outdated member. Outdated then lists the members that hold the
 	// abandoned data.
 	Lost bool `json:"lost,omitempty"`
-	// Reset is the ID of the last break that was a reset, which may be an earlier one.
+	// Reset is the ID of the most recent GTID reset, which may be this Break or an earlier one.
 	Reset string `json:"reset,omitempty"`
 }
 
@@ -65,7 +65,7 @@ func (b *Break) Consequence() string {
 	return "lacks data of the primary (" + b.Text + "), and has to be rebuilt"
 }
 
-// Outdated reports whether a member's data predate the recorded break.
+// Outdated reports whether a member's data predate the last GTID reset or import on the primary (State.Break).
 func (s *State) Outdated(id NodeID) bool {
 	if s.Break == nil || len(s.Break.Outdated) == 0 {
 		return false
@@ -74,14 +74,14 @@ func (s *State) Outdated(id NodeID) bool {
 	return slices.ContainsFunc(s.Break.Outdated, m.isListedAs)
 }
 
-// isListedAs matches a member to an entry of Break.Outdated. Data stay outdated under a new node
-// ID, and under the new server_uuid that a truncation brings. A witness's new log is current.
+// isListedAs reports whether an entry of Break.Outdated refers to this member. A data member matches by node ID
+// or by server_uuid, because either can change while its data stay outdated. A witness matches only by server_uuid.
 func (m Member) isListedAs(o Acker) bool {
 	return o.ServerUUID != "" && o.ServerUUID == m.ServerUUID || o.Node == m.ID && !m.Witness
 }
 
-// setBreak records a break, or the end of its load. After a reset, the GTIDs recorded for the primary refer
-// to different transactions, so its current set replaces them.
+// setBreak records a GTID reset or an import on the primary, or the end of that import. After a reset, the GTIDs
+// recorded for the primary refer to different transactions, so its current set replaces them.
 func (s mutation) setBreak(index uint64, c Command) string {
 	if s.Primary == "" || c.Break == nil {
 		return "there is no primary"
@@ -95,7 +95,7 @@ func (s mutation) setBreak(index uint64, c Command) string {
 		s.dropCheckpoint(s.Primary)
 	}
 	for _, m := range s.LogMembers() {
-		// A witness has no tables. Its log is invalid only if GTIDs are issued twice.
+		// A witness stores only the binary log, so an import does not affect it. A GTID reset does.
 		if m.ID != s.Primary && (!m.Witness || b.Code == coded.CodeGTIDReset || s.Outdated(m.ID)) {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
@@ -115,12 +115,12 @@ func (s mutation) markRebuilt(r Rebuild) {
 	m, _ := s.Member(r.Recipient)
 	s.Break.Outdated = slices.DeleteFunc(s.Break.Outdated, m.isListedAs)
 	if len(s.Break.Outdated) == 0 {
-		s.Break.Outdated = nil // as in a restored snapshot
+		s.Break.Outdated = nil // use nil, so that the state equals one restored from a snapshot
 	}
 }
 
-// adoptPrimary makes the data of a new primary the reference if they were outdated. GTIDs cannot compare the
-// other members with it, so all of them become outdated.
+// adoptPrimary handles the promotion of a member whose data were outdated. Its data now define what is correct,
+// and GTIDs cannot show how the other members differ, so all of them are marked as outdated.
 func (s mutation) adoptPrimary(index uint64) {
 	if !s.Outdated(s.Primary) {
 		return
@@ -134,7 +134,7 @@ func (s mutation) adoptPrimary(index uint64) {
 	}
 }
 
-// integrity returns what the primary's agent reports, or nil if it does not watch for breaks.
+// integrity returns the primary's report of changes that bypassed its binary log, or nil if there is no report.
 func (d *judge) integrity() *Integrity {
 	if p := d.v.Node(d.s.Primary).Report; p != nil && d.s.External == nil {
 		return p.Integrity
@@ -142,7 +142,7 @@ func (d *judge) integrity() *Integrity {
 	return nil
 }
 
-// unrecordedBreak returns a break that the primary reports and the state does not have yet.
+// unrecordedBreak returns a GTID reset or import that the primary reports and the state has not recorded yet.
 func (d *judge) unrecordedBreak() *Break {
 	if i := d.integrity(); i != nil && i.Break != nil && (d.s.Break == nil || d.s.Break.ID != i.Break.ID) {
 		return i.Break
@@ -150,7 +150,7 @@ func (d *judge) unrecordedBreak() *Break {
 	return nil
 }
 
-// breakAgainst returns the break that has made a member's data outdated, if any.
+// breakAgainst returns the GTID reset or import on the primary that has made a member's data outdated, if any.
 func (d *judge) breakAgainst(id NodeID) *Break {
 	if d.s.Outdated(id) {
 		return d.s.Break
@@ -173,7 +173,7 @@ func (d *judge) loading() string {
 	return ""
 }
 
-// recordBreak records the break that the primary reports. It reports whether there is a command to commit.
+// recordBreak records a GTID reset or import that the primary reports. It returns true if it added a command.
 func (d *decider) recordBreak() bool {
 	i := d.integrity()
 	if i == nil || !d.s.At(levelBreaks) {

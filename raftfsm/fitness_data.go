@@ -26,24 +26,24 @@ const (
 type grades map[Use]grade
 
 var (
-	// incomplete is for data that lack rows, or cannot be shown to have them all.
+	// incomplete grades a replica that lacks rows, or is not proven to have all of them.
 	incomplete = grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
-	// doubtful is for settings that skip rows only after something else went wrong.
+	// doubtful grades settings with which a replica skips rows instead of stopping on an error.
 	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
-	// lacksTables is for a replica that has the whole binary log but still lacks some tables.
+	// lacksTables grades a replica that has all transactions but still lacks some tables.
 	lacksTables = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// lacksRows is for a replica that has the whole binary log but lacks rows of tables that are in use. Its
-	// log is intact, but no other replica can be promoted with commits that only this one has received.
+	// lacksRows grades a replica that has all transactions but lacks rows of tables that are in use. It is a poor
+	// acker, because a failover could not use commits that only this replica has received.
 	lacksRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// shrunk is for a replica that is receiving again what it lost.
+	// shrunk grades a replica that has lost transactions and is fetching them again.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// filteredSource is for a replica of a primary that keeps some schemas out of its binary log.
+	// filteredSource grades a replica of a primary that keeps some schemas out of its binary log.
 	filteredSource = grades{UseDonate: unfit, UseBackup: unfit}
-	// filtersBinlog is for a replica whose binary log filters differ from the primary's.
+	// filtersBinlog grades a replica whose binary log filters differ from the primary's.
 	filtersBinlog = grades{UsePromote: lastResort, UseArchive: unfit}
-	// cannotServe is for settings with which a primary would keep out its clients or its replicas.
+	// cannotServe grades settings with which a primary would reject its clients or its replicas.
 	cannotServe = grades{UsePromote: lastResort, UseCutover: unfit}
-	// loading is for a primary in the middle of an import.
+	// loading grades a primary in the middle of an import.
 	loading = grades{UseDonate: unfit, UseBackup: unfit}
 )
 
@@ -75,7 +75,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		}
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
-	// The primary's data are the reference. The receiver of an external source is only a replica.
+	// The primary's data are correct by definition, unless the cluster replicates from an external source.
 	reference := id == d.s.Primary && d.s.External == nil
 	if r != nil {
 		for _, problem := range r.Problems {
@@ -114,7 +114,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(locksOut[use], coded.CodeLoginPlugin, "would lock clients out: "+lost)
 	}
 	source := p
-	if id == d.s.Primary { // the receiver of an external source, about which nothing is known
+	if id == d.s.Primary { // this member replicates from an external source, which sends no reports to compare with
 		source = nil
 	}
 	if text := replicaOnlyProblem(source, r, coded.CodeTablespace); text != "" {
@@ -163,7 +163,7 @@ func (d *judge) grade(id NodeID, use Use) grade {
 	return g
 }
 
-// unreliableAcks reports whether a member may not hold what it acknowledges.
+// unreliableAcks reports whether a member could lose transactions that it has acknowledged.
 func (d *judge) unreliableAcks(id NodeID) bool { return d.grade(id, UseAck) == unfit }
 
 // needsRebuild reports whether replication will never make a member's data equal to the primary's.
@@ -171,7 +171,7 @@ func (d *judge) needsRebuild(p, n *NodeView) bool {
 	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty()
 }
 
-// locksOut is for a replica that would reject accounts that the primary accepts.
+// locksOut grades a replica that would reject accounts that the primary accepts.
 var locksOut = grades{UsePromote: lastResort}
 
 // lostLogins describes the accounts that can log in to the primary but not to a replica; "" if

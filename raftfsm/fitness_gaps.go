@@ -6,8 +6,8 @@ import (
 	"ha/coded"
 )
 
-// Writes with sql_log_bin=0 leave no trace in the GTID sets. The primary's agent finds the members
-// that lack them, and the coordinator records its findings: they matter most when that agent is gone.
+// Writes with sql_log_bin=0 leave no trace in the GTID sets. The primary's agent finds the members that lack
+// such writes. The coordinator records them in the state, so that a failover knows them after that agent is gone.
 
 // Gap says how a member differs from the primary although it has the primary's GTIDs.
 type Gap struct {
@@ -16,21 +16,21 @@ type Gap struct {
 	Kind GapKind `json:"kind,omitempty"`
 }
 
-// GapKind says what is known of a gap.
+// GapKind says in what way a member's data differ from the primary's.
 type GapKind string
 
 // The kinds of gaps.
 const (
 	GapTables   GapKind = ""         // the member lacks tables
-	GapDump     GapKind = "dump"     // it may lack rows of a dump that was loaded on the primary
+	GapDump     GapKind = "dump"     // the member may lack rows of an SQL dump that was loaded on the primary
 	GapCompared GapKind = "compared" // `ha verify --data` has found different rows, of unknown cause
 	GapAhead    GapKind = "ahead"    // the primary lacked rows when it was promoted
 )
 
-// AffectsRows reports whether only a comparison of all rows, or a rebuild, can close the gap.
+// AffectsRows reports whether rows may differ, so that only a full comparison or a rebuild can clear the member.
 func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
-// applyGaps records the gaps that the primary has found.
+// applyGaps records which members the primary has found to lack data that are in no binary log.
 func (s mutation) applyGaps(c Command) {
 	ofDump := func(g Gap) bool { return g.Kind == GapDump }
 	if slices.ContainsFunc(c.Gaps, ofDump) && !slices.ContainsFunc(s.Gaps, ofDump) {
@@ -41,12 +41,12 @@ func (s mutation) applyGaps(c Command) {
 
 func (s mutation) setGaps(gaps []Gap) {
 	if s.Gaps = slices.Clone(gaps); len(gaps) == 0 {
-		s.Gaps = nil // as in a restored snapshot
+		s.Gaps = nil // use nil, so that the state equals one restored from a snapshot
 	}
 }
 
-// rebaseGaps makes the gaps relative to a new primary. If its own rows were in doubt, any other member may
-// differ from it.
+// rebaseGaps updates State.Gaps after a promotion. If the new primary may itself lack rows, every other member
+// is marked as possibly different from it.
 func (s mutation) rebaseGaps(unverified bool) {
 	own := func(g Gap) bool { return g.Node == s.Primary }
 	if !unverified && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.AffectsRows() }) {
@@ -62,7 +62,7 @@ func (s mutation) rebaseGaps(unverified bool) {
 	}
 }
 
-// recordGaps records the gaps that the primary reports. It reports whether there is a command to commit.
+// recordGaps records which members the primary reports as lacking data. It returns true if it added a command.
 func (d *decider) recordGaps() bool {
 	i := d.integrity()
 	if i == nil || i.Epoch != d.s.Epoch || !d.s.At(levelBreaks) || slices.Equal(i.Gaps, d.s.Gaps) {
@@ -72,7 +72,7 @@ func (d *decider) recordGaps() bool {
 	return true
 }
 
-// gapOf returns a member's gap according to the primary's report, or else to the state.
+// gapOf returns how a member's data differ from the primary's. It prefers the primary's report to the state.
 func (d *judge) gapOf(id NodeID) (Gap, bool) {
 	gaps := d.s.Gaps
 	if i := d.integrity(); i != nil && i.Epoch == d.s.Epoch {
@@ -86,7 +86,7 @@ func (d *judge) gapOf(id NodeID) (Gap, bool) {
 	return Gap{}, false
 }
 
-// describeGap returns a code, and a text that follows the member's name.
+// describeGap returns an error code and a description of the difference. The text follows the member's name.
 func (d *judge) describeGap(g Gap) (code, text string) {
 	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
 	switch g.Kind {

@@ -18,7 +18,7 @@ import (
 // Kinds declare it in kindLevels, and [Machine.Apply] and [Decide] check [State.At]. A level is enabled when
 // every member has reported that it supports it (Report.Level), and is never lowered.
 
-// The levels.
+// The feature levels of the replicated state.
 const (
 	levelFirst = 1
 	// LevelCurrent is the highest level that this release supports.
@@ -29,14 +29,14 @@ const (
 	levelExternal = 2
 	// levelMaintenance is the first level at which a node can be put under maintenance.
 	levelMaintenance = 2
-	// levelRecords is the first level at which agents share records.
+	// levelRecords is the first level at which agents can store shared records in the replicated state.
 	levelRecords = 2
-	// levelRelay is the first level at which a candidate can receive the end of the log from a replica.
+	// levelRelay is the first level at which a failover candidate can fetch missing transactions from a replica.
 	levelRelay = 3
 	// levelTyped is the first level at which events, epoch records and reports have a field for every fact
 	// that programs use.
 	levelTyped = 3
-	// LevelKeepsLog is the first level at which a witness can keep the log.
+	// LevelKeepsLog is the first level at which a witness can store the binary log and acknowledge commits.
 	LevelKeepsLog = 2
 	// LevelFollower is the first level at which members can be followers.
 	LevelFollower = 2
@@ -65,7 +65,7 @@ func (s mutation) setLevel(c Command) string {
 // MinLevel returns the lowest level at which a command may be committed.
 func (c Command) MinLevel() int {
 	if c.Kind == CmdLevel || c.Kind == CmdBootstrap {
-		return levelFirst // all current members support it
+		return levelFirst // these commands are proposed only if every member supports the level that they set
 	}
 	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), fieldLevel(reflect.ValueOf(c)))
 }

@@ -55,7 +55,7 @@ func (s mutation) apply(index uint64, c Command) string {
 	case CmdBootstrap:
 		return s.bootstrap(c)
 	case CmdMember:
-		if c.On != 0 && c.On != s.Version { // 0: a node describes itself
+		if c.On != 0 && c.On != s.Version { // On is 0 when a node updates its own member record
 			return fmt.Sprintf("decided on version %d, state is at %d", c.On, s.Version)
 		}
 		return s.putMember(c)
@@ -110,7 +110,7 @@ func (s mutation) apply(index uint64, c Command) string {
 		why = s.startRebuild(index, c)
 	case CmdRebuildEnd:
 		why = s.endRebuild(c)
-	case CmdRebuildRequest: // the request authorizes no orders; the commands that follow from it do
+	case CmdRebuildRequest: // AuthIndex stays unchanged, because no order is sent until the rebuild itself is committed
 		why, authorizes = s.requestRebuild(index, c), false
 	case CmdCancel:
 		why = s.cancelRebuild(c)
@@ -134,7 +134,7 @@ func (s mutation) bootstrap(c Command) string {
 	s.Cluster, s.Policy, s.AgentPassword, s.Level = c.Cluster, *c.Policy, c.AgentPassword, c.Level
 	s.External = c.External
 	s.Version++
-	if c.Member != nil { // in the same entry, so that no joining node can get ahead of the founder
+	if c.Member != nil { // add the first member in the same log entry, so that no joining node can become a member before it
 		return s.putMember(c)
 	}
 	return ""
@@ -160,7 +160,7 @@ func (s mutation) putMember(c Command) string {
 		if s.Members[i].ServerUUID != m.ServerUUID { // the data were replaced, so the old checkpoint no longer applies
 			s.dropCheckpoint(m.ID)
 		}
-		if c.On == 0 { // a node's own description may be based on an older state
+		if c.On == 0 { // the node may not know the latest maintenance settings, so keep the recorded ones
 			m.Maintenance, m.MaintainedUntil = s.Members[i].Maintenance, s.Members[i].MaintainedUntil
 		}
 		s.Members[i] = m
@@ -201,9 +201,9 @@ func (s mutation) setPolicy(c Command) string {
 	return ""
 }
 
-// revoke starts to close the current epoch. A, k and the floor stay, because they define what closing
-// requires. A half-finished intent is dropped. That is safe for both kinds: an intent lowers Need, and Need
-// is not lowered until the change is committed.
+// revoke starts to close the current epoch. The ack set, K and the floor stay, because they determine which
+// members must be sealed. A half-finished change of the ack set (Intent) is dropped. That is safe, because the
+// recorded values require at least as many members to be sealed as the new ones would.
 func (s mutation) revoke(index uint64, c Command) string {
 	if c.Epoch != s.Epoch {
 		return fmt.Sprintf("epoch is %d", s.Epoch)
@@ -252,7 +252,7 @@ func (s mutation) promote(index uint64, c Command) string {
 	s.Ackers, s.K, s.Floor, s.Left = sortAckers(c.Ackers), c.K, c.Floor, nil
 	for i, m := range s.Members { // an acker may have a new server_uuid, for example after a truncation
 		if a, acker := s.Acker(m.ID); acker {
-			if s.At(LevelKeepsLog) && a.ServerUUID != m.ServerUUID { // or because its data were wiped
+			if s.At(LevelKeepsLog) && a.ServerUUID != m.ServerUUID { // the member's data may have been wiped, so its checkpoint no longer applies
 				s.dropCheckpoint(m.ID)
 			}
 			s.Members[i].ServerUUID = a.ServerUUID
@@ -290,7 +290,7 @@ func (s mutation) setIntent(c Command) string {
 	return ""
 }
 
-// setAcks changes (A, k), one step at a time (R5).
+// setAcks changes the ack set or the number of required acknowledgements, one step at a time (R5).
 func (s mutation) setAcks(c Command) string {
 	if s.Phase != PhaseSettled && s.Phase != PhasePromote {
 		return "no primary"
@@ -302,7 +302,7 @@ func (s mutation) setAcks(c Command) string {
 		return why
 	}
 	if i := s.Intent; i != nil && i.Kind == IntentRemove && len(c.Ackers) < len(s.Ackers) {
-		s.Left = append(s.Left, Left{i.Node, s.AuthIndex}) // no order since the intent has told it to acknowledge
+		s.Left = append(s.Left, Left{i.Node, s.AuthIndex}) // every order to acknowledge that this node was sent is older than AuthIndex
 	}
 	for _, a := range c.Ackers {
 		if _, was := s.Acker(a.Node); !was {
@@ -312,14 +312,14 @@ func (s mutation) setAcks(c Command) string {
 	s.Ackers, s.K, s.Intent = sortAckers(c.Ackers), c.K, nil
 	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { _, acker := s.Acker(l.Node); return acker })
 	slices.SortFunc(s.Left, func(a, b Left) int { return strings.Compare(string(a.Node), string(b.Node)) })
-	// The barrier before a raise from 0 proved that the ackers hold everything that was committed without
-	// them.
+	// Once K rises above 0, the epoch is no longer asynchronous: the acknowledged test commit (barrier) that
+	// preceded the increase proved that the ackers hold all earlier transactions.
 	s.History[len(s.History)-1].Async = c.K == 0
 	return ""
 }
 
-// checkStep enforces R5: a change that may lower Need must have been announced by an intent, carried out and
-// proven by a barrier. Without an intent, A can only grow and k can only fall.
+// checkStep rejects the removal of an acker, or an increase of K, that was not announced by an Intent (R5). Both
+// changes let a failover seal fewer ackers, so they must take effect on the primary before they are recorded.
 func (s mutation) checkStep(ackers []Acker, k int) string {
 	lost := without(s.Ackers, "")
 	for _, a := range ackers {
@@ -374,7 +374,7 @@ func (s mutation) addCheckpoints(ps []Checkpoint) {
 		i, ok := slices.BinarySearchFunc(s.Checkpoints, p.Node, func(c Checkpoint, id NodeID) int {
 			return strings.Compare(string(c.Node), string(id))
 		})
-		if ok { // a lower bound never falls: a node that lost data must not erase the evidence
+		if ok { // a checkpoint only grows, so that a later loss of transactions on the node can be detected
 			s.Checkpoints[i].Set = s.Checkpoints[i].Set.Union(p.Set)
 		} else {
 			s.Checkpoints = slices.Insert(s.Checkpoints, i, p)

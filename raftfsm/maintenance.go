@@ -6,7 +6,7 @@ import (
 
 // A node under maintenance belongs to the operator: until the maintenance ends, its mysqld is not started,
 // stopped, reconfigured or rebuilt. The node leaves the ack set first. From then on the coordinator treats it
-// as silent.
+// like a node that has stopped reporting.
 
 // Maintained reports whether the node is under maintenance.
 func (m Member) Maintained() bool { return m.Maintenance != "" }

@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// membershipPlanner keeps the records of the members current, removes members, raises the level
-// and moves the Raft leadership.
+// membershipPlanner updates the members' records, removes members, raises the feature level and transfers the
+// Raft leadership.
 type membershipPlanner struct {
 	*planner
 }
@@ -15,8 +15,8 @@ const (
 	checkpointInterval = 5 * time.Second
 )
 
-// removeLeaving removes a leaving member once nothing depends on it. One that may still acknowledge stays,
-// because it would be an uncounted acker of a later primary.
+// removeLeaving removes a leaving member once nothing depends on it. A member that may still acknowledge is
+// kept, because a later primary could accept its acknowledgements without the cluster knowing.
 func (d membershipPlanner) removeLeaving() bool {
 	for _, m := range d.s.Members {
 		if _, acker := d.s.Acker(m.ID); !m.Leaving || acker || m.ID == d.s.Primary {
@@ -40,7 +40,7 @@ func (d membershipPlanner) recordUUIDs() bool {
 			continue
 		}
 		if _, acker := d.s.Acker(m.ID); acker {
-			continue // it has to leave the ack set first, and will because its old server_uuid is detached
+			continue // an acker must leave the ack set first, which it will because its old server_uuid is no longer connected
 		}
 		m.ServerUUID = r.ServerUUID
 		d.commit(Command{Kind: CmdMember, Member: &m})

@@ -12,7 +12,7 @@ import (
 type Observations struct {
 	self  NodeID
 	clock time.Duration // active time since this coordinator was elected
-	last  time.Duration // the reading at the last tick
+	last  time.Duration // the time that was passed to the last Tick
 	seen  uint64        // counts reports and answers
 
 	nodes        map[NodeID]*observedNode
@@ -20,9 +20,9 @@ type Observations struct {
 	phaseSince   time.Duration
 	request      uint64
 	requestSince time.Duration // when that request was first seen
-	ackers       []Acker       // of the last view
+	ackers       []Acker       // the ack set when View was last called
 	history      executedHistory
-	deadAfter    time.Duration // from the policy of the last view
+	deadAfter    time.Duration // Policy.DeadAfter when View was last called
 }
 
 type phaseKey struct {
@@ -36,25 +36,25 @@ type observedNode struct {
 	seen        uint64
 	applying    ApplyMeter
 	orders      map[Op]*sentOrder
-	attachedAt  time.Duration // when it was last seen attached
-	applyingAt  time.Duration // when its applier was last seen without an error
-	checkAt     time.Duration // when its checkpoint was last committed
+	attachedAt  time.Duration // when the node was last seen connected to the primary
+	applyingAt  time.Duration // when the node's applier was last seen without an error
+	checkAt     time.Duration // when the node's checkpoint was last committed
 	checked     bool
-	runAt       time.Duration // when the current process of its agent first reported
-	failed      int           // its consecutive failed rebuilds, as of the last view
-	failedAt    time.Duration // when that count was first seen
+	runAt       time.Duration // when the current process of the node's agent first reported
+	failed      int           // the node's consecutive failed rebuilds when View was last called
+	failedAt    time.Duration // when the current value of failed was first seen
 	freeThen    int64
-	refusedAt   time.Duration // when its source was first seen to refuse it; 0 if it does not
-	heartbeatAt time.Duration // when it last answered a Raft heartbeat
-	paused      time.Duration // its longest silence since its last report
-	pauses      pauseTracker  // of the node itself
-	source      pauseTracker  // of its replication source
+	refusedAt   time.Duration // since when the replication source has refused the node; 0 if it does not
+	heartbeatAt time.Duration // when the node last answered a Raft heartbeat
+	paused      time.Duration // the node's longest silence since its last report
+	pauses      pauseTracker  // recent pauses of the node's agent
+	source      pauseTracker  // recent pauses of the node's replication source
 }
 
 type sentOrder struct {
 	order    Order
 	answer   *Answer
-	at       time.Duration // sent, or answered
+	at       time.Duration // when the order was sent or, once it is answered, when the answer came
 	deadline time.Duration
 	seen     uint64
 	failed   int
@@ -131,8 +131,8 @@ func (obs *Observations) Sent(o Order) {
 	n.orders[o.Op] = s
 }
 
-// Answered records the answer to an order that is still the latest of its operation. An agent that has
-// carried out an order has canceled all older ones, so their answers count as lost.
+// Answered records the answer to an order, unless a newer order with the same Op was sent. An agent cancels all
+// older orders when it carries one out, so the coordinator stops waiting for their answers.
 func (obs *Observations) Answered(o Order, a Answer) {
 	n := obs.node(o.To)
 	if a.OK {
@@ -171,7 +171,7 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 		}
 		obs.phase = k
 		for _, n := range obs.nodes {
-			n.attachedAt = obs.clock // detachment is counted afresh in each phase
+			n.attachedAt = obs.clock // restart the time for which an acker counts as disconnected in each phase
 		}
 	}
 	var request uint64
@@ -251,9 +251,9 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 // these cover lost answers.
 func OrderTimeout(op Op) time.Duration {
 	switch op {
-	case OpPrepare, OpStart, OpExamine: // crash recovery, an applier that is behind, a large log
+	case OpPrepare, OpStart, OpExamine: // these may wait for crash recovery, a lagging applier or a scan of a large binary log
 		return 2 * time.Minute
-	case OpFollow, OpSwap: // a clean shutdown of mysqld
+	case OpFollow, OpSwap: // these may wait for a clean shutdown of mysqld
 		return time.Minute
 	case OpSeal:
 		return 15 * time.Second

@@ -12,8 +12,8 @@ import (
 const (
 	// maxIdleInterval is the longest interval between two reports of an idle node.
 	maxIdleInterval = time.Second
-	// reportsPerLease is the minimum number of reports per lease. Only a report renews the lease, and the
-	// remainder has to outlast an election or a restart of the agent.
+	// reportsPerLease is the minimum number of reports per lease period. Only a report renews the primary's
+	// lease, and the time left after a report must be enough for a Raft election or a restart of the agent.
 	reportsPerLease = 5
 	// maxHeartbeatGap is the longest interval between Raft heartbeats if none is lost.
 	maxHeartbeatGap = 300 * time.Millisecond

@@ -64,8 +64,8 @@ type ApplyMeter struct {
 	Applying
 	executed    uint64
 	progressAt  time.Duration // when there was last progress, or nothing to apply
-	backlogThen uint64        // the backlog at that time
-	measured    time.Duration // the total time with enough work to measure
+	backlogThen uint64        // the backlog at progressAt
+	measured    time.Duration // the total time during which the applier was busy enough for its speed to be measured
 }
 
 // rateWindow is the period over which the applier's speed is averaged.

@@ -5,7 +5,7 @@ import (
 )
 
 const (
-	// pauseWarmup is how long a host is observed before its pauses count as known.
+	// pauseWarmup is how long a host must be observed before its longest pause is used for failure detection.
 	pauseWarmup = 10 * time.Second
 	// pauseWindow is the minimum time for which a pause is remembered.
 	pauseWindow = 5 * time.Minute

@@ -40,20 +40,20 @@ const (
 	// waiting; otherwise mysqld gets SIGKILL and its binary log is read offline. A replica whose mysqld is
 	// down is first started without replication. A former primary that is down is not started.
 	//
-	// Gentle is for the primary of a switchover: if the SET does not return quickly, the server carries on as
-	// before and the answer is coded.CodeBlocked. EndBlockers first kills the sessions that block it. With
-	// Await, a replica seals once it has executed that set, or after one second. Keep and UUID are the floor
-	// and the primary of the epoch; the answer says which other transactions written by the node are no-ops.
+	// Gentle is set for the primary in a switchover: if SET super_read_only does not return quickly, the server
+	// stays writable and the answer is coded.CodeBlocked. With EndBlockers, the agent first kills the sessions that
+	// block the statement. With Await, a replica waits up to one second to execute that set. The answer lists the
+	// node's own no-op transactions, ignoring those in Keep and those of the primary, whose server_uuid is UUID.
 	OpSeal Op = "seal"
 	// OpReady prepares the target of a switchover: it waits until Await is executed, rotates its binary log,
 	// and catches up with the primary.
 	OpReady Op = "ready"
 	// OpPrepare prepares a candidate: it starts mysqld if necessary (super_read_only, without replication),
-	// applies everything received, and returns the executed set. With Source, it first fetches Await, the end
-	// of the log, from that witness or replica.
+	// applies everything received, and returns the executed set. If Source is set, the candidate first fetches
+	// the transactions in Await from that witness or replica.
 	OpPrepare Op = "prepare"
 	// OpPromote opens the primary for writes. It enables and verifies the semi-sync source with K
-	// acknowledgements, obtains a grant for this epoch with a new report (R8), turns read-only off and takes
+	// acknowledgements, obtains a lease for this epoch from the coordinator (R8), turns read-only off and takes
 	// the VIP. It then resets the old replication channel.
 	OpPromote Op = "promote"
 	// OpBarrier commits one row of ha's own table, after checking that only
@@ -63,12 +63,12 @@ const (
 	// mysqld if it is down. Discard drops received, unapplied transactions that are proven to be
 	// unacknowledged. A server whose server_uuid differs from UUID does not acknowledge.
 	OpFollow Op = "follow"
-	// OpSetAcks makes the primary wait for K acks (0: semi-sync off).
+	// OpSetAcks makes the primary wait for K acknowledgements per commit. If K is 0, it turns semi-sync off.
 	OpSetAcks Op = "set_acks"
 	// OpExclude makes a replica stop acknowledging: it clears the semi-sync flag, restarts the IO thread and
 	// checks that the status is off.
 	OpExclude Op = "exclude"
-	// OpLockOut makes the primary lock Account, kill the dump thread of UUID, and verify that the thread is
+	// OpLockOut makes the primary lock Account, kill the Binlog Dump thread of the replica UUID, and verify that the thread is
 	// gone.
 	OpLockOut Op = "lock_out"
 	// OpAccounts makes the primary create and unlock the replication accounts in Accounts, which undoes
@@ -126,11 +126,12 @@ type Order struct {
 	Discard  bool      `json:"discard,omitempty"`
 	Allowed  []string  `json:"allowed,omitempty"`
 	Accounts []Account `json:"accounts,omitempty"`
-	// Everywhere is sent only to an agent whose reports have Locked.
+	// Everywhere makes OpAccounts unlock the accounts on the replicas too. It is sent only to an agent that
+	// reports Report.Locked.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// Again writes the accounts to the binary log even if they are already correct on this server.
+	// Again makes OpAccounts write the accounts to the binary log even if they are already correct on this server.
 	Again bool `json:"again,omitempty"`
-	// Here creates the accounts only on this server, which is a replica.
+	// Here makes OpAccounts create the accounts only on this server, which is a replica.
 	Here    bool   `json:"here,omitempty"`
 	Account string `json:"account,omitempty"`
 	UUID    string `json:"uuid,omitempty"`
@@ -142,14 +143,14 @@ type Order struct {
 	Await       gtid.Set `json:"await"`
 	Truncate    bool     `json:"cut,omitempty"`
 	Keep        gtid.Set `json:"keep"`
-	// Within limits how long OpReady spends catching up. Zero leaves that to the agent.
+	// Within limits how long OpReady spends catching up. If it is zero, the agent chooses the limit.
 	Within time.Duration `json:"within,omitempty"`
 	// Lease is the index of the rebuild lease that OpRebuild, OpSwap or OpEndRebuild refers to.
 	Lease uint64 `json:"lease,omitempty"`
 	Copying
 	KeepOld bool `json:"keep_old,omitempty"`
-	// Unlogged tells OpRebuild that nodes with equal GTID sets have different tables, so the old data may
-	// hold the only copy of some.
+	// Unlogged tells OpRebuild that the node's old data may hold tables that exist on no other node, although the
+	// GTID sets are equal.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 

@@ -35,12 +35,12 @@ func (d *planner) commit(c Command) {
 	d.out.Commit = append(d.out.Commit, c)
 }
 
-// send has an order carried out under the current authorization, and returns the state of its latest attempt,
-// or nil if there is none yet. A failed or lost order is sent again after a delay.
+// send adds an order to the decision unless it has already been sent, and returns the state of its latest
+// attempt, or nil if there is none yet. A failed or lost order is sent again after a delay.
 func (d *planner) send(o Order) *OrderView { return d.sendOrder(o, false) }
 
-// ensure is send for an effect that can be undone. It repeats a successful order if the caller still needs it
-// according to a report that arrived after the answer.
+// ensure is like send, for an order whose effect may be undone later. It sends a successful order again if the
+// caller still asks for it after the node's next report.
 func (d *planner) ensure(o Order) *OrderView { return d.sendOrder(o, true) }
 
 func (d *planner) sendOrder(o Order, again bool) *OrderView {
@@ -50,12 +50,12 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 	n := d.v.Node(o.To)
 	since := d.s.AuthIndex
 	if d.s.Phase != PhaseSettled {
-		since = d.s.PhaseIndex // all answers of this phase count, whatever else was committed in it
+		since = d.s.PhaseIndex // accept any answer from the current phase, even if other commands were committed since
 	}
 	last := n.lastOrder(o.Op)
 	if last != nil && (last.Order.Token.Epoch != d.s.Epoch || last.Order.Token.Index < since || !sameOrder(last.Order, o)) {
 		if last.InFlight && last.Order.Token.Epoch == d.s.Epoch && last.Order.Token.Index == d.s.AuthIndex && o.Op != OpSeal {
-			return nil // wait for the variant of this order that is in flight
+			return nil // wait for the answer to an earlier order with the same Op and other arguments
 		}
 		last = nil
 	}
@@ -125,9 +125,8 @@ func (d *facts) sourceFor(p, m Member) *Source {
 		User: m.ReplicationUser(), Password: m.ReplicationPassword}
 }
 
-// ackOrder returns the order for an acker to replicate and acknowledge. The order names the server_uuid that
-// it entered the ack set with, so that a server that was emptied since does not acknowledge rows that it
-// lacks.
+// ackOrder returns the order for an acker to replicate and acknowledge. The order includes the server_uuid with
+// which the member entered the ack set, so that a server that has since been wiped does not acknowledge.
 func (d *facts) ackOrder(m Member, at *Source) Order {
 	a, _ := d.s.Acker(m.ID)
 	return Order{To: m.ID, Op: OpFollow, Source: at, Ack: true, UUID: a.ServerUUID}

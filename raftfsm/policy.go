@@ -13,13 +13,13 @@ import (
 type Availability string
 
 const (
-	// Available lowers k to the number of ackers that remain.
+	// Available reduces the number of required acknowledgements to the number of ackers that remain.
 	Available Availability = "available"
-	// Strict keeps k: writes wait.
+	// Strict never reduces the number of required acknowledgements, so writes wait until enough ackers return.
 	Strict Availability = "strict"
 )
 
-// SourceTLS selects which sources replicas and rebuilds accept.
+// SourceTLS selects what TLS a replica or a rebuild requires of the server that it reads from.
 type SourceTLS string
 
 const (
@@ -31,13 +31,13 @@ const (
 	TLSAny SourceTLS = "any"
 )
 
-// AcksBy selects which process acknowledges on a host with data.
+// AcksBy selects which process on a replica's host sends the semi-sync acknowledgements.
 type AcksBy string
 
 const (
-	// AcksByMysqld is the replica's mysqld, as in standard semi-sync replication.
+	// AcksByMysqld lets the replica's mysqld acknowledge, as in standard semi-sync replication.
 	AcksByMysqld AcksBy = "mysqld"
-	// AcksByAgent is the replica's agent, which needs far fewer disk syncs.
+	// AcksByAgent lets the replica's agent acknowledge, which needs far fewer disk syncs.
 	AcksByAgent AcksBy = "agent"
 	// AcksByAuto uses the agent on hosts whose disk is slow to sync.
 	AcksByAuto AcksBy = "auto"
@@ -51,16 +51,16 @@ func (p *Policy) TakeoverLimit() time.Duration { return cmp.Or(p.MaxTakeover, de
 
 // Policy is what operators may set. Durations are in nanoseconds in JSON.
 type Policy struct {
-	// Acks is the wanted k; negative means half of the data members.
+	// Acks is how many acknowledgements a commit should wait for. A negative value means half of the data members.
 	Acks         int           `json:"acks"`
 	Availability Availability  `json:"availability"`
 	DeadAfter    time.Duration `json:"dead_after"`    // silence after which a node counts as dead
-	Lease        time.Duration `json:"lease"`         // how long a grant lasts
+	Lease        time.Duration `json:"lease"`         // how long the primary stays writable without a renewal from the coordinator
 	AckerGone    time.Duration `json:"acker_gone"`    // an acker that is detached this long leaves the ack set
-	AcksShort    time.Duration `json:"acks_short"`    // k is lowered if fewer than k ackers are attached this long (available)
-	AckStalled   time.Duration `json:"ack_stalled"`   // k is lowered if a commit waits this long despite attached ackers (available)
+	AcksShort    time.Duration `json:"acks_short"`    // with Available, how long too few ackers may be connected before commits wait for fewer
+	AckStalled   time.Duration `json:"ack_stalled"`   // with Available, how long a commit may wait for connected ackers before commits wait for fewer
 	HungAfter    time.Duration `json:"hung_after"`    // a mysqld that does not respond this long is hung
-	MaxAckerLag  time.Duration `json:"max_acker_lag"` // an acker that lags more than this leaves, if k others remain
+	MaxAckerLag  time.Duration `json:"max_acker_lag"` // an acker that lags more than this leaves the ack set, if enough others remain
 	CoolDown     time.Duration `json:"cool_down"`     // a live primary is not replaced again within this time
 	MaxVoters    int           `json:"max_voters"`
 	ForgetAfter  time.Duration `json:"forget_after"` // a voter that is dead this long is replaced
@@ -78,8 +78,8 @@ type Policy struct {
 	CompressLog bool `json:"compress_log,omitempty" level:"2"`
 	// AcksBy is empty for AcksByMysqld, which was the behavior before the setting existed.
 	AcksBy AcksBy `json:"acks_by,omitempty" level:"2"`
-	// MaxTakeover limits how long a replica whose agent acknowledges may need to be promoted. Writers are
-	// throttled before the limit is reached. Zero selects the default.
+	// MaxTakeover limits how long a replica may need to apply its backlog in a failover, if its agent sends the
+	// acknowledgements. The agent slows down writers to stay within the limit. Zero selects the default.
 	MaxTakeover time.Duration `json:"max_takeover,omitempty" level:"2"`
 	// SourceTLS is empty for TLSAuto.
 	SourceTLS SourceTLS `json:"source_tls,omitempty" level:"2"`

@@ -7,8 +7,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// open carries out a committed promotion. It opens the primary and repoints the other members in parallel.
-// The primary's first barrier settles the epoch.
+// open carries out a committed promotion. It makes the new primary writable and points the other members at it
+// in parallel. The promotion is complete (settled) once the primary's first commit is acknowledged.
 func (d *decider) open() {
 	p := d.v.Node(d.s.Primary)
 	if why := d.abortReason(p); why.text != "" {
@@ -34,7 +34,7 @@ func (d *decider) open() {
 	if p.Report != nil && p.Report.Token.Epoch == d.s.Epoch && d.acks.addAcker(p) {
 		return // members outside the initial ack set may be the first to attach
 	}
-	d.accounts.reconcile(p) // an acker may still be locked out here from an earlier epoch
+	d.accounts.reconcile(p) // an acker's account may still be locked on this server from an earlier epoch
 	if okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {
 		d.explain("waiting for the first acknowledged row of epoch %d on %s%s", d.s.Epoch, d.name(d.s.Primary), lastError(p.lastOrder(OpBarrier)))
 		d.recheck(retryStep)
@@ -43,8 +43,8 @@ func (d *decider) open() {
 	d.commit(Command{Kind: CmdSettle, Epoch: d.s.Epoch})
 }
 
-// abortReason returns why a committed primary must be closed like any other, although it may never have
-// opened.
+// abortReason returns why a promotion in progress must be abandoned, or the zero reason. The new primary may
+// already have taken writes, so it is replaced by a regular failover.
 func (d *decider) abortReason(p *NodeView) reason {
 	name := d.name(d.s.Primary)
 	o := p.lastOrder(OpPromote)
@@ -72,7 +72,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 // candidate is tried.
 const maxPromoteFailures = 3
 
-// awaitedSet returns what the new primary must execute before it opens. A sealed candidate already has.
+// awaitedSet returns the transactions that the new primary must execute before it becomes writable.
 func (d *decider) awaitedSet() gtid.Set {
 	if !d.s.At(levelAwaits) {
 		return gtid.Set{}
@@ -87,9 +87,9 @@ func missedAwait(o *OrderView) bool { return o.Answer != nil && o.Answer.Code ==
 // chainOnlyPeriod is how long a new primary relies only on the ackers that are already attached to it.
 const chainOnlyPeriod = 200 * time.Millisecond
 
-// chainSuffices reports whether the new primary needs no further ackers for its first rows, as in a
-// switchover with a chain. The other members are repointed afterwards: their logins would delay the opening,
-// and clients that the former primary disconnects should find the new one writable.
+// chainSuffices reports whether enough ackers already replicate from the new primary, as they do after a prepared
+// switchover. The other members are then repointed later, because their logins would delay the moment when the
+// new primary becomes writable.
 func (d *decider) chainSuffices() bool {
 	left := chainOnlyPeriod - d.v.PhaseAge
 	if d.s.K == 0 || left <= 0 {

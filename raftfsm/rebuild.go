@@ -115,7 +115,7 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	case requested || leased:
 		return refuse(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.Phase != PhaseSettled:
-		return Refusal{Code: coded.CodeNotSettled, Text: "there is no settled primary to check the copy against"}
+		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, and the cluster has none or is changing it"}
 	case d.s.Request != nil:
 		return Refusal{Code: coded.CodeInProgress, Text: "a " + string(d.s.Request.Kind) + " is under way"}
 	case d.s.Intent != nil:
@@ -123,11 +123,11 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning:
 		return Refusal{Code: coded.CodeSilent, Text: "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
-		return refuse(coded.CodeSilent, "does not answer: start its agent, which makes the copy")
+		return refuse(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
 	case n.Report.Mysqld == MysqldHung:
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):
-		return refuse(coded.CodeDonorBusy, "is the source of a running copy: wait until that has finished")
+		return refuse(coded.CodeDonorBusy, "is the source of a running rebuild or backup: wait until that has finished")
 	case acker && d.attachedExcept(m.ID) < d.s.K:
 		return refuse(coded.CodeNeeded, "is needed: without it, too few replicas would acknowledge commits")
 	}
@@ -140,8 +140,8 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	return Refusal{}
 }
 
-// handleRequest advances an operator's rebuild request until it has a lease. It reports whether the node must
-// otherwise be left alone.
+// handleRequest starts the rebuild that an operator has requested, as soon as that is possible. It returns true
+// if the caller must send the node no other orders.
 func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 	req, ok := d.s.RebuildRequest(m.ID)
 	if !ok || !d.fresh(n) {
@@ -157,9 +157,9 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 			return true
 		}
 		d.explainFor(m.ID, "is waiting to be rebuilt, but is still needed in the ack set")
-		return false // removeAcker removes it as soon as possible
+		return false // removeAcker takes the member out of the ack set as soon as possible
 	}
-	if req.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // otherwise the old data are already gone
+	if req.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // after a failed in-place attempt, the old data are already gone and need no check
 		if refusal := d.fitness(m.ID, UseOverwrite); refusal.Code == coded.CodeErrant {
 			d.endRebuild(m.ID, refusal.Text)
 			return true
@@ -170,14 +170,14 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 	}
 	if wait, why := d.backoff(m); wait > 0 {
 		d.explainFor(m.ID, "is waiting to be rebuilt: %s", why)
-		return req.InPlace // it has no data to start on
+		return req.InPlace // an in-place rebuild has removed the data, so mysqld must not be started
 	}
 	cands := d.donors(m, req)
 	switch {
 	case len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
 		d.explainFor(m.ID, "is waiting to be rebuilt: another rebuild has to finish first")
 	case d.isCopySource(m.ID):
-		d.explainFor(m.ID, "is waiting to be rebuilt: it is the source of a running copy")
+		d.explainFor(m.ID, "is waiting to be rebuilt: it is the source of a running rebuild or backup")
 	case len(cands) == 0 || cands[0].refusal.Code != "":
 		d.explainFor(m.ID, "is waiting to be rebuilt: no donor is available")
 		if len(cands) > 0 {
@@ -215,7 +215,7 @@ func (d rebuildPlanner) errantOfDonor(donor NodeID) gtid.Set {
 	return d.provenErrant(d.v.Node(d.s.Primary), n)
 }
 
-// run carries out a rebuild lease until the recipient reports the result.
+// run sends the orders of a rebuild in progress, and ends the rebuild when the recipient reports the result.
 func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 	if !d.fresh(n) {
 		if n.Age > recipientTimeout {
@@ -235,7 +235,7 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 			d.endRebuildWithCode(lease.Recipient, rb.Err, rb.Code)
 		case rb.Done:
 			d.endRebuild(lease.Recipient, "")
-		case rb.Phase == CopyReady: // the swap needs an order, so that a copy whose lease has ended replaces nothing
+		case rb.Phase == CopyReady: // replacing the data needs a separate order, so that a canceled rebuild replaces nothing
 			gap, _ := d.gapOf(m.ID)
 			d.ensure(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld || gap.Kind == GapAhead})
 			d.endIfOrderFailed(lease, n, OpSwap)
@@ -250,7 +250,7 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 	donor, _ := d.s.Member(lease.Donor)
 	floor := d.s.Floor
 	if last := n.lastOrder(OpRebuild); last != nil && last.Order.Lease == lease.Index {
-		floor = last.Order.Keep // the floor of a later epoch may be ahead of the copy
+		floor = last.Order.Keep // keep the original requirement, because a later primary may have transactions that the copy lacks
 	}
 	d.ensure(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.hasUnloggedTables() || d.s.Outdated(m.ID), Source: &Source{Node: donor.ID, Host: donor.MySQLHost,
 		Port: donor.MySQLPort, UUID: donor.ServerUUID, User: m.ReplicationUser(), Password: m.ReplicationPassword}})
@@ -272,7 +272,7 @@ func (d rebuildPlanner) endRebuildWithCode(recipient NodeID, why, code string) {
 	d.commit(Command{Kind: CmdRebuildEnd, Node: recipient, Why: why, Code: code})
 }
 
-// endIfOrderFailed ends a lease that the recipient's agent has failed to carry out.
+// endIfOrderFailed ends a rebuild if the recipient's agent has failed to carry out the order op.
 func (d rebuildPlanner) endIfOrderFailed(lease Rebuild, n *NodeView, op Op) {
 	o := n.lastOrder(op)
 	if o != nil && o.Order.Lease == lease.Index && o.Order.Token.Epoch == d.s.Epoch && o.Answer != nil && o.Answer.Code == coded.CodeFailed {
@@ -293,8 +293,8 @@ func (d rebuildPlanner) donorLost(lease Rebuild) string {
 	return ""
 }
 
-// cancelOrphan cancels a copy that is still running after its lease has ended. It reports whether the node
-// must be left alone until then.
+// cancelOrphan stops an agent that is still copying data for a rebuild that has ended. It returns true if the
+// caller must send the node no other orders.
 func (d rebuildPlanner) cancelOrphan(n *NodeView, m Member) bool {
 	if !d.fresh(n) || !n.Report.Rebuild.inProgress() {
 		return false

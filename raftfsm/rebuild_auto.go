@@ -7,9 +7,9 @@ import (
 	"ha/coded"
 )
 
-// rebuildIfBroken rebuilds a member whose applier has been stopped by an error for too long. It reports
-// whether the member must otherwise be left alone. Without a rebuild the applier keeps being restarted,
-// because the cause may go away.
+// rebuildIfBroken rebuilds a member whose applier has been stopped by an error for too long. It returns true if
+// the caller must send the member no other orders. Until then the applier is restarted repeatedly, because the
+// cause of the error may go away.
 func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
 	limit, c := d.s.Policy.RebuildBroken, n.Report.Replica
 	if limit <= 0 || c == nil || c.SQLError == "" {
@@ -29,7 +29,7 @@ func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
 // rebuildDiverged rebuilds a member that can never replicate with its current data.
 func (d rebuildPlanner) rebuildDiverged(m Member, why string) { d.autoRebuild(m, Rebuild{Why: why}) }
 
-// autoRebuild grants a rebuild lease if the policy allows that without an operator. It reports whether a
+// autoRebuild starts a rebuild if the policy allows automatic rebuilds. It reports whether a
 // rebuild is about to start.
 func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 	what := "has diverged (" + lease.Why + ")"
@@ -43,7 +43,7 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 			return false
 		}
 		d.explainFor(m.ID, "%s and is in the ack set", what)
-		return false // it must leave the ack set first
+		return false // the member must leave the ack set before it is rebuilt
 	}
 	if _, requested := d.s.RebuildRequest(m.ID); requested {
 		return false // handleRequest explains what the request is waiting for
@@ -66,8 +66,8 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 	return true
 }
 
-// autoRebuildRefusal returns the donor of an automatic rebuild, or why a member that has diverged or cannot
-// apply gets none. The text follows the member's name.
+// autoRebuildRefusal returns the donor for an automatic rebuild of m, or the reason why m cannot be rebuilt now.
+// The reason begins with what, such as "has diverged", and is meant to follow the member's name.
 func (d rebuildPlanner) autoRebuildRefusal(m Member, what string) (donor NodeID, refusal string) {
 	donor, o := d.autoRebuildObstacle(m)
 	if o.text == "" {
@@ -79,7 +79,7 @@ func (d rebuildPlanner) autoRebuildRefusal(m Member, what string) (donor NodeID,
 // obstacle is what keeps an automatic rebuild from beginning.
 type obstacle struct {
 	text      string // continues a sentence such as "n2 has diverged"
-	permanent string // the reason by itself, if waiting does not remove it
+	permanent string // the reason as a text of its own; empty if the obstacle goes away with time
 }
 
 // autoRebuildObstacle returns the donor of an automatic rebuild, or why there is no such rebuild now.
@@ -100,7 +100,7 @@ func (d rebuildPlanner) autoRebuildObstacle(m Member) (NodeID, obstacle) {
 	case wait > 0:
 		return "", obstacle{text: ": " + paused}
 	case d.isCopySource(m.ID):
-		return "", obstacle{text: " and is the source of a running copy"}
+		return "", obstacle{text: " and is the source of a running rebuild or backup"}
 	case len(cands) > 0 && cands[0].refusal.Code != "" && cands[0].refusal.Code != coded.CodeDonorBusy && len(d.s.Rebuilds) == 0:
 		return "", obstacle{noDonor, cands[0].refusal.Text}
 	case len(cands) == 0 || cands[0].refusal.Code != "" || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
@@ -134,9 +134,9 @@ func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
 	return byClone, Copying{}
 }
 
-// NotRebuilt says why a replica will not be rebuilt until an operator acts. If commitsWait is true, no
-// rebuild can start: it needs a commit, and with availability=strict none completes while too few ackers are
-// attached. Otherwise why is set for an outdated member whose rebuild has to be requested.
+// NotRebuilt says why a replica will not be rebuilt until an operator acts. commitsWait is true if no rebuild can
+// start because commits on the primary are blocked (availability=strict with too few ackers). Otherwise why is
+// set only for a member with outdated data that is not rebuilt automatically.
 func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)

@@ -11,8 +11,7 @@ import (
 // levelCodes is the first level at which the state stores causes and error codes.
 const levelCodes = 2
 
-// isTransient reports whether a rebuild failed for a reason that is resolved elsewhere, and that is cheap to
-// retry.
+// isTransient reports whether a rebuild failed for a temporary reason, such as a locked account or a busy donor.
 func isTransient(code string) bool {
 	return slices.Contains([]string{coded.CodeDenied, coded.CodeLocked, coded.CodeExpired, coded.CodeDonorBusy}, code)
 }

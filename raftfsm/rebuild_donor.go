@@ -11,16 +11,16 @@ import (
 	"ha/internal/size"
 )
 
-// minFreeSpace is the least free space that a copy needs beyond its size, in bytes. A fast copy is stopped at
-// up to twice the recipient's reserve.
+// minFreeSpace is the minimum disk space, in bytes, that must remain free after a rebuild. The recipient needs
+// twice its disk reserve if that is more, because a fast copy may be stopped at that much free space.
 const minFreeSpace = 256 << 20
 
 // donor is a member that is considered as the source of a rebuild.
 type donor struct {
 	m           Member
 	refusal     Refusal
-	description string // its advantages and drawbacks
-	locked      bool   // the recipient's account is locked there
+	description string // the donor's advantages and drawbacks, for display
+	locked      bool   // the recipient's replication account is locked on this donor
 	lag         time.Duration
 }
 
@@ -43,7 +43,7 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 			c.description = fmt.Sprintf("a healthy replica, %.1f s behind", c.lag.Seconds())
 		}
 		if r := d.v.Node(m.ID).Report; r != nil && slices.Contains(r.Locked, rec.ReplicationUser()) {
-			c.locked = true // until the pending unlock arrives
+			c.locked = true // the donor becomes usable once the account is unlocked there
 			c.description += ", where the recipient's account is still locked"
 		}
 		if m.Zone != "" && m.Zone == rec.Zone {
@@ -95,8 +95,8 @@ func (d rebuildPlanner) checkDonor(rec, m Member, req RebuildRequest) Refusal {
 	return Refusal{}
 }
 
-// noDonorRefusal explains why no member can be the donor. It keeps the code if that is the same for all of
-// them.
+// noDonorRefusal explains why no member can be the donor. If all members were refused with the same error code,
+// the result has that code.
 func noDonorRefusal(cands []donor) Refusal {
 	refusal := Refusal{Code: cands[0].refusal.Code}
 	var why []string

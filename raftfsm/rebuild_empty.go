@@ -6,24 +6,24 @@ import (
 	"ha/coded"
 )
 
-// logsAreComplete reports whether an empty member gets all data by replaying the primary's binary logs. It
-// would never get data that are in no log, and the equal GTID sets would hide that.
+// logsAreComplete reports whether an empty member would get all data by replaying the primary's binary logs. If
+// some data are in no binary log, the member would lack them although its GTID set equals the primary's.
 func logsAreComplete(p *Report) bool {
 	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.Unavailable != "" }) &&
 		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == coded.CodeBinlogFilter })
 }
 
-// replayable reports whether the primary's binary logs hold all data and have had no break.
+// replayable reports whether the primary's binary logs hold all data, with no GTID reset or import since.
 func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreComplete(p) }
 
-// mustNotReplay reports whether a member is empty and would not get all data by replicating. It is cloned
-// instead, once the primary is settled and the member is not an acker. What a primary's logs hold is known
-// only once its data belong to the cluster, from its first barrier on.
+// mustNotReplay reports whether a member is empty and would not get all data by replicating. Such a member is
+// cloned later instead. Before the cluster's first commit it is not known whether the primary's binary logs hold
+// all data, so the result is then true for every empty member.
 func (d *judge) mustNotReplay(p, n *NodeView) bool {
 	return n.Report != nil && n.Report.noData() && (p.Report == nil || p.Report.ClusterOnDisk == "" || !d.replayable(p.Report))
 }
 
-// noData reports whether the server has no schemas. Agents of level 1 report Blank as of the start of mysqld.
+// noData reports whether the server has no user schemas and has never replicated from this cluster.
 func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
 
 // NotProvisioned explains why an empty member stays empty: the primary's logs lack some data, and the primary
@@ -59,8 +59,8 @@ func NotProvisioned(s *State, v *View, id NodeID) Refusal {
 	return Refusal{}
 }
 
-// minCloneSize is the data size of the primary from which an empty member is cloned, because replaying
-// everything ever written takes longer. A new server has 70 MB.
+// minCloneSize is the size of the primary's data above which an empty member is cloned, because replaying all
+// binary logs would take longer. A newly initialized server has 70 MB.
 const minCloneSize = 128 << 20
 
 // isEmpty reports whether a running member has no data to lose and acknowledges nothing.
@@ -77,8 +77,9 @@ func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
 	return !d.replayable(p.Report) && d.errantOf(p, r).IsEmpty() && d.notAtPrimary(p, r.Received).IsEmpty()
 }
 
-// provision clones the data onto an empty member. It reports whether the member must otherwise be left alone.
-// The result is false if the member can replay the binary logs instead, and there is little data or no donor.
+// provision clones the data onto an empty member. It returns true if the caller must send the member no other
+// orders. It returns false if the member should replay the binary logs instead: the logs hold all data, and the
+// data are small or there is no donor.
 func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	mustClone := !d.replayable(p.Report)
 	if !d.isEmpty(p, n, m) {
@@ -103,11 +104,11 @@ func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 		return false
 	case !fit && !busy:
 		d.explainFor(m.ID, "is empty and cannot be cloned: %s", noDonorRefusal(cands).Text)
-	case d.isCopySource(m.ID): // of the data that it had before
-		d.explainFor(m.ID, "is empty, but is still the source of a copy")
+	case d.isCopySource(m.ID): // a backup or rebuild that began before the member was wiped is still running
+		d.explainFor(m.ID, "is empty, but is still the source of a running rebuild or backup")
 	case busy && (!fit || cands[0].m.ID == d.s.Primary), len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
 		d.explainFor(m.ID, "is empty and is waiting for a donor")
-	case !d.cannotAcknowledge(m.ID): // it gets no account until then
+	case !d.cannotAcknowledge(m.ID): // the member gets a replication account only after it has stopped acknowledging
 		d.explainFor(m.ID, "is empty and must first stop acknowledging")
 		d.ensure(Order{To: m.ID, Op: OpExclude})
 	case !slices.Contains(p.Report.Accounts, m.ReplicationUser()):

@@ -32,7 +32,7 @@ func (e Engine) Streams() bool { return e != "" && e != EngineClone }
 // EngineReport says whether a host can copy with a tool.
 type EngineReport struct {
 	Engine      Engine `json:"engine"`
-	Unavailable string `json:"no,omitempty"` // why it cannot; empty if it can
+	Unavailable string `json:"no,omitempty"` // why the host cannot use the engine; empty if it can
 	// SkippedTables names the tables on this host whose rows the engine does not copy.
 	SkippedTables string `json:"leaves,omitempty"`
 }
@@ -47,7 +47,7 @@ func checkDatadir(m Member, r *Report, e Engine) Refusal {
 
 // checkEngine returns why a host cannot copy with an engine.
 func checkEngine(m Member, r *Report, e Engine) Refusal {
-	why := "its agent does not report support for it"
+	why := "its agent does not report support for that tool"
 	if !e.Streams() {
 		e, why = EngineClone, ""
 	}
@@ -74,7 +74,7 @@ func cloneIncompatibility(from, to string) string {
 	case CompareVersions(from, "8.0") < 0 || CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 17:
 		return "CLONE needs 8.0.17"
 	case CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 37 && patchVersion(from) != patchVersion(to):
-		return "before 8.0.37 CLONE needs equal versions"
+		return "before 8.0.37 CLONE needs equal MySQL versions on both servers"
 	}
 	return ""
 }

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Copying holds the options of a copy.
+// Copying holds the options for copying a donor's data in a rebuild.
 type Copying struct {
-	// Engine may be empty. That means CLONE in a lease, and the first engine that works in a request.
+	// Engine is the copy method. If it is empty, a Rebuild uses CLONE, and a RebuildRequest uses the first engine
+	// that works.
 	Engine Engine `json:"engine,omitempty"`
 	// Throttle limits the copy's speed, in bytes per second. Zero means no limit.
 	Throttle int64 `json:"throttle,omitempty"`
@@ -16,51 +17,51 @@ type Copying struct {
 	InPlace bool `json:"in_place,omitempty"`
 }
 
-// RebuildRequest is a pending rebuild that an operator has requested. It survives failed attempts. It is not
-// a lease: the recipient may still be in the ack set, which it leaves first.
+// RebuildRequest is a rebuild that an operator has requested and that has not finished. It survives failed
+// attempts. A Rebuild is started for it only after the recipient has left the ack set.
 type RebuildRequest struct {
 	Recipient NodeID `json:"recipient"`
 	// From is the requested donor, or empty for the best one.
 	From NodeID `json:"from,omitempty"`
 	Copying
 	By    string `json:"by,omitempty"` // who made the request, for display
-	Index uint64 `json:"index"`        // of the command that recorded it
+	Index uint64 `json:"index"`        // the Raft index of the command that recorded the request
 	// Failed is the donor of the last failed attempt; another one is preferred. Err says why the attempt
 	// failed.
 	Failed NodeID `json:"failed,omitempty"`
 	Err    string `json:"err,omitempty" level:"2"`
 }
 
-// Rebuild is a lease for copying the data of Donor to Recipient. It lasts until the recipient reports the
-// result or stops reporting, or an operator cancels it.
+// Rebuild is a rebuild in progress, also called a rebuild lease: the permission to copy the data of Donor to
+// Recipient. It lasts until the recipient reports the result or stops reporting, or an operator cancels it.
 type Rebuild struct {
 	Recipient NodeID `json:"recipient"`
 	Donor     NodeID `json:"donor"`
-	Index     uint64 `json:"index"` // of the command that granted it
+	Index     uint64 `json:"index"` // the Raft index of the command that started the rebuild
 	Why       string `json:"why,omitempty"`
 	// Request is the index of the request that the rebuild fulfills, or 0 for an automatic rebuild.
 	Request uint64 `json:"wish,omitempty"`
 	// Broken is true if an applier error caused the rebuild.
 	Broken bool `json:"broken,omitempty"`
 	Copying
-	At int64 `json:"at,omitempty"` // when it was granted, as Command.At
+	At int64 `json:"at,omitempty"` // when the rebuild started, in Unix milliseconds
 }
 
 // RebuildResult is the result of a member's last rebuild.
 type RebuildResult struct {
 	Recipient NodeID `json:"recipient"`
-	Donor     NodeID `json:"donor,omitempty"` // empty if none was chosen
-	Index     uint64 `json:"index,omitempty"` // of the lease; 0 if none was granted
+	Donor     NodeID `json:"donor,omitempty"` // empty if no donor was chosen
+	Index     uint64 `json:"index,omitempty"` // Rebuild.Index; 0 if the rebuild never started
 	Request   uint64 `json:"wish,omitempty"`
 	OK        bool   `json:"ok,omitempty"`
 	Canceled  bool   `json:"canceled,omitempty"`
 	InPlace   bool   `json:"in_place,omitempty"` // the old data were removed first, if the rebuild got that far
 	Err       string `json:"err,omitempty"`
-	From      int64  `json:"from,omitempty"` // when the lease was granted
-	At        int64  `json:"at,omitempty"`   // when it ended
+	From      int64  `json:"from,omitempty"` // when the rebuild started, in Unix milliseconds
+	At        int64  `json:"at,omitempty"`   // when the rebuild ended, in Unix milliseconds
 }
 
-// Rebuild returns the lease under which a node is being rebuilt.
+// Rebuild returns the rebuild in progress whose recipient is the given node.
 func (s *State) Rebuild(recipient NodeID) (Rebuild, bool) {
 	for _, r := range s.Rebuilds {
 		if r.Recipient == recipient {
@@ -110,7 +111,7 @@ func (s mutation) requestRebuild(index uint64, c Command) string {
 	return ""
 }
 
-// cancelRebuild ends a request and its lease. No new rebuild starts until an operator requests one or the
+// cancelRebuild cancels a requested or running rebuild. No new rebuild starts until an operator requests one or the
 // node is healthy again.
 func (s mutation) cancelRebuild(c Command) string {
 	req, requested := s.RebuildRequest(c.Node)
@@ -160,8 +161,8 @@ func (s mutation) startRebuild(index uint64, c Command) string {
 	return ""
 }
 
-// endRebuild ends a lease, or a request that cannot be fulfilled. A request survives a limited number of
-// failed attempts, and any number that fail for a transient reason.
+// endRebuild ends a running rebuild, or a request that cannot be fulfilled. A request stays pending after a
+// failed attempt if fewer than maxRebuildAttempts have failed, or if the error was transient.
 func (s mutation) endRebuild(c Command) string {
 	r, ok := s.Rebuild(c.Node)
 	req, requested := s.RebuildRequest(c.Node)
@@ -200,8 +201,8 @@ func (s mutation) endRebuild(c Command) string {
 	return ""
 }
 
-// dropRebuild removes a lease, and the recipient's checkpoint, which describes data that it may no longer
-// have.
+// dropRebuild removes a running rebuild from the state. It also removes the recipient's checkpoint, because the
+// recipient may no longer have those transactions.
 func (s mutation) dropRebuild(id NodeID) {
 	s.Rebuilds = slices.DeleteFunc(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == id })
 	s.Checkpoints = slices.DeleteFunc(s.Checkpoints, func(p Checkpoint) bool { return p.Node == id })
@@ -215,7 +216,7 @@ func (s mutation) recordResult(r RebuildResult) {
 	slices.SortFunc(s.RebuildResults, func(a, b RebuildResult) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
 }
 
-// removeRebuildsOf drops the leases, requests and results that involve a removed member.
+// removeRebuildsOf drops the rebuilds, rebuild requests and results that involve a removed member.
 func (s mutation) removeRebuildsOf(id NodeID, at int64) {
 	for _, w := range slices.Clone(s.RebuildRequests) {
 		if w.From == id && w.Recipient != id {
@@ -242,7 +243,7 @@ func (s *State) rebuildEventText(c Command, because string) string {
 		return "rebuild of " + s.Name(c.Node) + " canceled" + because
 	case CmdRebuild:
 		text := fmt.Sprintf("rebuilding %s from %s", s.Name(c.Rebuild.Recipient), s.Name(c.Rebuild.Donor))
-		if c.Rebuild.Request == 0 { // a request has an event of its own
+		if c.Rebuild.Request == 0 { // the reason for a requested rebuild is in the request's own event
 			text += ": " + c.Rebuild.Why
 		}
 		return text

@@ -75,7 +75,7 @@ func (d replicationPlanner) startOrder(p, n *NodeView, m Member) Order {
 	if d.mayTruncate(m) {
 		o.Truncate, o.Keep = true, d.primaryExecuted(p)
 		if last := n.currentOrder(OpStart, d.s); last != nil && last.Order.Truncate {
-			o.Keep = last.Order.Keep // the set can only have grown since
+			o.Keep = last.Order.Keep // keep the order unchanged; the primary still has all transactions of the earlier set
 		}
 	}
 	return o
@@ -97,10 +97,10 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 		d.explainFor(m.ID, "is empty and must be cloned, because some data are in no binary log")
 		return
 	}
-	// Received, unapplied transactions that the primary neither wrote nor has are proven to be
-	// unacknowledged, except after data loss.
+	// If the replica has received transactions that the primary lacks, they were never acknowledged and can be
+	// discarded, unless a failover has lost data.
 	switch surplus := d.notAtPrimary(p, n.Report.Received); {
-	case d.mayBeAcknowledged(surplus): // once applied, they are visible and retained like errant transactions
+	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})
 	case acker && surplus.IsEmpty():
@@ -118,9 +118,8 @@ func (r *Report) refusedBySource() bool {
 // WhyPurged is the reason for rebuilding a replica whose missing transactions were purged.
 const WhyPurged = "it needs transactions that the primary has purged"
 
-// cannotCatchUp returns why the primary's binary logs will never bring a node up to date, or "". A replica
-// that is refused for such a reason is refused every time. The primary must have reported its transactions
-// since the refusal.
+// cannotCatchUp returns why the primary's binary logs will never bring a node up to date, or "". It gives a
+// reason only if the primary has refused the node's connection and has sent a report since then.
 func (d replicationPlanner) cannotCatchUp(p, n *NodeView) string {
 	to, _ := d.s.Member(d.s.Primary)
 	r := n.Report
@@ -140,9 +139,8 @@ func (d replicationPlanner) cannotCatchUp(p, n *NodeView) string {
 	return ""
 }
 
-// repointAll repoints the other members while the new primary is being opened. A sealed member of the new ack
-// set is proven to hold nothing beyond the floor. For the others, the latest report decides whether they may
-// replicate yet.
+// repointAll points the other members at the new primary while it is being made writable. It skips members
+// whose latest report shows executed transactions that the new primary lacks.
 func (d replicationPlanner) repointAll() {
 	p := d.v.Node(d.s.Primary)
 	for _, m := range d.s.LogMembers() {
@@ -164,10 +162,10 @@ func (d replicationPlanner) repointAll() {
 		case acker && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
 		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):
-		case d.mustNotReplay(p, n): // it is cloned once the epoch is settled
+		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:
 			d.send(d.ackOrder(m, d.primarySource(m)))
-		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard them: they are handled once the epoch is settled
+		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard received rows that clients may have been told are committed
 		case d.s.Epoch > 1:
 			d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)})
 		}

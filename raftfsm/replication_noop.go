@@ -10,14 +10,14 @@ import (
 // candidate nor causes a rebuild: the primary commits an empty transaction with the same GTID, and the sets
 // are equal again.
 //
-// The set that a candidate must hold (R2, required) makes no such exception: it counts no-ops as rows.
+// This exception does not apply to the transactions that a failover requires of a candidate (R2).
 
 // maxExamineFailures is how often a node may fail to examine its own transactions. After that all of them
 // count as errant, so that nothing waits forever.
 const maxExamineFailures = 3
 
-// examine makes a member examine the transactions that it wrote itself. It reports whether the result is
-// still pending.
+// examine orders a member to check whether the transactions that it wrote itself changed any rows. It reports
+// whether the result is still pending.
 func (d replicationPlanner) examine(p, n *NodeView) bool {
 	pending := d.unexamined(p, n)
 	if pending.IsEmpty() {
@@ -28,7 +28,8 @@ func (d replicationPlanner) examine(p, n *NodeView) bool {
 	return true
 }
 
-// injectEmptyTransactions has the primary commit an empty transaction for each no-op that it lacks.
+// injectEmptyTransactions has the primary commit an empty transaction for each GTID that a replica has used for
+// a statement that changed no row.
 func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
 	if !d.s.At(levelNoOps) || len(d.attached()) < d.s.K { // the commits would wait for acknowledgements
 		return
@@ -48,7 +49,7 @@ func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
 }
 
 // sharesUUID reports whether another member issues GTIDs with the same server_uuid, because a datadir was
-// copied. A no-op on one of them may be a row on the other.
+// copied. The same GTID may then be empty on one server and change rows on the other.
 func (d replicationPlanner) sharesUUID(id NodeID) bool {
 	uuid := d.v.Node(id).Report.ServerUUID
 	for _, m := range d.s.DataMembers() {

@@ -23,8 +23,8 @@ func (d replicationPlanner) followPeer(p, n *NodeView, m Member) bool {
 	return false
 }
 
-// peerTimeoutFactor times Policy.DeadAfter is how long a member may try to reach the replica that has the
-// logs.
+// peerTimeoutFactor, multiplied by Policy.DeadAfter, is how long a member may try to reach the replica from
+// which it fetches purged transactions.
 const peerTimeoutFactor = 10
 
 // followsPeer reports whether a member is already fetching purged transactions from another replica. If that
@@ -52,8 +52,8 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 	return c.IOWanted && c.SQLRunning && !c.AckWanted
 }
 
-// canServe reports whether o is a healthy replica whose binary logs take n up to the point where the
-// primary's logs begin.
+// canServe reports whether o is a healthy replica whose binary logs contain all transactions that n lacks and
+// the primary has purged.
 func (d replicationPlanner) canServe(p, n *NodeView, m, o Member) bool {
 	l := d.v.Node(o.ID)
 	_, rebuilding := d.s.Rebuild(o.ID)

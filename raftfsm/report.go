@@ -9,28 +9,28 @@ import (
 // MysqldState is the state of a mysqld as its agent sees it.
 type MysqldState string
 
-// The states.
+// The states of a mysqld.
 const (
-	MysqldNone     MysqldState = "none" // a witness has none
+	MysqldNone     MysqldState = "none" // the node is a witness and has no mysqld
 	MysqldDown     MysqldState = "down"
 	MysqldStarting MysqldState = "starting"
 	MysqldRunning  MysqldState = "running"
-	MysqldHung     MysqldState = "hung" // runs and does not answer
+	MysqldHung     MysqldState = "hung" // mysqld runs but does not respond
 )
 
-// Report is what an agent sends to the coordinator on each heartbeat and on events. Reports trigger actions;
-// they never serve as proof.
+// Report is what an agent sends to the coordinator, periodically and when something changes. It may be out of
+// date, so a failover relies on the answers to its orders for the members' final positions.
 type Report struct {
 	Node  NodeID `json:"node"`
 	Run   string `json:"run"`   // random ID of the agent's process
-	Seq   uint64 `json:"seq"`   // counts the reports of that process
-	Token Token  `json:"token"` // the token that the agent has stored
+	Seq   uint64 `json:"seq"`   // the report's sequence number within one Run
+	Token Token  `json:"token"` // the token of the last order that the agent accepted
 	// LastIndex is the node's own last Raft log index.
 	LastIndex    uint64      `json:"last_index"`
 	AgentVersion string      `json:"agent_version"`
 	Level        int         `json:"level,omitempty"` // the highest level that the agent supports (level.go); 0 means 1
 	Mysqld       MysqldState `json:"mysqld"`
-	MysqldErr    string      `json:"mysqld_err,omitempty"` // why it is down or hung
+	MysqldErr    string      `json:"mysqld_err,omitempty"` // why mysqld is down or hung
 	// StartError is set while mysqld is down or starting after a failed start. Read it with
 	// [Report.DecodedStartError].
 	StartError *StartError `json:"start_error,omitempty"`
@@ -49,7 +49,7 @@ type Report struct {
 	// Purged is gtid_purged. A replica that lacks any of it cannot replicate from this server.
 	Purged gtid.Set `json:"purged,omitzero"`
 	// Examined holds the locally written transactions that the agent has read in the binary log, and is nil
-	// if the agent cannot do that. The next field holds the no-ops among them.
+	// if the agent cannot do that. NoOps holds those among them that change no row.
 	Examined *gtid.Set `json:"examined,omitempty"`
 	NoOps    gtid.Set  `json:"void,omitzero"`
 	// Replica is nil when no channel is configured.
@@ -59,13 +59,12 @@ type Report struct {
 	SourceOn bool   `json:"source_on"`
 	WaitFor  int    `json:"wait_for"`
 	NoTx     uint64 `json:"no_tx"`
-	// Unacked counts the commits that MySQL has completed without acknowledgement since the source was last
-	// told to wait.
+	// Unacked counts the commits that MySQL has completed without acknowledgement since the agent last enabled
+	// semi-sync on this server.
 	Unacked uint64 `json:"unacked,omitempty"`
-	// Attached are the server_uuids of the semi-sync replicas with a dump
-	// thread here.
+	// Attached lists the server_uuids of the semi-sync replicas that are connected to this server.
 	Attached []string `json:"attached,omitempty"`
-	// Dumps are all server_uuids with a dump thread here.
+	// Dumps lists the server_uuids of all replicas that are connected to this server (Binlog Dump threads).
 	Dumps []string `json:"dumps,omitempty"`
 	// Waiting is the number of commits that wait for acknowledgements. WaitingFor is how long commits have
 	// waited without any being acknowledged.
@@ -73,7 +72,7 @@ type Report struct {
 	WaitingFor time.Duration `json:"waiting_for,omitempty"`
 	// Accounts are the replication accounts that exist on this server and are unlocked, or nil if they were
 	// not checked.
-	Accounts []string `json:"accounts"` // empty and nil differ
+	Accounts []string `json:"accounts"` // an empty list means no accounts, and nil means not checked
 	// Locked are the replication accounts that are locked on this server, whatever its role, or nil if they
 	// were not checked.
 	Locked []string `json:"locked"`
@@ -83,16 +82,16 @@ type Report struct {
 	Problems       []Problem `json:"problems,omitempty"`
 	// Blank is true if the data had only the schemas of a new server when mysqld was found or started.
 	Blank bool `json:"blank,omitempty"`
-	// DiskReserve is the part of DiskFree that a copy must leave, in bytes.
+	// DiskReserve is how many bytes of DiskFree a rebuild must leave unused.
 	DiskReserve int64 `json:"disk_reserve,omitempty"`
-	// DataSize is the size of a copy of the data and DiskFree the free space next to them, in bytes; 0 means
-	// unknown and 1 means none. OldData is the size of the data retained from earlier rebuilds. OldWhy says
-	// why the latest of those are not removed, unless the policy is the reason.
+	// DataSize is the size of the MySQL data, and DiskFree is the free space on their file system, in bytes. A
+	// value of 0 means unknown, and 1 stands for zero bytes. OldData is the size of the data retained from earlier
+	// rebuilds. OldWhy says why the most recent old data were kept, unless the policy asked for that.
 	DataSize int64  `json:"data_size,omitempty"`
 	DiskFree int64  `json:"disk_free,omitempty"`
 	OldData  int64  `json:"old_data,omitempty"`
 	OldWhy   string `json:"old_why,omitempty"`
-	// NoCopy says why the data on this host cannot be replaced by a copy.
+	// NoCopy says why this node's data directory cannot be replaced in a rebuild.
 	NoCopy string `json:"no_copy,omitempty"`
 	// BackupRunning is true while mysqld is being copied for a backup, and so cannot be a donor.
 	BackupRunning bool `json:"giving,omitempty"`
@@ -144,17 +143,17 @@ type ReplicaReport struct {
 	SourceUUID string `json:"source_uuid"`
 	User       string `json:"user,omitempty"` // the account that the replica logs in with; empty if unknown
 	IORunning  bool   `json:"io_running"`     // connected and receiving ("Yes", not "Connecting")
-	IOWanted   bool   `json:"io_wanted"`      // the thread is on, connected or not
+	IOWanted   bool   `json:"io_wanted"`      // the IO thread is started, whether or not it is connected
 	SQLRunning bool   `json:"sql_running"`
 	IOError    string `json:"io_error,omitempty"`
-	// IOErrno is the server's number of that error. Coordinators of older releases decide by it.
+	// IOErrno is the MySQL error number of IOError. Coordinators of older releases use it instead of IOClass.
 	IOErrno int `json:"io_errno,omitempty"`
 	// IOClass is ClassRefused, ClassLoginDenied or ClassOther. Decisions depend on it, so it is derived only
 	// from the error number: the text may be in any language.
 	IOClass ErrorClass `json:"io_class,omitempty"`
-	// IODetail is a finer class that is also derived from the text. It only selects advice.
+	// IODetail classifies IOError more finely, using its text too. It is used only to choose advice for the operator.
 	IODetail ErrorClass `json:"io_detail,omitempty"`
-	// SQLError is the error that has stopped the applier, or did until a moment ago.
+	// SQLError is the error that has stopped the applier. It stays set briefly after the applier is restarted.
 	SQLError string `json:"sql_error,omitempty"`
 	// SQLClass is the class of SQLError. Older agents send no classes: see [ReplicaReport.Decoded].
 	SQLClass ErrorClass `json:"sql_class,omitempty"`
@@ -172,19 +171,19 @@ type ReplicaReport struct {
 	AckWanted bool `json:"ack_wanted"`
 }
 
-// RebuildReport is the progress of a copy.
+// RebuildReport is the progress of a node's rebuild.
 type RebuildReport struct {
-	Index uint64 `json:"index"` // of the lease
+	Index uint64 `json:"index"` // the Rebuild.Index of this rebuild
 	Phase string `json:"phase"` // prepare, copy, verify, ready, swap, start
 	Done  bool   `json:"done"`
 	Err   string `json:"err,omitempty"`
 	Code  string `json:"code,omitempty"` // the code of Err, if its cause is transient (rebuild_backoff.go)
 	Bytes int64  `json:"bytes,omitempty"`
-	Total int64  `json:"total,omitempty"` // an estimate
+	Total int64  `json:"total,omitempty"` // the estimated total number of bytes
 	Rate  int64  `json:"rate,omitempty"`  // bytes per second now
 }
 
-// inProgress reports whether the copy is being made or swapped in.
+// inProgress reports whether the rebuild has neither finished nor failed.
 func (r *RebuildReport) inProgress() bool { return r != nil && !r.Done && r.Err == "" }
 
 // Grant is the response to a report, from a coordinator that verified its leadership after the report
@@ -192,7 +191,7 @@ func (r *RebuildReport) inProgress() bool { return r != nil && !r.Done && r.Err 
 type Grant struct {
 	Epoch   uint64        `json:"epoch"`
 	Primary NodeID        `json:"primary"`
-	Lease   time.Duration `json:"lease"` // 0: not granted
+	Lease   time.Duration `json:"lease"` // how long the node may accept writes; 0 if it may not
 	// Reader is how long the node may hold the reader VIP, or 0 if it may not. No decision depends on it.
 	Reader time.Duration `json:"reader,omitempty"`
 	// IdleInterval is the interval until the next report if nothing changes, or 0 for the usual interval.

@@ -35,7 +35,7 @@ type Request struct {
 	AllowLoss bool `json:"allow_loss,omitempty"`
 	// Timeout limits the preparation of a switchover.
 	Timeout time.Duration `json:"timeout,omitempty"`
-	Index   uint64        `json:"index"` // of the command that recorded it
+	Index   uint64        `json:"index"` // the Raft index of the command that recorded the request
 }
 
 // Refusal says why a request is not carried out, and what to do about it. The zero value means that the
@@ -83,8 +83,8 @@ func (s mutation) setRequest(index uint64, c Command) string {
 	return ""
 }
 
-// resume undoes the revoke of a switchover that the primary declined while it was still writable. The
-// primary, A, k and the floor never changed, and the positions that were returned count only for that revoke.
+// resume returns to normal operation after the primary declined to become read-only for a switchover. Nothing
+// else has to be undone, because the primary and the ack set have not changed.
 func (s mutation) resume(index uint64, c Command) string {
 	if s.Phase != PhaseRevoke || c.Epoch != s.Epoch || s.Request == nil || s.Request.Kind != RequestSwitchover && s.Request.Kind != RequestHandBack {
 		return "there is no switchover to abort"

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// SharedRecord is a small record that agents share, such as the last notification sent. No decision in this package
-// depends on one.
+// SharedRecord is a small key-value record that agents share through the replicated state, such as the last
+// notification sent. No decision in this package depends on shared records.
 type SharedRecord struct {
 	Key  string `json:"key"`
 	Text string `json:"text"` // empty removes the record
@@ -21,7 +21,7 @@ const (
 	maxRecords      = 32
 )
 
-// SharedRecord returns a shared record. One that was never written is empty.
+// SharedRecord returns the record with the given key. Its text is empty if it was never written.
 func (s *State) SharedRecord(key string) SharedRecord {
 	for _, p := range s.SharedRecords {
 		if p.Key == key {

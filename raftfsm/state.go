@@ -14,12 +14,12 @@ type NodeID string
 // Phase is the stage that the current epoch has reached.
 type Phase string
 
-// The phases. Progress within a phase is not stored: each coordinator recomputes it.
+// The phases of an epoch. Progress within a phase is not stored; a new coordinator works it out from the reports.
 const (
-	PhaseNone    Phase = ""        // no epoch was ever opened
-	PhaseRevoke  Phase = "revoke"  // the current epoch is being closed
-	PhasePromote Phase = "promote" // a new primary is committed and being opened
-	PhaseSettled Phase = "settled" // the primary serves; its first barrier was acknowledged
+	PhaseNone    Phase = ""        // the cluster has not had a primary yet
+	PhaseRevoke  Phase = "revoke"  // the old primary is being stopped from committing, and its successor chosen
+	PhasePromote Phase = "promote" // a new primary has been chosen and is being made writable
+	PhaseSettled Phase = "settled" // the primary is writable, and its first commit was acknowledged
 )
 
 // Member is one node of the cluster.
@@ -31,7 +31,7 @@ type Member struct {
 	// KeepsLog marks a witness that receives and acknowledges the primary's binary log (witness.go).
 	KeepsLog bool `json:"keeps_log,omitempty" level:"2"`
 
-	// MySQLHost and MySQLPort are where its mysqld listens.
+	// MySQLHost and MySQLPort are where the member's mysqld listens.
 	MySQLHost string `json:"mysql_host,omitempty"`
 	MySQLPort int    `json:"mysql_port,omitempty"`
 	// ServerUUID is the datadir's server_uuid as last reported. It changes when the data are replaced.
@@ -40,7 +40,7 @@ type Member struct {
 	// node can be locked out.
 	ReplicationPassword string `json:"replication_password,omitempty"`
 
-	Priority  int  `json:"priority,omitempty"` // higher is preferred
+	Priority  int  `json:"priority,omitempty"` // a member with a higher priority is preferred as the next primary
 	NoPromote bool `json:"no_promote,omitempty"`
 	// Follower marks a replica that only serves reads, because it is delayed, filtered or remote. It never
 	// acknowledges and is never promoted.
@@ -64,8 +64,8 @@ type Member struct {
 	RepairRebuilds int `json:"mended,omitempty"`
 }
 
-// WithRecorded returns m, which comes from a host's configuration, with the fields that the cluster has recorded in
-// of.
+// WithRecorded returns m, which comes from a host's configuration, completed with the fields that only the
+// cluster maintains. Their values are taken from the argument.
 func (m Member) WithRecorded(of Member) Member {
 	m.ReplicationPassword, m.ServerUUID, m.Leaving = of.ReplicationPassword, of.ServerUUID, of.Leaving
 	m.Maintenance, m.MaintainedUntil = of.Maintenance, of.MaintainedUntil
@@ -87,25 +87,25 @@ type Acker struct {
 	ServerUUID string `json:"server_uuid"`
 }
 
-// Left records that a member left the ack set. No order with a token of Index or later tells it to
-// acknowledge.
+// Left records that a member has left the ack set. Every order to acknowledge that the member was sent has a
+// token whose index is below Index.
 type Left struct {
 	Node  NodeID `json:"node"`
 	Index uint64 `json:"index"`
 }
 
-// IntentKind is a kind of change to (A, k) that lowers [Need]. Such a change is carried out and proven by a
-// barrier before it is committed (R5).
+// IntentKind is a kind of change that lets a failover seal fewer ackers (see [Need]). Such a change must take
+// effect on the primary, confirmed by an acknowledged test commit, before the state records it (R5).
 type IntentKind string
 
-// The intents.
+// The kinds of announced changes.
 const (
 	IntentRemove IntentKind = "remove" // Node leaves the ack set
-	IntentRaise  IntentKind = "raise"  // k becomes K
+	IntentRaise  IntentKind = "raise"  // commits are to wait for Intent.K acknowledgements
 )
 
-// Intent is an announced change to (A, k) that is in progress. Neither A nor k has changed yet. The index of
-// its command is in the token of the orders that carry it out.
+// Intent announces the removal of an acker, or an increase of the number of required acknowledgements.
+// State.Ackers and State.K keep their old values until the change has taken effect on the primary.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
 	Node NodeID     `json:"node,omitempty"`
@@ -117,7 +117,7 @@ type EpochRecord struct {
 	Epoch   uint64 `json:"epoch"`
 	Primary NodeID `json:"primary"`
 	UUID    string `json:"server_uuid"`
-	Async   bool   `json:"async,omitempty"` // k is 0, or was 0 when the epoch ended
+	Async   bool   `json:"async,omitempty"` // commits wait for no acknowledgement, or did not when the epoch ended
 	Lossy   bool   `json:"lossy,omitempty"` // an operator ended the epoch and accepted data loss
 	Why     string `json:"why,omitempty"`   // why the epoch was ended
 	Cause   Cause  `json:"cause,omitempty" level:"2"`
@@ -125,8 +125,8 @@ type EpochRecord struct {
 	Target string `json:"target,omitempty" level:"3"`
 }
 
-// Checkpoint is a lower bound of the transactions that a node once held. It never counts as a position: it
-// only reveals lost data, and shows what a node had before it went down.
+// Checkpoint is a set of transactions that a node is known to have held. It is used to detect that the node has
+// lost data, and to estimate what a node that is down holds. A failover never uses it as a final position.
 type Checkpoint struct {
 	Node NodeID   `json:"node"`
 	Set  gtid.Set `json:"set"`
@@ -138,14 +138,14 @@ type State struct {
 	Cluster string `json:"cluster"` // a random ID; empty before bootstrap
 	// Level is the feature level that all agents support (level.go). Zero means 1.
 	Level int `json:"level,omitempty" level:"2"`
-	// Version counts changes to the members, the policy, the epoch and rebuild leases. A command carries the
+	// Version counts changes to the members, the policy, the epoch and the rebuilds. A command carries the
 	// version that it was decided on, and is dropped if the version has changed.
 	Version uint64 `json:"version"`
-	// AuthIndex is the Raft index of the last command that authorizes orders. It is the middle part of every
-	// token.
+	// AuthIndex is the Raft index of the last command that may lead to new orders. Every order carries it as
+	// Token.Index.
 	AuthIndex uint64 `json:"auth_index"`
 
-	Members []Member `json:"members"` // by ID
+	Members []Member `json:"members"` // sorted by ID
 	Founder NodeID   `json:"founder"` // the first data member; only it can be the first primary
 	Policy  Policy   `json:"policy"`
 	// AgentPassword is the password of the agents' own local MySQL account.
@@ -155,21 +155,21 @@ type State struct {
 	Epoch       uint64   `json:"epoch"`
 	Primary     NodeID   `json:"primary"`
 	PrimaryUUID string   `json:"primary_uuid"`
-	Ackers      []Acker  `json:"ackers"` // A, by node
+	Ackers      []Acker  `json:"ackers"` // the ack set, sorted by node
 	K           int      `json:"k"`      // acknowledgements that a commit waits for; only 0 means async
-	Floor       gtid.Set `json:"floor"`  // exact executed set of the last promoted candidate
+	Floor       gtid.Set `json:"floor"`  // the primary's gtid_executed when it was promoted; every later primary must contain it
 	Phase       Phase    `json:"phase"`
 	PhaseIndex  uint64   `json:"phase_index"` // Raft index of the command that opened the phase
 
 	Why     string   `json:"why,omitempty"` // why the phase was opened
 	Cause   Cause    `json:"cause,omitempty" level:"2"`
 	Request *Request `json:"request,omitempty"`
-	// Targets are the members to which a switchover attached ackers, or tried to. Some ackers may still be
-	// attached there.
+	// Targets lists the members that ackers were ordered to replicate from in preparation for a switchover.
+	// Some ackers may still be connected to them.
 	Targets []NodeID `json:"targets,omitempty"` // sorted
-	// Left lists the members that left A in this epoch. An order to acknowledge may still be on its way to
+	// Left lists the members that left the ack set in this epoch. An order to acknowledge may still be on its way to
 	// one of them.
-	Left   []Left  `json:"left,omitempty"` // by node
+	Left   []Left  `json:"left,omitempty"` // sorted by node
 	Intent *Intent `json:"intent,omitempty"`
 
 	// External is the external source that the cluster replicates from. It is nil if the cluster has, or is
@@ -183,20 +183,20 @@ type State struct {
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
 	// UnloggedAt is when the last dump import or GTID reset on a primary was recorded, in Unix milliseconds.
-	// Earlier backups lack data that no archive has.
+	// Backups from before that time cannot be brought up to date from the binary log archive.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
 
-	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
-	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // requested rebuilds, by recipient
-	RebuildResults  []RebuildResult  `json:"rebuilt,omitempty"`     // the latest results, by recipient
-	Checkpoints     []Checkpoint     `json:"checkpoints,omitempty"` // by node
-	History         []EpochRecord    `json:"history,omitempty"`     // oldest first, capped
+	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // rebuilds in progress, sorted by recipient
+	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // requested rebuilds, sorted by recipient
+	RebuildResults  []RebuildResult  `json:"rebuilt,omitempty"`     // the latest results, sorted by recipient
+	Checkpoints     []Checkpoint     `json:"checkpoints,omitempty"` // sorted by node
+	History         []EpochRecord    `json:"history,omitempty"`     // oldest first, at most maxHistory
 	// LossForgotten is true if an epoch that has been dropped from History was async or ended with data loss.
 	LossForgotten bool `json:"loss_forgotten,omitempty"`
 
-	Events []Event `json:"events,omitempty"` // oldest first, capped
+	Events []Event `json:"events,omitempty"` // oldest first, at most maxEvents
 
-	SharedRecords []SharedRecord `json:"pages,omitempty" level:"2"` // by key
+	SharedRecords []SharedRecord `json:"pages,omitempty" level:"2"` // sorted by key
 }
 
 // Member returns the member with the given ID.
@@ -239,8 +239,8 @@ func (s *State) DataMembers() []Member {
 	return out
 }
 
-// KPolicy returns the wanted number of acknowledgements: the policy's number, or half of the members that
-// hold the log and are staying. It counts the members in the state, not just the live ones.
+// KPolicy returns how many acknowledgements a commit should wait for: Policy.Acks, or by default half of the
+// members that receive the binary log and are not leaving. Members that are down count too.
 func (s *State) KPolicy() int {
 	n := 0
 	for _, m := range s.Members {
@@ -264,7 +264,7 @@ func (s *State) Acker(id NodeID) (Acker, bool) {
 	return Acker{}, false
 }
 
-// Checkpoint returns the recorded lower bound of a node's transactions.
+// Checkpoint returns the transactions that a node is known to have held.
 func (s *State) Checkpoint(id NodeID) gtid.Set {
 	for _, c := range s.Checkpoints {
 		if c.Node == id {
@@ -274,8 +274,9 @@ func (s *State) Checkpoint(id NodeID) gtid.Set {
 	return gtid.Set{}
 }
 
-// Need returns |A| - k + 1: how many members of A must be sealed to guarantee that no further commit can be
-// acknowledged and that every acknowledged row has been seen. With k = 0 it exceeds the size of A.
+// Need returns how many ackers a failover must seal if each commit waits for k of them. Sealing that many
+// guarantees that no further commit is acknowledged, and that one of them has each acknowledged transaction.
+// If k is 0, the result exceeds the number of ackers.
 func Need(ackers []Acker, k int) int { return len(ackers) - k + 1 }
 
 // Clone copies the state deeply enough that applying commands to the copy does not affect the original.
@@ -289,7 +290,7 @@ func (s State) Clone() State {
 	s.History = slices.Clone(s.History)
 	s.Targets = slices.Clone(s.Targets)
 	s.Left = slices.Clone(s.Left)
-	s.Events = slices.Clip(s.Events) // only ever appended to
+	s.Events = slices.Clip(s.Events) // existing events are never modified, so they need not be copied
 	s.SharedRecords = slices.Clone(s.SharedRecords)
 	s.Gaps = slices.Clone(s.Gaps)
 	if s.Request != nil {

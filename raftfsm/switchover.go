@@ -24,7 +24,7 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	d := newDecider(s, v)
 	switch {
 	case s.Phase != PhaseSettled:
-		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "there is no settled primary to take over from"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "a switchover needs a working primary, and the cluster has none or is changing it"}
 	case to == s.Primary:
 		return Request{}, Refusal{Code: coded.CodeAlready, Text: s.Name(to) + " is the primary already"}
 	case s.Request != nil:
@@ -75,8 +75,8 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	}).ID, Refusal{}
 }
 
-// chooseChain picks the ackers that replicate from the target in advance: as many as the target will wait
-// for, but never so many that fewer than k stay with the primary.
+// chooseChain picks the ackers that are moved to the target before a switchover, so that the target's first commit
+// is acknowledged at once. It leaves the current primary enough ackers for its own commits.
 func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID
@@ -102,11 +102,11 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	}
 	await := p.Report.Executed
 	if last := d.v.Node(to.ID).currentOrder(OpReady, d.s); last != nil {
-		await = last.Order.Await // the set of the first order is enough
+		await = last.Order.Await // keep the order unchanged, so that the target does not chase a growing set
 	}
 	ready := okAnswer(d.send(Order{To: to.ID, Op: OpReady, Await: await, Within: r.Timeout / 2})) != nil && d.checkedFor(r)
 	if ready {
-		for _, id := range r.Chain { // chain ackers only to a target that has caught up
+		for _, id := range r.Chain { // move ackers to the target only after it has caught up
 			m, _ := d.s.Member(id)
 			if !d.isChained(id) {
 				ready = false
@@ -114,7 +114,7 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 			}
 		}
 	}
-	d.accounts.unlockOnReplicas(p) // a member of the chain may be locked out on the target
+	d.accounts.unlockOnReplicas(p) // the account of an acker that moves to the target may be locked there
 	d.explain("preparing to hand over to %s", to.Name)
 	d.recheck(50 * time.Millisecond)
 	if ready {
@@ -131,7 +131,7 @@ func (d switchoverPlanner) abortReason(p *NodeView) string {
 	if refusal := d.checkTarget(r.Target); refusal.Code != "" && refusal.Code != coded.CodeBehind && !(refusal.Code == coded.CodeSilent && justElected) {
 		return refusal.Text
 	}
-	for _, id := range r.Chain { // a silent member cannot be told to acknowledge to the target
+	for _, id := range r.Chain { // a member that has stopped reporting cannot be moved to the target
 		if n := d.v.Node(id); !justElected && n.Age > d.s.Policy.DeadAfter {
 			return d.name(id) + ", which was to replicate from " + d.name(r.Target) + ", does not answer"
 		}

@@ -4,9 +4,9 @@ import (
 	"ha/coded"
 )
 
-// sealPrimaryGently is the first step of closing an epoch for a switchover while the primary is alive. Only
-// the primary is asked to seal, and it may decline. The answer holds its final position. If done is true,
-// nothing else may be done now.
+// sealPrimaryGently is the first step of a switchover: it orders the live primary to become read-only, which the
+// primary may decline. It returns the primary's answer with its final position. done is true if the caller must
+// wait and do nothing else.
 func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 	r, p := d.s.Request, d.v.Node(d.s.Primary)
 	if r == nil || r.Kind != RequestSwitchover && r.Kind != RequestHandBack {
@@ -38,12 +38,13 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 	return nil, true
 }
 
-// levelAwaits is the first level at which agents open a primary only after it has executed Order.Await.
+// levelAwaits is the first level at which an agent makes a new primary writable only after it has executed
+// Order.Await.
 const levelAwaits = 2
 
-// impliedSeal returns the answer that the target of a switchover would give to a seal, or nil if it really
-// has to be sealed. It need not be if all that it receives comes from the primary, which is read-only at the
-// position last. The target is then promoted at once, and opens when it has executed that position.
+// impliedSeal saves a switchover the step of sealing its target. If the target replicates only from the old
+// primary, which is already read-only, its final position will be the primary's (last). The function returns
+// such an answer, or nil if the target has to be sealed after all.
 func (d switchoverPlanner) impliedSeal(m Member, last *Answer) *Answer {
 	n := d.v.Node(m.ID)
 	if !d.s.At(levelAwaits) || d.s.handsBack() || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.lastOrder(OpSeal).inPhase(d.s) != nil {

@@ -23,11 +23,11 @@ type View struct {
 // NodeView is what the coordinator has observed of one node.
 type NodeView struct {
 	ID        NodeID
-	Report    *Report       // the latest; nil if this coordinator has received none
-	Age       time.Duration // since the node was last seen; without a report, since this coordinator was elected
-	ReportAge time.Duration // since the latest report arrived: the age of everything known about its mysqld
-	// Seen is the report's sequence number among all reports and answers received. It shows which of two was
-	// read later.
+	Report    *Report       // the latest report; nil if this coordinator has received none
+	Age       time.Duration // the time since the node was last seen or, if it never was, since this coordinator's election
+	ReportAge time.Duration // the time since the latest report arrived
+	// Seen is the report's sequence number among all reports and answers received. Comparing two such numbers
+	// shows which message arrived later.
 	Seen uint64
 	// Pause is the longest recent silence of the node, and SourcePause that of its replication source. Zero
 	// means not known yet.
@@ -58,7 +58,7 @@ type NodeView struct {
 type OrderView struct {
 	Order    Order
 	Answer   *Answer       // nil if the order is in flight or lost
-	InFlight bool          // unanswered, and not yet timed out
+	InFlight bool          // true if the order is unanswered and has not timed out
 	Age      time.Duration // since the order was sent or, once it is answered, since the answer
 	Seen     uint64        // the answer's sequence number; see NodeView.Seen
 	Failed   int           // consecutive failures of the same operation
@@ -78,11 +78,11 @@ func (v *View) Node(id NodeID) *NodeView {
 	return &NodeView{ID: id, Age: v.Leading}
 }
 
-// inFlight reports whether an operation has to wait for another order: a mysqld gets one at a time. An agent
-// cancels an older order when a newer one arrives, so nothing waits for an order of an earlier epoch, and
-// urgent operations do not wait for an order of an earlier command.
+// inFlight reports whether a new order has to wait for an unanswered one, because a node gets one order at a
+// time. It never waits for an order of an earlier epoch, and an urgent order does not wait for one of an earlier
+// command. The agent cancels the older order in those cases.
 func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
-	// A rebuild does not wait for a start that hangs, and its cancellation does not wait for the swap.
+	// Rebuild orders are urgent, so that they do not wait for a start of mysqld or a directory swap that hangs.
 	urgent := o == OpPromote || o == OpSetAcks || o == OpExclude || o == OpLockOut || o == OpRebuild || o == OpEndRebuild
 	for i := range n.Orders {
 		t := n.Orders[i].Order.Token
@@ -123,8 +123,8 @@ func (n *NodeView) lastOrder(op Op) *OrderView {
 	return nil
 }
 
-// nextStep returns the step for the next order to this node under one command. It exceeds both the step that
-// the agent has stored and those that this coordinator has sent.
+// nextStep returns the Token.Step for the next order to this node. It is greater than every step with the same
+// epoch and index that the agent has stored or this coordinator has sent.
 func (n *NodeView) nextStep(epoch, index uint64) uint64 {
 	var step uint64
 	see := func(t Token) {
@@ -149,8 +149,8 @@ func (o *OrderView) inPhase(s *State) *OrderView {
 	return o
 }
 
-// currentOrder returns the latest order of an operation if it was sent under the current authorization, and
-// otherwise nil.
+// currentOrder returns the latest order of an operation if it was sent in the current epoch and under the current
+// State.AuthIndex, and otherwise nil.
 func (n *NodeView) currentOrder(op Op, s *State) *OrderView {
 	o := n.lastOrder(op)
 	if o == nil || o.Order.Token.Epoch != s.Epoch || o.Order.Token.Index != s.AuthIndex {

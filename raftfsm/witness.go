@@ -6,7 +6,7 @@ import (
 
 // A witness that keeps the log has no mysqld. Its agent receives the primary's binary log, makes it durable
 // and acknowledges it, so it counts in the ack set like a replica (R1 to R6). It can never be the primary. If
-// it alone has the last acknowledged rows, the next primary fetches them from it before it opens.
+// only the witness has the last acknowledged rows, the next primary fetches them before it becomes writable.
 //
 // A witness reports its log as both received and executed. When it is told to seal or to follow, it
 // quarantines the transactions of a former primary that the next primary lacks.
@@ -26,8 +26,8 @@ func (s *State) LogMembers() []Member {
 // HoldsLog reports whether the member receives the binary log, and so may acknowledge it.
 func (m Member) HoldsLog() bool { return !m.Witness || m.KeepsLog }
 
-// reconcileWitness makes a witness receive the primary's binary log. If the middle of its log has
-// transactions that the primary lacks, it starts a new log: they came from a server that has since lost them.
+// reconcileWitness makes a witness receive the primary's binary log. If the witness has stored transactions that
+// the primary lacks, it is ordered to discard its log and start a new one.
 func (d replicationPlanner) reconcileWitness(m Member) {
 	n := d.v.Node(m.ID)
 	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning {
@@ -36,7 +36,7 @@ func (d replicationPlanner) reconcileWitness(m Member) {
 	a, acker := d.s.Acker(m.ID)
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
 	diverged := !acker && d.s.Phase == PhaseSettled && d.needsRebuild(d.v.Node(d.s.Primary), n)
-	full := !acker && HasProblem(n.Report, coded.CodeWitnessFull) // it starts a new log when it attaches
+	full := !acker && HasProblem(n.Report, coded.CodeWitnessFull) // a witness with a full log starts a new one when it reconnects
 	if d.follows(n.Report, acker) && !diverged && !full {
 		return
 	}

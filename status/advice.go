@@ -25,15 +25,14 @@ type advice struct {
 
 func waitAdvice(text string) advice { return advice{text: text, wait: true} }
 
-// transientCodes are the issues that the cluster resolves by itself, so that their default advice
-// is to wait.
+// transientCodes are the issues that the cluster resolves by itself. The default advice for them is to wait.
 var transientCodes = []string{
 	coded.CodeNoPrimary, coded.CodeChanging, coded.CodeRequest, coded.CodeJoining, coded.CodeLeaving,
 	coded.CodeMysqldStarting, coded.CodeNotAcking, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset,
 }
 
-// reviewAdvice returns the next step for an issue. Every issue passes through here: advice to wait is
-// replaced if what would be waited for makes no progress.
+// reviewAdvice returns the final advice for an issue. It replaces advice to wait with something more useful if
+// the cluster is making no progress on the issue.
 func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	m, member := b.State.MemberByName(node)
 	if member && curedByRebuild(code, next) {
@@ -59,7 +58,7 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	return next
 }
 
-// curedByRebuild reports whether a rebuild of its node resolves an issue.
+// curedByRebuild reports whether an issue is resolved by rebuilding the affected node.
 func curedByRebuild(code string, next advice) bool {
 	return code == coded.CodeErrant || code == coded.CodeGTIDReset || code == coded.CodeUnlogged || code == coded.CodeNotReplicating && next.rebuild
 }
@@ -98,7 +97,7 @@ func (b *statusBuilder) changeStalled() string {
 	return ""
 }
 
-const restoreQuorumAdvice = "restore the quorum first: nothing changes without it"
+const restoreQuorumAdvice = "restore the quorum first: the cluster cannot make changes without a majority of agents"
 
 func (b *statusBuilder) impasseAdvice() string {
 	if b.impasse.Successor == "" {

@@ -18,9 +18,9 @@ func (b *statusBuilder) adviceFor(table map[raftfsm.ErrorClass]advice, class raf
 	return a
 }
 
-// startAdvice is for a mysqld that does not start. Its agent keeps trying.
+// startAdvice holds the advice for a mysqld that does not start, by the class of the error.
 var startAdvice = map[raftfsm.ErrorClass]advice{
-	raftfsm.ClassUnknownOption:  {text: "remove SUBJECT from the my.cnf of NODE, or from mysql.options in its ha.toml: this mysqld does not know it"},
+	raftfsm.ClassUnknownOption:  {text: "remove SUBJECT from the my.cnf of NODE, or from mysql.options in its ha.toml: this version of mysqld does not know that option"},
 	raftfsm.ClassBadOption:      {text: "correct the option in the my.cnf of NODE, or in mysql.options of its ha.toml"},
 	raftfsm.ClassNoDefaultsFile: {text: "create SUBJECT, or correct mysql.defaults_file in the ha.toml of NODE"},
 	raftfsm.ClassDiskFull:       {text: "free up space on the file system of mysql.data_dir on NODE"},
@@ -37,7 +37,7 @@ var startAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassOther:          {rebuild: true, text: "see mysqld's error log on NODE, or rebuild the node: ha rebuild --node NODE --from best"},
 }
 
-// receiveAdvice is for a replica whose I/O thread is stopped.
+// receiveAdvice holds the advice for a replica whose I/O thread has stopped, by the class of the error.
 var receiveAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassPurged:             {rebuild: true, text: "it is rebuilt automatically, because SOURCE has purged binary logs that it needs; if no rebuild starts: ha rebuild --node NODE --from best"},
 	raftfsm.ClassAheadOfSource:      {rebuild: true, text: "it is rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
@@ -55,13 +55,13 @@ var receiveAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassOther:              {text: "check the network between NODE and SOURCE"},
 }
 
-// applyAdvice is for a replica whose applier has stopped with an error.
+// applyAdvice holds the advice for a replica whose applier has stopped, by the class of the error.
 var applyAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassDataDiffer:        {rebuild: true, text: "the data of NODE differs from the primary's: it was changed there, or loaded without binary logging. Rebuild the node: ha rebuild --node NODE --from best"},
 	raftfsm.ClassDefinitionDiffers: {rebuild: true, text: "the table has a different definition on NODE: change it to match the primary, or rebuild the node: ha rebuild --node NODE --from best"},
 	raftfsm.ClassDiskFull:          {text: "free up space on the file system of mysql.data_dir on NODE"},
 	raftfsm.ClassLockWait:          {text: "kill the sessions on NODE that hold the table's locks: the transaction is retried"},
-	raftfsm.ClassNoFeature:         {text: "NODE lacks what the primary has (a plugin, an engine, a character set): install it there"},
+	raftfsm.ClassNoFeature:         {text: "install on NODE the plugin, storage engine or character set that the error names"},
 	raftfsm.ClassOther:             {text: "see mysqld's error log on NODE"},
 }
 

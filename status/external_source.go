@@ -35,7 +35,7 @@ func (b *statusBuilder) follows() *api.Follows {
 
 func (b *statusBuilder) externalSourceIssues() {
 	f := b.st.Follows
-	b.issue(api.Info, coded.CodeFollows, "", "when it has caught up: ha cutover",
+	b.issue(api.Info, coded.CodeFollows, "", "when the cluster has caught up with the source, run: ha cutover",
 		"all nodes are read-only and replicate from %s, which accepts the writes", f.Address)
 	if f.LagSeconds == nil {
 		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, "check that the source is running and that "+f.Receiver+" can reach it", "%s does not receive from %s: %s", f.Receiver, f.Address, f.Why)

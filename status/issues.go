@@ -22,7 +22,7 @@ func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string,
 	b.advisedIssue(sev, code, node, advice{text: next}, format, args...)
 }
 
-// advisedIssue is like issue, for advice that is marked as waiting or rebuilding.
+// advisedIssue is like issue, but its advice also says whether it recommends waiting or a rebuild.
 func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next advice, format string, args ...any) {
 	if next.text == "" {
 		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
@@ -127,7 +127,7 @@ func (b *statusBuilder) primaryIssues() {
 		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s", raftfsm.ClosingText(s.Epoch, why))
 		b.blockedIssue(missing)
 	case s.Phase == raftfsm.PhasePromote && !b.serving:
-		next := waitAdvice("wait: it is being made writable")
+		next := waitAdvice("wait: the new primary is being made writable")
 		if !b.up(s.Primary) {
 			next = advice{text: "start the agent on " + b.primary.Name}
 		}
@@ -146,14 +146,14 @@ func (b *statusBuilder) primaryIssues() {
 		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary but does not accept writes", b.primary.Name)
 		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
-		b.issue(api.Warning, coded.CodeChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
+		b.issue(api.Warning, coded.CodeChanging, "", "", "the primary is being changed (epoch %d, phase %s)%s", s.Epoch, s.Phase, why)
 	}
 	if b.serving {
 		b.ackIssues()
 	}
 }
 
-// hostsToStart returns advice on which hosts to start if too few are up to close the epoch (R1).
+// hostsToStart returns advice on which hosts to start if too few are up for a failover without data loss (R1).
 func (b *statusBuilder) hostsToStart() string {
 	s := &b.State
 	if s.Primary == "" || b.up(s.Primary) {
@@ -190,7 +190,7 @@ func (b *statusBuilder) blockedIssue(missing string) {
 		return
 	}
 	s := &b.State
-	why := "its commits waited for no replica"
+	why := "its commits did not wait for any replica"
 	if s.K > 0 {
 		up := 0
 		for _, a := range s.Ackers {
@@ -198,7 +198,7 @@ func (b *statusBuilder) blockedIssue(missing string) {
 				up++
 			}
 		}
-		why = fmt.Sprintf("%d of its %d ackers must be sealed, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
+		why = fmt.Sprintf("%d of its %d acknowledging replicas must report their position, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
 	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
 		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a failover without it would lose)", s.Epoch, b.primary.Name, why)
@@ -245,7 +245,7 @@ func (b *statusBuilder) ackIssues() {
 			"%d of %d required replicas acknowledge, and each commit waits for %d", attached, want, s.K)
 	}
 	for _, uuid := range s.Strays(b.report) {
-		// A member whose mysqld is running has just left the ack set, or reports the problem itself.
+		// Skip a member whose mysqld runs: it has only just left the ack set, or its own agent reports the problem.
 		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
 		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
 			continue
@@ -253,7 +253,7 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		if i >= 0 {
 			name := s.Members[i].Name
-			b.issue(api.Critical, coded.CodeStrayAcker, name, "its account is being locked; if this persists, restart the agent on "+name,
+			b.issue(api.Critical, coded.CodeStrayAcker, name, "the node's replication account is being locked; if this persists, restart the agent on "+name,
 				"the agent of %s acknowledges commits of %s but is not in the ack set: a row that only it has would be lost in a failover", name, b.primary.Name)
 			continue
 		}
@@ -284,7 +284,7 @@ func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	seen := b.Reports[m.ID]
 	if m.Leaving {
-		next := waitAdvice("wait: it is removed once the cluster no longer depends on it")
+		next := waitAdvice("wait: the node is removed once the cluster no longer depends on it")
 		if !b.up(m.ID) && !m.Witness {
 			next = advice{text: "start its agent; if its host is permanently lost: ha remove " + m.Name + " --gone"}
 		}
@@ -363,7 +363,7 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
 	default:
 		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
-			"%s %s (neither agent nor mysqld)", m.Name, silent)
+			"%s %s, and no other node is connected to its mysqld", m.Name, silent)
 	}
 }
 
@@ -406,7 +406,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
-			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no source")
+			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no replication source")
 		}
 	case rep.SQLError != "":
 		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
@@ -442,7 +442,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	}
 	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
-	case late: // the delay is configured
+	case late: // the replica is delayed on purpose, so its lag is not an issue
 	case apply.StalledFor >= raftfsm.StalledAfter:
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
@@ -457,7 +457,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
 			next = "see " + no.Code + ": " + no.Text
 		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
-			next = "see its other issues: it acknowledges only while there are too few healthy replicas"
+			next = "see the node's other issues: it acknowledges only while there are too few healthy replicas"
 		}
 		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
 	case !b.attached(m.ID):

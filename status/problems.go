@@ -8,9 +8,9 @@ import (
 	"ha/raftfsm"
 )
 
-// problemKind describes what a problem that an agent reports means for the cluster. The zero value is a
-// warning that leaves the health alone. Problems that make a node unfit need no entry: they
-// degrade the cluster by leaving it without an acker or a successor.
+// problemKind describes how a problem that an agent reports affects the cluster's status. The zero value is a
+// warning that does not change the health. Problems that make a node unfit need no entry, because the resulting
+// lack of an acker or a successor already degrades the cluster.
 type problemKind struct {
 	severity api.Severity
 	// degrades is true if the cluster is not ok while any node has the problem.

@@ -51,7 +51,7 @@ func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report
 	_, leased := b.State.Rebuild(m.ID)
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
 		if why := raftfsm.RebuildBackoff(&b.State, b.View, m.ID); why != "" {
-			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start one now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
+			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start a rebuild now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
 		}
 	}
 	if r.OldWhy != "" {

@@ -85,7 +85,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	doing, stopped, behind := replicationState(v.Node(r.Recipient).Report, s)
 	m, _ := s.Member(r.Recipient)
 	switch {
-	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // it never acknowledges
+	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // a follower never acknowledges, so its rebuild is done once it replicates
 	case since <= rejoinTimeout || behind:
 		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
 			doing = "it is starting to replicate"

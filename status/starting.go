@@ -2,7 +2,7 @@ package status
 
 import "time"
 
-// longStart is the startup time from which the status shows the duration.
+// longStart is how long mysqld must have been starting before the status shows the elapsed time.
 const longStart = 10 * time.Second
 
 // startingText describes a mysqld that has been starting for d.

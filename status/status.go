@@ -75,10 +75,10 @@ func Build(in Input) api.Status {
 type statusBuilder struct {
 	Input
 	st        api.Status
-	members   []raftfsm.Member // by name
+	members   []raftfsm.Member // sorted by name
 	deadAfter time.Duration    // a node that has not reported for this long counts as down
 	primary   raftfsm.Member
-	report    *raftfsm.Report         // of the primary, if it is fresh
+	report    *raftfsm.Report         // the primary's latest report; nil if it is not recent
 	serving   bool                    // the primary accepts writes
 	external  *raftfsm.ExternalSource // the external source, if any; primary is then the node that replicates from it
 	impasse   *raftfsm.Impasse        // why the failover is blocked; nil if it is not
@@ -237,7 +237,7 @@ func (b *statusBuilder) addNode(m raftfsm.Member) {
 		n.Agent = "up"
 		b.fromReport(&n, m, seen.Report)
 	case known && seen.Report != nil && !m.Witness:
-		// Use the last report of an unreachable agent as far as other nodes confirm it.
+		// The agent is unreachable. Show its last report, but show mysqld as running only if other nodes confirm that.
 		n.Version = seen.Report.Version
 		if set := seen.Report.Executed; !set.IsEmpty() {
 			n.GTIDExecuted = set.String()

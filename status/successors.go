@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// maxPromotionTime is the longest time to promote a replica that still counts as healthy.
+// maxPromotionTime is how long the promotion of a replica may be expected to take in a healthy cluster.
 const maxPromotionTime = 10 * time.Second
 
 // viewOf builds a partial coordinator view from reports alone.
@@ -65,9 +65,9 @@ func (b *statusBuilder) successorIssue() {
 		"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 }
 
-// survivalIssue keeps a cluster from being ok if the loss of the primary's host would leave no
-// quorum, or an epoch that cannot be closed. It is raised only where no other issue has degraded
-// the cluster, so that one fault makes one alarm; the verdict names the consequence in any case.
+// survivalIssue degrades the cluster if no failover would be possible after the loss of the primary's host,
+// because too few voters or ackers would be left. It adds no issue if the cluster is already degraded, so that
+// one fault raises only one alarm.
 func (b *statusBuilder) survivalIssue() {
 	s := &b.State
 	if b.degraded || !b.Quorum || !b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled {

@@ -14,7 +14,7 @@ import (
 // immediateSeconds is the time, in seconds, below which a takeover counts as immediate.
 const immediateSeconds = 1
 
-// Complete adds to the status of an older coordinator the verdict and the fields that it does not send.
+// Complete fills in the verdict and the other fields that are missing from a status sent by an older coordinator.
 func Complete(s *raftfsm.State, st api.Status) api.Status {
 	if st.Verdict != nil {
 		return st
@@ -35,7 +35,7 @@ func Complete(s *raftfsm.State, st api.Status) api.Status {
 type forecast struct {
 	s  *raftfsm.State
 	st *api.Status
-	// cannotSeal maps the name of a reachable acker to the reason why it cannot be sealed.
+	// cannotSeal maps the name of a reachable acker to the reason why it could not take part in a failover.
 	cannotSeal map[string]string
 	// lastResort names the members that a failover promotes only if no other is fit.
 	lastResort []string
@@ -113,7 +113,8 @@ func (f forecast) writes() (api.Writes, *api.Issue) {
 	return api.WritesYes, nil
 }
 
-// writesWithoutQuorum considers that the unreachable agents may have their own majority and primary.
+// writesWithoutQuorum returns whether clients can write when this agent reaches no majority. The unreachable
+// agents may have formed a majority and chosen a primary of their own.
 func (f forecast) writesWithoutQuorum() api.Writes {
 	silent := false
 	for _, n := range f.st.Nodes {
@@ -133,7 +134,8 @@ func (f forecast) writesWithoutQuorum() api.Writes {
 	return api.WritesNo
 }
 
-// mysqldDies assumes that the primary's agent survives, so that its binary log can close the epoch.
+// mysqldDies predicts the failover after a crash of the primary's mysqld. The primary's agent is assumed to
+// survive, so it can still read the final position from the binary log.
 func (f forecast) mysqldDies() api.Outlook {
 	if no := f.noFailover(); no.Not != "" {
 		return no
@@ -142,7 +144,8 @@ func (f forecast) mysqldDies() api.Outlook {
 	return api.Outlook{Next: next.Next, After: next.After, Restart: f.s.K == 0 || len(next.Next) == 0}
 }
 
-// hostDies assumes that the primary can neither vote nor report its transactions.
+// hostDies predicts the failover after the loss of the primary's host, which then can neither vote nor report
+// its transactions.
 func (f forecast) hostDies() api.Outlook {
 	next := f.successors()
 	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next} {
@@ -207,7 +210,7 @@ func (f forecast) noQuorum() api.Outlook {
 	return api.Outlook{Not: fmt.Sprintf("%d of %d voting agents would be left, and %d are needed", left, voters, voters/2+1), Do: do}
 }
 
-// noClosing returns the reason why the ackers could not close the epoch (R1).
+// noClosing returns why too few ackers could take part in a failover without the primary (R1).
 func (f forecast) noClosing() api.Outlook {
 	if f.s.K == 0 {
 		return api.Outlook{Not: "commits wait for no replica, so acknowledged rows could be lost",

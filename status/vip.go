@@ -59,8 +59,8 @@ func (b *statusBuilder) upByName(name string) bool {
 	return ok && b.up(m.ID)
 }
 
-// vipIssues reports virtual IPs that no node holds, and those missing from a node's configuration,
-// which would become unreachable if that node were promoted.
+// vipIssues reports virtual IPs that no node holds. It also reports a virtual IP that is missing from a node's
+// configuration, because the address would become unreachable if that node were promoted.
 func (b *statusBuilder) vipIssues() {
 	for _, v := range b.st.VIPs {
 		switch {
@@ -70,8 +70,8 @@ func (b *statusBuilder) vipIssues() {
 			b.issue(api.Warning, coded.CodeVIPNobody, "", "wait a second; if this persists, check the log of the agent on "+b.primary.Name,
 				"no node holds the virtual IP %s", v.Address)
 		default:
-			b.degraded = b.degraded || len(b.State.DataMembers()) > 1 // one data node has no readers
-			b.issue(api.Warning, coded.CodeVIPNobody, "", "bring a replica back: see their issues",
+			b.degraded = b.degraded || len(b.State.DataMembers()) > 1 // a cluster with one data node has no replica that could hold the reader address
+			b.issue(api.Warning, coded.CodeVIPNobody, "", "bring a replica back: see the issues listed for the replicas",
 				"no node holds the virtual IP %s: no replica is fit to serve reads", v.Address)
 		}
 		for _, m := range b.members {

@@ -83,7 +83,7 @@ func Status(ctx context.Context, cfg config.Config) (api.Status, error) {
 	return Ask[api.Status](ctx, &cfg, http.MethodGet, api.PathStatus, nil)
 }
 
-// Recover asks the agent of this host to recover the cluster, or what that would do.
+// Recover asks the agent of this host to recover the cluster or, in a dry run, to return the plan.
 func Recover(ctx context.Context, cfg config.Config, ask api.AskRecover) (api.Recovery, error) {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTimeout+ReplyMargin)
 	defer cancel()

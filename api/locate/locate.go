@@ -24,8 +24,8 @@ import (
 // JSON list of host:port.
 const PeersFile = "peers.json"
 
-// NoteFile is the file in an agent's runtime directory with the part of its configuration that
-// local commands need to reach it.
+// NoteFile is a file in an agent's runtime directory. It holds the settings that commands on the same host need
+// to connect to the agent.
 const NoteFile = "client.toml"
 
 // Note returns the path of NoteFile in the default runtime directory, or "" if it does not exist.

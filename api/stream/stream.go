@@ -96,7 +96,7 @@ func (i *Reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the stream; the donor notices.
+// Close ends the stream and closes the connection, which makes the sending agent stop.
 func (i *Reader) Close() {
 	i.alarm.Stop()
 	i.cancel(nil)

@@ -7,7 +7,7 @@ import (
 
 // Pace is a rate limiter. Its zero value is unlimited.
 type Pace struct {
-	Limit int64 // bytes per second; 0: none
+	Limit int64 // bytes per second; 0 means no limit
 	began time.Time
 	done  int64
 }

@@ -9,5 +9,5 @@ var recoverCodes = []Code{
 	{coded.CodeNotLost, "`ha recover`: a host that would be declared lost still responds.", "Start its agent. To declare the host lost, power it off first."},
 	{coded.CodeNewerLog, "`ha recover`: another surviving host has a newer Raft log.", "Run `ha recover` on the host named in the message."},
 	{coded.CodeNothingLeft, "`ha recover`: no host with data is left.", "Start one of the lost hosts. If none can be started, make a new cluster from a backup (`ha restore`)."},
-	{coded.CodeUnnamed, "`ha recover`: not all lost hosts were confirmed.", "Make sure that each is off, and name all of them with `--lost`."},
+	{coded.CodeUnnamed, "`ha recover`: not all lost hosts were confirmed.", "Make sure that every lost host is powered off, and name all of them with `--lost`."},
 }

@@ -21,10 +21,12 @@ type Change struct {
 	// OutageMS is how long no server accepted writes; 0 if unknown.
 	OutageMS int64 `json:"outage_ms,omitempty"`
 	Loss     bool  `json:"loss,omitempty"` // acknowledged rows may have been lost
-	// Ackers is the ack set of the previous epoch. Need of them had to answer, unless its primary did.
+	// Ackers is the ack set of the previous epoch. Need is how many of them had to report their position if the
+	// previous primary did not.
 	Ackers []string `json:"ackers,omitempty"`
 	Need   int      `json:"need,omitempty"`
-	// Seen is what the coordinator saw, and Chosen why it chose Primary. Older agents record neither.
+	// Seen holds the nodes' positions as the coordinator saw them, and Chosen says why it chose Primary. Older
+	// agents record neither.
 	Seen   *Seen           `json:"seen,omitempty"`
 	Chosen string          `json:"chosen,omitempty"`
 	Events []raftfsm.Event `json:"events"`
@@ -43,7 +45,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	c := &Change{Epoch: epoch, Events: changeEvents(s.Events, epoch)}
 	known := len(c.Events) > 0
 	var cause raftfsm.Cause
-	var target string // of a switchover
+	var target string // the requested primary, if the change was a switchover
 	for _, r := range s.History {
 		switch r.Epoch {
 		case epoch:
@@ -87,13 +89,13 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	return c, nil
 }
 
-// changeEvents returns the events of a change: from its request, or else from the closing of the previous
-// epoch, until the new primary was settled or abandoned.
+// changeEvents returns the events of the change of primary that began an epoch. They start with the operator's
+// request or the detection of the failure, and end when the new primary accepted writes or was abandoned.
 func changeEvents(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
 	from := -1
 	for i, e := range events {
 		if e.Kind == raftfsm.CmdRevoke && e.Epoch+1 == epoch {
-			from = i // an earlier switchover may have been abandoned
+			from = i // use the last match, because an earlier switchover may have been abandoned
 		}
 	}
 	if from < 0 {
@@ -122,7 +124,7 @@ func changeEvents(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
 	return slices.Clone(events[from:to])
 }
 
-// setPrevious sets the previous primary and ack set from the events that precede the closing.
+// setPrevious sets the previous primary and ack set from the events before the change of primary began.
 func (c *Change) setPrevious(events []raftfsm.Event) {
 	closing := slices.IndexFunc(c.Events, func(e raftfsm.Event) bool { return e.Kind == raftfsm.CmdRevoke })
 	if closing < 0 {

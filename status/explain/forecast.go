@@ -19,8 +19,8 @@ type Forecast struct {
 	// Mysqld is the outcome if the primary's mysqld failed, and Host if its whole host did.
 	Mysqld Outlook `json:"mysqld_dies"`
 	Host   Outlook `json:"host_dies"`
-	// HangWait is how many more seconds a hung mysqld would be tolerated, because it was promoted
-	// only recently (cool_down).
+	// HangWait is how many more seconds a failover would be delayed if the primary's mysqld hung now, because the
+	// primary was promoted only recently (cool_down).
 	HangWait float64     `json:"hang_wait_seconds,omitempty"`
 	Nodes    []Candidate `json:"nodes"`
 	// Issues are the reasons why no server accepts writes.

@@ -8,10 +8,10 @@ import (
 	"ha/raftfsm"
 )
 
-// Page is the key of the shared record that holds the coordinators' observations of recent changes.
+// Page is the key of the shared record in which coordinators store what they saw during recent changes of primary.
 const Page = "changes"
 
-// maxSeen is the maximum number of changes in that record.
+// maxSeen is the maximum number of changes of primary that the shared record Page holds.
 const maxSeen = 20
 
 // Seen is what the coordinator saw while an epoch was closed and the next primary chosen.
@@ -21,7 +21,7 @@ type Seen struct {
 	Nodes       []SealedNode `json:"nodes"`
 }
 
-// SealedNode is what one node reported about its data after it was sealed.
+// SealedNode is the final position that one node reported during a change of primary.
 type SealedNode struct {
 	Name     string `json:"name"`
 	Acker    bool   `json:"acker"`
@@ -82,7 +82,7 @@ func promotionObstacle(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) stri
 	return ""
 }
 
-// Add returns the text of the shared record with one change appended.
+// Add appends the observations of one change of primary to the text of the shared record, and returns the new text.
 func Add(page string, seen Seen) (string, error) {
 	all := slices.DeleteFunc(decodeRecord(page), func(s Seen) bool { return s.Epoch >= seen.Epoch })
 	for all = append(all, seen); ; all = all[1:] {
