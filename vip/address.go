@@ -11,17 +11,17 @@ import (
 // Role determines which server holds an address.
 type Role string
 
-// The roles.
+// These are the roles that a virtual IP can have.
 const (
-	Primary Role = "primary" // follows the server that takes writes
-	Reader  Role = "reader"  // is on one healthy replica
+	Primary Role = "primary" // the address is on the server that accepts writes
+	Reader  Role = "reader"  // the address is on one healthy replica
 )
 
 // Address is one virtual IP.
 type Address struct {
 	Addr netip.Addr
-	// Interface is the link to use. If empty, it is the link whose network contains
-	// the address, or else the link with a route to it.
+	// Interface is the network interface to add the address to. If it is empty, ha picks the
+	// interface whose network contains the address, or else an interface with a route to it.
 	Interface string
 	Role      Role
 }
@@ -37,7 +37,7 @@ func ParseAddr(s string) (netip.Addr, error) {
 	}
 	switch {
 	case a.Zone() != "":
-		return a, fmt.Errorf("%q has a zone: set the interface separately", s)
+		return a, fmt.Errorf("%q has a zone (the part after the percent sign): remove the zone and set the interface separately", s)
 	case a.Is4In6():
 		return a, fmt.Errorf("%q is an IPv4-mapped IPv6 address: write %s", s, a.Unmap())
 	case a.IsUnspecified(), a.IsLoopback(), a.IsMulticast(), a.IsLinkLocalUnicast(), a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
@@ -46,8 +46,8 @@ func ParseAddr(s string) (netip.Addr, error) {
 	return a, nil
 }
 
-// problem returns an error for an address that cannot be held on this host. Only an address
-// already in use is a permanent refusal: a missing interface may appear later during boot.
+// problem returns an error for a virtual IP that cannot be added on this host. The error counts as
+// permanent only if the address is already in use, because a missing interface may appear later during boot.
 func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
 	if e.Hint = hint; code == coded.CodeVIPInUse {

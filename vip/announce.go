@@ -6,29 +6,29 @@ import (
 )
 
 const (
-	// announceContested is the announcement interval while a previous holder may still
-	// answer. announceBurst applies at the very start, because frames get lost.
+	// announceContested is how often a virtual IP is announced while its previous holder may still answer for it.
+	// The shorter announceBurst applies right after the address is added, in case a frame is lost.
 	announceContested = 250 * time.Millisecond
 	announceBurst     = 50 * time.Millisecond
-	// announceIdle is the steady interval, which refreshes expired neighbour caches.
+	// announceIdle is how often a virtual IP is normally announced, to refresh the neighbours' ARP caches.
 	announceIdle = 30 * time.Second
-	// yieldPoll is the poll interval while waiting for a successor's announcement.
+	// yieldPoll is how often to check whether the next holder of a virtual IP has announced it.
 	yieldPoll = 5 * time.Millisecond
-	// conflictProbeEvery is the probe interval while a non-member claims the address.
+	// conflictProbeEvery is how often to probe while a host outside the cluster claims the virtual IP.
 	conflictProbeEvery = time.Second
-	// defendEvery is the minimum interval between defences of an address (RFC 5227,
-	// DEFEND_INTERVAL). Without it two hosts would answer each other forever.
+	// defendEvery is the minimum time between two announcements that answer another host's claim to the
+	// address (DEFEND_INTERVAL in RFC 5227). Without it, two hosts would answer each other forever.
 	defendEvery = 10 * time.Second
-	// initialProbeFor is how long to probe before taking an address that no member can
-	// have held; initialProbeEvery is the interval.
+	// Before a virtual IP is added for the first time in a cluster, the network is probed for another host
+	// that uses it. initialProbeFor is how long to probe, and initialProbeEvery is the time between probes.
 	initialProbeFor   = 500 * time.Millisecond
 	initialProbeEvery = 100 * time.Millisecond
-	// conflictExpiry is how long a conflict lasts after the last claim.
+	// conflictExpiry is how long an address conflict is still reported after the other host's last claim.
 	conflictExpiry = 5 * time.Second
 )
 
-// announce announces the addresses, probes for other holders and handles their
-// replies. It returns the delay until the next call.
+// announce announces the virtual IPs, probes for other hosts that use them, and handles the
+// replies. It returns how long to wait before it is called again.
 func (m *Manager) announce() (next time.Duration) {
 	next = reconcileEvery
 	for _, a := range m.addresses {
@@ -46,7 +46,7 @@ func (m *Manager) announce() (next time.Duration) {
 			next = min(next, yieldPoll)
 		}
 		if a.order.want != hold || !a.on && !a.refused {
-			continue // even if the address is still here, do not claim it
+			continue // do not announce an address that is being given up, even if it is still on the interface
 		}
 		if m.mayDefend(a, now) {
 			m.log.Info("virtual IP was claimed by another host: announcing it again", "vip", a.Addr)
@@ -80,33 +80,33 @@ func (a *address) interval(now time.Duration) time.Duration {
 	return announceIdle
 }
 
-// leaseIsNewest reports whether no claim arrived since the last lease. A lease newer than
-// the claim proves that this host is the holder; otherwise the claim may be a successor's.
+// leaseIsNewest reports whether no other host has claimed the address since this host last got a lease.
+// If a claim is newer than the lease, it may come from the rightful next holder.
 func (a *address) leaseIsNewest() bool { return a.claimed == 0 || a.granted > a.claimed }
 
-// mayDefend reports whether to defend the address against a claim now.
+// mayDefend reports whether this host may now answer another host's claim by announcing the address again.
 func (m *Manager) mayDefend(a *address, now time.Duration) bool {
 	return a.claimed > 0 && a.leaseIsNewest() && a.on && (a.defended == 0 || now-a.defended >= m.cfg.defend)
 }
 
-// announceAndProbe announces the address if appropriate, and probes for other holders.
+// announceAndProbe announces the address unless it is in dispute, and probes for other hosts that use it.
 func (m *Manager) announceAndProbe(a *address, now time.Duration) {
-	// A conflicting claim is answered only when mayDefend allows it.
+	// Once the takeover is complete, another host's claim is answered only when mayDefend allows it.
 	if a.leaseIsNewest() && (a.claimed == 0 && a.conflict == nil || now < a.contested) {
 		m.sendAnnouncement(a)
 	}
 	m.send(a, probeFrame(a.link.mac, a.Addr))
 }
 
-// sendAnnouncement announces the address while the lease is valid. It can be stale only if
-// the process was paused after the check; the real holder then announces again.
+// sendAnnouncement announces the address if this host's lease is valid. If the process is paused after
+// the check, a stale announcement may go out; the real holder then announces the address again.
 func (m *Manager) sendAnnouncement(a *address) {
 	if a.on && !m.leaseExpired(a) {
 		m.send(a, announcement(a.link.mac, a.Addr)...)
 	}
 }
 
-// send sends frames. Failures, such as a link that is down, are logged as debug.
+// send sends frames on the address's interface. A failure, such as a link that is down, is only logged.
 func (m *Manager) send(a *address, frames ...[]byte) {
 	for _, f := range frames {
 		if err := a.socket.send(f); err != nil {
@@ -116,26 +116,26 @@ func (m *Manager) send(a *address, frames ...[]byte) {
 	}
 }
 
-// handleClaims processes other hosts' claims to the address. A member may be the previous
-// or the next holder. A non-member's claim is reported and the address defended (RFC 5227,
-// 2.4 c), because a forged or mistyped claim must not take it off a primary. Only an
-// address that no member can have held is left to the claimant.
+// handleClaims processes the frames in which other hosts claim the address. A claim from a member may come
+// from the previous or the next holder. A claim from outside the cluster is reported, and this host keeps
+// the address (RFC 5227, 2.4 c), so that a misconfigured host cannot take it from a primary. The other
+// host keeps the address only if no member can have held it yet.
 func (m *Manager) handleClaims(a *address, now time.Duration) {
 	claimants := a.socket.claimants(a.Addr) // drain the socket even if the address is not held, to drop stale claims
 	for _, mac := range claimants {
 		if bytes.Equal(mac, a.link.mac) || !a.on && !a.refused || m.kernel.isOwn(mac) {
-			continue // two links to one network answer for each other
+			continue // skip claims to an address that is not wanted here, and claims from this host's own interfaces
 		}
 		member := m.cfg.Member != nil && m.cfg.Member(mac)
 		if member && a.order.want == yield {
 			m.release(a)
 			continue
 		}
-		if a.claimed == 0 || member { // a member may be a newer holder
+		if a.claimed == 0 || member { // a member's claim always counts, because the member may have a newer lease
 			a.claimed = now
 		}
 		if member && !a.refused {
-			continue // for example, a stale announcement after a pause
+			continue // a member's claim is no conflict: it may be a late announcement from a paused agent
 		}
 		if a.conflict.String() != mac.String() {
 			m.log.Warn("a host outside the cluster claims the virtual IP", "vip", a.Addr, "mac", mac.String(), "held", a.on)

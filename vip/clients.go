@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// If a server's host vanishes, its clients notice only when they next send, and never if they are
-// waiting for a reply. So the new holder of an address sends a segment to each former client. The
-// client responds, and gets a reset.
+// If a server's host vanishes, its clients notice only when they next send, and never if they are waiting
+// for a reply. So the host that takes over a virtual IP sends a TCP segment to each former client. The
+// client responds, this host's kernel answers with a reset, and the client can reconnect.
 
 const (
-	// maxClients limits the clients remembered: sending 10,000 segments takes 30 ms.
+	// maxClients is the most client connections to remember. Sending a TCP segment to 10,000 takes 30 ms.
 	maxClients = 10000
-	// wakeFor is how long to resend, because frames get lost. Linux responds once per 500 ms.
+	// wakeFor is how long to keep sending TCP segments to the former clients after a takeover. Frames can be
+	// lost, and a Linux client answers such segments only once per 500 ms.
 	wakeFor = 1200 * time.Millisecond
 	tcpACK  = 0x10
 )
@@ -24,13 +25,14 @@ const (
 // Clients maps client addresses to their sorted ports.
 type Clients map[netip.Addr][]uint16
 
-// connected holds the clients of a port while another host has the address.
+// connected records the clients that are connected to a virtual IP while another host holds it.
 type connected struct {
 	port    uint16
 	clients Clients
 }
 
-// Remember stores the clients of a managed address that another host holds.
+// Remember records the clients that are connected to a virtual IP on another host, so that their
+// connections can be reset if this host takes the address over.
 func (m *Manager) Remember(addr netip.Addr, port uint16, clients Clients) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -39,7 +41,7 @@ func (m *Manager) Remember(addr netip.Addr, port uint16, clients Clients) {
 	}
 }
 
-// wakeClients resets the connections of the previous holder's clients.
+// wakeClients resets the client connections that were open to the virtual IP on its previous host.
 func (m *Manager) wakeClients(a *address, now time.Duration) {
 	m.mu.Lock()
 	c := m.connected[a.Addr]
@@ -51,7 +53,7 @@ func (m *Manager) wakeClients(a *address, now time.Duration) {
 		return
 	}
 	if err := wake(a.Addr, c); err != nil {
-		m.log.Debug("clients of the former holder not woken", "vip", a.Addr, "err", err)
+		m.log.Debug("cannot reset the client connections to the virtual IP's previous host", "vip", a.Addr, "err", err)
 	}
 }
 

@@ -23,7 +23,7 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, id := range ids { // ports, then addresses
+		for _, id := range ids { // each ID holds the local and remote ports, followed by the local and remote addresses
 			if n == maxClients {
 				break
 			}
@@ -38,7 +38,7 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	return out, nil
 }
 
-// wake sends each client a segment that does not fit its connection.
+// wake sends each client a TCP segment with a wrong sequence number. The client answers, and gets a reset.
 func wake(from netip.Addr, c connected) error {
 	family := unix.AF_INET
 	if from.Is6() {
@@ -49,7 +49,7 @@ func wake(from netip.Addr, c connected) error {
 		return os.NewSyscallError("open raw socket", err)
 	}
 	defer unix.Close(fd)
-	nothing := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K} // otherwise the socket receives all TCP traffic
+	nothing := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K} // a filter that drops everything; without it the raw socket would receive all TCP traffic
 	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &nothing}); err != nil {
 		return os.NewSyscallError("raw socket", err)
 	}

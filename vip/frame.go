@@ -6,26 +6,26 @@ import (
 	"net/netip"
 )
 
-// The frames are those of RFC 826 and RFC 5227 (ARP) and of RFC 4861 and RFC 4862
-// (neighbour discovery), made by hand: 60 bytes are not worth a dependency.
+// These constants describe ARP frames (RFC 826, RFC 5227) and IPv6 neighbour discovery frames (RFC 4861,
+// RFC 4862). The frames are so small that they are built by hand, without a library.
 const (
 	etherARP  = 0x0806
 	etherIPv6 = 0x86dd
-	etherLen  = 14 // of the Ethernet header
+	etherLen  = 14 // the length of the Ethernet header
 
 	arpRequest, arpReply = 1, 2
-	arpSenderIP          = etherLen + 14 // offset in a frame
+	arpSenderIP          = etherLen + 14 // the offset of the sender's IP address in an ARP frame
 
-	ipv6Len       = 40           // of the IPv6 header
-	hopLimit      = etherLen + 7 // offset in a frame
+	ipv6Len       = 40           // the length of the IPv6 header
+	hopLimit      = etherLen + 7 // the offset of the IPv6 hop limit in a frame
 	fromLink      = 255          // the hop limit of a packet that no router forwarded (RFC 4861, 7.1.2)
 	nextICMPv6    = 58
 	solicitation  = 135
 	advertisement = 136
-	naType        = etherLen + ipv6Len     // offset in a frame
-	naTarget      = etherLen + ipv6Len + 8 // offset in a frame
-	override      = 0x20                   // flag: replace the cached entry
-	targetLink    = 2                      // option: link-layer address of the target
+	naType        = etherLen + ipv6Len     // the offset of the ICMPv6 type in a neighbour advertisement
+	naTarget      = etherLen + ipv6Len + 8 // the offset of the target address in a neighbour advertisement
+	override      = 0x20                   // the flag that tells receivers to replace their cached MAC address
+	targetLink    = 2                      // the type of the option that carries the target's MAC address
 )
 
 var (
@@ -59,7 +59,7 @@ func probeFrame(mac net.HardwareAddr, addr netip.Addr) []byte {
 	return icmp6(mac, netip.IPv6Unspecified(), netip.AddrFrom16(group), solicitation, 0, addr, nil)
 }
 
-// claimant returns the link-layer address for which a frame claims addr.
+// claimant returns the MAC address that a frame gives as the owner of addr, or false if the frame does not claim addr.
 func claimant(frame []byte, addr netip.Addr) (net.HardwareAddr, bool) {
 	if addr.Is4() {
 		if len(frame) < etherLen+28 || [4]byte(frame[arpSenderIP:]) != addr.As4() {
@@ -111,7 +111,7 @@ func checksum(from, to netip.Addr, protocol byte, body []byte) uint16 {
 	pseudo = binary.BigEndian.AppendUint32(pseudo, uint32(len(body)))
 	pseudo = append(pseudo, 0, 0, 0, protocol)
 	sum := uint32(0)
-	for _, part := range [][]byte{pseudo, body} { // both of even length
+	for _, part := range [][]byte{pseudo, body} { // both parts have an even length, so no padding is needed
 		for i := 0; i+1 < len(part); i += 2 {
 			sum += uint32(binary.BigEndian.Uint16(part[i:]))
 		}

@@ -34,7 +34,8 @@ func isAddr(e netlink.Addr, a netip.Addr) bool {
 	return ok && p.Addr() == a
 }
 
-// isManaged reports whether e is the address a in the form that this package adds.
+// isManaged reports whether the interface address e is the virtual IP a as ha adds it: a single,
+// deprecated address with a limited lifetime.
 func isManaged(e netlink.Addr, a netip.Addr) bool {
 	const forever = 1<<32 - 1
 	p, ok := prefix(e.IPNet)

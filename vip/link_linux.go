@@ -37,7 +37,7 @@ func openKernel() (*kernel, error) {
 
 func (k *kernel) close() { k.h.Close() }
 
-// checkPermission tests whether this process may change addresses, by deleting one that
+// checkPermission tests whether this process may change IP addresses, by deleting an address that
 // cannot exist. The kernel checks permissions before it looks for the address.
 func (k *kernel) checkPermission() error {
 	err := k.h.AddrDel(nil, &netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(32, 32)}, LinkIndex: 1})
@@ -47,7 +47,7 @@ func (k *kernel) checkPermission() error {
 	return nil
 }
 
-// linkFor returns the link for an address.
+// linkFor returns the network interface to which a virtual IP should be added.
 func (k *kernel) linkFor(a Address) (link, error) {
 	if a.Interface != "" {
 		l, err := k.h.LinkByName(a.Interface)
@@ -62,7 +62,7 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	}
 	l, err := k.h.LinkByIndex(index)
 	if err != nil {
-		return link{}, problem(coded.CodeVIPInterface, "name the interface", "%s: interface %d: %w", a.Addr, index, err)
+		return link{}, problem(coded.CodeVIPInterface, "specify the network interface for the virtual IP in the configuration", "%s: interface %d: %w", a.Addr, index, err)
 	}
 	return usable(a, l)
 }
@@ -70,11 +70,11 @@ func (k *kernel) linkFor(a Address) (link, error) {
 func usable(a Address, l netlink.Link) (link, error) {
 	at := l.Attrs()
 	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(broadcastMAC) {
-		return link{}, problem(coded.CodeVIPInterface, "name an Ethernet interface", "%s cannot be on %s: announcing an address requires Ethernet", a.Addr, at.Name)
+		return link{}, problem(coded.CodeVIPInterface, "specify an Ethernet interface for the virtual IP in the configuration", "%s cannot be on %s: announcing an address requires Ethernet", a.Addr, at.Name)
 	}
 	if a.Addr.Is6() {
 		if off, hint := noIPv6(at.Name); off {
-			return link{}, problem(coded.CodeVIPInterface, hint, "%s cannot be on %s: IPv6 is switched off there", a.Addr, at.Name)
+			return link{}, problem(coded.CodeVIPInterface, hint, "%s cannot be on %s: IPv6 is switched off on that interface", a.Addr, at.Name)
 		}
 	}
 	return link{at.Index, at.Name, at.HardwareAddr}, nil
@@ -92,8 +92,8 @@ func noIPv6(name string) (off bool, hint string) {
 	return strings.TrimSpace(string(text)) == "1", "sysctl net/ipv6/conf/" + name + "/disable_ipv6=0, or remove the address from the configuration"
 }
 
-// indexFor returns the link with the smallest network that contains addr, or else the link
-// with the most specific direct route to it. Announcements do not cross a gateway.
+// indexFor returns the index of the interface with the smallest network that contains addr, or else of the
+// interface with the most specific route to addr. Routes through a gateway are ignored, because ARP cannot cross it.
 func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 	best, index := -1, 0
 	consider := func(n *net.IPNet, link int) {
@@ -126,7 +126,7 @@ func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 		}
 	}
 	if best < 0 {
-		return 0, problem(coded.CodeVIPInterface, "name the interface", "%s: no interface has a network that holds it, or a route to it without a gateway", addr)
+		return 0, problem(coded.CodeVIPInterface, "specify the network interface for the virtual IP in the configuration", "%s: no interface is on this address's network or has a direct route to it", addr)
 	}
 	return index, nil
 }
@@ -153,7 +153,7 @@ func (k *kernel) isOwn(mac net.HardwareAddr) bool {
 func (k *kernel) addresses() ([]netlink.Addr, error) {
 	list, err := k.h.AddrList(nil, netlink.FAMILY_ALL)
 	for tries := 0; errors.Is(err, netlink.ErrDumpInterrupted) && tries < 3; tries++ {
-		list, err = k.h.AddrList(nil, netlink.FAMILY_ALL) // the list changed during the dump
+		list, err = k.h.AddrList(nil, netlink.FAMILY_ALL) // retry, because the addresses changed while the kernel was listing them
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, problem(coded.CodeVIPFailed, "", "read addresses: %w", err)
@@ -165,10 +165,10 @@ func (k *kernel) addresses() ([]netlink.Addr, error) {
 func entry(a netip.Addr, seconds int) *netlink.Addr {
 	e := &netlink.Addr{
 		IPNet:    &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},
-		ValidLft: seconds, // preferred for 0 s: never a source address
+		ValidLft: seconds, // the preferred lifetime stays 0, so that outgoing connections never use this address
 	}
 	if a.Is6() {
-		e.Flags = unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE // usable at once
+		e.Flags = unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE // skip duplicate address detection, so that the address is usable at once
 	}
 	return e
 }

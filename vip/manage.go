@@ -15,15 +15,15 @@ import (
 const (
 	// reconcileEvery is how often the host's addresses are checked.
 	reconcileEvery = time.Second
-	// handover is how long an address can outlive its lease: the kernel's
-	// granularity plus its delay (S4).
+	// handover is how long a virtual IP can stay on its previous host after that host's lease has ended,
+	// because the kernel counts lifetimes in whole seconds and removes addresses late (S4 in docs/SAFETY.md).
 	handover = 1500 * time.Millisecond
-	// removeEarly is how long before its kernel expiry an address is removed and its
-	// connections are reset.
+	// removeEarly is how long before the kernel would expire a virtual IP the agent removes the address
+	// itself, so that it can reset the connections first.
 	removeEarly = 200 * time.Millisecond
 )
 
-// address is one managed address.
+// address is the state of one virtual IP on this host.
 type address struct {
 	Address
 	link      link
@@ -33,22 +33,22 @@ type address struct {
 
 	on         bool
 	expires    time.Duration // when the kernel drops the address; 0 if unknown
-	since      time.Duration // when this host got the role
-	contested  time.Duration // until then a previous holder may also have the address
-	announceAt time.Duration // the next announcement and probe
+	since      time.Duration // when this host became the holder of the address
+	contested  time.Duration // until this time, the previous holder may still have the address too
+	announceAt time.Duration // when the next announcement and probe are due
 	failed     error         // why the address could not be added
 
-	granted  time.Duration // when the last lease arrived
-	claimed  time.Duration // when another host made a claim that is still unanswered; 0 if none
-	defended time.Duration // when the address was last defended; 0 if never
+	granted  time.Duration // when this host last got a lease for the address
+	claimed  time.Duration // when another host claimed the address, if this host has not answered yet; otherwise 0
+	defended time.Duration // when this host last answered a claim with an announcement; 0 if never
 
-	conflict   net.HardwareAddr // the non-member that claims the address
-	conflictAt time.Duration    // its latest claim
-	refused    bool             // not added, because of a conflict or an unfinished initial probe
+	conflict   net.HardwareAddr // the MAC address of a host outside the cluster that claims the address
+	conflictAt time.Duration    // when the host outside the cluster last claimed the address
+	refused    bool             // the address was not added, because another host uses it or the initial probe is still running
 	probeUntil time.Duration    // when the initial probe ends; 0 if none is running
 }
 
-// attach finds the link and opens the socket on it.
+// attach finds the network interface for the address, and opens a packet socket on that interface.
 func (a *address) attach(k *kernel) error {
 	l, err := k.linkFor(a.Address)
 	if err != nil {
@@ -72,9 +72,9 @@ func (a *address) status() Status {
 	s := Status{Addr: a.Addr, Role: a.Role, Interface: a.link.name, Held: a.on}
 	switch {
 	case a.conflict != nil && a.refused:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is not a member: the address is not held here", a.conflict, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is not a member of the cluster, so the virtual IP was not added on this host", a.conflict, a.Addr)
 	case a.conflict != nil:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is not a member", a.conflict, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is not a member of the cluster", a.conflict, a.Addr)
 	case a.failed != nil:
 		s.Code, s.Problem = codeOf(a.failed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}
@@ -83,7 +83,8 @@ func (a *address) status() Status {
 
 func (m *Manager) leaseExpired(a *address) bool { return m.cfg.Boottime() >= a.order.until }
 
-// begin starts holding an address, which an earlier run of the agent may have added.
+// begin adds a virtual IP that this host has just been assigned, or first starts the initial probe. An
+// earlier run of the agent may have added the address already.
 func (m *Manager) begin(a *address) {
 	if !a.on && m.cfg.First != nil && m.cfg.First() {
 		a.refused, a.announceAt = true, 0
@@ -94,7 +95,7 @@ func (m *Manager) begin(a *address) {
 	m.markAcquired(a)
 }
 
-// markAcquired records that this host has just got the role.
+// markAcquired records that this host has just become the holder of the address.
 func (m *Manager) markAcquired(a *address) {
 	now := m.cfg.Boottime()
 	a.since, a.announceAt, a.contested = now, now, a.order.until+handover
@@ -105,12 +106,12 @@ func (m *Manager) addOrRenew(a *address) {
 	now := m.cfg.Boottime()
 	left := a.order.until - now
 	if left < minLifetime {
-		return // the address expires by itself, or is removed when the lease ends
+		return // less than a second of the lease is left, which is too short for a kernel lifetime
 	}
 	err := m.kernel.put(a.link, a.Addr, int(left/time.Second))
-	if errors.Is(err, unix.ENODEV) { // the link was recreated
+	if errors.Is(err, unix.ENODEV) { // the network interface was deleted and created again
 		if err = a.attach(m.kernel); err == nil {
-			a.announceAt = 0 // it may have another MAC
+			a.announceAt = 0 // announce at once, because the new interface may have another MAC address
 			err = m.kernel.put(a.link, a.Addr, int(left/time.Second))
 		}
 	}
@@ -136,7 +137,7 @@ func (m *Manager) expiring(a *address) bool {
 	return a.on && a.expires > 0 && m.cfg.Boottime() >= a.expires-removeEarly
 }
 
-// release resets the address's connections and removes it. After a failure the next pass retries.
+// release resets the connections to a virtual IP and removes the address. If the removal fails, Run retries it.
 func (m *Manager) release(a *address) {
 	if !a.on {
 		return
@@ -148,14 +149,15 @@ func (m *Manager) release(a *address) {
 	e := *entry(a.Addr, 0)
 	e.LinkIndex = a.link.index
 	if err := m.kernel.remove(e); err != nil {
-		m.log.Error("cannot remove the virtual IP: it will expire with its lifetime", "vip", a.Addr, "interface", a.link.name, "err", err)
+		m.log.Error("cannot remove the virtual IP: the kernel will remove it when its lifetime ends", "vip", a.Addr, "interface", a.link.name, "err", err)
 		return
 	}
 	a.on, a.expires = false, 0
 	m.log.Info("virtual IP removed", "vip", a.Addr, "interface", a.link.name, "connections", ended)
 }
 
-// reconcile makes the host's addresses match the orders, undoing external changes.
+// reconcile adds and removes virtual IPs until this host has exactly those that it should have. This undoes
+// changes made outside of ha.
 func (m *Manager) reconcile() {
 	list, err := m.kernel.addresses()
 	if err != nil {
@@ -163,7 +165,7 @@ func (m *Manager) reconcile() {
 		return
 	}
 	for _, a := range m.addresses {
-		if mac := m.kernel.mac(a.link); !bytes.Equal(mac, a.link.mac) { // a bond that failed over
+		if mac := m.kernel.mac(a.link); !bytes.Equal(mac, a.link.mac) { // the MAC address has changed, for example because a bonded interface failed over
 			a.link.mac, a.announceAt = mac, 0
 			if a.order.want == hold {
 				m.sendAnnouncement(a)
@@ -177,7 +179,7 @@ func (m *Manager) reconcile() {
 			case e.LinkIndex == a.link.index && isManaged(e, a.Addr):
 				a.on = true
 			case a.order.want == unknown:
-			default: // it would outlive the lease
+			default: // the address was not added by ha, and would stay after the lease ends
 				m.log.Warn("virtual IP was added outside of ha: removing it", "vip", a.Addr, "as", e.IPNet)
 				if err := m.kernel.remove(e); err != nil {
 					m.log.Error("cannot remove the virtual IP", "vip", a.Addr, "err", err)
@@ -186,7 +188,7 @@ func (m *Manager) reconcile() {
 		}
 		switch {
 		case a.on && (a.order.want == drop || a.refused):
-			m.release(a) // left by an earlier run
+			m.release(a) // an earlier run of the agent left the address behind
 		case !a.on && a.order.want == hold && !a.refused && !m.leaseExpired(a):
 			if was {
 				m.log.Warn("virtual IP disappeared: adding it again", "vip", a.Addr)

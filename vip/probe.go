@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Claim is an address that another host answers for.
+// Claim records that another host answers ARP or neighbour discovery for a virtual IP.
 type Claim struct {
 	Addr netip.Addr
 	MAC  net.HardwareAddr
@@ -17,8 +17,8 @@ type Claim struct {
 
 func (c Claim) String() string { return fmt.Sprintf("%s (at %s)", c.Addr, c.MAC) }
 
-// Probe probes the network and returns the addresses that another host still answers for after
-// timeout: a previous holder may keep one for the rest of its lease. It changes nothing,
+// Probe returns the virtual IPs that another host still answers for after timeout. It waits that long
+// because a previous holder may keep an address for the rest of its lease. It changes nothing,
 // and returns early if no host answers.
 func (m *Manager) Probe(ctx context.Context, timeout time.Duration) ([]Claim, error) {
 	var asked []*address
@@ -28,7 +28,7 @@ func (m *Manager) Probe(ctx context.Context, timeout time.Duration) ([]Claim, er
 		}
 	}()
 	for _, c := range m.cfg.Addresses {
-		a := &address{Address: c} // needs its own socket, because Run reads the others
+		a := &address{Address: c} // open a separate socket, because Run reads from the manager's sockets
 		if err := a.attach(m.kernel); err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (m *Manager) Probe(ctx context.Context, timeout time.Duration) ([]Claim, er
 	}
 }
 
-// probeOnce probes for initialProbeFor and returns the claims.
+// probeOnce probes the network for the duration initialProbeFor, and returns the addresses that other hosts answer for.
 func (m *Manager) probeOnce(ctx context.Context, asked []*address) ([]Claim, error) {
 	tick := time.NewTicker(initialProbeEvery)
 	defer tick.Stop()

@@ -12,13 +12,12 @@ import (
 	"ha/internal/platform"
 )
 
-// Connections are reset before their address is removed. Afterwards no packet from the
-// server could leave the host, and a client awaiting a reply would wait forever. The
-// kernel sends the resets.
+// The connections to a virtual IP must be reset before the address is removed. Once it is gone, the kernel
+// cannot send the resets, and a client that is waiting for a reply would wait forever.
 
 const (
-	// resetTimeout is enough for over 10,000 connections; after it the address is removed
-	// regardless. It is less than removeEarly.
+	// resetTimeout limits the time spent on resetting connections, after which the virtual IP is removed
+	// anyway. It is enough for over 10,000 connections, and must be less than removeEarly.
 	resetTimeout = 180 * time.Millisecond
 	// resetBatch is the number of connections reset per system call.
 	resetBatch = 128
@@ -47,7 +46,7 @@ func EndServer(addr netip.Addr, port uint16) (n int, err error) {
 }
 
 func destroySockets(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
-	// Each reset wakes the connection's owner, and thousands of those would starve this thread.
+	// Each reset wakes the thread that owns the connection. Thousands of them would starve this thread of CPU.
 	defer platform.RaisePriority()()
 	fd, err := openDiag()
 	if err != nil {
@@ -124,7 +123,7 @@ func listConnections(fd int, family byte, states uint32, which func(at netip.Add
 			switch {
 			case m.Header.Type == unix.NLMSG_DONE:
 				return ids, nil
-			case m.Header.Type == unix.NLMSG_ERROR: // from this dump, or from resetting an already closed connection
+			case m.Header.Type == unix.NLMSG_ERROR: // the error is about this listing, or about an earlier reset of a connection that was already closed
 				if len(m.Data) >= 8+4 && binary.NativeEndian.Uint16(m.Data[8:]) == sockDiagByFamily {
 					return ids, syscall.Errno(-int32(binary.NativeEndian.Uint32(m.Data)))
 				}
@@ -135,7 +134,7 @@ func listConnections(fd int, family byte, states uint32, which func(at netip.Add
 	}
 }
 
-// source is the local end of a connection.
+// source returns the local address and port of the connection in an inet_diag message.
 func source(msg []byte) netip.AddrPort {
 	return netip.AddrPortFrom(addressIn(msg[0], msg[diagSource:]), binary.BigEndian.Uint16(msg[diagID:]))
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket sends frames on one link and receives those that claim one address. The
-// kernel filters out the rest, so that other traffic does not wake an idle agent.
+// socket sends frames on one interface, and receives the frames in which other hosts claim one virtual IP.
+// The kernel filters out all other frames, so that they do not wake an idle agent.
 type socket struct{ fd int }
 
 func (s *socket) close() { _ = unix.Close(s.fd) }
@@ -26,10 +26,10 @@ func (s *socket) send(frame []byte) error {
 func (s *socket) claimants(addr netip.Addr) []net.HardwareAddr {
 	var out []net.HardwareAddr
 	var frame [128]byte
-	for range 64 { // a flood must not keep the caller here
+	for range 64 { // read a limited number of frames, so that a flood cannot block the caller
 		n, err := unix.Read(s.fd, frame[:])
 		if err != nil {
-			break // nothing there, or the link is down
+			break // no more frames are waiting, or the interface is down
 		}
 		if mac, ok := claimant(frame[:n], addr); ok {
 			out = append(out, append(net.HardwareAddr(nil), mac...))

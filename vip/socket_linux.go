@@ -9,7 +9,7 @@ import (
 )
 
 func openSocket(index int, addr netip.Addr) (*socket, error) {
-	// Protocol 0 receives nothing until the bind, so no frame bypasses the filter.
+	// With protocol 0 the socket receives nothing until it is bound, so no frame arrives before the filter is set.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("open packet socket", err)
@@ -51,7 +51,7 @@ func claims(addr netip.Addr) []unix.SockFilter {
 		want(loadWord, at+uint32(i), binary.BigEndian.Uint32(words[i:]))
 	}
 	n := len(program)
-	for i := 1; i < n; i += 2 { // unequal: jump to the last instruction
+	for i := 1; i < n; i += 2 { // make each failed comparison jump to the last instruction, which drops the frame
 		program[i].Jf = uint8(n - i)
 	}
 	return append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 128}, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K})

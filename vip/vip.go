@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	// dropWait is how long [Manager.Drop] waits for the removal. That usually takes
-	// 0.1 ms, and a busy kernel must not delay a fence.
+	// dropWait is how long [Manager.Drop] waits for a virtual IP to be removed, which usually takes 0.1 ms.
+	// The wait is short so that a busy kernel cannot delay fencing the server.
 	dropWait = 5 * time.Millisecond
-	// minLifetime is the kernel's minimum address lifetime, and its unit.
+	// minLifetime is the shortest lifetime that the kernel accepts for an address. Lifetimes are multiples of it.
 	minLifetime = time.Second
-	// yieldTimeout is how long [Manager.Yield] waits for a successor.
+	// yieldTimeout is how long [Manager.Yield] keeps a virtual IP while waiting for another member to announce it.
 	yieldTimeout = time.Second
 )
 
 // Config configures a [Manager].
 type Config struct {
 	Addresses []Address
-	// Member reports whether a link-layer address belongs to a cluster member; nil
-	// means never. Only a member may still answer for an address that has not expired.
+	// Member reports whether a MAC address belongs to a cluster member. If Member is nil, none does. Another
+	// host that answers for a virtual IP counts as a conflict unless it is a member.
 	Member func(mac net.HardwareAddr) bool
-	// First, if set, reports that no other member can have held the addresses. A host that
-	// answers for one then keeps it. Otherwise the addresses are taken at once.
+	// First, if set, reports whether no other member can have held the virtual IPs yet. In that case the network
+	// is probed first, and an address that another host uses is not added. Otherwise addresses are added at once.
 	First func() bool
 	// Changed, if set, is called after an address is added or removed, and when a
 	// conflict begins or ends. It must not block.
 	Changed func(Status)
-	// Boottime is the clock that leases are measured by; nil: CLOCK_BOOTTIME.
+	// Boottime is the clock by which leases are measured. If it is nil, CLOCK_BOOTTIME is used.
 	Boottime func() time.Duration
-	Log      *slog.Logger // nil: nothing is logged
+	Log      *slog.Logger // if nil, nothing is logged
 
 	defend time.Duration // overrides defendEvery in tests
 }
@@ -49,49 +49,49 @@ type Config struct {
 type Status struct {
 	Addr      netip.Addr
 	Role      Role
-	Interface string // the link used
+	Interface string // the name of the network interface
 	Held      bool   // the address is on this host
 	// Code and Problem describe the current problem, if any.
 	Code, Problem string
 }
 
-// want is the desired state of a role's addresses.
+// want is what this host should do with the virtual IPs of a role: hold them, yield them or drop them.
 type want int
 
 const (
-	unknown want = iota // leave what an earlier run of the agent put there
+	unknown want = iota // no decision yet: leave any address that an earlier run of the agent added
 	hold
-	yield // drop as soon as another member announces the address
+	yield // keep the address only until another member announces it
 	drop
 )
 
-// order is the latest instruction for a role's addresses.
+// order records the latest call of Hold, Yield or Drop for a role.
 type order struct {
 	want  want
 	until time.Duration // end of the lease, on the boottime clock
-	fresh bool          // a lease came since the last pass
+	fresh bool          // Hold was called since Run last applied the orders
 }
 
-// Manager holds the addresses of one host. Hold, Drop and Status may be called from
+// Manager manages the virtual IPs of one host. Hold, Drop and Status may be called from
 // any goroutine; all other work happens in [Manager.Run].
 type Manager struct {
 	cfg       Config
 	log       *slog.Logger
 	kernel    *kernel
-	addresses []*address // touched by Open and Run only
+	addresses []*address // accessed only by Open and Run, so it needs no lock
 	wake      chan struct{}
 
 	mu       sync.Mutex
 	orders   map[Role]order
-	waiters  []chan struct{} // closed after the next pass has applied the orders
+	waiters  []chan struct{} // channels on which Drop waits; Run closes them after it has applied the orders
 	statuses []Status
 	macs     []net.HardwareAddr // distinct MACs of the links; never modified in place
 
 	connected map[netip.Addr]connected
 }
 
-// Open finds the interfaces and opens their sockets, without changing anything. It
-// detects early whatever would prevent holding the addresses, and returns a [coded.Error].
+// Open finds the network interfaces and opens their sockets, without changing any address. If it finds a
+// problem that would keep this host from holding a virtual IP, it returns a [coded.Error].
 func Open(cfg Config) (*Manager, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -133,8 +133,8 @@ func (m *Manager) open() error {
 			case isManaged(e, c.Addr):
 				a.on = e.LinkIndex == a.link.index
 			default:
-				return problem(coded.CodeVIPInUse, "choose another address, or remove this one (`ip address del`): ha adds it on the right host",
-					"%s is on this host already and is not managed by ha: it would remain when this host must not serve", c.Addr)
+				return problem(coded.CodeVIPInUse, "choose another address, or remove the existing address with `ip address del`: ha adds the virtual IP to the right host itself",
+					"%s is on this host already and is not managed by ha, so it would stay here after a failover", c.Addr)
 			}
 		}
 	}
@@ -157,8 +157,8 @@ func (m *Manager) MACs() []net.HardwareAddr {
 	return append([]net.HardwareAddr(nil), m.macs...)
 }
 
-// Hold gives this host the role until a time on the boottime clock. The time is absolute
-// because the process may be paused during the call. Hold returns at once; the addresses
+// Hold makes this host hold the virtual IPs of a role until a time on the boottime clock. The time is
+// absolute because the process may be paused during the call. Hold returns at once; the addresses
 // are added or renewed a moment later.
 func (m *Manager) Hold(role Role, until time.Duration) {
 	m.mu.Lock()
@@ -167,8 +167,8 @@ func (m *Manager) Hold(role Role, until time.Duration) {
 	m.wakeUp()
 }
 
-// Drop takes the role from this host. It waits at most a few milliseconds for the removal:
-// the caller has more urgent work, and the addresses expire anyway.
+// Drop removes the virtual IPs of a role from this host. It waits at most a few milliseconds for the
+// removal, because the caller has more urgent work and the addresses expire anyway.
 func (m *Manager) Drop(role Role) {
 	done := make(chan struct{})
 	m.mu.Lock()
@@ -184,10 +184,9 @@ func (m *Manager) Drop(role Role) {
 	}
 }
 
-// Yield gives up the role when another member may be about to take it. The addresses stay,
-// unannounced, until that member announces them, for at most a second and never past the
-// lease. Clients are refused meanwhile; without the address their SYN would be lost and
-// resent only after a second. Yield returns at once.
+// Yield gives up the virtual IPs of a role when another member may be about to take them. They stay on this
+// host until that member announces them, for at most a second and never past the lease. Connecting clients
+// are then refused at once, instead of waiting a second to resend a lost SYN. Yield does not block.
 func (m *Manager) Yield(role Role) {
 	m.mu.Lock()
 	if o := m.orders[role]; o.want == hold {
@@ -231,7 +230,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// applyOrders applies the latest orders. It runs before the slower steps of a pass.
+// applyOrders adds, renews or removes virtual IPs according to the latest calls of Hold, Yield and Drop.
 func (m *Manager) applyOrders() {
 	m.mu.Lock()
 	orders := make(map[Role]order)
@@ -259,7 +258,7 @@ func (m *Manager) applyOrders() {
 		case a.order.want == hold && a.order.fresh && !a.refused:
 			m.addOrRenew(a)
 		case m.expiring(a) && a.order.want == hold && a.order.until-m.cfg.Boottime() >= minLifetime && !a.refused:
-			m.addOrRenew(a) // the fraction lost by rounding down now allows another whole second
+			m.addOrRenew(a) // the lifetime was rounded down, and the lease now has room for another whole second
 		case m.expiring(a) && a.order.want != unknown:
 			m.release(a)
 		}

@@ -10,8 +10,8 @@ import (
 	"io"
 )
 
-// blockName names the entries of a stream that carries a program's output instead of files.
-// The length of the output is not known in advance, so it is sent in blocks.
+// blockName is the name of each tar entry in a stream that carries a program's output instead of files.
+// Tar needs an entry's size in advance, so the output is sent in blocks.
 const blockName = "block"
 
 // Digest counts and hashes the bytes written to it. The zero value is ready to use.
@@ -40,7 +40,7 @@ func (d *Digest) Sum() Sum {
 	return Sum{d.bytes, hex.EncodeToString(d.sum.Sum(nil))}
 }
 
-// Block sends a part of a program's output.
+// Block sends the next part of a backup program's output as one entry of the stream.
 func (s *Sender) Block(p []byte) error {
 	err := s.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: blockName, Size: int64(len(p)), Mode: 0o600})
 	if err == nil {
@@ -49,8 +49,8 @@ func (s *Sender) Block(p []byte) error {
 	return err
 }
 
-// ReceiveBlocks writes the blocks of a stream to out and returns their Sum and the end note.
-// note and progress are as for Receive. After ErrTruncated the output must be discarded.
+// ReceiveBlocks reads a stream written with Block, and writes the program's output to out. It returns the output's
+// checksum and the stream's final message. The callbacks are as for Receive. After ErrTruncated, discard the output.
 func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error, progress func(n int64)) (Sum, []byte, error) {
 	var got Digest
 	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fill moves the data in from, a directory below WorkDir(x), into an empty or missing data
-// directory. It never replaces data, because an agent may have created some meanwhile.
+// Fill installs the data in the directory from, which must be below a WorkDir path, as the data directory.
+// It fails unless the data directory is empty or missing, because an agent may have initialized it meanwhile.
 func (p Place) Fill(from string) error {
 	if !p.IsMountPoint() {
-		if err := unix.Rename(from, p.RealPath()); err != nil { // os.Rename replaces no directory
+		if err := unix.Rename(from, p.RealPath()); err != nil { // unlike os.Rename, this can replace an empty directory
 			return err
 		}
 		return p.syncParent()
@@ -32,14 +32,15 @@ func (p Place) Fill(from string) error {
 	return p.mover().exchange(move{In: name})
 }
 
-// UndoFill undoes an interrupted Fill. It fails on an interrupted swap, which the agent must finish.
+// UndoFill rolls back an interrupted Fill. It fails if a Swap was interrupted instead, because only the
+// agent may finish a Swap.
 func (p Place) UndoFill() error {
 	m, found, err := p.mover().readJournal()
 	if err != nil || !found {
 		return err
 	}
 	if !m.fills() {
-		return fmt.Errorf("%w: an agent was interrupted while replacing them: start the agent to finish", ErrNotReplaceable)
+		return fmt.Errorf("%w: an agent was interrupted while replacing the data files: start the agent to finish the replacement", ErrNotReplaceable)
 	}
 	if !m.Back {
 		m = m.back()
@@ -50,8 +51,8 @@ func (p Place) UndoFill() error {
 	return p.mover().finish(&m)
 }
 
-// Interrupted reports whether a swap or Fill is unfinished. The data directory may then appear
-// empty, and Recover must be called first.
+// Interrupted reports whether a Swap or Fill is unfinished. If so, the data directory may wrongly appear
+// empty, and Recover must be called before it is used.
 func (p Place) Interrupted() bool {
 	if _, found, err := p.mover().readJournal(); found || err != nil {
 		return true
@@ -82,7 +83,7 @@ func (p Place) MoveAwayCommand() string {
 	if !p.IsMountPoint() {
 		return fmt.Sprintf("mv %s %s", dir, free(dir+".before"))
 	}
-	// mv fails on a pattern without matches.
+	// Use only patterns that match a file, because mv fails on a pattern without matches.
 	names, _ := p.Contents()
 	var from []string
 	for _, name := range names {

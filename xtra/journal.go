@@ -15,17 +15,17 @@ import (
 	"ha/internal/fsutil"
 )
 
-// journalFile exists in the hidden directory while entries are being moved. Its later states are
-// written in advance to files with a suffix, because a rename works even on a full disk.
+// journalFile, in the .ha directory, records the progress while the data files are being moved. Its later
+// versions are written in advance and then renamed into place, because a rename works even on a full disk.
 const journalFile = "moving"
 
-// move is the content of the journal. Out and In are names below the hidden directory.
+// move describes a replacement of the data files, as stored in the journal. Out and In are subdirectories of .ha.
 type move struct {
-	Out string `json:"out,omitempty"` // destination of the current data; "" if there are none
-	In  string `json:"in,omitempty"`  // source of the new data; "" if there are none
-	// Emptied means that Out is complete, so everything in the data directory came from In.
+	Out string `json:"out,omitempty"` // where the current data are moved to; "" if the data directory is empty
+	In  string `json:"in,omitempty"`  // where the new data are moved from; "" if there are no new data
+	// Emptied means that all old data have been moved to Out, so any data now in the data directory came from In.
 	Emptied bool `json:"emptied,omitempty"`
-	// Back marks a rollback, which is never rolled back itself.
+	// Back means that this move undoes a failed move. Such a move is never undone itself.
 	Back bool `json:"back,omitempty"`
 }
 
@@ -34,7 +34,7 @@ func (m move) back() move {
 	return move{Out: m.In, In: m.Out, Emptied: !m.Emptied && m.Out != "", Back: true}
 }
 
-// suffix identifies the file to which m is written in advance.
+// suffix returns the file name suffix under which this state of the journal is written in advance.
 func (m move) suffix() string {
 	var s string
 	if m.Back {
@@ -78,7 +78,7 @@ func (mv mover) begin(m move) error {
 	return nil
 }
 
-// record sets the journal to m.
+// record durably replaces the contents of the journal file with m.
 func (mv mover) record(m move) error {
 	from := journalFile + m.suffix()
 	if found, err := exists(mv.place.hidden(from)); from == journalFile || !found || err != nil {
@@ -108,7 +108,7 @@ func (mv mover) write(name string, m move) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// end removes the files written in advance, then the journal and the marker.
+// end cleans up after a move: it removes the prepared journal versions, the journal, and the marker file.
 func (mv mover) end() error {
 	names, err := namesIn(mv.place.hidden(""))
 	if err != nil {
@@ -133,19 +133,19 @@ func (mv mover) end() error {
 		if err := mv.place.step("unmark"); err != nil {
 			return err
 		}
-		_ = os.Remove(mv.markerFile()) // a leftover marker is ignored while the disk is mounted
+		_ = os.Remove(mv.markerFile()) // a failure is harmless, because a leftover marker file is ignored while the disk is mounted
 	}
 	return nil
 }
 
-// markerFile exists next to the data directory (or its link) while there is a journal, and names
-// the journal's directory. Without it, an unmounted disk would look like a new, empty node.
+// markerFile returns the path of a file that exists next to the data directory while data files are being
+// moved. Without that file, a node whose data disk is not mounted would look like a new, empty node.
 func (mv mover) markerFile() string {
 	dir, name := filepath.Split(filepath.Clean(mv.place.DataDir))
 	return filepath.Join(dir, "."+name+".ha-moving")
 }
 
-// writeMarker creates the marker file if it can.
+// writeMarker writes the real path of the data directory to the marker file. Errors are ignored.
 func (mv mover) writeMarker() {
 	f, err := os.OpenFile(mv.markerFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -159,8 +159,8 @@ func (mv mover) writeMarker() {
 	_ = fsutil.SyncDir(filepath.Dir(mv.markerFile()))
 }
 
-// readJournal returns the unfinished move, if any. It works even if the data directory is no
-// longer a mount point: the disk may now be mounted elsewhere and reached through a link.
+// readJournal returns the unfinished move of the data files, if any. It works even if the data directory
+// is no longer a mount point, because the disk is now mounted elsewhere and reached through a symbolic link.
 func (mv mover) readJournal() (m move, found bool, err error) {
 	text, err := os.ReadFile(mv.place.hidden(journalFile))
 	if absent(err) {
@@ -175,34 +175,36 @@ func (mv mover) readJournal() (m move, found bool, err error) {
 	return m, true, nil
 }
 
-// checkMarker returns ErrDiskMissing if the marker points to a journal outside the current data directory.
+// checkMarker returns ErrDiskMissing if the marker file shows that data files were being moved on a disk
+// that is no longer available as the data directory.
 func (mv mover) checkMarker() error {
 	text, err := os.ReadFile(mv.markerFile())
 	dir := strings.TrimSuffix(string(text), "\n")
 	if err != nil || dir == "" {
-		return nil //nolint:nilerr // no complete marker, so nothing was moved
+		return nil //nolint:nilerr // without a complete marker file, no move has begun
 	}
 	unless := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), unless)
+		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: point it back to the original directory%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), unless)
 	}
 	if isMount(dir) || mv.place.mounted && dir == mv.place.RealPath() {
 		return nil // the move never began, or has finished
 	}
-	return fmt.Errorf("%w: a move in %s was interrupted, and no disk is mounted there: mount it%s", ErrDiskMissing, dir, unless)
+	return fmt.Errorf("%w: moving the data files in %s was interrupted, and no disk is mounted there: mount the data disk%s", ErrDiskMissing, dir, unless)
 }
 
-// checkIdle fails during a move, when the hidden directory may hold the only copy of the data.
+// checkIdle returns an error while a move of the data files is unfinished, because some of the files may
+// then exist only in the .ha directory.
 func (mv mover) checkIdle() error {
 	_, found, err := mv.readJournal()
 	if found {
-		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrNotReplaceable, mv.place.hidden(""))
+		err = fmt.Errorf("%w now: an interrupted replacement left some data files in %s, and the agent must finish it first", ErrNotReplaceable, mv.place.hidden(""))
 	}
 	return err
 }
 
-// forget removes the journal when a server was started by hand on the data. The data must
-// then be complete: either nothing or everything was moved.
+// forget removes the journal of an unfinished move after an operator has started mysqld by hand. It fails
+// unless the data are complete, which means that either no file or every file was moved.
 func (mv mover) forget() error {
 	m, found, err := mv.readJournal()
 	if err != nil || !found {
@@ -218,7 +220,7 @@ func (mv mover) forget() error {
 	return mv.drop(waits)
 }
 
-// drop ends a move and removes its empty directory, which would be mistaken for old data.
+// drop abandons a move, and removes its empty subdirectory, which would otherwise be mistaken for old data.
 func (mv mover) drop(empty string) error {
 	if err := os.Remove(mv.place.hidden(empty)); err != nil && !absent(err) {
 		return err

@@ -15,16 +15,16 @@ import (
 	"ha/internal/platform"
 )
 
-// Hidden is the subdirectory that holds copies and old data when the data directory is a mount
+// Hidden is the subdirectory that holds new clones and old data if the data directory is a mount
 // point, so that they stay on the same disk. InnoDB does not scan directories whose names begin
 // with a dot, and MySQL does not treat them as schemas.
 const Hidden = ".ha"
 
-// maxLinks stops a loop of symbolic links.
+// maxLinks is the most symbolic links to follow, in case they form a loop.
 const maxLinks = 40
 
-// RealPath returns DataDir, following it if it is a symbolic link. The result need not exist: it is
-// missing between the two renames of a swap.
+// RealPath returns DataDir, or its target if it is a symbolic link. The path may not exist, because Swap
+// renames the old directory away before it renames the new directory into place.
 func (p Place) RealPath() string {
 	path := filepath.Clean(p.DataDir)
 	for range maxLinks {
@@ -49,8 +49,8 @@ func (p Place) RealPath() string {
 // and its siblings are on another disk.
 func (p Place) IsMountPoint() bool { return p.mounted || isMount(p.RealPath()) }
 
-// WorkDir returns a path on the same disk as the data but not part of them: DATA.old for ".old",
-// or DATA/.ha/old if the data directory is a mount point.
+// WorkDir returns the path of a working directory on the same disk as the data. For the suffix ".old" this
+// is DATADIR.old, or DATADIR/.ha/old if the data directory is a mount point.
 func (p Place) WorkDir(suffix string) string {
 	dir := p.RealPath()
 	if p.IsMountPoint() {
@@ -59,8 +59,8 @@ func (p Place) WorkDir(suffix string) string {
 	return dir + suffix
 }
 
-// MakeWorkParent returns the parent directory of the paths from WorkDir. On a mount point it creates
-// that directory with the owner of the data directory.
+// MakeWorkParent returns the directory that contains the WorkDir paths. If the data directory is a mount
+// point, this is its subdirectory .ha, which is created with the same owner if it is missing.
 func (p Place) MakeWorkParent() (string, error) {
 	dir := p.RealPath()
 	if !p.IsMountPoint() {
@@ -76,7 +76,7 @@ func (p Place) MakeWorkParent() (string, error) {
 	return hidden, fsutil.SyncDir(dir)
 }
 
-// mkdirLike creates dir with the owner of like, so that mysqld can write to it.
+// mkdirLike creates dir with the same owner as the directory like, so that mysqld can write to it.
 func mkdirLike(dir, like string) error {
 	info, err := os.Stat(like)
 	if err != nil {
@@ -113,7 +113,7 @@ func (p Place) Check() error {
 	for _, path := range mounts {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, dir+"/"), "/")
 		if p.IsMountPoint() && name != Hidden && isOperatorFile(dir, name) {
-			continue // an operator's directory is not moved
+			continue // an operator's own directory stays where it is, so a mount inside it does no harm
 		}
 		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s", ErrNotReplaceable, path, dir)
 	}
@@ -127,7 +127,7 @@ func (p Place) Check() error {
 func mountsBelow(dir string) ([]string, error) {
 	text, err := os.ReadFile(fsutil.MountInfo)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // unknown without /proc
+		return nil, nil // without /proc the mounts cannot be listed, so assume that there are none
 	}
 	real, err2 := filepath.EvalSymlinks(dir)
 	if err := errors.Join(err, err2); err != nil {
@@ -136,7 +136,7 @@ func mountsBelow(dir string) ([]string, error) {
 	var out []string
 	for _, m := range fsutil.ParseMounts(string(text)) {
 		name, below := strings.CutPrefix(m.Point, real+"/")
-		// mountinfo also lists mounts that a later mount hides.
+		// Check each path with isMount, because mountinfo also lists mounts that a later mount has hidden.
 		if path := filepath.Join(dir, name); below && isMount(path) && !slices.Contains(out, path) {
 			out = append(out, path)
 		}

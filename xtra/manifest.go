@@ -21,8 +21,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// A backup is a directory with the data files in BackupData and a manifest, which is written
-// last. While the backup is being created or removed, its name ends in Partial.
+// A backup is a directory that holds the data files in the subdirectory BackupData, and a manifest, which
+// is written last. While a backup is being created or removed, its name ends in ".partial".
 const (
 	ManifestFile = "manifest.json"
 	BackupData   = "data"
@@ -31,11 +31,11 @@ const (
 	PartialName = "backup-*" + Partial
 )
 
-// partialName matches unfinished and half-removed backups. Other names ending in Partial are not ours.
+// partialName matches the names of unfinished and half-removed backups. Other ".partial" names were not created by ha.
 var partialName = regexp.MustCompile(`^(backup-\d+|\d{8}T\d{6}Z-.+)\.partial$`)
 
-// Formats of a manifest. An encrypted backup has a format of its own, so that a release
-// that does not check its keys refuses it, and still reads the others.
+// These are the format versions of a manifest. Encrypted backups have their own version, so that an older
+// ha, which cannot check encryption keys, refuses them but still reads unencrypted backups.
 const (
 	withoutSum     = 1
 	manifestFormat = 2
@@ -46,23 +46,23 @@ const (
 type Manifest struct {
 	Format     int       `json:"format"`
 	Name       string    `json:"name"`
-	Cluster    string    `json:"cluster"` // id
-	Donor      string    `json:"donor"`   // name of the node
+	Cluster    string    `json:"cluster"` // the ID of the cluster
+	Donor      string    `json:"donor"`   // the name of the node that the backup was taken from
 	ServerUUID string    `json:"server_uuid"`
-	MySQL      string    `json:"mysql"` // version
+	MySQL      string    `json:"mysql"` // the MySQL version of the donor
 	HA         string    `json:"ha"`    // version of the donor's agent
 	Executed   gtid.Set  `json:"gtid_executed"`
 	Began      time.Time `json:"began"`
 	Copied     time.Time `json:"copied,omitzero"` // when the clone finished; missing in older manifests
 	Ended      time.Time `json:"ended"`
-	// Options are the mysqld options needed to start on the data.
+	// Options are the mysqld options that a server needs in order to start on this backup's data.
 	Options []string `json:"options"`
 	Bytes   int64    `json:"bytes"`
 	// Without lists the tables whose rows the backup omits.
 	Without []string `json:"without,omitempty"`
 	// Keys are the ids of the keyring keys that the data are encrypted with.
 	Keys []string `json:"keys,omitempty"`
-	// Sum is the SHA-256 of the manifest with an empty Sum.
+	// Sum is the SHA-256 of the manifest, computed with this field empty.
 	Sum string `json:"manifest_sha256"`
 	Tree
 }
@@ -136,7 +136,8 @@ func paths(files []File) []string {
 	return out
 }
 
-// SameTree returns ErrDiffers for the first difference between is and want.
+// SameTree compares the actual files (is) with the expected files (want), and returns ErrDiffers for the
+// first difference.
 func SameTree(is, want Tree) error {
 	have := make(map[string]File, len(is.Files))
 	for _, f := range is.Files {
@@ -190,8 +191,8 @@ func VerifyBackup(ctx context.Context, dir string, progress func(n int64)) (Mani
 	return m, SameTree(is, m.Tree)
 }
 
-// CopyBackup copies the data of a backup into dir, which exists and is empty, and
-// compares them with its manifest on the way. Nothing is synced: see Sync.
+// CopyBackup copies the data files of a backup into the existing empty directory dir, and checks them
+// against the manifest. It does not sync the files; call Sync for that.
 func CopyBackup(ctx context.Context, backup, dir string, progress func(n int64)) (Manifest, error) {
 	m, err := ReadManifest(backup)
 	if err != nil {

@@ -15,15 +15,14 @@ import (
 	"ha/internal/platform"
 )
 
-// A mover replaces the data in a mount point, which cannot be renamed. It moves the entries one
-// by one and keeps a journal, so that Recover can finish or roll back the move. The files that
-// hold the GTID set and that a server needs to start leave first and arrive last, so no server
-// can start on partial data.
+// A mover replaces the contents of a data directory that is a mount point and so cannot be renamed. It
+// moves the files one by one and keeps a journal, so that Recover can finish or roll back the move. The
+// system tablespaces are moved out first and moved in last, so that mysqld cannot start on partial data.
 type mover struct{ place Place }
 
 func (p Place) mover() mover { return mover{p} }
 
-// exchange moves the current data to m.Out and the data in m.In into their place.
+// exchange moves the current data into the directory m.Out, and then the data in m.In into the data directory.
 func (mv mover) exchange(m move) error {
 	if err := mv.begin(m); err != nil {
 		return err
@@ -31,15 +30,15 @@ func (mv mover) exchange(m move) error {
 	return mv.finish(&m)
 }
 
-// resume finishes m, or rolls it back if that fails, as it can on a full disk. It returns the
-// name of the directory whose data were moved in, or "" if there is none.
+// resume finishes an interrupted move, or rolls it back if finishing fails, for example on a full disk. It
+// returns the name of the directory whose data are now in the data directory, or "" if nothing was moved in.
 func (mv mover) resume(m move) (in string, err error) {
 	if begun, err := mv.begun(m); err != nil {
 		return "", err
 	} else if !begun {
 		return "", mv.drop(m.Out)
 	}
-	if err := os.RemoveAll(mv.place.clone()); err != nil { // garbage, and it may be big
+	if err := os.RemoveAll(mv.place.clone()); err != nil { // free space first: an unfinished clone is useless and may be large
 		return "", err
 	}
 	forward := mv.finish(&m)
@@ -59,8 +58,8 @@ func (mv mover) resume(m move) (in string, err error) {
 	return m.In, nil
 }
 
-// begun reports whether m must be finished. A swap that has moved nothing is abandoned, like a swap
-// by rename. Filling an empty directory always counts, or a new server would be initialized there.
+// begun reports whether an interrupted move must be finished. A swap that has not moved any file can be
+// abandoned. A move into an empty data directory must be finished, or a new server would be initialized there.
 func (mv mover) begun(m move) (bool, error) {
 	if m.Emptied || m.Back || m.Out == "" {
 		return true, nil
@@ -101,8 +100,8 @@ func (mv mover) finish(m *move) error {
 	return mv.end()
 }
 
-// moveOut moves the data to out. If a name already exists there, that entry was moved earlier,
-// and the newer one in the data directory is put aside.
+// moveOut moves the data files into the directory out. If out already has a file of the same name, that file
+// is the original from an earlier attempt, and the newer file in the data directory is moved out of the way.
 func (mv mover) moveOut(out string) error {
 	if err := mv.place.step("out"); err != nil {
 		return err
@@ -131,13 +130,13 @@ func (mv mover) moveIn(m *move) error {
 	if there, err := mv.place.Contents(); err != nil {
 		return err
 	} else if len(names) == 0 && len(there) == 0 && !m.Back {
-		return fmt.Errorf("%w: nothing is in %s any more", ErrNoCopy, mv.place.hidden(m.In))
+		return fmt.Errorf("%w: the directory %s, which held the new data, is empty", ErrNoCopy, mv.place.hidden(m.In))
 	}
 	names = systemFirst(names)
 	slices.Reverse(names)
 	err = mv.moveAll(names, mv.place.hidden(m.In), mv.place.RealPath(), func(name string) (bool, error) {
 		taken := filepath.Join(mv.place.RealPath(), name)
-		if m.Out != "" && isOperatorFile(mv.place.RealPath(), name) { // keepOperatorFiles moves it back later
+		if m.Out != "" && isOperatorFile(mv.place.RealPath(), name) { // move the operator's file to the old data; keepOperatorFiles brings it back later
 			if err := renameNew(taken, filepath.Join(mv.place.hidden(m.Out), name)); !errors.Is(err, unix.EEXIST) && !absent(err) {
 				return true, err
 			}
@@ -156,8 +155,8 @@ func (mv mover) moveIn(m *move) error {
 	return nil
 }
 
-// moveAll durably moves entries between directories. On a name conflict, clear removes one of
-// the two entries and reports whether the move must be retried.
+// moveAll durably moves the named entries from one directory to another. If a name exists in both, it calls
+// clear, which moves one of the two away and reports whether the rename must be retried.
 func (mv mover) moveAll(names []string, from, to string, clear func(name string) (bool, error)) error {
 	for _, name := range names {
 		if err := mv.place.step("move " + name); err != nil {
@@ -184,7 +183,7 @@ func (mv mover) moveAll(names []string, from, to string, clear func(name string)
 	return errors.Join(err, fsutil.SyncDir(from))
 }
 
-// clearPath puts aside any file that has the name of the hidden directory or of its subdirectory name.
+// clearPath makes sure that .ha and .ha/name can be directories, by moving away any file with such a name.
 func (p Place) clearPath(name string) error {
 	for _, path := range []string{p.hidden(""), p.hidden(name)} {
 		info, err := os.Lstat(path)
@@ -201,8 +200,8 @@ func (p Place) clearPath(name string) error {
 	return nil
 }
 
-// putAside moves an unknown entry that is in the way to where an operator can find it and mysqld
-// cannot: the entry may belong to other data.
+// putAside moves an unexpected file out of the way, to a directory where an operator can find it. mysqld
+// must not see the file, because it may belong to a different data set.
 func (p Place) putAside(path string) error {
 	dir := p.hidden("aside")
 	if path == p.hidden("") {
@@ -243,13 +242,14 @@ func namesIn(dir string) ([]string, error) {
 	return names, err
 }
 
-// systemFirst sorts the files that a server needs to start to the front.
+// systemFirst sorts file names so that the files without which mysqld cannot start come first.
 func systemFirst(names []string) []string {
 	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
 	return names
 }
 
-// rank orders entries for moving. The ha.* files, which identify the data, leave last and arrive first.
+// rank returns the sort key for moving a file. The ha.* files, which identify the data, are moved out last
+// and moved in first.
 func rank(name string) int {
 	if i := slices.Index(systemFiles, name); i >= 0 {
 		return i

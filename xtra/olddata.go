@@ -18,44 +18,45 @@ import (
 	"ha/internal/platform"
 )
 
-// maxKept limits the number of old data directories that are kept because they hold unique data.
+// maxKept is the most old data directories to keep because they may hold data that no other node has.
 const maxKept = 3
 
 // ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
 var ErrKept = errors.New("too many old data are kept")
 
-// Files in a data directory that record its origin and its state when it was replaced.
+// These files in a data directory record where its data came from, and their state when a clone replaced them.
 const (
 	leaseFile    = "ha.copy"
 	replacedFile = "ha.replaced"
 	comparedFile = "ha.compared"
 )
 
-// UnverifiedFile marks data that may differ from the primary's despite equal GTIDs. It holds the reason.
+// UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
+// sets are equal. The file contains the reason.
 const UnverifiedFile = "ha.unverified"
 
-// Replaced describes the data that a copy replaced.
+// Replaced describes a node's old data, which a clone has replaced.
 type Replaced struct {
 	// Position is the GTID set of the old data. Known is false if it could not be read.
 	Position string `json:"position"`
 	Known    bool   `json:"known"`
-	// Floor is the GTID set that the copy must hold.
+	// Floor is the GTID set that the new clone must contain.
 	Floor string `json:"floor,omitempty"`
-	// Keep retains the old data until the next copy, whatever they hold.
+	// Keep means that the old data are kept until the next clone, even if they hold nothing unique.
 	Keep bool `json:"keep,omitempty"`
-	// Unlogged means that nodes with equal GTID sets had different tables at the time.
+	// Unlogged means that, when the data were replaced, nodes with equal GTID sets had different tables.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 
 // replacedNote is the content of replacedFile.
 type replacedNote struct {
 	Replaced
-	// Copied are the tables that the copy had when it replaced the data.
+	// Copied lists the tables that the clone contained when it replaced the old data.
 	Copied []string `json:"copied,omitempty"`
 }
 
-// Clean removes leftover copies, verified or not. It leaves the data, Old and kept directories.
-// It must not be called while a copy is being made.
+// Clean removes leftover clones, whether verified or not. It does not touch the current, old or kept data
+// directories. It must not be called while a clone is running.
 func (p Place) Clean() error {
 	if err := p.mover().checkIdle(); err != nil {
 		return err
@@ -66,8 +67,8 @@ func (p Place) Clean() error {
 // systemFiles are required to start a server: the system tablespaces, and MariaDB's mysql schema.
 var systemFiles = []string{"ibdata1", "mysql.ibd", "mysql"}
 
-// Empty removes the data to free space for a copy. The system files go first, so that a server
-// cannot start on the remains of an interrupted call and claim to have all its transactions.
+// Empty deletes the data to free space for a clone. It deletes the system tablespaces first, so that after
+// an interruption mysqld cannot start on the remaining files and claim to have all its transactions.
 func (p Place) Empty() error {
 	if err := p.MayEmpty(); err != nil {
 		return err
@@ -98,22 +99,23 @@ func (p Place) Empty() error {
 	return nil
 }
 
-// MayEmpty returns the reason why Empty would refuse. Empty never removes an operator's files,
-// and mysqld cannot initialize a directory that contains them.
+// MayEmpty returns the error with which Empty would refuse to delete the data, or nil. Empty refuses if the
+// directory has an operator's own files, because it must not delete them and mysqld cannot initialize next to them.
 func (p Place) MayEmpty() error {
 	if err := cmp.Or(p.Check(), p.mover().checkIdle()); err != nil {
 		return err
 	}
 	theirs, err := p.OperatorFiles()
 	if err == nil && len(theirs) > 0 {
-		err = fmt.Errorf("%w in place: there are files among them that are not MySQL's (%s): move them out of %s first", ErrNotReplaceable, strings.Join(theirs, ", "), p.DataDir)
+		err = fmt.Errorf("%w in place: the data directory has files that are not MySQL's (%s): move them out of %s first", ErrNotReplaceable, strings.Join(theirs, ", "), p.DataDir)
 	}
 	return err
 }
 
-// Mark records the lease in the verified copy, and r in the data that the copy will replace.
+// Mark prepares for Swap. It writes the number of the clone's lease into the verified clone, and the
+// description r into the current data directory, which is about to be replaced.
 func (p Place) Mark(lease uint64, r Replaced) error {
-	if err := p.mover().checkIdle(); err != nil { // during a move, part of the data and their record are elsewhere
+	if err := p.mover().checkIdle(); err != nil { // during an unfinished move, some files of the data directory are in .ha
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
@@ -126,7 +128,7 @@ func (p Place) Mark(lease uint64, r Replaced) error {
 	return os.WriteFile(filepath.Join(p.DataDir, replacedFile), b, 0o600)
 }
 
-// Lease returns the lease under which the data were copied, or 0 if it is unknown.
+// Lease returns the lease number that Mark recorded when the current data were cloned, or 0 if it is unknown.
 func (p Place) Lease() uint64 {
 	b, err := os.ReadFile(filepath.Join(p.DataDir, leaseFile))
 	if err != nil {
@@ -136,7 +138,7 @@ func (p Place) Lease() uint64 {
 	return n
 }
 
-// Replaced describes Old. It returns false if Old does not exist.
+// Replaced describes the old data that the last Swap replaced. It returns false if they no longer exist.
 func (p Place) Replaced() (Replaced, bool) {
 	if found, err := exists(p.Old()); !found || err != nil {
 		return Replaced{}, false
@@ -152,26 +154,27 @@ func (p Place) replacedNote() (note replacedNote) {
 	return note
 }
 
-// Compared reports whether the copy that replaced Old has passed a data comparison.
+// Compared reports whether the current data have passed a data comparison since they replaced the old data.
 func (p Place) Compared() bool {
 	found, _ := exists(filepath.Join(p.Old(), comparedFile))
 	return found
 }
 
-// SetCompared records a passed comparison. The record is in Old, so it never applies to a later copy.
+// SetCompared records that the current data have passed a data comparison. The record is stored with the
+// old data, so that it cannot be mistaken for the result of a later clone.
 func (p Place) SetCompared() error {
 	return os.WriteFile(filepath.Join(p.Old(), comparedFile), nil, 0o600)
 }
 
-// OnlyOld returns the tables, as schema.table, that have files in Old but not in the current data.
-// A table that was dropped after the copy is not among them.
+// OnlyOld returns the tables, as schema.table, that have files in the old data directory but not in the
+// current one. Tables that were cloned and dropped later are not included.
 func (p Place) OnlyOld() []string {
 	have := append(tables(p.DataDir), p.replacedNote().Copied...)
 	return slices.DeleteFunc(tables(p.Old()), func(t string) bool { return slices.Contains(have, t) })
 }
 
-// tables derives table names from file names, dropping the "#..." of partitions and the
-// number of .sdi files.
+// tables lists the tables in a data directory, as schema.table, based on the names of their files. It strips
+// the "#..." suffix of partitions and the numeric suffix of .sdi files.
 func tables(dir string) []string {
 	var out []string
 	for _, ending := range []string{".ibd", ".sdi"} {
@@ -192,14 +195,14 @@ func tables(dir string) []string {
 	return slices.Compact(out)
 }
 
-// Sweep is Clean for use while mysqld runs: it frees a few megabytes at a time and calls pause
-// in between. If pause returns false, Sweep stops and done is false.
+// Sweep is like Clean, but does not stall a running mysqld: it frees a few megabytes at a time and calls
+// pause in between. If pause returns false, Sweep stops and done is false.
 func (p Place) Sweep(pause func() bool) (done bool, err error) {
 	if err := p.mover().forget(); err != nil {
 		return false, err
 	}
 	for _, dir := range []string{p.gone(), p.clone(), p.fresh()} {
-		if dir == p.fresh() { // a half removed directory must not look like a copy
+		if dir == p.fresh() { // rename the clone first, so that a half-removed directory is not mistaken for a verified clone
 			if err := os.Rename(dir, p.gone()); errors.Is(err, fs.ErrNotExist) {
 				continue
 			} else if err != nil {
@@ -214,7 +217,7 @@ func (p Place) Sweep(pause func() bool) (done bool, err error) {
 	return true, nil
 }
 
-// DropOld removes Old gradually, like Sweep. If it is stopped, a later Sweep removes the rest.
+// DropOld gradually removes the old data directory, like Sweep. If it is stopped, a later Sweep removes the rest.
 func (p Place) DropOld(pause func() bool) (done bool, err error) {
 	if err := p.discardOld(); err != nil {
 		return false, err
@@ -222,7 +225,8 @@ func (p Place) DropOld(pause func() bool) (done bool, err error) {
 	return p.Sweep(pause)
 }
 
-// discardOld renames Old to garbage, so that a half-removed directory is not mistaken for data.
+// discardOld renames the old data directory to DATADIR.gone before its removal, so that a half-removed
+// directory is not mistaken for valid data.
 func (p Place) discardOld() error {
 	if err := errors.Join(p.keepOperatorFiles(p.Old()), os.RemoveAll(p.gone())); err != nil {
 		return err
@@ -233,7 +237,8 @@ func (p Place) discardOld() error {
 	return p.syncParent()
 }
 
-// KeepOld renames Old for an operator to inspect and remove. It returns ErrKept at the limit.
+// KeepOld renames the old data directory to DATADIR.kept-N, for an operator to inspect and remove. It returns
+// ErrKept if too many such directories exist.
 func (p Place) KeepOld() error {
 	if err := p.mover().checkIdle(); err != nil {
 		return err
@@ -247,7 +252,7 @@ func (p Place) KeepOld() error {
 	return p.errKept()
 }
 
-// MayKeep returns ErrKept if KeepOld would.
+// MayKeep returns ErrKept if no further old data directory can be kept, so that KeepOld would fail.
 func (p Place) MayKeep() error {
 	for n := 1; n <= maxKept; n++ {
 		if found, err := exists(p.WorkDir(".kept-" + strconv.Itoa(n))); err != nil || !found {
@@ -258,10 +263,10 @@ func (p Place) MayKeep() error {
 }
 
 func (p Place) errKept() error {
-	return fmt.Errorf("%w: inspect %s and remove those that are not needed", ErrKept, p.WorkDir(".kept-*"))
+	return fmt.Errorf("%w: inspect %s and remove the directories that are not needed", ErrKept, p.WorkDir(".kept-*"))
 }
 
-// Undo replaces a bad copy with Old. mysqld must be stopped.
+// Undo reverses a Swap: it discards the current data and restores the old data. mysqld must be stopped.
 func (p Place) Undo() error {
 	if err := p.Clean(); err != nil {
 		return err
@@ -289,7 +294,7 @@ func (p Place) Undo() error {
 	return errors.Join(p.discardOld(), os.RemoveAll(p.gone()))
 }
 
-// undoByRenames is for file systems without RENAME_EXCHANGE. Recover finishes it after a crash.
+// undoByRenames implements Undo on file systems without RENAME_EXCHANGE. After a crash, Recover finishes the job.
 func (p Place) undoByRenames() error {
 	if err := os.Rename(p.RealPath(), p.gone()); err != nil {
 		return err
@@ -303,7 +308,7 @@ func (p Place) undoByRenames() error {
 	return p.removeGone()
 }
 
-// removeGone removes a discarded data directory, except for an operator's files.
+// removeGone deletes a discarded data directory, after moving an operator's own files back out of it.
 func (p Place) removeGone() error {
 	if err := p.keepOperatorFiles(p.gone()); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Operators keep files such as dumps and scripts in the data directory, which is usually also
-// the home of the mysql user. These files survive when the data are replaced. A file that
-// could be MySQL's is treated as MySQL's.
+// Operators keep their own files, such as SQL dumps and scripts, in the data directory, which is usually
+// also the home of the mysql user. These files are preserved when the data are replaced. If a file's name
+// matches one of MySQL's patterns, the file is replaced with the data.
 
 // serverFiles match the files that MySQL, MariaDB and backup tools create in a data directory.
 var serverFiles = []string{
@@ -31,17 +31,18 @@ func IgnoredByServer(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, ".") && !strings.HasPrefix(name, ".ha_") && name != ".rocksdb"
 }
 
-// tableFiles occur only in the directory of a schema.
+// tableFiles are the file name patterns that occur only in the directory of a schema.
 var tableFiles = []string{
 	"*.ibd", "*.frm", "*.sdi", "*.MYD", "*.MYI", "*.MAD", "*.MAI", "*.isl", "*.CSM", "*.ARZ", "*.ARM", "*.MRG", "*.TRG", "*.TRN", "*.par", "db.opt",
 }
 
-// optionFiles occur in directories set by options such as innodb_undo_directory.
+// optionFiles are the file name patterns found in directories that options such as innodb_undo_directory point to.
 var optionFiles = []string{
 	"ibdata[0-9]*", "ib_logfile[0-9]*", "ibtmp[0-9]*", "undo_[0-9][0-9][0-9]", "undo[0-9][0-9][0-9]", "*.ibu", "*.dblwr", "#ib*", "#innodb_*", "aria_log*",
 }
 
-// toolFiles identify the output of a backup tool, which is the operator's even though it has system tablespaces.
+// toolFiles identify a directory written by a backup tool. Such a directory belongs to the operator, even
+// though it contains system tablespaces.
 var toolFiles = []string{"xtrabackup_*", "mariadb_backup_*", "backup-my.cnf"}
 
 // systemSchemas exist on every server.
@@ -71,10 +72,10 @@ func isOperatorFile(dir, name string) bool {
 	return err == nil && !isServerDir(names)
 }
 
-// isServerDir reports whether a directory with these files belongs to MySQL. A schema is empty
-// or has table files. Logs count only if they are binary logs with an index.
+// isServerDir reports whether a subdirectory with these files belongs to MySQL. It does if it is empty, or
+// has table files, InnoDB files, or binary logs together with their index file.
 func isServerDir(names []string) bool {
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // the directory is a mount point
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // ignore lost+found, which exists if the directory is a mount point
 	has := func(patterns ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return name != "mysql.ibd" && matches(name, patterns) })
 	}
@@ -100,8 +101,8 @@ func (p Place) OperatorFiles() ([]string, error) {
 	return out, err
 }
 
-// keepOperatorFiles moves an operator's files from replaced data into the data directory. It is
-// called after a swap, and again before the replaced data are deleted.
+// keepOperatorFiles moves an operator's own files from a replaced data directory into the current one.
+// It is called after Swap, and again before the replaced directory is deleted.
 func (p Place) keepOperatorFiles(from string) error {
 	entries, err := os.ReadDir(from)
 	if absent(err) {

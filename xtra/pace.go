@@ -12,16 +12,16 @@ import (
 	"ha/internal/wait"
 )
 
-// Bulk writes and removals are paced, because commits wait for the same disk.
+// Large writes and deletions are throttled, because they would delay MySQL's commits on the same disk.
 const (
 	pushEvery = 50 * time.Millisecond
-	// pushShare limits scanning for files to a tenth of the time.
+	// pushShare makes the pause between scans for files to flush ten times as long as a scan takes.
 	pushShare = 10
-	// freeStep is the number of bytes freed at once. With the discard mount option, each step reaches the disk.
+	// freeStep is how many bytes of a file are deleted at a time. With the discard mount option, every step causes disk I/O.
 	freeStep = 16 << 20
-	// FreePause is the pause after each freeStep, which limits removal to 800 MB/s.
+	// FreePause is the pause after each 16 MiB that are deleted, which limits deletion to 800 MB/s.
 	FreePause = 20 * time.Millisecond
-	// writeAhead is how far writing may run ahead of the disk.
+	// writeAhead is how many bytes Paced lets the kernel buffer before it starts flushing them to the disk.
 	writeAhead = 4 << 20
 )
 
@@ -29,7 +29,7 @@ const (
 // and every commit's fsync on that disk would wait for all of them.
 type Paced struct {
 	File *os.File
-	// Bytes written, submitted to the disk, and confirmed by it.
+	// These count the bytes written to the file, submitted to the disk, and confirmed by the disk.
 	written, given, stored int64
 }
 
@@ -51,12 +51,12 @@ func (p *Paced) Write(b []byte) (int, error) {
 func WithWriteback(ctx context.Context, dir string, write func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go push(ctx, dir) // not awaited: the disk may hang
+	go push(ctx, dir) // do not wait for this goroutine, because the disk may hang
 	return write()
 }
 
-// push starts writeback of the files below dir until ctx is done. The kernel would buffer them
-// for 30 seconds, and a commit's fsync would then wait for gigabytes.
+// push repeatedly starts flushing the files below dir to the disk, until ctx is done. Otherwise the kernel
+// would buffer them for 30 seconds, and a commit's fsync would then have to wait for gigabytes.
 func push(ctx context.Context, dir string) {
 	for pause := pushEvery; ; {
 		if !wait.Sleep(ctx, pause) {
@@ -65,7 +65,7 @@ func push(ctx context.Context, dir string) {
 		began := time.Now()
 		_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 			if err != nil || !e.Type().IsRegular() {
-				return nil //nolint:nilerr // not there yet, or not any more: it is synced at the end
+				return nil //nolint:nilerr // skipping a file is harmless, because all files are synced at the end
 			}
 			if f, err := os.Open(name); err == nil {
 				platform.Writeback(f, 0, 0, false)

@@ -13,27 +13,27 @@ import (
 	"ha/internal/fsutil"
 )
 
-// Every bulk write leaves a reserve free on its file system, for mysqld and the Raft store.
-// CheckSpace refuses work whose size is known, a Meter guards a loop that writes, and Watch
-// guards work that another process does.
+// Large writes, such as clones and backups, must leave some disk space free for mysqld and the Raft store:
+// the reserve. CheckSpace checks a write of known size in advance, a Meter checks from within a write
+// loop, and Watch monitors the disk while another process writes.
 const (
 	reserveShare = 20 // 5% of the file system
 	reserveMax   = 2 << 30
-	// meterStep is the most that a Meter allows between two checks.
+	// meterStep is the most bytes that a Meter lets the caller write between two checks of the free space.
 	meterStep  = 1 << 20
 	watchEvery = 20 * time.Millisecond
-	// watchSamples covers one second, the time that a writer is given to stop.
+	// watchSamples is the number of free-space samples in one second, which is how long a writer may take to stop.
 	watchSamples = int(time.Second / watchEvery)
 )
 
-// ErrNoSpace means that a write would use the reserve. Errors that match it also match
-// ENOSPC, so code that handles a full disk handles them too.
+// ErrNoSpace means that a write would use the disk space reserved for mysqld and the Raft store. Such errors
+// also match ENOSPC, so code that handles a full disk handles them too.
 var ErrNoSpace = errors.New("not enough disk space")
 
 // Space describes a file system, in bytes.
 type Space struct {
 	Free    int64 // available to an unprivileged user
-	Reserve int64 // the part of Free that bulk writes must leave
+	Reserve int64 // how much of Free is reserved for mysqld and the Raft store
 
 	unknown bool // the file system reports no size, as some FUSE mounts do
 }
@@ -54,19 +54,19 @@ func SpaceOf(dir string) (Space, error) {
 	}, nil
 }
 
-// Fits reports whether need more bytes leave the reserve free.
+// Fits reports whether need bytes can be written without using the reserved disk space.
 func (s Space) Fits(need int64) bool { return s.unknown || s.Free-need >= s.Reserve }
 
 type roomError struct {
 	dir   string
 	space Space
-	need  int64 // 0 if it is not known
+	need  int64 // the bytes still to be written, or 0 if unknown
 }
 
 func (e *roomError) Error() string {
-	text := fmt.Sprintf("%v in %s: %s are free, and ha leaves %s for MySQL and the Raft store", ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
+	text := fmt.Sprintf("%v in %s: %s are free, and ha reserves %s for MySQL and the Raft store", ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
 	if e.need >= meterStep {
-		text += fmt.Sprintf("; %s more are to be written", megabytes(e.need))
+		text += fmt.Sprintf("; this operation needs to write %s", megabytes(e.need))
 	}
 	return text
 }
@@ -75,7 +75,7 @@ func (e *roomError) Unwrap() []error { return []error{ErrNoSpace, unix.ENOSPC} }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// CheckSpace returns ErrNoSpace unless need more bytes in dir leave the reserve free.
+// CheckSpace returns ErrNoSpace if writing need bytes to dir would use the reserved disk space.
 func CheckSpace(dir string, need int64) error {
 	_, err := checkRoom(dir, need)
 	return err
@@ -89,15 +89,15 @@ func checkRoom(dir string, need int64) (Space, error) {
 	return s, err
 }
 
-// Meter guards a loop that writes to Dir. It makes about one system call per megabyte, so it
-// can be used on the commit path. It is not safe for concurrent use.
+// Meter checks the free disk space for a loop that writes to Dir. It makes only about one system call per
+// megabyte, so it can be used while commits wait. It is not safe for concurrent use.
 type Meter struct {
 	Dir    string
 	credit int64 // bytes that may be written before the next check
 }
 
-// Take is called before n bytes are written. It returns ErrNoSpace if they would use the
-// reserve, and succeeds again as soon as there is room.
+// Take must be called before n bytes are written. It returns ErrNoSpace if they would use the
+// reserved disk space. Later calls succeed again once space has been freed.
 func (m *Meter) Take(n int) error {
 	if m.credit -= int64(n); m.credit > 0 {
 		return nil
@@ -125,7 +125,7 @@ func Watch(ctx context.Context, dir string, write func(context.Context) error) e
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go watch(ctx, dir, cancel) // not awaited: statfs blocks on a hung mount
+	go watch(ctx, dir, cancel) // do not wait for this goroutine, because statfs blocks on a hung mount
 	err := write(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrNoSpace) {
 		return cause
@@ -138,7 +138,7 @@ func watch(ctx context.Context, dir string, stop context.CancelCauseFunc) {
 	defer tick.Stop()
 	var free [watchSamples]int64 // ring of recent samples
 	for i := 0; ; i = (i + 1) % watchSamples {
-		if s, err := SpaceOf(dir); err == nil { // the writer reports a disk that fails
+		if s, err := SpaceOf(dir); err == nil { // errors are ignored, because the writer will report a failing disk itself
 			free[i] = s.Free
 			var used int64
 			for _, before := range free {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Space describes the file system on which copies of the data are made.
+// Space returns the free and reserved space of the file system on which a new clone would be stored.
 func (p Place) Space() (Space, error) { return SpaceOf(p.spaceDir()) }
 
-// CheckSpace returns ErrNoSpace unless need more bytes fit on the file system that holds the copies.
+// CheckSpace returns ErrNoSpace unless a clone of need bytes fits on the disk next to the current data.
 func (p Place) CheckSpace(need int64) error { return CheckSpace(p.spaceDir(), need) }
 
 func (p Place) spaceDir() string {
@@ -26,7 +26,7 @@ func (p Place) DataSize() int64 {
 	})
 }
 
-// OldSize returns the disk usage of Old and the kept directories.
+// OldSize returns the disk usage of all old data directories, including those kept for an operator.
 func (p Place) OldSize() int64 {
 	dirs, _ := filepath.Glob(p.WorkDir(".kept-*"))
 	var n int64
@@ -36,15 +36,16 @@ func (p Place) OldSize() int64 {
 	return n
 }
 
-// diskUsage adds up the allocated size of the files that counts accepts. It skips files that vanish.
+// diskUsage returns the disk space used by the files below dir for which counts returns true. It skips
+// files that are deleted meanwhile.
 func diskUsage(dir string, counts func(name string) bool) int64 {
 	var n int64
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() && e.Name() == Hidden && path != dir {
-			return fs.SkipDir // not part of the data
+			return fs.SkipDir // the .ha directory holds clones and old data, not the current data
 		}
 		if err != nil || !e.Type().IsRegular() || !counts(e.Name()) {
-			return nil //nolint:nilerr // it is gone, or not ours to read
+			return nil //nolint:nilerr // skip files that were deleted or cannot be read
 		}
 		if info, err := e.Info(); err == nil {
 			n += sys(info).Blocks * 512

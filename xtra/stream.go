@@ -19,24 +19,24 @@ import (
 	"ha/internal/platform"
 )
 
-// A stream is a zstd-compressed tar archive. Entries under .ha/ are notes, which report progress and
-// the result; the others are files, sorted by path. A stream without the "end" note is invalid.
+// A backup is sent as a zstd-compressed tar stream. Entries under .ha/ are JSON messages (notes) that report
+// progress and the result. The other entries are files, sorted by path. A stream must finish with the "end" note.
 const (
 	notes   = ".ha/"
 	endNote = "end"
-	maxNote = 64 << 20 // the sums of some 500,000 files
+	maxNote = 64 << 20 // large enough for the checksums of about 500,000 files
 	chunk   = 256 << 10
 )
 
 // Errors for use with errors.Is.
 var (
-	// ErrTruncated means that a stream has no end note.
+	// ErrTruncated means that a backup stream ended before its final message.
 	ErrTruncated = errors.New("stream ended too early")
 	// ErrDiffers means that a file does not match its recorded size or checksum.
 	ErrDiffers = errors.New("differs")
 )
 
-// File is one file of a copy.
+// File describes one file of a backup.
 type File struct {
 	Path   string `json:"path"` // relative, with slashes
 	Size   int64  `json:"size"` // bytes
@@ -58,14 +58,14 @@ func (t Tree) Total() int64 {
 	return n
 }
 
-// Sender writes a stream. Only one goroutine may use it at a time.
+// Sender writes a backup stream. Only one goroutine may use it at a time.
 type Sender struct {
 	tar  *tar.Writer
 	comp *zstd.Encoder
 	out  interface{ Flush() error }
 }
 
-// NewSender begins a stream. out is flushed after each note.
+// NewSender starts a backup stream on out, which is flushed after each call of Note.
 func NewSender(out interface {
 	io.Writer
 	Flush() error
@@ -77,7 +77,7 @@ func NewSender(out interface {
 	return &Sender{tar: tar.NewWriter(comp), comp: comp, out: out}, nil
 }
 
-// Note sends v as JSON and flushes the stream.
+// Note sends v as a JSON message of the given kind, and flushes the stream.
 func (s *Sender) Note(kind string, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -108,16 +108,17 @@ func (s *Sender) Files(ctx context.Context, dir string) (Tree, error) {
 	})
 }
 
-// End sends the end note, without which the receiver rejects the stream.
+// End sends v as the final message and closes the stream. The receiver rejects a stream without that message.
 func (s *Sender) End(v any) error {
 	err := s.Note(endNote, v)
 	return errors.Join(err, s.tar.Close(), s.comp.Close(), s.out.Flush())
 }
 
-// Abort frees what the sender holds. After End it does nothing.
+// Abort releases the sender's compressor without completing the stream. After End it does nothing.
 func (s *Sender) Abort() { _ = s.comp.Close() }
 
-// walk calls each for every entry below dir, sorted by path. For a file, each returns its checksum.
+// walk calls the function each for every entry below dir, in path order. For a file, that function must
+// return the file's checksum.
 func walk(dir string, each func(path string, info fs.FileInfo) (sum string, err error)) (Tree, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
@@ -175,9 +176,9 @@ func copySum(ctx context.Context, dst io.Writer, src io.Reader, progress func(n 
 	}
 }
 
-// Receive writes the files of a stream to the empty directory dir and returns their list and the
-// end note, or ErrTruncated. note receives every other note and can abort with an error. progress
-// receives the size of each write. Nothing is synced: see Sync.
+// Receive unpacks a backup stream into the empty directory dir. It returns the list of files and the stream's
+// final message, or ErrTruncated. note is called with every other message, and can abort by returning an
+// error. progress is called with the size of each write. The files are not synced; call Sync for that.
 func Receive(ctx context.Context, in io.Reader, dir string, note func(kind string, text []byte) error, progress func(n int64)) (Tree, []byte, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
@@ -204,7 +205,7 @@ func Receive(ctx context.Context, in io.Reader, dir string, note func(kind strin
 	return t, end, err
 }
 
-// receive reads a stream and returns its end note. It calls entry for files and directories.
+// receive reads a backup stream and returns its final message. It calls entry for each file and directory.
 func receive(in io.Reader, note func(kind string, text []byte) error, entry func(h *tar.Header, r io.Reader) error) ([]byte, error) {
 	comp, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 	if err != nil {

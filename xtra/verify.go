@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// mariadbAccounts identifies MariaDB, which has no mysql.ibd.
+// mariadbAccounts is a file that exists only in MariaDB's data directories, which have no mysql.ibd.
 const mariadbAccounts = "mysql/global_priv.MAD"
 
-// verify checks that a copy has its system tablespaces and that CLONE did not mark it as unfinished.
+// verify checks that a cloned data directory has its system tablespaces, and that CLONE did not mark it as unfinished.
 func verify(dir string) error {
 	system := "mysql.ibd"
 	if mariadb, err := exists(filepath.Join(dir, mariadbAccounts)); err != nil || mariadb {

@@ -37,30 +37,30 @@ import (
 var (
 	// ErrNotReplaceable means that the data directory cannot be replaced.
 	ErrNotReplaceable = errors.New("the data cannot be replaced")
-	// ErrIncomplete means that a copy lacks required files.
+	// ErrIncomplete means that a clone or backup lacks required files.
 	ErrIncomplete = errors.New("copy is not complete")
-	// ErrNoCopy means that there is no verified copy to swap in.
+	// ErrNoCopy means that there is no verified clone to replace the data with.
 	ErrNoCopy = errors.New("no verified copy")
 	// ErrDataGone means that a data directory that once existed is missing.
 	ErrDataGone = errors.New("data directory is gone")
-	// ErrDiskMissing means that the disk with an interrupted move is not mounted.
-	ErrDiskMissing = errors.New("the data are on a disk that is not here")
+	// ErrDiskMissing means that a replacement of the data files was interrupted, and their disk is not mounted now.
+	ErrDiskMissing = errors.New("the disk that holds the data is not available")
 )
 
 // Progress receives the number of bytes copied and an estimate of the total.
 type Progress func(bytes, total int64)
 
-// CloneFunc copies a server's data into dir, which does not exist but whose
-// parent does. It returns nil only if the copy is whole.
+// CloneFunc copies a server's data into the new directory dir, whose parent already exists. It returns
+// nil only if all data were copied.
 type CloneFunc func(ctx context.Context, dir string, progress Progress) error
 
-// Place is a data directory and the copies beside it. Only one goroutine may use
-// it at a time.
+// Place manages a data directory and the working directories that hold new clones and old data. Only one
+// goroutine may use it at a time.
 type Place struct {
 	DataDir string
 	// Step is a test hook, called with the name of the next step. An error simulates a crash there.
 	Step func(next string) error
-	// Aside, if set, receives the old and new path of an unknown file that was moved out of the way.
+	// OnMovedAside, if set, is called with the old and new path of an unexpected file that was moved out of the way.
 	OnMovedAside func(was, is string)
 
 	mounted bool // treat DataDir as a mount point
@@ -70,13 +70,13 @@ func (p Place) clone() string { return p.WorkDir(".clone") }
 func (p Place) fresh() string { return p.WorkDir(".new") }
 func (p Place) gone() string  { return p.WorkDir(".gone") }
 
-// Old is where Swap leaves the data that it replaced.
+// Old returns the directory in which Swap leaves the data that it has replaced.
 func (p Place) Old() string { return p.WorkDir(".old") }
 
-// Scratch returns a temporary directory that is removed with the unfinished copy.
+// Scratch returns a temporary directory for use during a clone. It is removed together with the unfinished clone.
 func (p Place) Scratch() string { return filepath.Join(p.clone(), "scratch") }
 
-// Unfinished returns the path of the copy while it is being made and verified.
+// Unfinished returns the directory that holds a clone while it is being written and verified.
 func (p Place) Unfinished() string { return filepath.Join(p.clone(), "data") }
 
 func (p Place) step(next string) error {
@@ -86,7 +86,7 @@ func (p Place) step(next string) error {
 	return p.Step(next)
 }
 
-// Prepare removes earlier copies and creates the directory for the next. It leaves the data and Old.
+// Prepare removes earlier clones and creates the directory for a new clone. It leaves the current and old data alone.
 func (p Place) Prepare() error {
 	if err := p.Check(); err != nil {
 		return err
@@ -97,11 +97,11 @@ func (p Place) Prepare() error {
 	if _, err := p.MakeWorkParent(); err != nil {
 		return err
 	}
-	return mkdirLike(p.clone(), p.RealPath()) // the parent may belong to another user than mysqld's
+	return mkdirLike(p.clone(), p.RealPath()) // copy the data directory's owner, because mysqld's user may not own the parent
 }
 
-// Take makes a copy with clone, verifies it and removes its server UUID. Swap then installs it.
-// Take returns ErrNoSpace if the disk reaches its reserve.
+// Take runs clone, verifies the cloned data and removes their server UUID, so that Swap can install them.
+// It returns ErrNoSpace if the clone would use the reserved disk space.
 func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) error {
 	dir := p.Unfinished()
 	if err := p.step("copy"); err != nil {
@@ -119,7 +119,7 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 	if err := verify(dir); err != nil {
 		return err
 	}
-	// With the donor's server_uuid, the copy would issue GTIDs that already exist.
+	// Remove auto.cnf: with the donor's server_uuid, this server would issue GTIDs that already exist.
 	if err := os.Remove(filepath.Join(dir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -135,7 +135,8 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 	return errors.Join(p.syncParent(), os.RemoveAll(p.clone()))
 }
 
-// Swap replaces the data with the verified copy and keeps them as Old. mysqld must be stopped.
+// Swap replaces the data with the verified clone, and keeps the replaced data in the directory Old. mysqld
+// must be stopped.
 func (p Place) Swap() error {
 	if err := cmp.Or(p.Check(), p.mover().checkIdle()); err != nil {
 		return err
@@ -146,7 +147,8 @@ func (p Place) Swap() error {
 	if err := p.step("discard"); err != nil {
 		return err
 	}
-	// Rename the previous Old before removing it, so that its remains are not mistaken for good data.
+	// Rename the old data of the previous Swap before removing them, so that a half-removed directory is not
+	// mistaken for valid data.
 	if err := errors.Join(p.keepOperatorFiles(p.Old()), os.RemoveAll(p.clone())); err != nil {
 		return err
 	}
@@ -168,7 +170,7 @@ func (p Place) Swap() error {
 	return os.RemoveAll(p.clone())
 }
 
-// install moves the data to Old and the verified copy to the data directory.
+// install moves the current data to the directory Old, and the verified clone to the data directory.
 func (p Place) install() error {
 	if p.IsMountPoint() {
 		return p.mover().exchange(move{Out: "old", In: "new"})
@@ -185,8 +187,8 @@ func (p Place) install() error {
 	return p.syncParent()
 }
 
-// Recover finishes an interrupted swap or removes an interrupted copy, and reports whether it
-// swapped the copy in. Call it before mysqld starts, and never while a copy is being made.
+// Recover finishes an interrupted Swap or removes an unfinished clone, and reports whether it installed a
+// clone as the data directory. Call it before mysqld starts, and never while a clone is running.
 func (p Place) Recover() (swapped bool, err error) {
 	if swapped, err = p.recover(); err != nil || p.IsMountPoint() {
 		return swapped, err
@@ -240,7 +242,7 @@ func (p Place) recover() (swapped bool, err error) {
 			return true, err
 		}
 	case !data && old && !fresh:
-		// undoByRenames was interrupted after moving the bad copy away.
+		// undoByRenames was interrupted after it moved the rejected clone away, so restore the old data.
 		if gone, err := exists(p.gone()); err != nil || !gone {
 			return false, errors.Join(err, p.dataGone())
 		}
@@ -248,12 +250,13 @@ func (p Place) recover() (swapped bool, err error) {
 			return false, err
 		}
 	case !data && fresh:
-		// No step of a swap leaves this state. Starting with an empty directory would hide the fault.
+		// A clone exists but no current or old data, which no interrupted Swap can cause. Report the
+		// fault instead of letting mysqld start with an empty directory.
 		return false, p.dataGone()
 	case !data:
 		return false, p.Clean()
 	}
-	// An operator's files may still be in Old, because a swap or undo moves them last.
+	// An operator's own files may still be in the old data directory, because Swap and Undo move them last.
 	err = p.keepOperatorFiles(p.Old())
 	if err == nil {
 		err = p.removeGone()
@@ -264,7 +267,8 @@ func (p Place) recover() (swapped bool, err error) {
 	return swapped, p.Clean()
 }
 
-// moveOldOut moves old data from Hidden to sibling directories when DataDir is no longer a mount point.
+// moveOldOut moves old data directories from DATADIR/.ha to DATADIR.old and DATADIR.kept-N. It is needed
+// when the data directory used to be a mount point and no longer is.
 func (p Place) moveOldOut() error {
 	if data, err := exists(p.hidden("")); err != nil || !data {
 		return err
@@ -282,8 +286,8 @@ func (p Place) moveOldOut() error {
 	return nil
 }
 
-// recreatedEmpty reports whether an empty data directory was created between the two renames of
-// a swap, for example by tmpfiles.d at boot or by MySQL's package.
+// recreatedEmpty reports whether another program, such as systemd-tmpfiles or MySQL's package, created an
+// empty data directory after an interrupted Swap had renamed the real one away.
 func (p Place) recreatedEmpty() bool {
 	marked, err := exists(filepath.Join(p.fresh(), leaseFile))
 	if p.IsMountPoint() || !marked || err != nil {
@@ -294,7 +298,7 @@ func (p Place) recreatedEmpty() bool {
 }
 
 func (p Place) dataGone() error {
-	return fmt.Errorf("%w: %s, but copies of it exist", ErrDataGone, p.DataDir)
+	return fmt.Errorf("%w: %s is missing, but old or cloned data exist next to it", ErrDataGone, p.DataDir)
 }
 
 func exists(path string) (bool, error) {
@@ -305,7 +309,7 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// syncParent syncs the directory that contains the copies and Old.
+// syncParent syncs the directory that contains the clone and old data directories.
 func (p Place) syncParent() error { return fsutil.SyncDir(filepath.Dir(p.Old())) }
 
 func sys(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }

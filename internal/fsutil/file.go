@@ -17,7 +17,8 @@ func Replace(path string, text []byte, mode fs.FileMode) error {
 	return os.Rename(path+".tmp", path)
 }
 
-// Copy copies and syncs a file. Pass os.O_EXCL as old to fail if to exists, or os.O_TRUNC to overwrite it.
+// Copy copies a file and syncs the new file. The parameter old is os.O_EXCL to fail if the target
+// exists, or os.O_TRUNC to overwrite the target.
 func Copy(from, to string, old int, mode fs.FileMode) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -41,8 +42,8 @@ func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	return Install(f, path, text, f.Chmod(mode))
 }
 
-// Install writes text to the new temporary file f, closes it and durably renames it to path. prepared is
-// the result of setting its mode or owner. If that or any step up to the rename fails, f is removed.
+// Install writes text to the new temporary file f, closes f and durably renames it to path. prepared is the
+// caller's error, if any, from setting the mode or owner of f. On any error up to the rename, f is removed.
 func Install(f *os.File, path string, text []byte, prepared error) error {
 	_, err := f.Write(text)
 	if err = errors.Join(prepared, err, f.Sync(), f.Close()); err == nil {
@@ -79,7 +80,7 @@ func Chown(path string, uid, gid int) error {
 	})
 }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir syncs a directory, so that the creation, renaming and removal of its files survive a crash.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -22,7 +22,7 @@ func UsageOf(dir string) (Usage, error) {
 	return Usage{int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), st.Files, st.Ffree, st.Flags&readOnly != 0}, err
 }
 
-// MountInfo lists the mounts of the calling thread.
+// MountInfo is the file in which Linux lists the mounts that the calling thread sees.
 const MountInfo = "/proc/thread-self/mountinfo"
 
 // Mount is a line of [MountInfo].
@@ -31,12 +31,12 @@ type Mount struct {
 	ReadOnly    bool
 }
 
-// ParseMounts parses the contents of [MountInfo]. A later mount hides an earlier one on the same point.
-// Package procfs is no substitute: it does not unescape paths.
+// ParseMounts parses the contents of [MountInfo]. If two mounts share a mount point, the later hides the
+// earlier. The procfs library is not used, because it does not unescape paths.
 func ParseMounts(text string) (mounts []Mount) {
 	octal := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(text) {
-		// id parent device root point options optional... - type source options
+		// The fields of a line are: id parent device root point options optional... - type source options
 		before, after, _ := strings.Cut(line, " - ")
 		fields, fs := strings.Fields(before), strings.Fields(after) // the source may be empty
 		if len(fields) >= 6 && len(fs) >= 2 {

@@ -52,7 +52,7 @@ func Boottime() time.Duration {
 	var ts unix.Timespec
 	// The call never blocks, so bypass the Go scheduler, which would wake a thread each time.
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		panic("clock_gettime(CLOCK_BOOTTIME): " + err.Error()) // exists since Linux 2.6.39
+		panic("clock_gettime(CLOCK_BOOTTIME): " + err.Error()) // cannot happen: Linux has had this clock since 2.6.39
 	}
 	return time.Duration(ts.Nano())
 }
@@ -79,8 +79,8 @@ func SyncAll(dir string) error {
 	return unix.Syncfs(int(d.Fd()))
 }
 
-// Writeback starts writing n bytes of f (0: the rest) to the disk, and optionally waits for them.
-// Not all file systems can do this, so the caller must still sync f.
+// Writeback starts writing n bytes of f to the disk (all the rest if n is 0), and optionally waits until
+// they are written. Not all file systems can do this, so the caller must still sync f.
 func Writeback(f *os.File, offset, n int64, wait bool) {
 	flags := unix.SYNC_FILE_RANGE_WRITE
 	if wait {
@@ -102,7 +102,7 @@ func WatchWrites(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "inotify"), nil
 }
 
-// IsMountRoot reports whether path is a mount point, and whether the kernel knows (Linux 5.8).
+// IsMountRoot reports whether path is a mount point. known is false before Linux 5.8, which cannot tell.
 func IsMountRoot(path string) (mount, known bool) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st)

@@ -15,7 +15,7 @@ const everyHour = 1<<24 - 1
 // time begins or ends. The cron library drops a skipped time and fires twice on a repeated one.
 type wallClock struct{ spec cron.SpecSchedule }
 
-// byWallClock leaves alone the schedules that run every hour: they follow real time.
+// byWallClock wraps a schedule in a wallClock, unless it runs every hour and so should follow elapsed time.
 func byWallClock(s cron.Schedule) cron.Schedule {
 	if spec, ok := s.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
 		return wallClock{*spec}
@@ -37,8 +37,8 @@ func (w wallClock) Next(last time.Time) time.Time {
 	}
 }
 
-// instant returns when the clocks of zone first show wall. A skipped time moves forward by the
-// length of the gap.
+// instant returns the moment at which clocks in zone first show the time wall. A time that daylight
+// saving skips is moved forward by the length of the skipped period.
 func instant(wall time.Time, zone *time.Location) time.Time {
 	before, after := offsetAt(wall.Add(-Day), zone), offsetAt(wall.Add(Day), zone)
 	for _, offset := range []time.Duration{before, after} {
@@ -54,7 +54,7 @@ func offsetAt(t time.Time, zone *time.Location) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// sundayAsZero rewrites day 7 in the last field, which crontab accepts and the library does not.
+// sundayAsZero rewrites weekday 7 (Sunday) as 0, because crontab accepts 7 and the cron library does not.
 func sundayAsZero(text string) string {
 	fields := strings.Fields(text)
 	if len(fields) < 5 {
@@ -74,7 +74,7 @@ func sundayAsZero(text string) string {
 			step, _ = strconv.Atoi(stepText)
 		}
 		if !ok || err != nil || step < 1 {
-			continue // the library accepts or explains it
+			continue // leave this value for the cron library to accept or reject
 		}
 		if days[i] = fromText + "-6/" + strconv.Itoa(step); (7-from)%step == 0 {
 			days[i] += ",0"

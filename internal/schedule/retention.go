@@ -7,7 +7,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Backup is a backup.
+// Backup describes a completed backup, for deciding whether it has expired.
 type Backup struct {
 	Name string
 	Set  gtid.Set // the transactions that it contains
@@ -26,8 +26,8 @@ func Earlier(a, b Backup) bool {
 	}
 }
 
-// Expired returns the backups that are not needed to restore to any time since now minus keep:
-// those before the newest backup that is at least that old. It never returns the latest backup.
+// Expired returns the backups that may be deleted. It keeps the newest backup that is at least keep old
+// and all later backups, so that any moment within the last keep can be restored.
 func Expired(all []Backup, now time.Time, keep time.Duration) []Backup {
 	var base *Backup
 	for i, c := range all {
@@ -59,14 +59,14 @@ func effectiveTime(all []Backup, c Backup) time.Time {
 	return at
 }
 
-// ExpiredLogs returns how many of the oldest binary logs no backup needs. before(i) returns
-// the GTID set that precedes log i.
+// ExpiredLogs returns how many of the oldest binary logs can be deleted because no backup needs them.
+// before(i) returns the GTID set that precedes log i.
 func ExpiredLogs(logs int, before func(i int) (gtid.Set, error), copies []Backup) (int, error) {
 	if len(copies) == 0 {
 		return 0, nil
 	}
 	var failed error
-	needed := sort.Search(logs, func(i int) bool { // the first log that starts after some backup
+	needed := sort.Search(logs, func(i int) bool { // find the first log that starts after the end of some backup
 		if failed != nil {
 			return true
 		}

@@ -29,19 +29,19 @@ func ParsePlan(text string) (Plan, error) {
 		return Plan{cron.Every(d)}, nil
 	}
 	if zone, _, fields := strings.Cut(text, " "); strings.Contains(zone, "TZ=") && !fields {
-		return Plan{}, errors.New("nothing follows the time zone") // cron would panic
+		return Plan{}, errors.New("nothing follows the time zone: add a cron expression after it") // cron would panic
 	}
 	times, err := cron.ParseStandard(sundayAsZero(text))
 	if err != nil {
 		return Plan{}, err
 	}
 	if times.Next(time.Unix(0, 0)).IsZero() {
-		return Plan{}, errors.New("there is no such day")
+		return Plan{}, errors.New("the schedule would never run: there is no such day")
 	}
 	return Plan{byWallClock(times)}, nil
 }
 
-// Next returns when the backup after last is due. Several missed backups count as one.
+// Next returns when the next backup is due, given the time of the last. Several missed backups count as one.
 // The schedule uses this host's time zone, regardless of the zone of last.
 func (p Plan) Next(last time.Time) time.Time { return p.times.Next(last.Local()) }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// units are the suffixes that Parse accepts. Each comes before any unit that it ends with.
+// units are the suffixes that Parse accepts. The first match wins, so "kb" must be listed before "b".
 var units = []struct {
 	ending string
 	bytes  int64

@@ -6,28 +6,29 @@ import (
 	"time"
 )
 
-// Beat is the interval at which an idle process wakes up. Periodic work shares these wakeups,
-// because a separate timer that fires five times a second is a tenth of the idle CPU cost.
+// Beat is the interval at which an idle agent wakes up. All periodic work shares these wakeups (beats),
+// because each separate timer that fires five times a second adds a tenth to the idle CPU usage.
 const Beat = 200 * time.Millisecond
 
 var (
 	began = time.Now()
-	phase atomic.Int64 // offset of the beats from began
+	phase atomic.Int64 // the time from began to a beat
 )
 
-// Align synchronizes the beats with the caller, which must wake the process at the same interval.
+// Align shifts the shared wakeups so that they coincide with the caller's own timer, which must fire
+// once per [Beat].
 func Align() { phase.Store(int64(time.Since(began) + settle)) }
 
 // settle is how long the caller of Align is expected to keep the process busy.
 const settle = time.Millisecond
 
-// sinceBeat returns how far past a beat the time now+d is.
+// sinceBeat returns the time between now+d and the last shared wakeup (see Beat) before it.
 func sinceBeat(d time.Duration) time.Duration {
 	return ((time.Since(began)-time.Duration(phase.Load())+d)%Beat + Beat) % Beat
 }
 
-// Next returns the time until the next beat. It skips an imminent beat, because Align shifts
-// beats slightly and the same beat must not fire twice.
+// Next returns the time until the next shared wakeup (see [Beat]). It skips a wakeup that is imminent,
+// because Align shifts wakeups slightly and the same wakeup must not happen twice.
 func Next() time.Duration {
 	next := Beat - sinceBeat(0)
 	if next < Beat/4 {
@@ -36,10 +37,10 @@ func Next() time.Duration {
 	return next
 }
 
-// Within returns the time until the last beat within d, or 0 if there is none.
+// Within returns the time until the last shared wakeup (see [Beat]) that is at most d away, or 0 if there is none.
 func Within(d time.Duration) time.Duration { return max(d-sinceBeat(d), 0) }
 
-// About rounds d so that it ends on the nearest beat.
+// About rounds d so that a sleep of that length ends at the nearest shared wakeup (see [Beat]).
 func About(d time.Duration) time.Duration {
 	past := sinceBeat(d)
 	if past < Beat/2 {
@@ -48,5 +49,5 @@ func About(d time.Duration) time.Duration {
 	return d + Beat - past
 }
 
-// Idle waits for [About] d. Long-running polling loops use it so that they share one wakeup.
+// Idle sleeps for roughly d (see [About]). Polling loops use it so that they all wake up together.
 func Idle(ctx context.Context, d time.Duration) error { return For(ctx, About(d)) }

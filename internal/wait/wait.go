@@ -21,7 +21,8 @@ func For(ctx context.Context, d time.Duration) error {
 // Sleep waits for d. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool { return For(ctx, d) == nil }
 
-// Backoff returns the delay after n consecutive failures: none for 0, then first, doubling up to limit.
+// Backoff returns the delay after n consecutive failures. The delay is 0 without failures, starts at
+// first, and doubles with each further failure up to limit.
 func Backoff(n int, first, limit time.Duration) time.Duration {
 	if n <= 0 {
 		return 0

@@ -12,11 +12,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// reads caches results because a log that ends in a transaction of gigabytes takes longer to read
-// than a request for the position waits. The retry gets the result of the first attempt.
+// reads caches the GTID sets read from log files. Reading a log that ends in a transaction of gigabytes
+// takes so long that the request for the server's position times out. A retry then finds the cached result.
 var reads readCache
 
-// readCache reads an unchanged log only once. It holds two results: a binary log and a relay log.
+// readCache avoids reading an unchanged log twice. It has room for one binary log and one relay log.
 type readCache struct {
 	calls singleflight.Group
 
@@ -30,7 +30,7 @@ type cachedRead struct {
 	begun bool
 }
 
-// read is a cached readBinlog for the log of a stopped server.
+// read is like readBinlog, but caches the result. The server that wrote the log must be stopped.
 func (o *readCache) read(name string) (gtid.Set, bool, error) {
 	id, err := fileState(name)
 	if err != nil {

@@ -115,7 +115,7 @@ func UncompressedSize(name string) (int64, error) {
 	if h.HasFCS {
 		return int64(h.FrameContentSize), nil
 	}
-	// The frame header omits sizes below 256 bytes.
+	// zstd does not record sizes below 256 bytes in its header, so decompress the file to measure it.
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return 0, err
 	}

@@ -8,21 +8,21 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// Event is an event from a binlog dump, exactly as the server logged it, or a piece of a large event.
+// Event is a binary log event received from a source, exactly as it was logged, or a piece of a large event.
 type Event struct {
-	Raw    []byte    // valid until the call returns
+	Raw    []byte    // must not be kept after the function that received the Event returns
 	Format bool      // a Format_description event
 	Idle   bool      // a heartbeat: the server has nothing to send
 	Begins *TxHeader // set for the first event of a transaction
 }
 
-// TxHeader describes a transaction, as its GTID event does.
+// TxHeader holds what a GTID event records about its transaction.
 type TxHeader struct {
 	UUID   string // in lower case
 	Tag    string
 	Number uint64
 	At     time.Time // the original commit time
-	Length int64     // of all events, including the GTID event
+	Length int64     // the size in bytes of all events of the transaction, including the GTID event
 }
 
 func (b *TxHeader) String() string {
@@ -32,7 +32,7 @@ func (b *TxHeader) String() string {
 	return fmt.Sprintf("%s:%d", b.UUID, b.Number)
 }
 
-// Decoder classifies and verifies the events of a binlog dump.
+// Decoder classifies the binary log events that a source sends, and verifies their checksums.
 type Decoder struct {
 	parser    *replication.BinlogParser
 	checksums bool   // events end with a checksum
@@ -43,8 +43,8 @@ type Decoder struct {
 // NewDecoder returns a decoder for a new connection, which starts with a Format_description event.
 func NewDecoder() *Decoder { return &Decoder{parser: replication.NewBinlogParser()} }
 
-// Read classifies a piece of an event. wanted is false for events that only delimit the server's
-// files. A wrong checksum is reported with the event's last piece.
+// Read classifies a piece of an event. wanted is false for events that only mark the start or end of a
+// binary log file on the source. A wrong checksum is reported with the event's last piece.
 func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	sent.Raw = p.Raw
 	if p.First {
@@ -88,8 +88,8 @@ func (e *Decoder) begin(sent *Event) error {
 	return nil
 }
 
-// check adds a piece to the event's checksum. The stored checksum, the last four bytes, may span two
-// pieces, so check relies on the CRC32 of data followed by their own CRC32 being a constant.
+// check adds a piece to the event's checksum. The stored checksum at the end of the event may be split
+// across two pieces, so it is not extracted. Instead it is hashed too, which gives a fixed value if the event is intact.
 func (e *Decoder) check(p Piece) error {
 	const whole = 0x2144df1c
 	e.sum = crc32.Update(e.sum, crc32.IEEETable, p.Raw)
@@ -107,5 +107,5 @@ func gtidOf(parsed replication.Event) (replication.GTIDEvent, error) {
 	case *replication.GtidTaggedLogEvent:
 		return e.GTIDEvent, nil
 	}
-	return replication.GTIDEvent{}, fmt.Errorf("%w: %T instead of a GTID event", ErrUnreadable, parsed)
+	return replication.GTIDEvent{}, fmt.Errorf("%w: found %T instead of a GTID event", ErrUnreadable, parsed)
 }

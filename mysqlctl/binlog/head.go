@@ -25,7 +25,7 @@ const (
 	maxRead   = 64 << 20 // a GTID set can be long
 )
 
-// ReadHead reads just enough of a log to return its head. packed means that the log is compressed.
+// ReadHead reads the start of a binary log, up to its first transaction. packed means that the log is compressed.
 func ReadHead(in io.Reader, packed bool) (Head, error) {
 	if packed {
 		z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
@@ -55,7 +55,7 @@ func ReadHead(in io.Reader, packed bool) (Head, error) {
 	}
 }
 
-// parseHead parses a prefix of a log. begun reports whether it includes Previous_gtids.
+// parseHead parses the first bytes of a binary log. begun reports whether they include the Previous_gtids event.
 func parseHead(text []byte) (h Head, begun bool, err error) {
 	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
@@ -106,7 +106,7 @@ func ReadEnd(name string) (set gtid.Set, at time.Time, err error) {
 	return set, at, err
 }
 
-// encryptedMagic begins a binary log that was written with binlog_encryption=ON.
+// encryptedMagic is the first four bytes of a binary log that was written with binlog_encryption=ON.
 var encryptedMagic = []byte{0xfd, 'b', 'i', 'n'}
 
 // IsEncrypted reports whether a binary log file is encrypted.

@@ -22,8 +22,8 @@ import (
 const (
 	headerSize   = replication.EventHeaderSize
 	checksumSize = replication.BinlogChecksumLength
-	sizeOffset   = 9  // in the header
-	flagsOffset  = 17 // in the header
+	sizeOffset   = 9  // offset of the event size in an event header
+	flagsOffset  = 17 // offset of the flags in an event header
 	inUse        = 1  // header flag: the file is open, or was when mysqld died
 	windowSize   = 1 << 20
 	// verifyTail is how many bytes at the end of a file have their checksums verified. Earlier data
@@ -34,7 +34,7 @@ const (
 // ErrUnreadable means that a binary log is encrypted, damaged or in an unknown format.
 var ErrUnreadable = errors.New("binary log not readable")
 
-// errTorn stops reading a file whose last transaction is only partly written.
+// errTorn means that a binary log ends in the middle of a transaction.
 var errTorn = errors.New("partly written")
 
 // binlogReader walks the events of one binary log file.
@@ -45,21 +45,21 @@ type binlogReader struct {
 	windowOff int64
 	parser    *replication.BinlogParser
 	checksums bool     // events end with a CRC32
-	skim      bool     // the checksums within transactions are left to the caller
+	skim      bool     // do not verify checksums within transactions, because the caller does
 	inUse     bool     // mysqld has neither closed nor recovered the file
-	begun     bool     // Previous_gtids was seen
-	previous  gtid.Set // Previous_gtids
+	begun     bool     // the Previous_gtids event has been read
+	previous  gtid.Set // the GTID set in the Previous_gtids event
 	closed    bool     // a Rotate or Stop event was seen
 	head      int64    // offset after Previous_gtids
 	torn      int64    // offset of a trailing incomplete transaction, or 0
 	stray     event    // the last unexpected event outside a transaction
 	gtids     gtidCollector
-	databases []string // created by the transactions that rollbackObstacle has examined
-	// each is called for each complete transaction, if it is not nil.
+	databases []string // databases created by the transactions that rollbackObstacle has examined
+	// The callback each, if set, is called for every complete transaction.
 	each func(transaction) error
 }
 
-// transaction is the GTID and the offsets of a transaction in a file.
+// transaction holds the GTID of a transaction, and where it starts and ends in its file.
 type transaction struct {
 	sid      []byte
 	tag      string
@@ -102,7 +102,7 @@ func readEvents(file io.ReaderAt, size int64) (set gtid.Set, begun bool, err err
 	return set, r.begun, err
 }
 
-// at returns n bytes at off, which stay valid until the next call.
+// at reads n bytes at offset off. The returned slice is valid only until the next call.
 func (r *binlogReader) at(off int64, n int) ([]byte, error) {
 	if off+int64(n) > r.size {
 		return nil, errTorn
@@ -175,7 +175,7 @@ func (r *binlogReader) walk() error {
 	return nil
 }
 
-// step reads one event, or one whole transaction, and returns where the next begins.
+// step reads one event, or one whole transaction, and returns the offset that follows it.
 func (r *binlogReader) step(off int64) (int64, error) {
 	e, err := r.header(off)
 	if err != nil {
@@ -256,7 +256,7 @@ func (r *binlogReader) transaction(e event) (int64, error) {
 			return 0, err
 		}
 	}
-	r.gtids.add(sid, tag, uint64(number), uint64(number)) // only after the callback has accepted the transaction
+	r.gtids.add(sid, tag, uint64(number), uint64(number)) // record the GTID only after the callback has accepted the transaction
 	return end, nil
 }
 
@@ -355,7 +355,7 @@ func keepsOpen(query string) bool {
 	return false
 }
 
-// parse hands one event to go-mysql, and returns nil for one that it skips.
+// parse decodes one event with the go-mysql library. It returns nil if the library skips the event.
 func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 	defer func() { // go-mysql panics on invalid lengths
 		if p := recover(); p != nil {
@@ -367,7 +367,7 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 		return nil, err
 	}
 	if e.kind == replication.FORMAT_DESCRIPTION_EVENT {
-		// mysqld sets the in-use flag without updating the checksum.
+		// mysqld sets the in-use flag without updating the checksum, so clear the flag before verifying.
 		raw = bytes.Clone(raw)
 		raw[flagsOffset] &^= inUse
 	}
@@ -384,7 +384,7 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 
 // gtidCollector builds a GTID set. It is optimized for consecutive numbers.
 type gtidCollector struct {
-	runs map[string][][2]uint64 // first and last, by "uuid:tag" or "uuid"
+	runs map[string][][2]uint64 // ranges of transaction numbers (first and last), keyed by "uuid:tag" or "uuid"
 }
 
 // uuidText formats a UUID as MySQL does.
@@ -423,10 +423,10 @@ func (c *gtidCollector) set() (gtid.Set, error) {
 	return gtid.Parse(strings.TrimPrefix(text.String(), ","))
 }
 
-// addPrevious decodes a Previous_gtids event. go-mysql 1.16 loses the UUID of a source that has
-// only tagged GTIDs, and attributes them to another source.
+// addPrevious decodes a Previous_gtids event. go-mysql 1.16 is not used for this: if a server has only
+// tagged GTIDs, that library attributes them to another server's UUID.
 func (c *gtidCollector) addPrevious(body []byte) error {
-	bad := fmt.Errorf("%w: Previous_gtids", ErrUnreadable)
+	bad := fmt.Errorf("%w: Previous_gtids event is malformed", ErrUnreadable)
 	if len(body) < 8 {
 		return bad
 	}

@@ -22,8 +22,8 @@ var (
 	ErrPastTarget = errors.New("already contained in the data")
 )
 
-// Until is where a replay stops: before this GTID, or before the first transaction committed at or
-// after this time. The zero value replays everything.
+// Until specifies where a replay of binary logs stops: before the transaction GTID, or before the first
+// transaction committed at or after Time. The zero value replays everything.
 type Until struct {
 	GTID gtid.Set // one transaction
 	Time time.Time
@@ -38,9 +38,9 @@ const copyStep = 4 << 20
 
 var errReached = errors.New("reached")
 
-// MissingBefore describes the gap between have and a log's first transaction of the same server, or
-// returns "". Previous_gtids does not reveal the gap on a cloned server, whose initial data are in no
-// log. The empty transactions in filled (see mysqlctl.Server.FillGaps) need no predecessor.
+// MissingBefore describes the transactions that are missing between the restored data (have) and the first
+// transaction of each server in a binary log (found), or returns "". Previous_gtids cannot show such a gap on
+// a cloned server, whose initial data are in no log. filled holds empty transactions, which are ignored.
 func MissingBefore(have, found, filled, logged gtid.Set) string {
 	for _, uuid := range found.UUIDs() {
 		first := found.Minus(filled).Only(uuid).Each(1)
@@ -55,14 +55,14 @@ func MissingBefore(have, found, filled, logged gtid.Set) string {
 		if err != nil || n <= 1 || have.Has(uuid, "", n-1) || logged.Has(uuid, "", n-1) || !have.Only(uuid).IsEmpty() && have.Has(uuid, "", n) {
 			continue // err is set for a tagged GTID
 		}
-		return fmt.Sprintf("%s:%d and maybe others before it", uuid, n-1)
+		return fmt.Sprintf("%s:%d and possibly earlier transactions", uuid, n-1)
 	}
 	return ""
 }
 
-// CopyUntil copies a log up to until, unless have contains all its transactions. before is the GTID set
-// after the earlier logs are replayed. torn reports that the log ends within a transaction. last is
-// set to the commit time of the last wanted transaction.
+// CopyUntil copies a binary log for replay, and stops at until. It writes nothing if the restored data (have)
+// already contain all the transactions. before is the GTID set after the earlier logs are replayed. torn reports
+// that the log ends within a transaction. last is set to the commit time of the last transaction to replay.
 func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
 	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
@@ -80,8 +80,8 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	r := &binlogReader{file: in, size: fileSize, parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
 	var set, fills gtidCollector
-	begun := map[string]bool{} // servers with a transaction that is not a gap filler
-	end := int64(0)            // of the last transaction that is wanted
+	begun := map[string]bool{} // the UUIDs of servers for which a non-empty transaction has been seen
+	end := int64(0)            // the end offset of the last transaction to replay
 	r.each = func(t transaction) error {
 		if err := ctx.Err(); err != nil {
 			return err

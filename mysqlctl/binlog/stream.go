@@ -21,8 +21,8 @@ const (
 	// pieceSize limits how much of an event is in memory at once. A row or a compressed transaction
 	// can be a gigabyte.
 	pieceSize = 256 << 10
-	// firstEventTimeout is how long a source may take to send the first event. It first opens its logs
-	// one by one, newest first, to find the starting point.
+	// firstEventTimeout is how long a source may take to send the first event. The source may have to open
+	// many binary logs, newest first, to find the starting point.
 	firstEventTimeout = 10 * time.Minute
 	// semiMagic starts the semi-sync header of a packet.
 	semiMagic = 0xef
@@ -42,19 +42,19 @@ func Dial(timeout time.Duration) client.Dialer {
 	}
 }
 
-// Subscription is how a replica asks for the binary log.
+// Subscription holds the parameters with which a replica requests the binary log from its source.
 type Subscription struct {
 	ServerID    uint32
 	UUID        string // the replica's UUID; "" generates one
-	AcksFor     string // see [flavor.AcksFor]
+	AcksFor     string // the UUID of the server on whose behalf the agent acknowledges: see [flavor.AcksFor]
 	Acks        bool   // the replica sends semi-sync acknowledgements
 	Have        gtid.Set
 	Heartbeat   time.Duration // heartbeat period of an idle source
 	ReadTimeout time.Duration // read timeout after the first event
 }
 
-// Begin requests the transactions that are not in Have. The connection must come from [Dial] and have
-// no go-mysql timeouts.
+// Begin asks the source to send all transactions that are not in s.Have. The connection must come from
+// [Dial], and go-mysql's own timeouts must not be set on it.
 func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	uuid := "UUID()"
 	if s.UUID != "" {
@@ -101,10 +101,10 @@ type Stream struct {
 
 // Piece is an event, or a part of a large one.
 type Piece struct {
-	Raw      []byte // the handler may retain it
+	Raw      []byte // the bytes of the piece, which the handler may keep
 	First    bool   // Raw starts with the event's header
 	Last     bool
-	NeedsAck bool // on the last piece: the source waits for an acknowledgement
+	NeedsAck bool // set on the last piece of an event if the source waits for an acknowledgement
 }
 
 // Next waits for an event and calls handle for each piece. The source is blocked while handle runs.
@@ -114,7 +114,7 @@ func (s *Stream) Next(handle func(Piece) error) error {
 		return err
 	}
 	switch err := s.c.ReadPacketTo(t); {
-	case t.err != nil: // go-mysql keeps only the error's text
+	case t.err != nil: // prefer the original error, because go-mysql keeps only its text
 		return t.err
 	case err != nil:
 		return err
@@ -154,7 +154,8 @@ type splitter struct {
 	err      error
 }
 
-// Write consumes network data. The first call has all of a small packet, or 16 kB of a large one.
+// Write takes bytes received from the source. The first call gets a whole small packet, or the first
+// 16 kB of a large packet.
 func (t *splitter) Write(b []byte) (int, error) {
 	n := len(b)
 	if !t.begun {
@@ -211,7 +212,7 @@ func (t *splitter) begin(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Acknowledge notifies the source that its binary log is durable here up to a position.
+// Acknowledge tells the source that this host has durably stored its binary log up to file and pos.
 func (s *Stream) Acknowledge(file string, pos uint64) error {
 	p := append(make([]byte, 4, 64), semiMagic)
 	p = binary.LittleEndian.AppendUint64(p, pos)

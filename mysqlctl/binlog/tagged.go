@@ -14,8 +14,8 @@ func correctTaggedNumber(parsed replication.Event, raw []byte) {
 	if !tagged {
 		return
 	}
-	// Before the number: three integers of the message's header, the id and value of the
-	// flags, the id and the 16 bytes of the UUID, and the number's own id.
+	// These integers precede the transaction number: three for the header, the field ID and value of the
+	// flags, the field ID and 16 bytes of the UUID, and the field ID of the number itself.
 	const before = 3 + 2 + 17 + 1
 	body := raw[headerSize:]
 	var value uint64
@@ -28,8 +28,8 @@ func correctTaggedNumber(parsed replication.Event, raw []byte) {
 	e.GNO = int64(value >> 1) // the lowest bit is the sign
 }
 
-// readVarint decodes an integer of MySQL's serialization library. The trailing ones of its
-// first byte count the bytes that follow.
+// readVarint decodes a variable-length integer of MySQL's serialization library. The number of trailing
+// 1 bits in the first byte is the number of bytes that follow.
 func readVarint(b []byte) (value uint64, rest []byte, ok bool) {
 	if len(b) == 0 {
 		return 0, nil, false

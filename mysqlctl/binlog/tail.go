@@ -18,22 +18,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// maxGTIDEventSize exceeds the size of any GTID event. A longer torn event is damage.
+// maxGTIDEventSize is larger than any GTID event. An incomplete event that claims a larger size is corrupt.
 const maxGTIDEventSize = 4096
 
 // createsDatabase matches CREATE DATABASE, also after leading comments.
 var createsDatabase = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*create\s+(database|schema)\s`)
 
-// Tail describes the transactions at the end of a binary log file that are not to be kept.
+// Tail describes the transactions that are to be cut off the end of a binary log file.
 type Tail struct {
 	Begun        bool
 	Lacking      gtid.Set
 	Transactions int
 	Torn         bool
-	Head         int64    // the end of Previous_gtids
+	Head         int64    // the offset at which the Previous_gtids event ends
 	Offset, Size int64    // the start of the tail, and the size of the file
-	Refused      error    // why truncating the tail is unsafe
-	Databases    []string // created by the tail
+	Refused      error    // why truncating the tail is unsafe, or nil if it is safe
+	Databases    []string // the databases that the transactions in the tail create
 }
 
 // ReadTail finds the transactions in a file that are not in keep. It fails only if it cannot read the file.
@@ -57,7 +57,7 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 		}
 		if keep.Has(uuidText(trx.sid), trx.tag, trx.number) {
 			if t.Transactions > 0 && t.Refused == nil {
-				t.Refused = fmt.Errorf("%s:%d comes after them and must be kept", uuidText(trx.sid), trx.number)
+				t.Refused = fmt.Errorf("transaction %s:%d must be kept, but comes after the transactions to be removed", uuidText(trx.sid), trx.number)
 			}
 			return nil
 		}
@@ -79,7 +79,7 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 		return Tail{}, err
 	}
 	if r.torn > 0 && !r.tornAtEnd() {
-		return Tail{}, fmt.Errorf("%w: the data at %d are not a transaction", ErrUnreadable, r.torn)
+		return Tail{}, fmt.Errorf("%w: the bytes at offset %d are not a transaction", ErrUnreadable, r.torn)
 	}
 	var err error
 	if t.Lacking, err = lacking.set(); err != nil {
@@ -90,18 +90,18 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 	t.Lacking = t.Lacking.Union(earlier)
 	switch {
 	case !r.inUse:
-		t.Refused = errors.New("the file was closed, or recovered at startup: all its transactions are committed")
+		t.Refused = errors.New("mysqld has closed the binary log file, or recovered it at startup, so all its transactions are committed")
 	case r.closed:
-		t.Refused = errors.New("the file ends in a rotation or a shutdown: all its transactions are committed")
+		t.Refused = errors.New("the binary log file ends in a rotation or a shutdown, so all its transactions are committed")
 	case !earlier.IsEmpty():
-		t.Refused = errors.New("earlier logs contain some of the transactions, so they are committed")
+		t.Refused = errors.New("some of the transactions to be removed are in earlier logs, so they are committed")
 	case r.stray.size > 0:
-		t.Refused = fmt.Errorf("a %s at %d is outside any transaction", r.stray.kind, r.stray.off)
+		t.Refused = fmt.Errorf("a %s at offset %d is outside any transaction", r.stray.kind, r.stray.off)
 	}
 	return t, nil
 }
 
-// tornAtEnd reports whether the incomplete part looks like the start of a last transaction.
+// tornAtEnd reports whether the incomplete bytes at the end of the file look like the start of a transaction.
 func (r *binlogReader) tornAtEnd() bool {
 	if r.size-r.torn < headerSize {
 		return true
@@ -111,12 +111,13 @@ func (r *binlogReader) tornAtEnd() bool {
 		return false
 	}
 	if e.size == 0 {
-		return true // header has checked that only zeros follow
+		return true // r.header has already checked that the rest of the file is zeros
 	}
 	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= maxGTIDEventSize
 }
 
-// rollbackObstacle returns why mysqld would not roll back a truncated transaction, or "" if it would.
+// rollbackObstacle returns why crash recovery would not roll back a transaction that is cut off the
+// binary log. It returns "" if the transaction is safe to cut off.
 func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, table string) bool) (string, error) {
 	last, err := r.verify(trx.off, trx.end)
 	if err != nil {
@@ -145,7 +146,7 @@ func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, t
 		if memory, err := r.changesMemory(trx, inMemory); memory || err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("ends in %.10q without an XID: it is not rolled back", q.Query), nil
+		return fmt.Sprintf("ends in %.10q without an XID, so in crash recovery it is not rolled back", q.Query), nil
 	case replication.TRANSACTION_PAYLOAD_EVENT:
 		kind, err := r.lastCompressedEvent(last)
 		if err != nil {
@@ -159,8 +160,8 @@ func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, t
 	return fmt.Sprintf("ends in a %s", last.kind), nil
 }
 
-// hasXID reports whether the status variables of a Query event include an XID, which is how mysqld
-// marks atomic DDL. It stops at an unknown variable of a later version, and so misses an XID after it.
+// hasXID reports whether the status variables of a Query event include an XID, which is how mysqld marks
+// atomic DDL. It returns false if a variable that it does not know comes before the XID.
 func hasXID(vars []byte) bool {
 	const flags2, sqlMode, catalog, autoIncrement, charset, timeZone, catalogNZ, lcTime, charsetDB, tableMap, dataWritten, invoker, dbNames, micros = 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
 	const explicitTimestamp, ddlXID, defaultCollation, requireKey, tableEncryption = 16, 17, 18, 19, 20
@@ -186,7 +187,7 @@ func hasXID(vars []byte) bool {
 		case timeZone, catalogNZ:
 			ok = text(0)
 		case invoker:
-			ok = text(0) // the user
+			ok = text(0) // the user name; the host name follows
 			ok = ok && text(0)
 		case dbNames:
 			if ok = len(vars) > 0; !ok {
@@ -194,7 +195,7 @@ func hasXID(vars []byte) bool {
 			}
 			n := int(vars[0])
 			ok = skip(1)
-			for ; ok && n < 254 && n > 0; n-- { // 254: too many to be named
+			for ; ok && n < 254 && n > 0; n-- { // a count of 254 means that there are too many databases to list
 				ok = skip(bytes.IndexByte(vars, 0) + 1)
 			}
 		default:
@@ -208,8 +209,8 @@ func hasXID(vars []byte) bool {
 	return false
 }
 
-// lastCompressedEvent returns the type of the last event in a compressed transaction. It streams,
-// because the transaction may be of any size.
+// lastCompressedEvent returns the type of the last event in a compressed transaction. It decompresses
+// the transaction as a stream, because it may not fit in memory.
 func (r *binlogReader) lastCompressedEvent(e event) (kind replication.EventType, err error) {
 	end := e.end()
 	if r.checksums {
@@ -226,7 +227,7 @@ func (r *binlogReader) lastCompressedEvent(e event) (kind replication.EventType,
 		if field == replication.OTW_PAYLOAD_HEADER_END_MARK {
 			break
 		}
-		if _, err := packedInt(packed); err != nil { // its length
+		if _, err := packedInt(packed); err != nil { // skip the length of the field
 			return 0, err
 		}
 		value, err := packedInt(packed)
@@ -276,7 +277,7 @@ func packedInt(r io.ByteReader) (uint64, error) {
 	}
 	n := map[byte]int{252: 2, 253: 3, 254: 8}[first]
 	if n == 0 {
-		return 0, fmt.Errorf("length %d", first)
+		return 0, fmt.Errorf("invalid first byte %d of a length-encoded integer", first)
 	}
 	var value uint64
 	for i := range n {

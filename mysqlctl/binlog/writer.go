@@ -18,8 +18,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Writer writes the transactions of a binlog dump, byte for byte, to a file with a head of its
-// own. It is not safe for concurrent use.
+// Writer writes the transactions received from a source, byte for byte, to a binary log file. It is not
+// safe for concurrent use.
 type Writer struct {
 	file   *os.File
 	out    *bufio.Writer
@@ -28,11 +28,11 @@ type Writer struct {
 	end    int64     // offset after the last complete transaction
 	synced int64     // bytes that are durable
 	begun  *TxHeader // the transaction that is being written
-	left   int64     // bytes of that transaction still to come
+	left   int64     // how many bytes of the current transaction are still to be written
 }
 
-// Create creates a log with before as its Previous_gtids and format as its Format_description
-// event. The file appears once its head is complete, and is durable once its directory is synced.
+// Create creates a binary log that starts with the Format_description event format and a Previous_gtids event
+// for before. The file appears only when both are written, and is durable once its directory is synced.
 func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 	head := append(bytes.Clone(replication.BinLogFileHeader), format...)
 	head = append(head, previousGTIDs(format, before, int64(len(head)))...)
@@ -72,18 +72,18 @@ func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 	return e
 }
 
-// hasChecksums reports whether a Format_description event announces checksums. The algorithm is the
-// byte before the event's own checksum.
+// hasChecksums reports whether a Format_description event declares that events have checksums. The byte
+// before that event's own checksum names the algorithm.
 func hasChecksums(format []byte) bool {
 	return replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 }
 
-// Open opens a log for appending and truncates it after the last complete transaction. cut is the
-// number of bytes removed. It returns ErrUnreadable, and changes nothing, if the head is invalid.
+// Open opens a log for appending and truncates it after the last complete transaction. cut is the number of
+// bytes removed. If the log's opening events are invalid, it returns ErrUnreadable and changes nothing.
 func Open(name string) (l *Writer, cut int64, err error) { return OpenSynced(name, 0) }
 
-// OpenSynced is Open for a log whose first synced bytes are known to have been durable.
-// A defect within them is damage and not an interrupted write: the result is ErrUnreadable.
+// OpenSynced is like Open, for a log that is known to have been synced up to the offset synced. A defect
+// before that offset cannot come from an interrupted write, so it returns ErrUnreadable instead of truncating.
 func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -145,11 +145,11 @@ func ReadTransactions(name string, each func(b TxHeader, off, end int64) error) 
 	return r.gtids.set()
 }
 
-// logReader reads a file that this package wrote: a head followed only by transactions.
+// logReader reads a file that a Writer wrote, in which only transactions follow the Previous_gtids event.
 type logReader struct {
 	binlogReader
 	end       int64     // offset after the last complete transaction
-	committed time.Time // commit time of that transaction
+	committed time.Time // commit time of the last complete transaction
 }
 
 func newLogReader(file io.ReaderAt, size int64) *logReader {
@@ -163,7 +163,7 @@ func (r *logReader) intactEnd() int64 { return max(r.end, r.head) }
 
 func (r *logReader) transactions(each func(transaction) error) error {
 	r.each = func(t transaction) error {
-		if t.off != r.intactEnd() { // a damaged GTID event was taken for another kind
+		if t.off != r.intactEnd() { // a damaged GTID event was mistaken for an event of another type
 			return fmt.Errorf("%w: no transaction begins at %d", ErrUnreadable, r.intactEnd())
 		}
 		if err := each(t); err != nil {
@@ -175,8 +175,8 @@ func (r *logReader) transactions(each func(transaction) error) error {
 	return r.walk()
 }
 
-// verifyAll reads up to the first defect, which must not lie within the first synced bytes.
-// What was not synced may be anything after a power loss.
+// verifyAll reads the log up to its first defect, and fails if the defect lies before the offset synced.
+// A later defect is no error, because unsynced bytes may be garbage after a power loss.
 func (r *logReader) verifyAll(ctx context.Context, synced int64) error {
 	err := r.transactions(func(t transaction) error {
 		_, err := r.verify(t.off, t.end)
@@ -192,12 +192,12 @@ func (r *logReader) verifyAll(ctx context.Context, synced int64) error {
 		return fmt.Errorf("%w: file head: %w", ErrUnreadable, err)
 	}
 	if r.intactEnd() < synced {
-		return fmt.Errorf("%w: %d bytes were synced, and only the first %d are intact", ErrUnreadable, synced, r.intactEnd())
+		return fmt.Errorf("%w: %d bytes were synced to disk, but only the first %d are intact", ErrUnreadable, synced, r.intactEnd())
 	}
 	return nil
 }
 
-// DecodeSet decodes the binary GTID set of a dump request or a Previous_gtids event.
+// DecodeSet decodes a GTID set in the binary format of COM_BINLOG_DUMP_GTID and Previous_gtids events.
 func DecodeSet(text []byte) (gtid.Set, error) {
 	var c gtidCollector
 	if err := c.addPrevious(text); err != nil {

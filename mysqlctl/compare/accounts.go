@@ -8,17 +8,17 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// AccountSchema is the schema whose Definitions are the accounts and their privileges.
+// AccountSchema is the schema name for which [Reader.Definitions] returns the accounts and their privileges.
 const AccountSchema = "mysql"
 
-// Kinds of definitions in AccountSchema that are not compared like the others.
+// These kinds of objects in AccountSchema have special rules for comparison.
 const (
-	// LocalAccount is an account for connections from the server's own host. A replica may have
-	// more of them than its source, and other passwords for them.
+	// LocalAccount is an account for connections from the server's own host. A replica may have local
+	// accounts that its source lacks, and their passwords may differ.
 	LocalAccount = "local account"
-	// DynamicPrivileges are comparable between servers of one version only: upgrades add some.
+	// DynamicPrivileges can be compared only between servers of the same version, because upgrades add privileges.
 	DynamicPrivileges = "dynamic privileges of"
-	// TimeZoneTables is defined if they are loaded. A replica needs them if its source has them.
+	// TimeZoneTables is present if the time zone tables are loaded. A replica needs them if its source has them.
 	TimeZoneTables = "time zone data"
 )
 

@@ -15,7 +15,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Schemas maps each user schema to its table count and a checksum of the names. It opens no table.
+// Schemas maps each user schema to its number of tables and a checksum of their names. It opens no table.
 func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
 	all := make(map[string]string)
 	err := r.Rows(ctx, func(v []string) { all[v[0]] = v[1] + " " + v[2] },
@@ -38,7 +38,7 @@ var definitions = []string{
  WHERE t.TABLE_SCHEMA = ? AND t.ENGINE = 'MEMORY' ORDER BY c.TABLE_NAME, c.ORDINAL_POSITION`,
 }
 
-// autoIncrement matches a table's counter, which may legitimately differ on a replica.
+// autoIncrement matches a table's AUTO_INCREMENT value, which may legitimately differ on a replica.
 var autoIncrement = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
 
 // Definitions returns a checksum of each object in a schema, keyed by kind and name ("table orders").
@@ -61,13 +61,13 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 		statement := ""
 		err := r.Rows(ctx, func(v []string) {
 			if statement = v[1]; m[0] != "table" {
-				statement = v[1] + "\x00" + v[2] // sql_mode comes first
+				statement = v[1] + "\x00" + v[2] // SHOW CREATE for a routine returns its sql_mode, then its definition
 			}
 		}, "SHOW CREATE "+strings.ToUpper(m[0])+" "+QuoteName(schema)+"."+QuoteName(m[1]))
 		var my *mysql.MySQLError
 		switch {
 		case flavor.Is(err, flavor.NoSuchTable, flavor.NoSuchRoutine):
-			continue // dropped just now
+			continue // the object was dropped after it was listed
 		case errors.As(err, &my): // the object is damaged, perhaps on every node
 			statement = my.Error()
 		case err != nil:
@@ -91,15 +91,15 @@ func checksums(text map[string]string) map[string]string {
 	return text
 }
 
-// SHOW CREATE TABLE prints these depending on the server's version, and on whether the table was
-// loaded from a dump.
+// These patterns match clauses that SHOW CREATE TABLE prints or omits depending on the server's version,
+// and on whether the table was loaded from a SQL dump.
 var (
 	charsetClause = regexp.MustCompile(` (CHARACTER SET |COLLATE[ =]|DEFAULT CHARSET=)\w+`)
 	displayWidth  = regexp.MustCompile(`(" (?:(?:tiny|small|medium|big)?int|year))\(\d+\)`)
 )
 
-// normalize removes the differences in spelling from definitions. The collations that this takes
-// out of a table's definition are added again from information_schema.
+// normalize rewrites definitions so that equal tables have equal text on every server. It removes the
+// collations from each CREATE TABLE and appends those from information_schema instead.
 func (r *Reader) normalize(ctx context.Context, schema string, text map[string]string) error {
 	for object, t := range text {
 		if strings.HasPrefix(object, "table ") {
@@ -128,7 +128,7 @@ func (r *Reader) normalize(ctx context.Context, schema string, text map[string]s
 // QuoteName quotes an identifier.
 func QuoteName(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`" }
 
-// Rows calls f with each row of a query. NULL is "\x00".
+// Rows runs a query and calls f with each row as strings. A NULL is passed as "\x00".
 func (r *Reader) Rows(ctx context.Context, f func([]string), query string, args ...any) error {
 	return (&conn.Session{Conn: r.conn}).Read(ctx, func(rows *sql.Rows) error { return flavor.ScanText(rows, f) }, query, args...)
 }

@@ -26,11 +26,11 @@ type Reader struct {
 	flavor   flavor.Flavor
 	sql      flavor.Comparison
 	version  string
-	complete bool // see ShowAll
+	complete bool // ShowAll has been called
 }
 
-// NewReader prepares a session for comparing. It adds to the settings that all our sessions have
-// ([flavor.SessionSetup]). release ends the session: it is called by Close, or if NewReader fails.
+// NewReader prepares the session c for comparing data, on top of [flavor.SessionSetup]. The function
+// release must end the session. It is called by Close, or if NewReader fails.
 func NewReader(ctx context.Context, c *sql.Conn, fl flavor.Flavor, release func()) (*Reader, error) {
 	r := &Reader{conn: c, close: release, flavor: fl, sql: fl.Comparison()}
 	err := r.Exec(ctx, r.sql.Begin)
@@ -44,9 +44,9 @@ func NewReader(ctx context.Context, c *sql.Conn, fl flavor.Flavor, release func(
 	return r, nil
 }
 
-// ShowAll makes the session see what the server's settings hide, such as generated invisible
-// primary keys, and makes Definitions independent of how a table was created. Agents of earlier
-// releases read without it, so both sides of a comparison have to agree on it.
+// ShowAll makes the session see what the server's settings hide, such as generated invisible primary
+// keys, and makes Definitions independent of how a table was created. Agents of earlier releases lack
+// this mode, so it must be used on both of the compared servers or on neither.
 func (r *Reader) ShowAll(ctx context.Context) error {
 	r.complete = true
 	return r.Exec(ctx, r.sql.ShowAll)
@@ -69,15 +69,15 @@ type Table struct {
 	Schema  string   `json:"schema"`
 	Name    string   `json:"name"`
 	Engine  string   `json:"engine"`
-	Columns []Column `json:"columns"`       // except virtual ones
-	Index   string   `json:"index"`         // for reading in chunks; if empty, the table is read at once
+	Columns []Column `json:"columns"`       // all columns except virtual generated columns
+	Index   string   `json:"index"`         // the index used to read the table in chunks; if empty, the table is read in one query
 	Key     []Column `json:"key,omitempty"` // the leading columns of Index, not necessarily unique
 }
 
-// Column is a column and how it is read.
+// Column describes a table column, with what is needed to compute its checksum.
 type Column struct {
 	Name      string `json:"name"`
-	Type      string `json:"type"` // without a length
+	Type      string `json:"type"` // the data type without its length, such as varchar
 	Charset   string `json:"charset,omitempty"`
 	Collation string `json:"collation,omitempty"`
 	Long      bool   `json:"long,omitempty"` // may exceed longColumn bytes
@@ -109,7 +109,7 @@ func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
 // longColumn is the length in bytes above which a string column is hashed instead of read in full.
 const longColumn = 1024
 
-// Describe fills in the columns and the key. A missing table has no columns.
+// Describe returns t with its columns and key filled in. If the table does not exist, the result has no columns.
 func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	all := make(map[string]Column)
 	t.Columns, t.Index, t.Key = nil, "", nil
@@ -131,7 +131,7 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 		switch first := v[2] == "1"; {
 		case first && t.Index != "", !first && (!open || v[0] != t.Index):
 			open = false
-		case v[3] == "1" && c.ordered(): // indexed in full, and never NULL
+		case v[3] == "1" && c.ordered(): // the whole column is indexed, not just a prefix, and it is NOT NULL
 			t.Index, t.Key, open = v[0], append(t.Key, c), true
 		default:
 			open = false
@@ -153,7 +153,7 @@ func (c Column) ordered() bool {
 	return c.Name != "" && (slices.Contains(numbers, c.Type) || slices.Contains(times, c.Type) || slices.Contains(texts, c.Type))
 }
 
-// value returns the expression that reads a key column in the form that literal takes.
+// value returns the SQL expression that selects a key column as text, which Column.literal can turn back into SQL.
 func (c Column) value() string {
 	if slices.Contains(texts, c.Type) {
 		return "HEX(" + QuoteName(c.Name) + ")"
@@ -186,7 +186,7 @@ func (c Column) literal(value string) (string, error) {
 	return flavor.Quote(value), nil
 }
 
-// digest returns the expression that the column adds to its row's checksum. It yields ASCII for any type.
+// digest returns the SQL expression that represents the column in a row's checksum, as ASCII text.
 func (c Column) digest() string {
 	n := QuoteName(c.Name)
 	switch {
@@ -194,7 +194,7 @@ func (c Column) digest() string {
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
 		n = "CAST(" + n + " AS UNSIGNED)"
 	case c.Type == "float", c.Type == "double":
-		n = "CAST(" + n + " AS DOUBLE)" // all digits
+		n = "CAST(" + n + " AS DOUBLE)" // DOUBLE keeps digits that printing a FLOAT would round off
 	case slices.Contains(texts, c.Type) && !c.Long:
 		n = "HEX(" + n + ")"
 	case c.Type == "json":
@@ -208,7 +208,7 @@ func (c Column) digest() string {
 // Bound is a position in a table's key order, with one value per key column. nil means unbounded.
 type Bound []string
 
-// Range is the rows after From, up to and including To.
+// Range selects the rows of a table whose key is greater than From and at most To.
 type Range struct {
 	From Bound `json:"from,omitempty"`
 	To   Bound `json:"to,omitempty"`
@@ -226,7 +226,7 @@ func (t Table) where(g Range) (string, error) {
 			continue
 		}
 		if len(side.at) != len(t.Key) {
-			return "", fmt.Errorf("%s: a bound of %d values for %d columns", t, len(side.at), len(t.Key))
+			return "", fmt.Errorf("%s: a range boundary has %d values, but the key has %d columns", t, len(side.at), len(t.Key))
 		}
 		var any []string
 		equal := ""
@@ -250,7 +250,7 @@ func (t Table) where(g Range) (string, error) {
 	return " WHERE " + strings.Join(both, " AND "), nil
 }
 
-// Bound returns the key of the nth row of a range, or nil if the range ends by then.
+// Bound returns the key of the nth row of a range, or nil if the range has no more rows than that.
 func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, error) {
 	if len(t.Key) == 0 {
 		return nil, nil

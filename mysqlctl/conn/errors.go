@@ -38,8 +38,8 @@ func OrDeadline(ctx context.Context, err error) error {
 // Denied reports whether the server rejected the user name or password.
 func Denied(err error) bool { return flavor.Is(err, flavor.AccessDenied) }
 
-// Refused reports that mysqld has answered with an error, or that the agent cannot use its socket.
-// Neither shows that the server hangs.
+// Refused reports whether mysqld answered with an error, or the agent could not open mysqld's socket.
+// In both cases the failure is no evidence that the server hangs.
 func Refused(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE)
@@ -59,7 +59,7 @@ func Exhausted(err error) bool {
 	return flavor.Is(err, flavor.TooManyConnections, flavor.OutOfResources, flavor.UserLimit)
 }
 
-// IsServerError reports whether the server sent err, as opposed to being unreachable.
+// IsServerError reports whether err is an error that the server sent, rather than a failure to reach it.
 func IsServerError(err error) bool {
 	return flavor.Classify(err) != flavor.NoError
 }

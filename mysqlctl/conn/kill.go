@@ -49,7 +49,8 @@ func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// unknownIndex returns the index of the ID that a NoSuchSession error names, in any language, or 0.
+// unknownIndex returns the position in ids of the session that an "unknown thread id" error names, or 0.
+// It looks only at the digits, because the message may be in any language.
 func unknownIndex(err error, ids []uint64) int {
 	if my, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		for _, text := range digits.FindAllString(my.Message, -1) {

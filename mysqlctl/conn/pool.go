@@ -21,21 +21,21 @@ import (
 
 // Limits of a pool.
 const (
-	maxSessions    = 12                    // per mysqld, not counting the emergency session
-	ReadySessions  = 4                     // opened at startup, plus those for barriers: a waiting CREATE USER blocks every new login
-	ConnectTimeout = 2 * time.Second       // for one connection
-	borrowWait     = 50 * time.Millisecond // for a busy session, if the server refuses a new one
+	maxSessions    = 12                    // the most sessions to one mysqld, not counting the session reserved for emergencies
+	ReadySessions  = 4                     // sessions opened in advance, because a CREATE USER that waits for an acknowledgement blocks all logins
+	ConnectTimeout = 2 * time.Second       // the timeout for opening one connection
+	borrowWait     = 50 * time.Millisecond // how long to wait for a busy session to become free if the server refuses a new one
 )
 
-// Session is one connection with its id in the server, which is what KILL needs.
-// database/sql's own pool hides which connection a statement runs on.
+// Session is one connection together with its connection ID, which KILL needs. The pool of database/sql
+// is not used, because it hides which connection a statement runs on.
 type Session struct {
 	Conn *sql.Conn
 	ID   uint64
 	Pool *Pool
 }
 
-// Close ends the session. It does nothing on nil.
+// Close ends the session. It does nothing if c is nil.
 func (c *Session) Close() {
 	if c == nil {
 		return
@@ -58,18 +58,18 @@ func (c *Session) Alive(ctx context.Context) bool {
 
 // Pool keeps sessions to one mysqld open.
 type Pool struct {
-	Proc           *process.Process // the mysqld in which the session IDs are valid
+	Proc           *process.Process // the mysqld process that the sessions are connected to
 	socket         string
 	user, password string
 	db             *sql.DB
-	bare           *sql.DB // without a schema
+	bare           *sql.DB // opens sessions that have no default schema
 	slots          chan struct{}
 	Flavor         flavor.Flavor // set before the pool is shared
 
 	mu       sync.Mutex
 	free     []*Session
-	trackers []*Tracker      // free ones
-	ids      map[uint64]bool // of all open sessions
+	trackers []*Tracker      // the trackers that are not in use
+	ids      map[uint64]bool // the connection IDs of all open sessions
 	closed   bool
 }
 
@@ -82,7 +82,7 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 	cfg.Timeout = ConnectTimeout
 	cfg.MultiStatements = true
 	cfg.InterpolateParams = true
-	cfg.Logger = log.New(io.Discard, "", 0) // it logs each closed connection to stderr
+	cfg.Logger = log.New(io.Discard, "", 0) // otherwise the driver logs each closed connection to stderr
 	conn, err := NewConnector(cfg, true)
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 		return nil, err
 	}
 	db, bare := sql.OpenDB(conn), sql.OpenDB(bareConn)
-	db.SetMaxIdleConns(-1) // the pool below keeps them
+	db.SetMaxIdleConns(-1) // Pool keeps idle connections itself, so database/sql must not
 	bare.SetMaxIdleConns(-1)
 	return &Pool{Proc: proc, socket: socket, user: user, password: password, db: db, bare: bare, slots: make(chan struct{}, maxSessions), ids: make(map[uint64]bool)}, nil
 }
@@ -102,8 +102,8 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 // Open opens a session, regardless of the pool's limit.
 func (p *Pool) Open(ctx context.Context) (*Session, error) { return p.openOn(ctx, p.db) }
 
-// GetBare opens a single-use session without a default schema. Statement-based events are logged with
-// their session's schema, and binlog-ignore-db filters by that schema.
+// GetBare opens a single-use session without a default schema. mysqld logs a statement under its session's
+// default schema, so with a schema binlog-ignore-db could keep the statement out of the binary log.
 func (p *Pool) GetBare(ctx context.Context) (*Session, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -133,11 +133,11 @@ func (p *Pool) openOn(ctx context.Context, db *sql.DB) (*Session, error) {
 	return c, nil
 }
 
-// NeedsSessions reports whether fewer sessions than there should be are open.
+// NeedsSessions reports whether the pool has too few open sessions, given the number of trackers wanted.
 func (p *Pool) NeedsSessions(trackers int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.ids) <= ReadySessions+trackers // the emergency one is among them
+	return len(p.ids) <= ReadySessions+trackers // <= because p.ids also includes the session reserved for emergencies
 }
 
 // SessionIDs returns the ids of all open sessions.
@@ -147,8 +147,8 @@ func (p *Pool) SessionIDs() []uint64 {
 	return slices.Collect(maps.Keys(p.ids))
 }
 
-// Get returns a free session or a new one. It waits while all are in use. If the server refuses a
-// new one, it waits a moment for one of those that are in use.
+// Get returns an idle session or opens a new one, and blocks while the pool is at its limit. If the server
+// refuses a new session, Get waits briefly for a busy session to be returned.
 func (p *Pool) Get(ctx context.Context) (*Session, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -207,7 +207,7 @@ func (p *Pool) Put(c *Session, keep bool) {
 	<-p.slots
 }
 
-// Warm opens sessions until n are free.
+// Warm opens sessions in advance, until the pool has n idle sessions.
 func (p *Pool) Warm(ctx context.Context, n int) error {
 	var held []*Session
 	var err error
@@ -238,7 +238,7 @@ func (p *Pool) CloseFree() {
 	}
 }
 
-// Close ends the free sessions now, and the others when they are put back.
+// Close ends the idle sessions now. Sessions in use are ended when they are returned to the pool.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true

@@ -13,7 +13,8 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Tracker is a session that learns the GTID of each commit, which go-sql-driver does not support.
+// Tracker is a session to which the server reports the GTID of each commit. It uses go-mysql, because
+// go-sql-driver does not support session tracking.
 type Tracker struct {
 	conn *client.Conn
 	id   uint64
@@ -73,7 +74,7 @@ func (p *Pool) openTracker(ctx context.Context) (*Tracker, error) {
 	return t, nil
 }
 
-// GetTracker returns a free session that responds to a ping, or a new one.
+// GetTracker returns an idle Tracker that responds to a ping, or opens a new Tracker.
 func (p *Pool) GetTracker(ctx context.Context) (*Tracker, error) {
 	for {
 		p.mu.Lock()
@@ -92,7 +93,7 @@ func (p *Pool) GetTracker(ctx context.Context) (*Tracker, error) {
 	}
 }
 
-// ping reports whether the session still works. It may have been killed.
+// ping reports whether the session still works, since it may have been killed while it was idle.
 func (t *Tracker) ping(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, func() { _ = t.conn.Conn.Conn.Close() })
 	err := t.conn.Ping()
@@ -119,7 +120,7 @@ func (p *Pool) closeTracker(t *Tracker) {
 	p.mu.Unlock()
 }
 
-// WarmTrackers opens sessions until n are free.
+// WarmTrackers opens Tracker sessions in advance, until the pool has n idle ones.
 func (p *Pool) WarmTrackers(ctx context.Context, n int) error {
 	var held []*Tracker
 	var err error

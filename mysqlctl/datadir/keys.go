@@ -25,13 +25,14 @@ const (
 	redoHeaderSize   = 2048
 )
 
-// keyHeader precedes the number of the master key and the UUID of the server that created it.
+// keyHeader marks InnoDB's encryption information. It is followed by the number of the master key and
+// the UUID of the server that created the key.
 var keyHeader = []byte("lCC")
 
 var keyUUID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
 // MasterKeys lists the keyring keys that the tablespaces and redo logs in a data directory are
-// encrypted with. Its server must have been shut down cleanly.
+// encrypted with. The server must have been shut down cleanly.
 func MasterKeys(dataDir string) ([]string, error) {
 	keys := map[string]bool{}
 	buf := make([]byte, maxPageSize)
@@ -48,7 +49,8 @@ func MasterKeys(dataDir string) ([]string, error) {
 	return slices.Sorted(maps.Keys(keys)), err
 }
 
-// encryptionHeader returns the part of a file that names its master key, if it can have one.
+// encryptionHeader returns the part of an InnoDB file that names its master key. It returns nil unless
+// the file is a redo log or an encrypted tablespace.
 func encryptionHeader(path string, buf []byte) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -58,7 +60,7 @@ func encryptionHeader(path string, buf []byte) ([]byte, error) {
 	name := filepath.Base(path)
 	n, err := f.ReadAt(buf[:redoHeaderSize], 0)
 	switch {
-	case err != nil: // too short to be either
+	case err != nil: // the file is too short to be a redo log or a tablespace
 	case strings.HasPrefix(name, "#ib_redo") && !strings.HasSuffix(name, "_tmp"), name == "ib_logfile0":
 		return buf[:n], nil
 	case binary.BigEndian.Uint16(buf[pageTypeOffset:]) == pageTypeFSP && binary.BigEndian.Uint32(buf[spaceFlagsOffset:])&spaceEncrypted != 0 &&

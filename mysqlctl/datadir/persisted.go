@@ -23,12 +23,12 @@ import (
 
 const superReadOnly = "super_read_only"
 
-// PersistedVariables is the content of mysqld-auto.cnf: sections, or in version 1 nested sections,
-// of variables.
+// PersistedVariables is the content of mysqld-auto.cnf, which groups variables into sections. In version 1
+// of the format, sections can be nested.
 type PersistedVariables map[string]any
 
-// PersistReadOnly makes the server in dataDir start with super_read_only=ON even without ha. It
-// also removes persisted values that would undo that. It writes nothing if all is in place.
+// PersistReadOnly makes the server in dataDir start with super_read_only=ON even without ha, and removes
+// persisted values that would make it writable. It writes mysqld-auto.cnf only if a change is needed.
 func PersistReadOnly(dataDir string) error {
 	return editPersisted(dataDir, func(p PersistedVariables) bool {
 		changed := p.remove(func(_, name, value string) bool {
@@ -41,7 +41,7 @@ func PersistReadOnly(dataDir string) error {
 // editPersisted replaces mysqld-auto.cnf if edit reports a change. A missing file counts as empty.
 func editPersisted(dataDir string, edit func(PersistedVariables) (changed bool)) error {
 	name := filepath.Join(dataDir, PersistedFile)
-	p := PersistedVariables{"Version": json.Number("1")} // every series reads version 1
+	p := PersistedVariables{"Version": json.Number("1")} // every MySQL release can read version 1 of this file
 	text, err := os.ReadFile(name)
 	if err == nil {
 		p, err = ParsePersisted(text)
@@ -75,7 +75,8 @@ func ParsePersisted(text []byte) (PersistedVariables, error) {
 	return p, nil
 }
 
-// AddStartReadOnly adds ha's entry and reports whether it was missing.
+// AddStartReadOnly adds the entry that makes mysqld start with super_read_only=ON, and reports whether
+// the entry was missing.
 func (p PersistedVariables) AddStartReadOnly() bool {
 	path := []string{"mysql_static_parse_early_variables"}
 	if fmt.Sprint(p["Version"]) == "1" {
@@ -100,8 +101,8 @@ func (p PersistedVariables) AddStartReadOnly() bool {
 	return true
 }
 
-// RemoveStartReadOnly removes ha's entry and reports whether it was there. No SQL statement puts
-// super_read_only into a static section, so a user's own value is never mistaken for it.
+// RemoveStartReadOnly removes the entry that AddStartReadOnly added, and reports whether it was there.
+// A user's own setting is never removed, because SET PERSIST does not put super_read_only in a static section.
 func (p PersistedVariables) RemoveStartReadOnly() bool {
 	return p.remove(func(section, name, _ string) bool {
 		return name == superReadOnly && strings.Contains(section, "static")
@@ -133,14 +134,14 @@ func (p PersistedVariables) remove(match func(section, name, value string) bool)
 	return removed
 }
 
-// replaceInDataDir atomically replaces a file with one that belongs to the owner of its directory.
+// replaceInDataDir atomically replaces a file, and gives the new file the same owner as its directory.
 func replaceInDataDir(name string, text []byte) error {
 	dir, temp := filepath.Dir(name), name+".new"
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
 	}
-	_ = os.Remove(temp) // left by a crash
+	_ = os.Remove(temp) // a crash may have left the temporary file behind
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ func replaceInDataDir(name string, text []byte) error {
 // PersistedFile is where SET PERSIST keeps variables.
 const PersistedFile = "mysqld-auto.cnf"
 
-// ReplacePersisted writes text to the file name, and saves old for [RestorePersisted].
+// ReplacePersisted writes text to the file name, after saving the previous contents, old, for [RestorePersisted].
 func ReplacePersisted(name string, old, text []byte) error {
 	if err := replaceInDataDir(name+".before-ha", old); err != nil {
 		return err

@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 )
 
-// Values from SET PERSIST belong to the host, but are stored in the data directory, and no clone
-// contains them. A hidden duplicate survives the replacement of the data, as all hidden files do.
+// Variables set with SET PERSIST are stored in the data directory, and a clone does not include them.
+// To keep them when the data are replaced, ha saves them in a hidden file, since hidden files are preserved.
 
-// persistedFiles are mysqld's own and the one that a hand-back restores.
+// persistedFiles are mysqld-auto.cnf and its original version, which is restored when the server leaves ha.
 var persistedFiles = []string{PersistedFile, PersistedFile + ".before-ha"}
 
 func savedPath(dataDir, name string) string { return filepath.Join(dataDir, "."+name) }
 
-// SavePersisted keeps the persisted variables of a stopped server for the next one that starts in
-// dataDir. A file that mysqld could not read is left behind.
+// SavePersisted saves the persisted variables of a stopped server in hidden files, so that they survive
+// when the data in dataDir are replaced. A file that cannot be parsed is not saved.
 func SavePersisted(dataDir string) error {
 	for _, name := range persistedFiles {
 		text, err := os.ReadFile(filepath.Join(dataDir, name))
@@ -36,7 +36,7 @@ func SavePersisted(dataDir string) error {
 	return nil
 }
 
-// AdoptPersisted moves the saved hidden duplicates into place.
+// AdoptPersisted renames the hidden files that SavePersisted wrote back to their original names.
 func AdoptPersisted(dataDir string) error {
 	for _, name := range persistedFiles {
 		if err := os.Rename(savedPath(dataDir, name), filepath.Join(dataDir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Accounts manages the agent's account, which is 'user'@'localhost', and the others, which are
-// 'user'@'%'.
+// Accounts manages the MySQL accounts that ha needs. The agent's account has the host 'localhost', and all
+// other accounts have the host '%'.
 //
 // The cluster's accounts must work whatever rules a server has for its users. So they name their
 // authentication plugin, because the default may be gone in the next version, and they set their own
@@ -19,7 +19,7 @@ type Accounts interface {
 	AgentAccount(l Login, extra []string) []string
 	// ReplicationAccount returns the statements that create or repair a replica's account.
 	ReplicationAccount(l Login, requireTLS bool) []string
-	// ReplicationPrivileges returns the privileges of a replica's account, and the grants that give them.
+	// ReplicationPrivileges returns the privileges that a replication account needs, by name and as GRANT clauses.
 	ReplicationPrivileges() (privileges, grants []string)
 	// SetPassword returns the statement that creates an account or changes its password.
 	SetPassword(Login, AccountOptions) string
@@ -27,12 +27,12 @@ type Accounts interface {
 	SetLocked(user string, locked bool) string
 	// Account reports whether an account exists and whether it is locked.
 	Account(ctx context.Context, q Querier, user string) (exists, locked bool, err error)
-	// Unlimited reports whether an existing account is as AccountOptions.Unlimited would make it.
+	// Unlimited reports whether an existing account is exempt from the server's resource limits and password expiry.
 	Unlimited(ctx context.Context, q Querier, user string) (bool, error)
 	// ReplicationAccounts returns the names of the members' replication accounts that match a filter.
 	ReplicationAccounts(ctx context.Context, q Querier, filter AccountFilter) ([]string, error)
-	// HasUserAccounts reports whether there is an account besides those of a new server, the agent and
-	// the replicas, or whether root has a password.
+	// HasUserAccounts reports whether root has a password, or an account exists that was created neither by
+	// MySQL's initialization nor by ha.
 	HasUserAccounts(ctx context.Context, q Querier, agent string) (bool, error)
 	// LockedOutAccounts returns, by plugin, the unlocked accounts whose plugin is not active.
 	LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error)
@@ -42,7 +42,7 @@ type Accounts interface {
 	HasTLS(ctx context.Context, q Querier) (bool, error)
 }
 
-// ReplicationUserPrefix begins the name of each member's replication account.
+// ReplicationUserPrefix is the prefix of the user name of each member's replication account.
 const ReplicationUserPrefix = "ha_r_"
 
 // The authentication plugins.
@@ -59,18 +59,19 @@ type Login struct{ User, Hash string }
 type AccountOptions struct {
 	Create     bool
 	RequireTLS bool
-	Unlimited  bool // exempt it from the server's limits and password expiry
+	Unlimited  bool // exempt the account from the server's resource limits and password expiry
 }
 
 // AccountFilter selects replication accounts.
 type AccountFilter int
 
-// The filters.
+// These are the values of AccountFilter.
 const (
 	AllAccounts AccountFilter = iota
-	// LockedAccounts are returned sorted.
+	// LockedAccounts selects the locked accounts, sorted by name.
 	LockedAccounts
-	// UsableAccounts are unlocked and unlimited, and have all their privileges. They are returned sorted.
+	// UsableAccounts selects, sorted by name, the accounts that are unlocked, exempt from resource limits, and
+	// have all the privileges for replication.
 	UsableAccounts
 	AccountsWithTLS
 	AccountsWithoutTLS
@@ -81,7 +82,7 @@ const (
 type LockedOut struct {
 	Plugin   string
 	Accounts int
-	Example  string // user@host of the first one
+	Example  string // one of the accounts, as user@host
 }
 
 func (l LockedOut) String() string {

@@ -23,16 +23,17 @@ type Diagnostics interface {
 }
 
 const (
-	// MaxNames is how many names a message lists. One more is read, to detect that there are others.
+	// MaxNames is the most object names that a diagnostic message lists. Queries fetch one extra name, to
+	// detect that the list is incomplete.
 	MaxNames = 5
 	// DiagnosticTimeout limits each diagnostic query. Listing 100,000 tables takes a second.
 	DiagnosticTimeout = 10 * time.Second
 )
 
-// Hazard is something that breaks no guarantee now but will cause trouble later.
+// Hazard is a kind of problem in a server's data or setup that is harmless now but may cause trouble later.
 type Hazard int
 
-// The hazards.
+// These are the hazards that FindHazard can look for.
 const (
 	TablesWithoutKey Hazard = iota
 	NonTransactionalTables
@@ -48,28 +49,28 @@ const (
 type ServerIDs struct {
 	Own        string
 	SharedWith string // describes a source or replica that has the same ID, if any
-	// Unlisted is the UUID of an acknowledging replica that the server does not list. Either it shares
-	// its ID with another replica, or it is just connecting or disconnecting.
+	// Unlisted is the UUID of a semi-sync replica that is missing from SHOW REPLICAS. Either the replica
+	// shares its server_id with another replica, or it is just connecting or disconnecting.
 	Unlisted string
 }
 
-// Comparison is the SQL for comparing data, as far as it depends on the flavor.
+// Comparison holds the flavor-specific SQL for comparing the data of two servers.
 type Comparison struct {
-	Begin     string // sets up the session
-	ShowAll   string // makes the session see what the server's settings hide
+	Begin     string // the statement that sets up the session
+	ShowAll   string // the statement that makes hidden details, such as invisible primary keys, visible to the session
 	ShareLock string // the clause that makes a SELECT lock its rows
 
-	Tables  string // name and engine of the comparable tables of a schema
-	Objects string // kind and name of the tables and routines of a schema, which is passed twice
-	// Indexes lists the columns of a table's usable indexes, best index first: index, column, position,
-	// and whether the column is indexed in full and never NULL.
+	Tables  string // the query for the name and engine of each comparable table in a schema
+	Objects string // the query for the kind and name of each table and routine; it takes the schema name twice
+	// Indexes is the query for the columns of a table's usable indexes, best index first. Each row has the index,
+	// the column, its position, and whether the column is NOT NULL and indexed without a prefix length.
 	Indexes string
 
-	// Accounts are queries for a user, a host, and something that defines that account.
+	// Accounts are queries whose rows hold a user, a host, and some attributes or privileges of that account.
 	Accounts []string
-	// DynamicPrivileges is another such query, or "" if the server has no dynamic privileges.
+	// DynamicPrivileges is the query for each account's dynamic privileges, or "" if the server has none.
 	DynamicPrivileges string
 }
 
-// LocalHosts lists, for an SQL IN, the hosts of accounts that log in from the server's own host.
+// LocalHosts is a list for SQL's IN operator, with the host names of accounts that log in locally.
 const LocalHosts = "('localhost', '127.0.0.1', '::1')"

@@ -12,11 +12,11 @@ import (
 // and binary log statements in 8.2. Version 8.4 removed the old names.
 type dialect struct {
 	major, minor, patch int
-	source, replica     string // in names of variables and plugins: source or master, replica or slave
+	source, replica     string // the words used in variable and plugin names: "source" or "master", and "replica" or "slave"
 
 	// The remaining fields are set for a running server only: see Inspect.
 	sourcePlugin, replicaPlugin, clonePlugin bool
-	variables                                map[string]bool // the watched ones; true for a boolean
+	variables                                map[string]bool // the variables that each status query reads; the value is true for boolean variables
 }
 
 var versionPattern = regexp.MustCompile(`(\d+)\.(\d+)\.(\d+)`)
@@ -24,7 +24,7 @@ var versionPattern = regexp.MustCompile(`(\d+)\.(\d+)\.(\d+)`)
 // VersionNumber returns the number in a server's version, such as 8.4.2.
 func VersionNumber(version string) string { return versionPattern.FindString(version) }
 
-// dialectOf returns the words for a version like "9.7.4-2" or "8.0.36-log".
+// dialectOf returns the dialect of a server version such as "9.7.4-2" or "8.0.36-log".
 func dialectOf(version string) (dialect, error) {
 	m := versionPattern.FindStringSubmatch(version)
 	if m == nil || strings.Contains(strings.ToLower(version), "mariadb") {
@@ -61,7 +61,7 @@ func AtLeast(version string, major, minor, patch int) bool {
 	return err == nil && d.atLeast(major, minor, patch)
 }
 
-// replicaWord is the word in statements: START REPLICA or START SLAVE.
+// replicaWord returns the keyword that this version uses in statements: REPLICA or SLAVE.
 func (d dialect) replicaWord() string {
 	if d.atLeast(8, 0, 22) {
 		return "REPLICA"
@@ -79,13 +79,13 @@ func (d dialect) semiSourceVar(n string) string { return "rpl_semi_sync_" + d.so
 func (d dialect) semiReplica() string           { return "rpl_semi_sync_" + d.replica + "_enabled" }
 func (d dialect) waitNoReplica() string         { return d.semiSourceVar("wait_no_" + d.replica) }
 
-// waitCount is the variable that says how many acknowledgements a commit needs.
+// waitCount returns the name of the variable that sets how many acknowledgements a commit needs.
 func (d dialect) waitCount() string {
 	return d.semiSourceVar("wait_for_" + d.replica + "_count")
 }
 
-// showBinlog is the statement that shows the end of the binary log. It blocks behind a rotation
-// that waits for commits.
+// showBinlog returns the statement that shows the current binary log position. The statement blocks while
+// a log rotation is waiting for commits to finish.
 func (d dialect) showBinlog() string {
 	if d.atLeast(8, 2, 0) {
 		return "SHOW BINARY LOG STATUS"

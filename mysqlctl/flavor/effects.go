@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Effect is a set of things that a statement changes.
+// Effect is a bit set of the ways in which a statement changes the server.
 type Effect uint8
 
 // The effects of statements.
@@ -13,8 +13,8 @@ const (
 	OpensWrites Effect = 1 << iota
 	ClosesWrites
 	StartsReceiver
-	// StartsThread marks statements that must not be killed: mysqld can deadlock if its threads are
-	// being listed at that moment.
+	// StartsThread marks statements that start a replication thread. They must not be killed, because mysqld
+	// can deadlock if another session is listing its threads at that moment.
 	StartsThread
 	ChangesChannel
 	ChangesSource
@@ -35,8 +35,8 @@ var effectsByText = []struct {
 	{[]string{"ALTER USER"}, ChangesAccount},
 }
 
-// EffectOf returns what a statement changes. It goes by the text because nothing else is known about
-// the statements that an earlier agent left behind.
+// EffectOf returns how a statement changes the server. It looks only at the SQL text, because nothing else
+// is known about statements that are still running from before the agent restarted.
 func EffectOf(query string) (e Effect) {
 	for _, row := range effectsByText {
 		if slices.ContainsFunc(row.text, func(text string) bool { return strings.Contains(query, text) }) {
@@ -46,7 +46,7 @@ func EffectOf(query string) (e Effect) {
 	return e
 }
 
-// UndoneBy returns the effects that would undo e if they came after it.
+// UndoneBy returns the effects with which a later statement would undo a statement that has effect e.
 func (e Effect) UndoneBy() Effect {
 	by := e &^ (OpensWrites | ClosesWrites)
 	if e&OpensWrites != 0 {

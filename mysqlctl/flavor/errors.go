@@ -8,7 +8,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// Class is the meaning of a server error, whatever number a flavor gives it.
+// Class is the category of a server error, independent of the error numbers of any one flavor.
 type Class int
 
 // The classes of errors.
@@ -17,18 +17,18 @@ const (
 	OtherError              // the server sent an error that needs no special handling
 
 	AccessDenied       // unknown account or wrong password
-	AccountLocked      // locked with ALTER USER
+	AccountLocked      // the account was locked with ALTER USER
 	AccountUnusable    // no access to the schema, no authentication plugin, or too many failed logins
-	PasswordExpired    // the login is refused
-	PasswordMustChange // the login works, but nothing else does
-	PrivilegeMissing   // a global privilege
-	TableDenied        // a privilege on a table
+	PasswordExpired    // the login is refused because the password has expired
+	PasswordMustChange // the login works, but statements fail until the password is changed
+	PrivilegeMissing   // the account lacks a global privilege
+	TableDenied        // the account lacks a privilege on a table
 
 	TooManyConnections // max_connections is reached
 	UserLimit          // a limit of the account, or max_user_connections, is reached
 	OutOfResources     // no memory or thread for another session
 	DiskFull
-	CloneBusy // the server makes one clone at a time
+	CloneBusy // another clone is already running on the server
 
 	ServerReadOnly
 	LockTimeout
@@ -38,12 +38,12 @@ const (
 	NoSuchEvent
 
 	UnknownVariable
-	WrongValueType // such as a string for a numeric variable
-	StaticVariable // it cannot be changed while the server runs
+	WrongValueType // the value has the wrong type, such as a string for a numeric variable
+	StaticVariable // the variable cannot be changed while the server runs
 
 	ChannelUnreadable  // the connection or applier metadata of a channel cannot be loaded
-	RelayLogDamaged    // as after a power loss
-	ApplierInterrupted // killed, or unable to create a file: no transaction is at fault
+	RelayLogDamaged    // the relay log is unreadable, for example after a power loss
+	ApplierInterrupted // the applier was killed or could not create a file; the transaction itself is fine
 	TLSFailed          // the handshake or the verification of the source failed
 )
 

@@ -54,8 +54,8 @@ func ForVersion(version string) (Flavor, error) {
 	return newMySQL(d), nil
 }
 
-// Inspect identifies a running server and its plugins. Those of the watched variables that the
-// server has are included in every [Status].
+// Inspect identifies a running server and its plugins. watched names extra variables that every [Status]
+// should include, if the server has them.
 func Inspect(ctx context.Context, q Querier, watched []string) (Info, error) {
 	var info Info
 	if err := q.One(ctx, []any{&info.Version, &info.UUID}, "SELECT @@version, @@server_uuid"); err != nil {

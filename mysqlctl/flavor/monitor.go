@@ -18,7 +18,7 @@ type Monitor interface {
 	DiskWasFull(ctx context.Context, q Querier, within time.Duration) (bool, error)
 }
 
-// Status is a server's state at one moment. mysqlctl.Status documents the fields that it shares.
+// Status is a server's state at one moment. Most fields are documented in mysqlctl.Status, which has them too.
 type Status struct {
 	ReadOnly, SuperReadOnly      bool
 	Executed, Received, Purged   gtid.Set
@@ -29,19 +29,20 @@ type Status struct {
 	DumpThreads                  []DumpThread
 	Uptime                       time.Duration
 
-	// Replica is nil without a channel. Its HeartbeatAge is left for the caller to derive from Progress.
+	// Replica is nil if the server has no replication channel. The caller must compute Replica.HeartbeatAge from Progress.
 	Replica  *ReplicaStatus
 	Progress Progress
-	// IgnoresTables reports a filter of the kind that [Applier.IgnoreTables] sets. Replica.Filtered
-	// does not include it.
+	// IgnoresTables is true if a replicate-ignore-table filter is set, as [Applier.IgnoreTables] does.
+	// Such a filter does not count for Replica.Filtered.
 	IgnoresTables bool
 	// Variables has the values of the watched variables: see [Inspect].
 	Variables map[string]string
-	// PluginsChanged means that the result of Inspect is out of date. It may come with an error.
+	// PluginsChanged means that semi-sync plugins were loaded or unloaded since [Inspect] ran. It may be set even
+	// if reading the status failed.
 	PluginsChanged bool
 }
 
-// ReplicaStatus is the state of a replication channel. With several channels it is that of the first.
+// ReplicaStatus is the state of a replication channel. If a server has several, it describes the first channel.
 type ReplicaStatus struct {
 	SourceHost string `json:"source_host"`
 	SourcePort int    `json:"source_port"`
@@ -54,45 +55,45 @@ type ReplicaStatus struct {
 	SQLError ReplicaError `json:"sql_error"`
 
 	QueueingGTID string `json:"queueing_gtid,omitempty"` // the transaction that is partly received
-	// HeartbeatAge is the time since anything came from the source: a transaction, a part of one, or a
-	// heartbeat. It is negative if nothing ever did.
+	// HeartbeatAge is the time since the replica last received any event or heartbeat from its source. It is
+	// negative if nothing has been received yet.
 	HeartbeatAge time.Duration `json:"heartbeat_age"`
-	// Lag is how far the applier is behind the source's clock, in whole seconds. It is negative if the
-	// applier, or the receiver of an idle applier, is stopped.
+	// Lag is how far the applier is behind the source's clock, in whole seconds. It is negative (unknown) if
+	// the applier is stopped, or if the applier is idle and the receiver is stopped.
 	Lag      time.Duration `json:"lag"`
 	Delay    time.Duration `json:"delay"`    // SOURCE_DELAY
-	Channels int           `json:"channels"` // should be 1
+	Channels int           `json:"channels"` // the number of replication channels, which should be 1
 	AutoPos  bool          `json:"auto_position"`
-	Filtered bool          `json:"filtered"` // by replicate-do-db and the like
+	Filtered bool          `json:"filtered"` // a replication filter such as replicate-do-db is set
 }
 
-// Progress is how far the receiver has read.
+// Progress describes how far the receiver thread has read the source's binary log.
 type Progress struct {
 	Arrival
 	Position string // changes whenever the receiver advances
 	Writing  bool   // the receiver has a whole event and is writing it to the relay log
 }
 
-// Arrival is what the server knows about the last thing that came from its source.
+// Arrival describes the last event or heartbeat that a replica received from its source.
 type Arrival struct {
 	Heartbeats string        // changes with each heartbeat
-	Age        time.Duration // negative if unknown
-	Complete   bool          // no transaction is partly received, so Age covers the end of the last one
+	Age        time.Duration // the time since the last event or heartbeat arrived; negative if unknown
+	Complete   bool          // no transaction is partly received, so Age counts from the end of the last transaction or a later heartbeat
 }
 
-// DumpThread is an attached replica. One that has reconnected is listed twice until the source
-// notices, which takes up to a second.
+// DumpThread describes a thread that sends the binary log to a replica. A replica that has reconnected is
+// listed twice until the source notices the dead connection, which takes up to a second.
 type DumpThread struct {
-	ReplicaUUID string `json:"replica_uuid"` // of the server that it acknowledges for: see AcksFor
+	ReplicaUUID string `json:"replica_uuid"` // the UUID of the replica, or of the server that an agent acknowledges for: see AcksFor
 	User        string `json:"user"`
 	Host        string `json:"host"`
-	SemiSync    bool   `json:"semi_sync"` // it acknowledges
+	SemiSync    bool   `json:"semi_sync"` // the replica sends semi-sync acknowledgements
 }
 
-// Stalls counts what makes no progress in a server.
+// Stalls counts the commits and receiver threads of a server that are not making progress.
 type Stalls struct {
-	Commits         int           // in the binary log, but not finished
-	AwaitingAck     int           // of those, the ones that wait for an acknowledgement
-	Longest         time.Duration // of those commits
-	SilentReceivers int           // connected, but nothing has arrived for two seconds
+	Commits         int           // commits that are in the binary log but have not finished
+	AwaitingAck     int           // unfinished commits that are waiting for an acknowledgement
+	Longest         time.Duration // how long the oldest unfinished commit has been running
+	SilentReceivers int           // receiver threads that are connected but have received nothing for two seconds
 }

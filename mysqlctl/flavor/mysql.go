@@ -52,7 +52,7 @@ func (d dialect) inspect(ctx context.Context, q Querier, watched []string) (dial
 	return d, err
 }
 
-// selectVariables is a query that reads the watched variables as one row. It avoids
+// selectVariables returns a query that reads all of d.variables as one row. It avoids
 // performance_schema.global_variables, which can block: see [HomeSchema].
 func (d dialect) selectVariables() string {
 	query := "SELECT 'variable' AS kind"

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// userConnections is more than the agents ever open. A limit of 0 would mean max_user_connections.
+// userConnections is the connection limit of ha's accounts, far more than the agents ever open. It cannot
+// be 0, because then the server's max_user_connections would apply.
 const userConnections = 100000
 
 // isReplicationAccount selects the members' replication accounts in mysql.user.
@@ -42,15 +43,16 @@ func (d mysqlAccounts) limits() string {
 	return clauses
 }
 
-// unlimited returns the condition that a row of mysql.user meets after identified and limits.
+// unlimited returns an SQL condition on mysql.user that holds for accounts with ha's authentication plugin
+// and without resource limits or password expiry.
 func (d mysqlAccounts) unlimited() string {
 	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')", Quote(d.AuthPlugin()), userConnections)
 }
 
-// hasDynamicPrivileges reports whether BACKUP_ADMIN and the like exist. Before, SUPER covered them.
+// hasDynamicPrivileges reports whether this version has privileges such as BACKUP_ADMIN. Older versions use SUPER.
 func (d mysqlAccounts) hasDynamicPrivileges() bool { return d.atLeast(8, 0, 17) }
 
-// definerPrivileges are needed to keep another account as a definer, even one that does not exist.
+// definerPrivileges returns the privileges needed to name another account, even a missing one, as a DEFINER.
 func (d mysqlAccounts) definerPrivileges() string {
 	if d.atLeast(8, 2, 0) {
 		return "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER"
@@ -101,8 +103,8 @@ func (d mysqlAccounts) ReplicationAccount(l Login, requireTLS bool) []string {
 func (d mysqlAccounts) ReplicationPrivileges() (privileges, grants []string) {
 	privileges, grants = []string{"REPLICATION SLAVE"}, []string{"REPLICATION SLAVE ON *.*"}
 	if d.hasDynamicPrivileges() {
-		// CONNECTION_ADMIN skips init_connect, which may need privileges that this account lacks. If it
-		// failed, nobody could replicate.
+		// With CONNECTION_ADMIN the server does not run init_connect for this account. Otherwise an
+		// init_connect that needs privileges that the account lacks would keep all replicas from connecting.
 		privileges = append(privileges, "BACKUP_ADMIN", "CONNECTION_ADMIN")
 		grants = append(grants, "BACKUP_ADMIN, CONNECTION_ADMIN ON *.*")
 	}

@@ -36,11 +36,11 @@ func (d mysqlApplier) ApplierStatus(ctx context.Context, q Querier) (ApplierStat
 	return a, err
 }
 
-// atTransaction matches the start of a worker's error, which only gives the position.
+// atTransaction matches the prefix of an applier worker's error message, which only gives the log position.
 var atTransaction = regexp.MustCompile(`^Worker \d+ failed executing transaction '[^']*' at (?:source|master) log [^;]*?end_log_pos \d+; `)
 
-// columnOf matches an error about a column that cannot be converted. Older versions count columns
-// from 0. Newer ones count from 1 and say so.
+// columnOf matches an error about a column that cannot be converted. Older versions number columns
+// from 0. Newer versions number them from 1, and add "(counting ... 1)" to the message.
 var columnOf = regexp.MustCompile(`^Column (\d+)( \(counting [^)]* 1\))? of table '([^'.]+)\.([^']+)'`)
 
 func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) ReplicaError {
@@ -85,8 +85,8 @@ func (mysqlApplier) ApplyingLong(ctx context.Context, q Querier) (bool, error) {
 }
 
 func (mysqlApplier) ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) (ids []uint64, err error) {
-	// STRAIGHT_JOIN makes the server scan the workers. If it looks one up by THREAD_ID while
-	// the applier stops, 8.0 and 8.4 read freed memory and crash.
+	// STRAIGHT_JOIN makes the server scan the table of workers. MySQL 8.0 and 8.4 read freed memory and
+	// crash if they look up a worker by THREAD_ID while the applier is stopping.
 	err = q(ctx, func(rows *sql.Rows) error {
 		ids = nil
 		for rows.Next() {
@@ -95,7 +95,7 @@ func (mysqlApplier) ApplierSessions(ctx context.Context, q Querier, complete gti
 			if err := rows.Scan(&text, &id); err != nil {
 				return err
 			}
-			// The coordinator's row has no GTID and does not parse.
+			// The row for the applier's coordinator thread has no GTID, so parsing fails and it is always included.
 			if set, err := gtid.Parse(text); err != nil || !complete.Contains(set) {
 				ids = append(ids, id)
 			}
@@ -131,7 +131,7 @@ func (d mysqlApplier) Replay(first string) []string {
 			"REPLICATE_WILD_DO_TABLE = (), REPLICATE_WILD_IGNORE_TABLE = (), REPLICATE_REWRITE_DB = ()",
 		"SET GLOBAL " + d.replica + "_exec_mode = STRICT",
 	}
-	if !d.atLeast(8, 4, 0) { // a parallel applier rejects the logical timestamps of the second log
+	if !d.atLeast(8, 4, 0) { // before 8.4, a parallel applier fails when the logical timestamps restart in the second log
 		statements = append(statements, "SET GLOBAL "+d.replica+"_parallel_workers = 0")
 	}
 	return append(statements,

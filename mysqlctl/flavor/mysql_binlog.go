@@ -21,7 +21,7 @@ const (
 type mysqlBinlog struct{ dialect }
 
 func (mysqlBinlog) PreviousGTIDs(ctx context.Context, q Querier, file string) (gtid.Set, bool, error) {
-	const eventType, info = 2, 5 // columns
+	const eventType, info = 2, 5 // column indexes in the result of SHOW BINLOG EVENTS
 	events, err := q.Text(ctx, "SHOW BINLOG EVENTS IN "+Quote(file)+" LIMIT 2")
 	i := slices.IndexFunc(events, func(e []string) bool { return e[eventType] == "Previous_gtids" })
 	if err != nil || i < 0 {
@@ -39,7 +39,7 @@ SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.
 		return Retention{}, err
 	}
 	have := d.globals(sets)
-	seconds := max(number(have[expireSeconds]), 24*3600*number(have[expireDays])) // one of them is 0
+	seconds := max(number(have[expireSeconds]), 24*3600*number(have[expireDays])) // at most one of the two variables is set
 	r := Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: isOn(have[autoPurge])}
 	if hangs := sets["hangs"]; len(hangs) > 0 {
 		r.Stuck = hangs[0]["statement"]
@@ -63,14 +63,14 @@ func (d mysqlBinlog) Filters(ctx context.Context, q Querier, user string) (Filte
 		return f, err
 	}
 	if len(hung) > 0 {
-		return f, fmt.Errorf("sessions %v still run %s", hung, d.showBinlog())
+		return f, fmt.Errorf("sessions %v are still running an earlier %s", hung, d.showBinlog())
 	}
 	query := d.showBinlog()
 	if d.atLeast(8, 0, 0) {
 		query += "; SELECT 'filter' AS kind, FILTER_NAME AS name, FILTER_RULE AS rule FROM performance_schema.replication_applier_global_filters"
 	}
 	sets, err := q.Sets(ctx, query)
-	for _, r := range sets["replica"] { // the row of the SHOW statement
+	for _, r := range sets["replica"] { // Sets files the rows of any SHOW statement under "replica"
 		f.BinlogDoDB, f.BinlogIgnoreDB = r["Binlog_Do_DB"], r["Binlog_Ignore_DB"]
 	}
 	for _, r := range sets["filter"] {

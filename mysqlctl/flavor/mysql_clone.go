@@ -17,7 +17,7 @@ type mysqlCloning struct{}
 
 func (mysqlCloning) CloneRemote(src Source, dataDir string, limit int64) (setup, clone string) {
 	tune := "ON"
-	if limit > 0 { // autotuning would search for the fastest number of threads
+	if limit > 0 { // autotuning would add threads to speed up the clone, which defeats the limit
 		tune = "OFF"
 	}
 	mib := (limit + 1<<20 - 1) >> 20
@@ -57,7 +57,7 @@ func (mysqlCloning) CloneProgress(ctx context.Context, q Querier) (CloneProgress
 	return at, err
 }
 
-// errCloneDonor is the error in which CLONE passes on an error of the donor.
+// errCloneDonor is the number of the error with which CLONE reports a failure on the donor.
 const errCloneDonor = 3862
 
 var (

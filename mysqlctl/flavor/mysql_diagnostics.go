@@ -12,8 +12,8 @@ import (
 
 type mysqlDiagnostics struct{ dialect }
 
-// firstNames reads up to MaxNames+1 values of a query. The server gets a timeout too, because the
-// driver only closes its connection.
+// firstNames reads up to MaxNames+1 values of a query. It also sets a timeout in the server, because on
+// cancellation the driver only closes the connection and the query would keep running.
 func firstNames(ctx context.Context, q Querier, query string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, DiagnosticTimeout)
 	defer cancel()
@@ -26,23 +26,23 @@ func firstNames(ctx context.Context, q Querier, query string) ([]string, error) 
 	}, fmt.Sprintf("%s LIMIT %d", query, MaxNames+1))
 }
 
-// userSchemas is the condition for a schema to hold user data.
+// userSchemas is an SQL condition that excludes the system schemas.
 const userSchemas = "NOT IN " + SystemSchemas
 
-// noDefiner is the condition for a definer to match no account. 'app'@'%' matches 'app'@'10.0.0.5',
-// and an account with a netmask is taken to match any host.
+// noDefiner is an SQL condition that holds if an object's DEFINER matches no account. The account 'app'@'%'
+// matches the definer 'app'@'10.0.0.5', and an account with a netmask is assumed to match any host.
 const noDefiner = `NOT EXISTS (SELECT 1 FROM mysql.user u WHERE u.User = LEFT(DEFINER, CHAR_LENGTH(DEFINER) - LOCATE('@', REVERSE(DEFINER)))
  AND (SUBSTRING_INDEX(DEFINER, '@', -1) LIKE u.Host OR u.Host LIKE '%/%'))`
 
 type hazard struct{ query, explanation string }
 
-// hazards are those that do not depend on the version. They read no table statistics, because that
-// would open every table.
+// hazards holds the checks that are the same for all versions. Their queries avoid table statistics,
+// because reading those would open every table.
 var hazards = map[Hazard]hazard{
 	TablesWithoutKey: {`SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) FROM information_schema.TABLES t
  WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.ENGINE = 'InnoDB' AND t.TABLE_SCHEMA ` + userSchemas + ` AND NOT EXISTS (SELECT 1 FROM information_schema.STATISTICS s
  WHERE s.TABLE_SCHEMA = t.TABLE_SCHEMA AND s.TABLE_NAME = t.TABLE_NAME AND s.NON_UNIQUE = 0 AND s.NULLABLE <> 'YES')`,
-		"no primary key: a replica reads the whole table for each row that changes"},
+		"no primary key: to replicate these tables, a replica reads the whole table for each row that changes"},
 	NonTransactionalTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ENGINE, ')') FROM information_schema.TABLES
  WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE IN ('MyISAM', 'ARCHIVE', 'CSV', 'MRG_MYISAM')`,
 		"not in InnoDB: these tables are not transactional, and a crash may damage them"},
@@ -57,7 +57,7 @@ var hazards = map[Hazard]hazard{
  WHERE ROUTINE_SCHEMA <> 'sys' AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner + `
  UNION ALL SELECT CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME, ' (', DEFINER, ')') FROM information_schema.VIEWS
  WHERE TABLE_SCHEMA <> 'sys' AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner,
-		"defined by accounts that do not exist: each use fails"},
+		"defined by accounts that do not exist: these objects fail whenever they are used"},
 	OtherManager: {`SELECT CONCAT(MEMBER_HOST, ':', MEMBER_PORT) FROM performance_schema.replication_group_members
  WHERE MEMBER_ID <> '' AND MEMBER_STATE <> 'OFFLINE'`,
 		"members of a replication group, which elects its own primary: run STOP GROUP_REPLICATION, and remove the plugin from the configuration"},
@@ -66,15 +66,15 @@ var hazards = map[Hazard]hazard{
  WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
  AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
  AND t.PROCESSLIST_USER NOT IN (SELECT User FROM mysql.user WHERE plugin <> 'caching_sha2_password')`,
-		"logged in without TLS: with caching_sha2_password that works only while the password is cached, so it fails on a new primary unless the client may request the server's public key"},
+		"logged in without TLS: with caching_sha2_password, such logins work only while the server has the password cached. After a failover they fail, unless the client is allowed to request the server's public key"},
 }
 
 func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard) ([]string, string, error) {
 	h := hazards[kind]
 	switch {
-	case kind == TablesWithoutKey && !d.atLeast(8, 0, 0): // it would read the statistics again for each table
+	case kind == TablesWithoutKey && !d.atLeast(8, 0, 0): // too slow on 5.7, which would read all indexes again for each table
 		return nil, "", nil
-	case kind == DeprecatedLogins && d.atLeast(8, 0, 4): // before, there is no plugin to change to
+	case kind == DeprecatedLogins && d.atLeast(8, 0, 4): // older versions have no replacement for mysql_native_password
 		h = d.nativeLogins()
 	case kind == DeprecatedSemiSync && d.source == "source":
 		h = d.oldSemiSync()
@@ -87,21 +87,21 @@ func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard
 
 // nativeLogins finds the accounts that use mysql_native_password.
 func (d mysqlDiagnostics) nativeLogins() hazard {
-	text := "MySQL 8.4 disables it by default and MySQL 9 does not have it, so they cannot log in after an upgrade"
+	text := "MySQL 8.4 disables this plugin by default and MySQL 9 removes it, so these accounts cannot log in after an upgrade"
 	switch {
 	case d.atLeast(9, 0, 0):
-		text = "this version does not have it, and they cannot log in"
+		text = "this MySQL version does not have the plugin, so these accounts cannot log in"
 	case d.atLeast(8, 4, 0):
-		text = "on MySQL 8.4 they can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
+		text = "on MySQL 8.4 these accounts can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
 	}
 	return hazard{"SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N'", "use mysql_native_password: " + text}
 }
 
-// oldSemiSync finds the semi-sync plugins under their names from before 8.0.26.
+// oldSemiSync finds semi-sync plugins that are installed under the names used before MySQL 8.0.26.
 func (d mysqlDiagnostics) oldSemiSync() hazard {
-	text := "installed under the old names, which conflict with the current plugins: ha starts mysqld without the old ones"
+	text := "these semi-sync plugins are installed under their old names and conflict with the current plugins, so ha starts mysqld with the old plugins disabled"
 	if d.atLeast(9, 0, 0) {
-		text = "installed, but removed from this version of MySQL: mysqld logs an error at each start"
+		text = "these plugins are still installed, but were removed from this version of MySQL: mysqld logs an error at each start"
 	}
 	return hazard{`SELECT name FROM mysql.plugin WHERE name IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')
  UNION SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_NAME IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')`, text}
@@ -112,8 +112,8 @@ func (mysqlDiagnostics) ExternalReaders(ctx context.Context, q Querier) ([]strin
  WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
 }
 
-// unloadedTablespaces are in the data dictionary, and InnoDB has not loaded them. With
-// innodb_validate_tablespace_paths=OFF that is true of every table that was not used yet.
+// unloadedTablespaces selects the tablespaces that are in the data dictionary but that InnoDB has not loaded.
+// It selects none with innodb_validate_tablespace_paths=OFF, where every unused table would match.
 const unloadedTablespaces = `SELECT TABLESPACE_NAME FROM information_schema.FILES WHERE ENGINE = 'InnoDB' AND FILE_TYPE IS NULL
  /*!80021 AND @@global.innodb_validate_tablespace_paths */`
 
@@ -136,8 +136,8 @@ func (mysqlDiagnostics) CertificateExpiry(ctx context.Context, q Querier) (time.
 	return time.Parse("Jan _2 15:04:05 2006 MST", values[0])
 }
 
-// ackingReplicas lists the servers that are attached with semi-sync. SHOW REPLICAS has only one of two
-// replicas that share a server_id.
+// ackingReplicas selects the UUIDs of the connected semi-sync replicas. It is needed because SHOW REPLICAS
+// lists only one replica for each server_id.
 const ackingReplicas = `SELECT 'acking' AS kind, u.VARIABLE_VALUE AS uuid FROM performance_schema.threads t
  JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID AND u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid')
  JOIN performance_schema.user_variables_by_thread a ON a.THREAD_ID = t.THREAD_ID AND a.VARIABLE_NAME IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave')
@@ -171,7 +171,7 @@ func (d mysqlDiagnostics) ServerIDs(ctx context.Context, q Querier) (ServerIDs, 
 	return ids, nil
 }
 
-// accountQueries return a user, a host, and something that defines that account.
+// accountQueries each select a user, a host, and some attributes or privileges of that account.
 var accountQueries = []string{
 	`SELECT User, Host, IF(Host IN ` + LocalHosts + `, '', CONCAT(plugin, ' ', HEX(COALESCE(authentication_string, '')))), account_locked,
  ssl_type, ssl_cipher, x509_issuer, x509_subject, max_questions, max_updates, max_connections, max_user_connections,
@@ -191,7 +191,8 @@ var roleQueries = []string{
 	"SELECT USER, HOST, 'default role', DEFAULT_ROLE_USER, DEFAULT_ROLE_HOST FROM mysql.default_roles",
 }
 
-// dynamicPrivileges leaves out administrators: what GRANT ALL gives depends on the loaded plugins.
+// dynamicPrivileges selects the dynamic privileges of accounts without SUPER. Administrators are left out,
+// because what GRANT ALL gives them depends on the loaded plugins.
 const dynamicPrivileges = `SELECT g.USER, g.HOST, g.PRIV, g.WITH_GRANT_OPTION FROM mysql.global_grants g
  JOIN mysql.user u ON u.User = g.USER AND u.Host = g.HOST WHERE u.Super_priv = 'N'`
 

@@ -11,9 +11,9 @@ import (
 
 type mysqlMonitor struct{ dialect }
 
-// statusQuery reads the received set before the executed one, so that a transaction that is applied
-// meanwhile is in both. It avoids SHOW BINARY LOG STATUS and performance_schema.log_status, which
-// block behind waiting commits.
+// statusQuery returns the SQL for Status. It reads the received GTID set before the executed set, so that a
+// transaction applied in between is not missed. It avoids SHOW BINARY LOG STATUS and
+// performance_schema.log_status, which block while commits wait for an acknowledgement.
 func (d mysqlMonitor) statusQuery() string {
 	queueing := "''"
 	if d.hasQueueTimes() {
@@ -64,7 +64,7 @@ func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
 	return st, nil
 }
 
-// retrieved returns what all channels have received, from the rows of SHOW REPLICA STATUS.
+// retrieved returns the GTIDs that all channels have received, from the rows of SHOW REPLICA STATUS.
 func retrieved(channels []Row) (all gtid.Set, err error) {
 	for _, c := range channels {
 		set, err := gtid.Parse(c["Retrieved_Gtid_Set"])
@@ -94,7 +94,8 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	for name, value := range c {
 		r.Filtered = r.Filtered || strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && name != "Replicate_Ignore_Table" && value != ""
 	}
-	// The receiver acknowledges the events of a source that it ignores. Other IDs do no harm.
+	// If IGNORE_SERVER_IDS includes the source, the replica acknowledges events that it then discards.
+	// That counts as a filter. Ignoring any other server ID is harmless.
 	ignored := strings.Split(strings.ReplaceAll(c["Replicate_Ignore_Server_Ids"], " ", ""), ",")
 	r.Filtered = r.Filtered || c["Source_Server_Id"] != "" && slices.Contains(ignored, c["Source_Server_Id"])
 	if c["Seconds_Behind_Source"] != "" {
@@ -149,8 +150,8 @@ func (st *Status) addThreads(rows []Row) {
 	}
 }
 
-// arrivalColumns returns the columns for arrivalOf. It uses SYSDATE because NOW is the start of the statement,
-// and a busy source has sent more since then.
+// arrivalColumns returns the SQL columns that arrivalOf parses. It uses SYSDATE, because NOW is fixed at the
+// start of the statement and events from a busy source may have arrived since then.
 func (d dialect) arrivalColumns() string {
 	arrived, whole := "LAST_HEARTBEAT_TIMESTAMP", "0"
 	if d.hasQueueTimes() {
@@ -160,8 +161,8 @@ func (d dialect) arrivalColumns() string {
 	return "COUNT_RECEIVED_HEARTBEATS AS beats, " + whole + " AS whole, IF(" + arrived + " = 0, NULL, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
 }
 
-// maxFutureArrival is how far in the future an arrival may lie: with sysdate-is-now, SYSDATE is the
-// start of the statement too. Anything beyond means that the clock was set back.
+// maxFutureArrival is how far in the future an event's arrival time may appear, which happens with the option
+// sysdate-is-now. An arrival time further ahead means that the clock was set back.
 const maxFutureArrival = time.Second
 
 func arrivalOf(arrival Row) Arrival {
@@ -184,7 +185,7 @@ func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
 	return s, err
 }
 
-// DiskWasFull fails before 8.0.22, which added the table.
+// DiskWasFull fails before MySQL 8.0.22, which added performance_schema.error_log.
 func (mysqlMonitor) DiskWasFull(ctx context.Context, q Querier, within time.Duration) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())

@@ -38,7 +38,7 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
 		switch {
 		case isWaitingState(state):
 			b.What = BlockerCommit
-		case idle: // only LOCK TABLES holds the lock between statements
+		case idle: // an idle session can hold this lock only through LOCK TABLES
 			b.What = BlockerTableLock
 		default:
 			b.What = BlockerStatement

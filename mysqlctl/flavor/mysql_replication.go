@@ -28,7 +28,7 @@ func (d mysqlReplication) RepointChannel(src Source, verify *TLS) string {
 	return d.changeSource(withTLS(receiverOptions(src), verify)...)
 }
 
-// receiverOptions returns the options that may be changed while the applier runs.
+// receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
 func receiverOptions(src Source) []option {
 	return []option{
 		{"HOST", Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
@@ -97,7 +97,7 @@ func (d mysqlReplication) RestoreChannel(src Source) string {
 	for _, o := range extraChannelOptions {
 		value, kept := src.Also[o.name]
 		switch {
-		case src.Also == nil: // saved by an older agent
+		case src.Also == nil: // an older agent saved this source without the extra options
 		case !o.number:
 			saved = append(saved, option{o.name, Quote(value)})
 		case kept:

@@ -12,7 +12,7 @@ const (
 	// ackTimeout is how many milliseconds a commit waits before MySQL falls back to asynchronous
 	// replication: 49,710 days, the largest value that it accepts.
 	ackTimeout = "4294967295000"
-	// poisonCount is more acknowledgements than there can ever be replicas.
+	// poisonCount is a number of required acknowledgements that no cluster can reach, so that all commits block.
 	poisonCount = 100
 )
 
@@ -63,7 +63,7 @@ func (d mysqlSemiSync) RequireAcks(ctx context.Context, q Querier, exec Execer, 
 		want(d.semiSourceVar("timeout"), ackTimeout)
 		want(d.waitNoReplica(), "ON")
 		want(d.waitCount(), fmt.Sprint(k))
-		want(d.semiSource(), "ON") // last, so that the other settings apply from the start
+		want(d.semiSource(), "ON") // enable semi-sync last, so that the other settings are already in effect
 	}
 	if len(set) == 0 {
 		return nil
@@ -79,7 +79,7 @@ func (mysqlSemiSync) TrackingSetup() string {
 	return SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
 }
 
-// CommitEvidence reads the system variables one by one: see [HomeSchema].
+// CommitEvidence avoids performance_schema.global_variables, which can block: see [HomeSchema].
 func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error) {
 	var e CommitEvidence
 	if !d.sourcePlugin {

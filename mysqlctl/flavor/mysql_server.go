@@ -84,19 +84,19 @@ func (mysqlServer) VolatileState(ctx context.Context, q Querier) (v VolatileStat
 }
 
 func (d mysqlServer) TuningOptions() []string {
-	// With fewer than 32 processors, MySQL 9 lets commits write the redo log themselves. Now and then
-	// none of them is woken up, and all wait for 100 ms.
+	// With fewer than 32 processors, MySQL 9 turns off the log writer threads by default. Commits then
+	// sometimes miss a wakeup and all stall for 100 ms, so turn the threads on.
 	args := []string{"--event-scheduler=OFF", "--loose-innodb-log-writer-threads=ON"}
 	if d.atLeast(8, 0, 27) { // a parallel applier preserves the commit order by default
-		// While all workers wait for the disk, the applier spins looking for a free one. With the
-		// default of 4 that took most of a processor.
+		// While all workers wait for the disk, the applier spins looking for a free worker. With the
+		// default of 4 workers, the spinning used most of a processor.
 		args = append(args, "--replica-parallel-workers=16")
 	}
 	return args
 }
 
-// PluginOptions loads the old semi-sync plugins if their options are configured: mysqld knows those
-// options only then. RequiredOptions keeps the plugins disabled.
+// PluginOptions loads the old semi-sync plugins if the configuration sets any of their options, which mysqld
+// would otherwise reject as unknown. RequiredOptions keeps these plugins disabled.
 func (d mysqlServer) PluginOptions(configured map[string]string) (args []string) {
 	if !d.hasOldPlugins() {
 		return nil
@@ -137,17 +137,17 @@ func (d mysqlServer) RequiredOptions(s Startup) []string {
 	for _, plugin := range d.plugins() {
 		args = append(args, "--plugin-load-add="+plugin)
 	}
-	if d.hasOldPlugins() { // mysqld loads them if they were installed with INSTALL PLUGIN
+	if d.hasOldPlugins() { // disable the old semi-sync plugins, which mysqld loads if INSTALL PLUGIN was used
 		args = append(args, "--loose-rpl-semi-sync-master=OFF", "--loose-rpl-semi-sync-slave=OFF")
 	}
 	args = append(args, s.Listen...)
 	if !d.atLeast(8, 0, 0) {
-		// Metadata files are not crash-safe. The directory .ha holds copies if the data directory is a
-		// mount point.
+		// MySQL 5.7 keeps replication metadata in files by default, which is not crash-safe. It would also
+		// take ha's working directory .ha, inside the data directory, for a schema.
 		return append(args, "--master-info-repository=TABLE", "--relay-log-info-repository=TABLE", "--ignore-db-dir=.ha")
 	}
-	// A server that has lost its last transactions fetches them from the others. They carry its own
-	// server_id, so by default the receiver would skip them. 5.7 refuses this with log_slave_updates.
+	// A former primary that has lost its last transactions must be able to fetch them from another node.
+	// They carry its own server_id, so by default it would skip them. 5.7 refuses this option with log_slave_updates.
 	args = append(args, "--replicate-same-server-id=ON")
 	if s.SkipPersisted {
 		args = append(args, "--persisted-globals-load=OFF")

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// isClient selects the threads of connections. Other threads pass through the same states: appliers
-// do so all the time, and InnoDB's clone_gtid_thread keeps showing a state that it left long ago.
+// isClient is an SQL condition that selects the threads of client connections. Background threads must be
+// excluded, because appliers and InnoDB's clone_gtid_thread can show the same states as a waiting commit.
 const isClient = "t.TYPE = 'FOREGROUND' AND t.NAME LIKE '%one_connection'"
 
-// commits selects all threads that commit for a user, including scheduled events.
+// commits is an SQL condition that selects client connections and running scheduled events.
 const commits = "(" + isClient + " OR t.NAME LIKE '%/event_worker')"
 
-// waitingStates are the states of a commit that is in the binary log but not acknowledged. The head
-// of the commit queue waits for the ACK, and those behind it for the handler commit.
+// waitingStates are the thread states of a commit that is in the binary log but not acknowledged. The first
+// commit in the queue shows a semi-sync state, and those behind it show "waiting for handler commit".
 const waitingStates = "('Waiting for semi-sync ACK from replica', 'Waiting for semi-sync ACK from slave', 'waiting for handler commit')"
 
 func isWaitingState(state string) bool {
@@ -37,7 +37,7 @@ func (mysqlSessions) WaitingCommits(ctx context.Context, q Querier) ([]uint64, e
 	return q.ids(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+waitingStates+" AND "+commits)
 }
 
-// Clients uses one query, because a client could go from busy to idle between two.
+// Clients reads busy and idle sessions in one query, because two queries could miss a session that changes state.
 func (mysqlSessions) Clients(ctx context.Context, q Querier, user string) (busy, idle []uint64, err error) {
 	err = q(ctx, func(rows *sql.Rows) error {
 		busy, idle = nil, nil
@@ -76,7 +76,7 @@ func (mysqlSessions) OSThreads(ctx context.Context, q Querier, session uint64) (
  ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
 }
 
-// loaderIdle is after how many idle seconds a session is no longer taken for a load in progress.
+// loaderIdle is the idle time, in seconds, after which a session is no longer assumed to be loading data.
 const loaderIdle = "300"
 
 func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error) {
@@ -101,8 +101,8 @@ func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user strin
 	return found, err
 }
 
-// DumpLoads counts the statements with which a dump saves and restores sql_log_bin. A load that failed
-// at its SET sql_log_bin or SET GTID_PURGED has changed nothing, and does not count.
+// DumpLoads counts the statements with which a mysqldump script saves and restores sql_log_bin. A script that
+// failed at its SET sql_log_bin or SET GTID_PURGED has changed nothing, and is not counted.
 func (mysqlSessions) DumpLoads(ctx context.Context, q Querier) (int64, error) {
 	const dumpSaves, dumpRestores = "SET @_ = @@SESSION . _SQL_LOG_BIN%", "SET @@SESSION . _SQL_LOG_BIN_ = @%"
 	var n int64

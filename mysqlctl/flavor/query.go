@@ -59,7 +59,7 @@ func (q Querier) ids(ctx context.Context, query string, args ...any) ([]uint64, 
 	}), err
 }
 
-// Text returns all rows of a query as strings. NULL is "\x00".
+// Text returns all rows of a query as strings. A NULL is returned as "\x00".
 func (q Querier) Text(ctx context.Context, query string) (all [][]string, err error) {
 	err = q(ctx, func(rows *sql.Rows) error {
 		all = nil
@@ -68,7 +68,7 @@ func (q Querier) Text(ctx context.Context, query string) (all [][]string, err er
 	return all, err
 }
 
-// ScanText calls f with each row as strings. NULL is "\x00".
+// ScanText calls f with each row as strings. A NULL is passed as "\x00".
 func ScanText(rows *sql.Rows, f func([]string)) error {
 	columns, err := rows.Columns()
 	if err != nil {
@@ -93,7 +93,7 @@ func ScanText(rows *sql.Rows, f func([]string)) error {
 	return rows.Err()
 }
 
-// Row is one row by column name. NULL is "".
+// Row maps the column names of a result row to their values. A NULL is stored as "".
 type Row map[string]string
 
 // Sets runs several statements in one round trip and groups their rows by the column "kind". SHOW
@@ -135,7 +135,7 @@ func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, erro
 	return sets, err
 }
 
-// modernWords turns a column of SHOW SLAVE STATUS into that of SHOW REPLICA STATUS.
+// modernWords converts the column names of SHOW SLAVE STATUS to those of SHOW REPLICA STATUS.
 var modernWords = strings.NewReplacer("Master", "Source", "Slave", "Replica")
 
 func isOn(value string) bool { return value == "ON" || value == "1" || value == "YES" }
@@ -150,7 +150,8 @@ func number(value string) int64 {
 	return n
 }
 
-// Quote returns a string literal. The agent's sessions do not use NO_BACKSLASH_ESCAPES.
+// Quote returns s as an SQL string literal. Backslash escapes are safe, because the agent's sessions
+// never use NO_BACKSLASH_ESCAPES.
 func Quote(s string) string {
 	r := strings.NewReplacer(`\`, `\\`, `'`, `''`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`)
 	return "'" + r.Replace(s) + "'"

@@ -6,21 +6,22 @@ import (
 	"time"
 )
 
-// ReadOnly closes a server to writes and opens it again.
+// ReadOnly makes a server read-only or writable.
 type ReadOnly interface {
 	// Fence returns the statement that makes the server read-only, for administrators too.
 	Fence() string
 	// OpenWrites returns the statement that lets clients write.
 	OpenWrites() string
-	// FenceQueued reports whether user's Fence statement is waiting for its lock.
+	// FenceQueued reports whether a session of user is waiting for a lock in order to set super_read_only.
 	FenceQueued(ctx context.Context, q Querier, user string) (bool, error)
-	// Blockers returns the sessions that Fence would wait for, longest first, except those of user.
+	// Blockers returns the sessions that would delay setting super_read_only, longest-running first. It omits
+	// the sessions of user.
 	Blockers(ctx context.Context, q Querier, user string) ([]Blocker, error)
 	// ReadLockHolders returns the sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
 	// except those of user.
 	ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error)
-	// WriteLocally wraps statements so that they run on a read-only server and are not logged. The
-	// caller must run Fence afterwards, whatever the outcome.
+	// WriteLocally wraps statements so that they run on a read-only server and stay out of the binary log. This
+	// turns super_read_only off, so the caller must run the Fence statement afterwards, even after a failure.
 	WriteLocally(statements []string) string
 	// WriteOffline is like WriteLocally, for a server that no client can reach. It ends by making the
 	// server read-only again, unless a statement fails.
@@ -29,11 +30,11 @@ type ReadOnly interface {
 
 // Blocker is a session that keeps the server from becoming read-only.
 type Blocker struct {
-	ID   uint64        `json:"id"`   // of the connection
+	ID   uint64        `json:"id"`   // the connection ID
 	User string        `json:"user"` // user@host
-	What string        `json:"what"` // one of the Blocker constants
+	What string        `json:"what"` // what the session is doing: BlockerTableLock, BlockerCommit or BlockerStatement
 	For  time.Duration `json:"for"`
-	// Statement is the start of the digest of its current or last statement, with a ? for each value.
+	// Statement is the start of the session's current or last statement, with each value replaced by a ?.
 	Statement string `json:"statement,omitempty"`
 }
 

@@ -18,14 +18,14 @@ type Replication interface {
 	CreateChannel(src Source, verify *TLS) string
 	// RepointChannel returns the statement that changes the source and leaves the applier's options alone.
 	RepointChannel(src Source, verify *TLS) string
-	// SavedSource returns the source, account and options of the default channel.
+	// SavedSource reads the source, account and options that the server has stored for its default channel.
 	SavedSource(ctx context.Context, q Querier) (src Source, autoPosition bool, err error)
-	// RestoreChannel returns the statement that sets up a channel as SavedSource found it, but always
-	// with auto-positioning.
+	// RestoreChannel returns the statement that recreates a channel from the settings that SavedSource
+	// returned. It always turns auto-positioning on.
 	RestoreChannel(src Source) string
 	// Channel returns the connection settings of the default channel. Host is "" if there is none.
 	Channel(ctx context.Context, q Querier) (Channel, error)
-	// Receiver returns the state of the first receiver, at a tenth of the cost of a Status.
+	// Receiver returns the state of the first receiver thread. It is ten times cheaper than reading the full Status.
 	Receiver(ctx context.Context, q Querier) (Receiver, error)
 }
 
@@ -39,7 +39,7 @@ const (
 	ApplierThread
 )
 
-// Source is where a replica or a clone gets its data.
+// Source holds the address and account of the server that a replica or a clone reads from.
 type Source struct {
 	Host     string
 	Port     int
@@ -49,7 +49,7 @@ type Source struct {
 	NoTLS bool
 	// Heartbeat is the heartbeat period of an idle source. 0 means 250 ms.
 	Heartbeat time.Duration
-	// Also has further options of a channel that an operator set up: see [Replication.SavedSource].
+	// Also holds the extra options of a channel that an operator has set up: see [Replication.SavedSource].
 	Also map[string]string
 }
 
@@ -60,14 +60,14 @@ func (src Source) heartbeat() time.Duration {
 	return 250 * time.Millisecond
 }
 
-// TLS is how a channel verifies its source.
+// TLS holds the settings with which a replica verifies the certificate of its source.
 type TLS struct {
 	Enabled    bool
-	CAFile     string // "" accepts any certificate
+	CAFile     string // the CA certificate; if empty, any certificate is accepted
 	VerifyName bool   // the certificate must name the source's address
 }
 
-// Channel is how a replica connects to its source.
+// Channel holds the connection settings and connection state of a replication channel.
 type Channel struct {
 	Host       string
 	Port       int

@@ -7,41 +7,41 @@ import (
 
 // SemiSync controls the source side of semi-synchronous replication.
 type SemiSync interface {
-	// SourceStatus returns the settings and whether commits wait. It omits the counters.
+	// SourceStatus returns the semi-sync settings, and whether commits wait for acknowledgements. It omits the counters.
 	SourceStatus(ctx context.Context, q Querier) (SourceStatus, error)
-	// RequireAcks makes commits wait, without a timeout and before they become visible, for k
-	// acknowledgements. With k = 0 they do not wait. It runs no statement if nothing has to change.
+	// RequireAcks makes each commit wait for k acknowledgements before it becomes visible, with no timeout.
+	// With k = 0, commits do not wait. It runs no statement if the settings are already correct.
 	RequireAcks(ctx context.Context, q Querier, exec Execer, k int) error
-	// Poison keeps every commit, waiting or new, from being acknowledged, until RequireAcks undoes it.
-	// It must not need a lock that a waiting commit holds.
+	// Poison blocks all waiting and new commits by requiring more acknowledgements than can arrive, until
+	// RequireAcks is called. An implementation must not need any lock that a waiting commit holds.
 	Poison(ctx context.Context, q Querier, exec Execer) error
-	// TrackingSetup returns the first statement of a session that learns the GTID of each commit.
+	// TrackingSetup returns the setup statement for a session to which the server reports the GTID of each commit.
 	TrackingSetup() string
 	// CommitEvidence returns whether a GTID is executed, and how the server waits for acknowledgements.
 	CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error)
-	// NewestDump returns the ID of the newest dump thread that started within the given time, or 0.
+	// NewestDump returns the connection ID of the newest binlog dump thread that started within the given time, or 0.
 	NewestDump(ctx context.Context, q Querier, within time.Duration) (uint64, error)
-	// DumpSessions returns the sessions of the replica with this UUID, and all sessions of account
-	// unless that is empty.
+	// DumpSessions returns the sessions through which the replica with this UUID reads the binary log. If
+	// account is not empty, it also returns all sessions of that account.
 	DumpSessions(ctx context.Context, q Querier, replicaUUID, account string) ([]uint64, error)
-	// ReceivingAgents counts the sessions that have set [AcksFor].
+	// ReceivingAgents counts the agents that are connected to receive the binary log. They set the variable [AcksFor].
 	ReceivingAgents(ctx context.Context, q Querier) (int, error)
 }
 
-// AcksFor is the user variable in which an agent that receives the binary log names the server that
-// it acknowledges for. The agent uses a UUID of its own, because a source accepts each only once.
+// AcksFor is the name of a user variable. An agent that receives the binary log on behalf of its server sets it
+// to that server's UUID. The agent connects under another UUID, because a source allows one connection per UUID.
 const AcksFor = "ha_acks_for"
 
-// SourceStatus is the source side of semi-sync.
+// SourceStatus holds a server's settings and counters as a semi-sync source.
 type SourceStatus struct {
 	Plugin       bool  `json:"plugin"`  // the plugin is loaded
-	Enabled      bool  `json:"enabled"` // the system variable
-	On           bool  `json:"on"`      // the status variable: commits do wait
+	Enabled      bool  `json:"enabled"` // the system variable rpl_semi_sync_source_enabled is ON
+	On           bool  `json:"on"`      // the status variable is ON, so commits really wait for acknowledgements
 	WaitForCount int   `json:"wait_for_count"`
-	Clients      int   `json:"clients"` // lags by up to a second, unlike Status.DumpThreads
-	NoTx         int64 `json:"no_tx"`   // commits that ended without acknowledgements since the start
+	Clients      int   `json:"clients"` // the number of semi-sync replicas; unlike Status.DumpThreads, it can be a second out of date
+	NoTx         int64 `json:"no_tx"`   // commits that finished without an acknowledgement since mysqld started
 	YesTx        int64 `json:"yes_tx"`
-	WaitSessions int   `json:"wait_sessions"` // heads of the commit queue only, unlike Status.Waiting
+	WaitSessions int   `json:"wait_sessions"` // unlike Status.Waiting, this omits commits that are queued behind a waiting commit
 	// Lenient means that a setting lets commits end, or become visible, without acknowledgements.
 	Lenient bool `json:"lenient,omitempty"`
 }
@@ -49,11 +49,12 @@ type SourceStatus struct {
 // Enforced reports whether no commit ends or becomes visible before it is acknowledged.
 func (s SourceStatus) Enforced() bool { return s.On && !s.Lenient }
 
-// CommitEvidence is read before and after a commit to prove that it was acknowledged.
+// CommitEvidence is the semi-sync state that is read before and after a commit, to prove that a replica
+// acknowledged the commit.
 type CommitEvidence struct {
 	Executed  bool
-	Enabled   bool  // commits are configured to wait
-	On        bool  // they do wait
-	Fallbacks int64 // how often the server has stopped waiting
+	Enabled   bool  // commits are configured to wait for acknowledgements
+	On        bool  // commits really wait for acknowledgements
+	Fallbacks int64 // how often the server has fallen back to asynchronous replication
 	Acks      int   // how many acknowledgements a commit waits for
 }

@@ -13,13 +13,13 @@ type Server interface {
 	// HasVariable reports whether a global variable exists.
 	HasVariable(ctx context.Context, q Querier, name string) (bool, error)
 	// ChangedVariables returns the names of the variables that were set at run time, globally or in a
-	// session, and the persisted values. It needs VariableSources.
+	// session, and the values saved with SET PERSIST. It requires the feature VariableSources.
 	ChangedVariables(ctx context.Context, q Querier) (changed []string, persisted map[string]string, err error)
-	// VolatileState counts what a restart would lose. It needs VariableSources.
+	// VolatileState counts the things that a restart of mysqld would lose. It requires the feature VariableSources.
 	VolatileState(ctx context.Context, q Querier) (VolatileState, error)
 	// TuningOptions returns the options for a server that has no my.cnf.
 	TuningOptions() []string
-	// PluginOptions returns the options without which the server would reject the configured ones.
+	// PluginOptions returns the options that load the plugins needed for mysqld to accept the configured options.
 	PluginOptions(configured map[string]string) []string
 	// RequiredOptions returns the options that the agent's guarantees depend on.
 	RequiredOptions(Startup) []string
@@ -28,18 +28,18 @@ type Server interface {
 // Feature is a capability that not every server has.
 type Feature int
 
-// The features. Those that end in Loaded are known only for a flavor from [Inspect].
+// These are the features. Those whose names end in Loaded are detected only by [Inspect].
 const (
 	Clone                 Feature = iota // the version supports CLONE
 	CloneLoaded                          // CLONE can be used now
 	SemiSyncSourceLoaded                 // commits can wait for acknowledgements
 	SemiSyncReplicaLoaded                // the receiver can acknowledge
-	Persist                              // SET PERSIST and mysqld-auto.cnf
+	Persist                              // the version supports SET PERSIST and mysqld-auto.cnf
 	VariableSources                      // the server shows which variables were set at run time
-	ValidateConfig                       // mysqld --validate-config
-	ErrorLogComponents                   // the error log is written by configurable sinks
+	ValidateConfig                       // the version supports mysqld --validate-config
+	ErrorLogComponents                   // log_error_services selects the components that write the error log
 	BinlogCompression                    // whole transactions can be compressed
-	SkipsTornRelayEvent                  // the applier gets past a partly written event after a crash
+	SkipsTornRelayEvent                  // after a crash, the applier can skip a partly written event in the relay log
 )
 
 // Variable is a global variable whose name depends on the flavor or version.
@@ -52,26 +52,26 @@ const (
 	SemiSyncReplicaEnabled
 	TransactionReadOnly
 	BinlogAutoPurge
-	BinlogCompressionEnabled // needs BinlogCompression
-	ErrorLogVerbosity        // needs ErrorLogComponents
-	ErrorLogSinks            // needs ErrorLogComponents
-	CloneDonorCA             // needs CloneLoaded
+	BinlogCompressionEnabled // requires the feature BinlogCompression
+	ErrorLogVerbosity        // requires the feature ErrorLogComponents
+	ErrorLogSinks            // requires the feature ErrorLogComponents
+	CloneDonorCA             // requires the feature CloneLoaded
 )
 
-// VolatileState counts the things in a running server that no option can preserve.
+// VolatileState counts the things that a running server would lose if the agent restarted it.
 type VolatileState struct {
 	XProtocol    int // not 0 if clients have used the X Protocol
 	Filters      int // replication filters that were set at run time
 	MemoryTables int
 }
 
-// Startup is the part of the required options that depends on the installation.
+// Startup holds the mysqld options that differ between installations, as input for RequiredOptions.
 type Startup struct {
-	Logs          []string // options that place the binary log and the relay log
+	Logs          []string // options that set the paths of the binary log and the relay log
 	Listen        []string // options for the address and port
 	InitFile      string
-	SkipPersisted bool // mysqld-auto.cnf would override required options
+	SkipPersisted bool // ignore mysqld-auto.cnf, because it would override required options
 }
 
-// SystemSchemas lists, for an SQL IN, the schemas that hold no user data.
+// SystemSchemas is a list for SQL's IN operator, with the schemas that hold no user data.
 const SystemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema', 'ha')"

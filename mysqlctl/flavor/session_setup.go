@@ -14,11 +14,11 @@ import (
 // account has SUPER, which is checked first, and variables are read one by one.
 const HomeSchema = "performance_schema"
 
-// setting is a session variable and the value that the agent's statements are written for.
+// setting is a session variable and the value that the agent's statements rely on.
 type setting struct {
 	name, value string
-	since       int  // the first version that has it, as in a version comment; 0 means 5.7
-	agent       bool // only for sessions of the agent's account, whose privileges it may need
+	since       int  // the first MySQL version with this variable, such as 80026 for 8.0.26; 0 means 5.7
+	agent       bool // set it only in sessions of the agent's account, because setting it may need privileges
 }
 
 // settings are all session variables that can change what the agent's statements do. A session
@@ -28,7 +28,7 @@ type setting struct {
 var settings = []setting{
 	{name: "autocommit", value: "1"},
 	{name: "completion_type", value: "0"}, // else a COMMIT may end the session
-	// Barriers must not lock gaps, and READ COMMITTED requires row-based logging.
+	// The agent's barrier writes need READ COMMITTED to avoid gap locks, and that level requires row-based logging.
 	{name: "binlog_format", value: "'ROW'", agent: true},
 	{name: "transaction_isolation", value: "'READ-COMMITTED'"},
 	{name: "transaction_read_only", value: "0"},
@@ -38,9 +38,10 @@ var settings = []setting{
 	{name: "collation_connection", value: "utf8mb4_general_ci"},
 	{name: "time_zone", value: "'+00:00'"},
 	{name: "lc_messages", value: "'en_US'"},
-	{name: "terminology_use_previous", value: "'NONE'", since: 80026}, // else threads have other names
+	{name: "terminology_use_previous", value: "'NONE'", since: 80026}, // otherwise the server may show threads under their old names
 
-	// Callers have their own deadlines. An open connection must stay open, because a later login may fail.
+	// The server's timeouts are long, because callers have their own deadlines. Idle connections must stay open,
+	// because logging in again may fail.
 	{name: "wait_timeout", value: "31536000"},
 	{name: "net_read_timeout", value: "60"},
 	{name: "net_write_timeout", value: "60"},
@@ -54,11 +55,11 @@ var settings = []setting{
 	{name: "sql_require_primary_key", value: "0", since: 80013, agent: true},
 	{name: "sql_generate_invisible_primary_key", value: "0", since: 80030, agent: true},
 
-	// Safeguards against large or mistaken statements. Results must be complete, correctly sorted, and
-	// built in memory, because the disk may be full.
+	// Override the server's limits on large statements. The agent's results must be complete, correctly sorted,
+	// and built in memory, because the disk may be full.
 	{name: "sql_safe_updates", value: "0"},
 	{name: "max_join_size", value: "18446744073709551615"},
-	{name: "sql_big_selects", value: "1"}, // after max_join_size, which changes it
+	{name: "sql_big_selects", value: "1"}, // must come after max_join_size, because setting that resets sql_big_selects
 	{name: "sql_select_limit", value: "18446744073709551615"},
 	{name: "max_sort_length", value: "1024"},
 	{name: "group_concat_max_len", value: "1048576"},
@@ -68,9 +69,9 @@ var settings = []setting{
 	{name: "parser_max_mem_size", value: "18446744073709551615", since: 80000, agent: true},
 }
 
-// SessionSetup returns the first statement of a session, which overrides all inherited settings that
-// matter. agent selects those for the agent's own account too. The statement runs before the
-// server's version is known, so it uses version comments.
+// SessionSetup returns the first statement to run in a session. It overrides the global settings that could
+// affect ha's statements. If agent is true, it includes settings that need the agent's privileges. It runs
+// before the server's version is known, so it uses version comments.
 func SessionSetup(agent bool) string {
 	return assign(agent, func(s setting) string { return s.value })
 }

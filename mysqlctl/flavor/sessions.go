@@ -2,18 +2,18 @@ package flavor
 
 import "context"
 
-// Sessions lists and kills the sessions of a server. A parameter user is the agent's account.
+// Sessions lists and kills the sessions of a server. In its methods, user is the name of the agent's account.
 type Sessions interface {
-	// KillStatement returns the statement that ends a session. It must not release a commit that waits for an
-	// acknowledgement.
+	// KillStatement returns the statement that ends a session. The statement must not let a commit that is
+	// waiting for an acknowledgement finish.
 	KillStatement(id uint64) string
 	// SessionExists reports whether a session is still in the server.
 	SessionExists(ctx context.Context, q Querier, id uint64) (bool, error)
-	// WaitingCommits returns the sessions that wait for an acknowledgement. It may include others that
-	// are passing through the same states.
+	// WaitingCommits returns the sessions whose commit is waiting for an acknowledgement. It may include
+	// other sessions that happen to be committing at that moment.
 	WaitingCommits(ctx context.Context, q Querier) ([]uint64, error)
-	// Clients returns the client sessions and running events that may be killed. It leaves out those of
-	// user, of replicas and of clones, and any that starts replication: see [StartsThread].
+	// Clients returns the client sessions and running events that may be killed. It omits the sessions of user,
+	// of replicas and of clones, and any session that is running START REPLICA (see [StartsThread]).
 	Clients(ctx context.Context, q Querier, user string) (busy, idle []uint64, err error)
 	// Statements returns the current statement of each session of user, except for waiting commits.
 	Statements(ctx context.Context, q Querier, user string) (map[uint64]string, error)
@@ -21,6 +21,6 @@ type Sessions interface {
 	OSThreads(ctx context.Context, q Querier, session uint64) ([]int, error)
 	// UnloggedSessions describes the recently active client sessions that have sql_log_bin=0.
 	UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error)
-	// DumpLoads returns a number that grows whenever a dump is loaded with the binary log switched off.
+	// DumpLoads returns a counter that grows whenever a mysqldump script is loaded with sql_log_bin=0.
 	DumpLoads(ctx context.Context, q Querier) (int64, error)
 }

@@ -21,18 +21,18 @@ import (
 // maxNumber is the greatest GTID number: MySQL's GNO_END is INT64_MAX and exclusive.
 const maxNumber = math.MaxInt64 - 1
 
-// Set is an immutable set of GTIDs. The zero value is the empty set. Copies are
-// cheap and share memory, which is safe, also between goroutines, as no method
-// but UnmarshalText changes a Set. Compare with Equal; == does not compile.
+// Set is an immutable set of GTIDs. The zero value is the empty set. A Set is cheap to
+// copy and safe to share between goroutines, because only UnmarshalText modifies it.
+// Compare sets with Equal; == does not compile.
 type Set struct {
-	// Sorted by uuid, then tag ("" first); no source without intervals; nil if empty.
+	// sources is sorted by UUID and then by tag. Every entry has intervals, and the empty set has nil.
 	sources []source
 }
 
-// origin is who issued a GTID: a server uuid in lower case, and a tag or "".
+// origin is the part of a GTID before its number: a lower-case server UUID and an optional tag.
 type origin struct{ uuid, tag string }
 
-// source is an origin and the numbers it issued.
+// source holds the transaction numbers that a set contains for one UUID and tag.
 type source struct {
 	origin
 	intervals []interval // sorted, disjoint, not adjacent, never empty
@@ -44,8 +44,8 @@ type interval struct{ first, last uint64 }
 // IsEmpty reports whether s holds no GTID.
 func (s Set) IsEmpty() bool { return len(s.sources) == 0 }
 
-// Contains reports whether every GTID of t is in s. Every set contains the
-// empty set: a caller for whom an unknown set is the empty one must check first.
+// Contains reports whether every GTID of t is in s. It returns true if t is empty, so a
+// caller that uses the empty set to mean "unknown" must check for that first.
 func (s Set) Contains(t Set) bool {
 	i := 0
 	for _, want := range t.sources {
@@ -125,8 +125,8 @@ func (s Set) Count() uint64 {
 	return total
 }
 
-// UUIDs returns the uuids of the servers that issued GTIDs of s: sorted, in
-// lower case, each once; nil for the empty set.
+// UUIDs returns the distinct server UUIDs that occur in s, sorted and in lower
+// case. It returns nil for the empty set.
 func (s Set) UUIDs() []string {
 	var uuids []string
 	for _, src := range s.sources {
@@ -150,9 +150,9 @@ func (s Set) Only(uuid string) Set {
 	return Set{only}
 }
 
-// String returns the set as MySQL prints it, but on one line: uuids in lower
-// case and sorted; for each uuid the untagged intervals, then the sorted tags
-// with theirs, as in "uuid1:1-5:7:tag_a:1-3,uuid2:1". The empty set is "".
+// String formats the set as MySQL does, but on one line, such as
+// "uuid1:1-5:7:tag_a:1-3,uuid2:1". UUIDs and tags are sorted and in lower case,
+// and untagged intervals come first. The empty set is "".
 func (s Set) String() string { return string(s.appendText(nil)) }
 
 func (s Set) appendText(b []byte) []byte {
@@ -179,8 +179,8 @@ func (s Set) appendText(b []byte) []byte {
 	return b
 }
 
-// Binary encodes the set as in Previous_gtids events and dump requests. A set without tags uses the
-// format of servers that predate tags.
+// Binary encodes the set in the format of Previous_gtids events and COM_BINLOG_DUMP_GTID. A set without
+// tags uses the older format, which servers without support for tags can read.
 func (s Set) Binary() []byte {
 	tagged := slices.ContainsFunc(s.sources, func(src source) bool { return src.tag != "" })
 	head := uint64(len(s.sources))
@@ -204,8 +204,8 @@ func (s Set) Binary() []byte {
 	return b
 }
 
-// MarshalText returns what String does; JSON, YAML and TOML show a set as a
-// string. It never fails.
+// MarshalText returns the same text as String, so that JSON, YAML and TOML show a
+// set as a string. It never fails.
 func (s Set) MarshalText() ([]byte, error) { return s.appendText([]byte{}), nil }
 
 // UnmarshalText sets s to the result of Parse. On error, s is unchanged.

@@ -14,8 +14,8 @@ func compareOrigin(a, b origin) int {
 	return strings.Compare(a.tag, b.tag)
 }
 
-// combine applies op to the intervals of each source of s and t. A source that
-// one of them lacks has no intervals there; one that has none left is dropped.
+// combine applies op to the intervals that s and t have for each UUID and tag. If a set
+// lacks that UUID and tag, op gets nil for it. Empty results are dropped.
 func combine(s, t Set, op func(a, b []interval) []interval) Set {
 	var out []source
 	add := func(from origin, a, b []interval) {
@@ -51,9 +51,10 @@ func combine(s, t Set, op func(a, b []interval) []interval) Set {
 }
 
 // The operations below take and return intervals that are sorted, disjoint and
-// not adjacent. They never write to their arguments, but may return one.
+// not adjacent. They never modify an argument, but may return an argument as their result.
 
-// appendMerged appends iv, which must not begin before the last one, to ivs.
+// appendMerged appends iv to ivs, and merges it into the last interval if they touch or overlap.
+// iv must not begin before that interval.
 func appendMerged(ivs []interval, iv interval) []interval {
 	if n := len(ivs); n > 0 && iv.first <= ivs[n-1].last+1 {
 		ivs[n-1].last = max(ivs[n-1].last, iv.last)
@@ -62,7 +63,7 @@ func appendMerged(ivs []interval, iv interval) []interval {
 	return append(ivs, iv)
 }
 
-// normalise brings intervals into the form above. It overwrites its argument.
+// normalise sorts intervals and merges those that touch or overlap. It overwrites its argument.
 func normalise(ivs []interval) []interval {
 	byFirst := func(a, b interval) int { return cmp.Compare(a.first, b.first) }
 	if !slices.IsSortedFunc(ivs, byFirst) {
@@ -108,7 +109,7 @@ func subtractIntervals(a, b []interval) []interval {
 		for len(b) > 0 && b[0].last < iv.first {
 			b = b[1:]
 		}
-		// An interval of b may reach into the next one of a: look, do not consume.
+		// An interval of b may also overlap the next interval of a, so b is not advanced here.
 		rest := iv
 		for _, hole := range b {
 			if hole.first > rest.last {
@@ -151,7 +152,7 @@ func containsIntervals(a, b []interval) bool {
 		for len(a) > 0 && a[0].last < iv.first {
 			a = a[1:]
 		}
-		// The intervals of a are not adjacent: one alone must cover iv.
+		// The intervals of a have gaps between them, so a single interval must cover all of iv.
 		if len(a) == 0 || a[0].first > iv.first || a[0].last < iv.last {
 			return false
 		}

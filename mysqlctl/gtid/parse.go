@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// space is what MySQL skips; strings.TrimSpace would take more.
+// space lists the white space that MySQL skips in a GTID set. strings.TrimSpace would also skip Unicode spaces.
 const space = " \t\n\v\f\r"
 
 const (
@@ -16,19 +16,20 @@ const (
 	maxTagLength = 32
 )
 
-// Parse reads a set as in @@gtid_executed, SHOW REPLICA STATUS or as an operator
-// types it: spaces and newlines between the parts, upper case, empty parts between
-// commas, and intervals in any order, overlapping, adjacent or repeated are
-// allowed. "" is the empty set. After a tag, intervals belong to this tag up to
-// the next tag or uuid.
+// Parse parses a GTID set as MySQL prints it or as an operator types it. It accepts
+// white space, upper case and extra commas. Intervals may be in any order, and may
+// overlap or repeat. "" is the empty set. The intervals after a tag belong to that
+// tag, up to the next tag or UUID.
 //
-// The error names the offending part. Parse is stricter than the server where
-// the server's reading could surprise, as a set that is silently smaller than
-// meant can lose transactions. It alone rejects reversed intervals (5-3, for the
-// server an empty interval), a uuid or a tag without intervals (the server: the
-// empty set), numbers with leading zeros (decimal for 9.7, octal in the source of
-// earlier 8.x), and uuids in braces or without dashes (9.7 takes them, earlier
-// servers do not). No server prints any of these.
+// The error names the offending part. Parse rejects some input that MySQL accepts,
+// because a set that is silently smaller than intended can lose transactions:
+//
+//   - reversed intervals such as 5-3, which MySQL reads as empty
+//   - a UUID or tag without intervals, which MySQL reads as the empty set
+//   - numbers with leading zeros, which are decimal in 9.7 but octal in earlier 8.x
+//   - UUIDs in braces or without dashes, which 9.7 accepts and earlier servers do not
+//
+// No server prints any of these.
 func Parse(s string) (Set, error) {
 	found := make(map[origin][]interval)
 	for group := range strings.SplitSeq(s, ",") {
@@ -60,7 +61,7 @@ func MustParse(s string) Set {
 	return set
 }
 
-// parseGroup adds "uuid:1-5:7:tag_a:1" to found.
+// parseGroup parses the part of a set for one UUID, such as "uuid:1-5:7:tag_a:1", and adds it to found.
 func parseGroup(group string, found map[origin][]interval) error {
 	uuid, rest, ok := strings.Cut(group, ":")
 	uuid = strings.ToLower(strings.TrimRight(uuid, space))
@@ -71,7 +72,7 @@ func parseGroup(group string, found map[origin][]interval) error {
 		return fmt.Errorf("no intervals after uuid %s", quote(uuid))
 	}
 	from := origin{uuid: uuid}
-	var ivs []interval // of from, in this group
+	var ivs []interval // the intervals parsed so far for the current tag
 	for part := range strings.SplitSeq(rest, ":") {
 		part = strings.Trim(part, space)
 		if !startsTag(part) {
@@ -122,12 +123,12 @@ func parseInterval(s string) (interval, error) {
 
 func parseNumber(s string) (uint64, error) {
 	if s == "" || s[0] < '1' || s[0] > '9' {
-		return 0, errors.New("a GTID number is decimal, from 1, without sign or leading zeros")
+		return 0, errors.New("a GTID number must be a positive decimal integer without a sign or leading zeros")
 	}
 	// With an explicit base, ParseUint accepts only digits: no sign, no underscore.
 	n, err := strconv.ParseUint(s, 10, 64)
 	if errors.Is(err, strconv.ErrSyntax) {
-		return 0, errors.New("a GTID number is decimal")
+		return 0, errors.New("a GTID number may contain only decimal digits")
 	}
 	if err != nil || n > maxNumber {
 		return 0, fmt.Errorf("the greatest GTID number is %d", uint64(maxNumber))
@@ -172,7 +173,7 @@ func isTag(s string) bool {
 	return true
 }
 
-// quote quotes and shortens input for an error: it may be a whole file passed by mistake.
+// quote quotes input for an error message. It shortens the input, which may be a whole file passed by mistake.
 func quote(s string) string {
 	if len(s) > 60 {
 		s = s[:60] + "..."

@@ -12,22 +12,22 @@ import (
 	"ha/mysqlctl/binlog"
 )
 
-// markFile is the name of a mark in each of its directories.
+// markFile is the name of the file that records how much of a store has been synced.
 const markFile = "log.mark"
 
-// Extent is a position in a store. The zero value lies before the first file.
+// Extent is a position in a store's log files. The zero value lies before the first file.
 type Extent struct {
-	Number int   // of the file
-	Size   int64 // bytes of it
+	Number int   // the sequence number of the file
+	Size   int64 // the offset in the file
 }
 
 func (e Extent) before(o Extent) bool {
 	return e.Number < o.Number || e.Number == o.Number && e.Size < o.Size
 }
 
-// Marks record, outside a store's directory, how much of it has been synced. Without them a
-// store that was damaged, truncated or restored from a copy looks like one whose last write
-// was interrupted.
+// Marks are small files, kept outside a store's directory, that record how much of the store has been
+// synced. Without them, a store that was damaged, truncated or restored from a backup would look as if
+// only its last write had been interrupted.
 //
 // A mark is written after the data are synced, so it never claims too much. It is synced
 // itself only by Sync, so after a power loss it may claim too little.
@@ -35,22 +35,22 @@ func (e Extent) before(o Extent) bool {
 // Sync may be called at any time. The other methods need the lock that guards the store.
 type Marks struct {
 	dirs  []string
-	node  uint32 // marks that another node left in a runtime directory are ignored
+	node  uint32 // a checksum of this node's name, used to ignore mark files that another node wrote
 	log   string // the identity of the store
 	at    Extent
-	other bool // a mark belongs to another store
+	other bool // a mark file was found that describes a different store
 	dirty atomic.Bool
 
 	mu    sync.Mutex
 	files map[string]*os.File
 }
 
-// OpenMarks reads the marks that node has left in dirs. log is the identity that the store
-// has now.
+// OpenMarks reads the files in dirs in which node has recorded how far its store was synced. log is the
+// store's current identity.
 func OpenMarks(dirs []string, node, log string) *Marks {
 	m := &Marks{dirs: dirs, node: crc32.ChecksumIEEE([]byte(node)), log: log, files: map[string]*os.File{}}
 	for _, dir := range dirs {
-		text, _ := os.ReadFile(filepath.Join(dir, markFile)) // a missing mark claims nothing
+		text, _ := os.ReadFile(filepath.Join(dir, markFile)) // a missing file means that nothing is known to be synced
 		var node uint32
 		var of string
 		var at Extent
@@ -66,17 +66,17 @@ func OpenMarks(dirs []string, node, log string) *Marks {
 	return m
 }
 
-// format has a fixed length, so that one write replaces a mark.
+// format returns the contents of a mark file. The length is fixed, so that a single write replaces the old contents.
 func (m *Marks) format(log string, at Extent) string {
 	text := fmt.Sprintf("%08x %s %10d %19d", m.node, log, at.Number, at.Size)
 	return fmt.Sprintf("%s %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// Durable returns how much the store must hold. It returns binlog.ErrUnreadable if the marked
-// store has been removed or replaced.
+// Durable returns the position up to which the store is known to have been synced. It returns
+// binlog.ErrUnreadable if the store has been removed or replaced since that position was recorded.
 func (m *Marks) Durable() (Extent, error) {
 	if m.other {
-		return Extent{}, fmt.Errorf("%w: its directory was emptied or replaced", binlog.ErrUnreadable)
+		return Extent{}, fmt.Errorf("%w: the directory of the stored binary logs was emptied or replaced", binlog.ErrUnreadable)
 	}
 	return m.at, nil
 }
@@ -85,11 +85,12 @@ func (m *Marks) Durable() (Extent, error) {
 func (m *Marks) Advance(at Extent) {
 	if m.at.before(at) {
 		m.at = at
-		_ = m.write() // the older mark stays true
+		_ = m.write() // a failure is harmless, because the position recorded earlier is still synced
 	}
 }
 
-// Reset durably moves the marks back, before the store is truncated or after its identity changes.
+// Reset durably records an earlier synced position. Call it before the store is truncated, or after the
+// store's identity changes.
 func (m *Marks) Reset(log string, at Extent) error {
 	unused := m.at == Extent{} && !m.other
 	m.log, m.at, m.other = log, at, false
@@ -121,7 +122,7 @@ func (m *Marks) write() error {
 	return errors.Join(errs...)
 }
 
-// Sync makes the marks durable, if they have changed.
+// Sync syncs the mark files, if they were written since the last call.
 func (m *Marks) Sync() error {
 	if !m.dirty.Swap(false) {
 		return nil
@@ -138,7 +139,7 @@ func (m *Marks) Sync() error {
 	return errors.Join(errs...)
 }
 
-// Close syncs and closes the marks.
+// Close syncs and closes the mark files.
 func (m *Marks) Close() error {
 	errs := []error{m.Sync()}
 	m.mu.Lock()

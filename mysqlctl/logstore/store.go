@@ -32,8 +32,8 @@ type Store struct {
 	last      *binlog.Writer // nil in an empty store
 	number    int            // of the last file
 	format    []byte         // the current Format_description event
-	newFormat bool           // the server has begun a new log since the last file was created
-	Before    gtid.Set       // the GTIDs that precede an empty store
+	newFormat bool           // the source has started a new binary log since the last file here was created
+	Before    gtid.Set       // the GTID set at which the store starts; used only while the store has no files
 	syncedAt  time.Time
 	at        time.Time // commit time of the last durable transaction
 }
@@ -44,9 +44,9 @@ func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
 	return open(&Store{dir: dir, size: size, compress: pack, log: log}, Extent{})
 }
 
-// OpenSynced opens an uncompressed store that is known to have been synced up to durable.
-// It returns binlog.ErrUnreadable if the store ends before that. Only the last file is
-// read: see [Verify].
+// OpenSynced opens an uncompressed store that is known to have been synced up to the position durable.
+// It returns binlog.ErrUnreadable if the store ends before that position. It checks only the last
+// file; [Verify] checks all files.
 func OpenSynced(dir string, size int64, durable Extent, log *slog.Logger) (*Store, error) {
 	return open(&Store{dir: dir, size: size, log: log}, durable)
 }
@@ -70,7 +70,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 	l, cut, err := binlog.OpenSynced(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("the last file, %s, is compressed: the next file is missing; restore it, or run `zstd -d --rm` on this one", name)
+		return nil, fmt.Errorf("the last file, %s, is compressed, which means that the next file is missing: restore the missing file, or run `zstd -d --rm` on the compressed file", name)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	case cut > 0:
@@ -115,7 +115,7 @@ func Files(dir string) ([]int, error) {
 	return slices.Compact(out), nil
 }
 
-// Set returns the GTIDs in the store and before it.
+// Set returns the GTIDs of the transactions in the store and of those that preceded its first file.
 func (s *Store) Set() (gtid.Set, error) {
 	if s.last == nil {
 		return s.Before, nil
@@ -123,12 +123,12 @@ func (s *Store) Set() (gtid.Set, error) {
 	return s.last.Set()
 }
 
-// SetFormat sets the Format_description event that starts each dump and each of the server's logs. The
-// next transaction starts a new file, because the logical timestamps by which a parallel applier
-// schedules transactions restart in each log.
+// SetFormat records a Format_description event, which the source sends on each new connection and for
+// each new binary log. The next transaction then starts a new file, because the logical timestamps that a
+// parallel applier relies on restart in each log.
 func (s *Store) SetFormat(format []byte) { s.format, s.newFormat = bytes.Clone(format), true }
 
-// Begin writes the first event of a transaction, and rotates first if that is due.
+// Begin writes the first event of a transaction. If necessary, it starts a new file first.
 func (s *Store) Begin(b *binlog.TxHeader, event []byte) error {
 	if s.format == nil {
 		return fmt.Errorf("%s begins before any Format_description event", b)

@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Verify reads an uncompressed store up to durable. It returns binlog.ErrUnreadable if a
+// Verify checks an uncompressed store up to the position durable. It returns binlog.ErrUnreadable if a
 // checksum is wrong or transactions are missing. The store may be written and purged meanwhile.
 func Verify(ctx context.Context, dir string, durable Extent) error {
 	numbers, err := Files(dir)
@@ -20,7 +20,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 	if err := reaches(numbers, durable); err != nil {
 		return err
 	}
-	var held *gtid.Set // at the end of the previous file
+	var held *gtid.Set // the GTID set at the end of the previous file
 	for _, n := range numbers {
 		if n > durable.Number {
 			break
@@ -31,7 +31,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 		}
 		before, after, err := binlog.Verify(ctx, Name(dir, n), size)
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // purged, and so are those before it
+		case errors.Is(err, fs.ErrNotExist): // this file and all earlier files were purged in the meantime
 			held = nil
 			continue
 		case err != nil:
@@ -44,7 +44,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 	return nil
 }
 
-// reaches checks that the file of durable, or a later one, exists.
+// reaches returns an error unless the store has the file that contains the position durable, or a later file.
 func reaches(numbers []int, durable Extent) error {
 	if durable.Number > 0 && (len(numbers) == 0 || numbers[len(numbers)-1] < durable.Number) {
 		return fmt.Errorf("%w: %s is missing", binlog.ErrUnreadable, Name("", durable.Number))

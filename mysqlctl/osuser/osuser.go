@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// lookupTimeout bounds a query to a directory server.
+// lookupTimeout is the timeout for a user lookup, which may have to query an LDAP server.
 const lookupTimeout = 10 * time.Second
 
 // User is an account of this host.

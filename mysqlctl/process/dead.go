@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A killed mysqld is dead at once, but its process exits, and its connections close, only when all its
-// memory is freed: after a tenth of a second for half a gigabyte, and many seconds for a hundred.
+// A killed mysqld stops running at once, but its process exits and its connections close only after all its
+// memory is freed. That takes a tenth of a second for half a gigabyte, and many seconds for 100 GB.
 
 const (
 	pidfdThread = unix.O_EXCL // PIDFD_THREAD, since Linux 6.9
@@ -23,18 +23,18 @@ const (
 	threadsWatched = 2
 	// deadWithin is how long a killed process may take to appear dead after one of its threads exits.
 	deadWithin = 50 * time.Millisecond
-	// threadsPause is the delay before a live mysqld is watched again after a watched thread exits.
+	// threadsPause is how long to wait before watching another thread, if a watched thread exits but mysqld lives on.
 	threadsPause = 100 * time.Millisecond
 )
 
-// markDead closes Dead once.
+// markDead closes the channel p.Dead, unless it is closed already.
 func (p *Process) markDead() { p.died.Do(func() { close(p.Dead) }) }
 
-// WatchThreads makes Dead close before the process has exited. It watches the earliest threads, which
-// in a newly started mysqld are the permanent ones.
+// WatchThreads watches threads of mysqld, so that the channel Dead is closed as soon as mysqld is killed,
+// before its process exits. It picks the oldest threads, because those run as long as mysqld does.
 func (p *Process) WatchThreads() {
 	p.watched.Do(func() {
-		if isDead(p.PID) { // mysqld is responding, so this kernel's /proc has another format
+		if isDead(p.PID) { // mysqld is known to be running, so isDead must be misreading this kernel's /proc
 			return
 		}
 		for nth := range threadsWatched {
@@ -119,7 +119,7 @@ func isDead(pid int) bool {
 	return !memory
 }
 
-// CheckDead closes Dead if no thread of the process will run again.
+// CheckDead closes the channel Dead if the process has been killed, even if it has not finished exiting.
 func (p *Process) CheckDead() {
 	if p.Alive() && isDead(p.PID) {
 		p.markDead()

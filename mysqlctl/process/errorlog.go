@@ -13,19 +13,19 @@ import (
 	"ha/internal/wait"
 )
 
-// stopLine matches the first line that mysqld logs at shutdown, before it closes anything. It requires
-// a full timestamp, which does not fit into any name that a client can choose.
+// stopLine matches the first line that mysqld logs at shutdown, before it closes anything. It requires a full
+// timestamp, which is too long for a client to forge in a user or schema name that gets logged.
 var stopLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[(?:System|Note)\] (?:\[MY-\d+\] \[Server\] )?Received (SHUTDOWN|RESTART) from user (.+?)\. +(?:Shutting|Restarting) `)
 
-// startLine matches the start of a mysqld. Earlier lines come from an earlier process.
+// startLine matches the line that mysqld logs when it starts. Lines before it come from an earlier process.
 var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\S+ \d+ \[(?:System|Note)\] .* starting as process (\d+)`)
 
 const (
-	// signalled is the user that the log names for SIGTERM.
+	// signalled is the user name that the error log shows for a shutdown caused by SIGTERM.
 	signalled = "<via user signal>"
 	// logTail is how much of the end of the log is searched for the lines of a running mysqld.
 	logTail = 1 << 20
-	// logPollInterval covers changes that inotify misses, such as a rotation.
+	// logPollInterval is how often the error log is checked for changes that inotify misses, such as a rotation.
 	logPollInterval = time.Second
 )
 
@@ -58,8 +58,8 @@ func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by st
 	}
 }
 
-// forcedShutdownLine matches what a stopping mysqld logs before it answers OK to all waiting commits,
-// because fewer ackers are attached than they need.
+// forcedShutdownLine matches the warning that mysqld logs when it shuts down with too few semi-sync
+// replicas connected. It then reports success for all waiting commits, without acknowledgements.
 var forcedShutdownLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[Warning\] (?:\[MY-\d+\] \[Repl\] )?SEMISYNC: Forced shutdown`)
 
 // lastRunLog returns what the most recent mysqld wrote to the error log.
@@ -74,7 +74,7 @@ func lastRunLog(logFile string) []byte {
 	return text
 }
 
-// loggedBy returns the part of text that the process wrote, or nil if it logs elsewhere.
+// loggedBy returns the part of an error log that process pid wrote, or nil if the last start in it is not pid's.
 func loggedBy(pid int, text []byte) []byte {
 	starts := startLine.FindAllSubmatchIndex(text, -1)
 	if len(starts) == 0 {
@@ -108,7 +108,7 @@ type errorLog struct {
 	changed chan struct{}
 }
 
-// open starts reading logTail bytes before the end.
+// open opens the error log and seeks to logTail bytes before its end.
 func (l *errorLog) open() {
 	f, err := os.Open(l.path)
 	if err != nil {
@@ -152,7 +152,7 @@ func (l *errorLog) follow() {
 	l.open()
 }
 
-// read returns the new complete lines.
+// read returns the complete lines that were appended to the error log since the last call.
 func (l *errorLog) read() []byte {
 	if l.f == nil {
 		return nil
@@ -186,10 +186,10 @@ func ForcedSemiSyncShutdown(logFile string) bool {
 // StoppedBy returns who requested the shutdown of the last mysqld in an error log, or "".
 func StoppedBy(logFile string) string { return stopRequester(lastRunLog(logFile)) }
 
-// StartLogged reports whether the last start in an error log is that of pid.
+// StartLogged reports whether the last mysqld that logged its start in an error log has the given pid.
 func StartLogged(logFile string, pid int) bool { return loggedBy(pid, lastRunLog(logFile)) != nil }
 
-// LastErrorsSince is [LastErrors] for a file, from an offset on.
+// LastErrorsSince is like [LastErrors], but reads the file at path, starting at the offset from.
 func LastErrorsSince(path string, from int64) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -202,7 +202,7 @@ func LastErrorsSince(path string, from int64) string {
 	return LastErrors(f)
 }
 
-// LastErrors returns the last [ERROR] lines of an error log, or its last line.
+// LastErrors returns the last few [ERROR] lines of an error log, or its last line if it has no errors.
 func LastErrors(r io.Reader) string {
 	const most, tail = 3, 1 << 20
 	text, _ := io.ReadAll(io.LimitReader(r, tail))

@@ -20,7 +20,7 @@ import (
 	"ha/internal/platform"
 )
 
-// Process is a mysqld process. It is held by a pidfd, because a pid can be reused at any time.
+// Process is a mysqld process. It refers to the process through a pidfd, because a pid can be reused at any time.
 type Process struct {
 	PID    int
 	fd     *os.File  // nil without pidfd support: the process is then polled
@@ -28,11 +28,11 @@ type Process struct {
 	child  *exec.Cmd // set for a child process, which must be reaped
 	Exited chan struct{}
 
-	Dead          chan struct{} // closed before Exited
+	Dead          chan struct{} // closed as soon as the process is known to be dead, which may be well before it has exited
 	died, watched sync.Once
 }
 
-// Watch opens pid and closes Exited when the process exits. A zombie counts as exited.
+// Watch starts watching the process pid, and closes Exited when the process exits. A zombie counts as exited.
 func Watch(pid int, child *exec.Cmd) (*Process, error) {
 	p := &Process{PID: pid, child: child, Exited: make(chan struct{}), Dead: make(chan struct{})}
 	start, state, err := procStat(pid)
@@ -64,7 +64,7 @@ func openPidfd(pid, flags int) (*os.File, error) {
 	case err != nil:
 		return nil, err
 	}
-	if err := unix.SetNonblock(fd, true); err != nil { // for the runtime's poller
+	if err := unix.SetNonblock(fd, true); err != nil { // Go's network poller needs a non-blocking descriptor
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), "pidfd"), nil
@@ -88,7 +88,7 @@ func (p *Process) wait() {
 	}
 }
 
-// awaitPidfd parks in the runtime's poller until a pidfd is readable.
+// awaitPidfd blocks until the process or thread of a pidfd exits, without tying up an OS thread.
 func awaitPidfd(f *os.File) bool {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -129,7 +129,7 @@ func (p *Process) Kill(ctx context.Context) error {
 	}
 }
 
-// Signal sends a signal to the process, and never to another one that has reused its pid.
+// Signal sends a signal to the process, and never to a later process that has reused its pid.
 func (p *Process) Signal(sig unix.Signal) error {
 	if p.fd == nil {
 		if now, _, err := procStat(p.PID); err != nil || now != p.start {
@@ -152,7 +152,7 @@ func procStat(pid int) (start string, state byte, err error) {
 	if err != nil {
 		return "", 0, os.ErrProcessDone
 	}
-	// The name in parentheses may hold anything, blanks and parentheses too.
+	// Skip the command name in parentheses, which may itself contain spaces and parentheses.
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	if len(fields) < 20 {
 		return "", 0, fmt.Errorf("/proc/%d/stat: %d fields", pid, len(fields))
@@ -160,8 +160,8 @@ func procStat(pid int) (start string, state byte, err error) {
 	return fields[19], fields[0][0], nil
 }
 
-// IsServer reports whether pid is a live mysqld. Unless dataDir is "", it must also be the process's
-// working directory, which mysqld sets to its data directory.
+// IsServer reports whether pid is a live mysqld. If dataDir is not "", the process must also have dataDir
+// as its working directory, as a mysqld that serves that data directory does.
 func IsServer(pid int, dataDir string) bool {
 	_, state, err := procStat(pid)
 	if err != nil || state == 'Z' {
@@ -171,8 +171,8 @@ func IsServer(pid int, dataDir string) bool {
 	names, _ := os.ReadFile(proc + "cmdline")
 	args := strings.Split(string(names), "\x00")
 	exe, _ := os.Readlink(proc + "exe")
-	// Started through a loader (ld.so --argv0 .../mysqld ...) the name is among
-	// the arguments, before the first option of mysqld itself.
+	// If mysqld was started through a loader (ld.so --argv0 .../mysqld ...), the executable
+	// is the loader, and mysqld's name appears among the first arguments.
 	named := isMysqld(strings.TrimSuffix(exe, " (deleted)"))
 	for _, arg := range args[:min(len(args), 8)] {
 		named = named || isMysqld(arg)
@@ -200,8 +200,8 @@ func ReadPIDFile(file string) int {
 	return max(pid, 0)
 }
 
-// ID identifies the process, also across reboots; it is empty once the process has exited. It
-// includes the start time, because a container that is restarted gives out the same pids.
+// ID returns a string that identifies the process even across reboots, or "" once the process has exited.
+// It includes the start time, because a restarted container reuses the same pids.
 func (p *Process) ID() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if !p.Alive() || err != nil {

@@ -18,8 +18,8 @@ func CanCloseSockets() bool {
 	return !errors.Is(err, unix.ENOSYS)
 }
 
-// shutdownAll shuts down and closes sockets. It takes real-time priority if permitted, because the
-// threads that it wakes would otherwise preempt it.
+// shutdownAll shuts down and closes sockets. It runs at real-time priority if permitted, because each
+// shutdown wakes a mysqld thread that would otherwise preempt it.
 func shutdownAll(sockets []int) {
 	defer platform.RaisePriority()()
 	for _, socket := range sockets {
@@ -58,7 +58,7 @@ func eachSocket(ctx context.Context, pid, pidfd int, full func(), keep func(sock
 			full()
 			socket, err = platform.PidfdGetfd(pidfd, number, 0)
 		}
-		if errors.Is(err, unix.EBADF) { // closed meanwhile
+		if errors.Is(err, unix.EBADF) { // the process has closed this socket since it was listed
 			continue
 		}
 		if err != nil {
@@ -88,11 +88,11 @@ func peerPort(socket, port int) int {
 	return portOf(unix.Getpeername(socket))
 }
 
-// HasPidfd reports whether the process is held by a pidfd, which CloseSockets needs.
+// HasPidfd reports whether a pidfd is open for the process. CloseSockets needs one.
 func (p *Process) HasPidfd() bool { return p.fd != nil }
 
-// CloseSockets shuts down the process's TCP connections to port that match selects by the client's
-// port. For other sockets match is called with -1.
+// CloseSockets shuts down each socket of the process for which match returns true. match receives the
+// client's port if the socket is a TCP connection to port, and -1 for any other socket.
 func (p *Process) CloseSockets(ctx context.Context, port int, match func(clientPort int) bool) error {
 	var sockets []int
 	hang := func() {

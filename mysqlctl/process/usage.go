@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// An idle mysqld uses less than this share of a processor, and fewer bytes of I/O per second.
+	// mysqld counts as busy if it uses more than busyShare of one processor, or more than busyBytes of I/O per second.
 	busyShare = 0.05
 	busyBytes = 16 << 10
 	// userHZ is the clock tick rate in /proc, which is the same on every Linux.
@@ -42,7 +42,8 @@ func ReadUsage(pid int) Usage {
 	return w
 }
 
-// Busy reports whether the usage since before, over the interval d, exceeds that of an idle mysqld.
+// Busy reports whether the process used more CPU or I/O than an idle mysqld would since the sample
+// before, which was taken d ago.
 func (w Usage) Busy(before Usage, d time.Duration) bool {
 	return float64(w.CPU-before.CPU) > busyShare*float64(d) || float64(w.Bytes-before.Bytes) > busyBytes*d.Seconds()
 }
