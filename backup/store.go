@@ -34,7 +34,7 @@ type Stored struct {
 	LastTest *RestoreTest // nil if the backup has had no restore test
 }
 
-// RestoreTestFile, next to a backup's manifest, holds the result of its last restore test.
+// RestoreTestFile holds the result of a backup's last restore test. It is next to the manifest.
 const RestoreTestFile = "trial.json"
 
 // RestoreTest is the result of a restore test.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// PathsFile, in the agent's data directory, records where my.cnf put mysqld's socket, pid file and
+// PathsFile is a file in the agent's data directory. It records where my.cnf put mysqld's socket, pid file and
 // error log when the agent first started. The agent's configuration overrides these paths. If
 // PathsFile is missing, as after an upgrade, the three files are next to mysqld's data directory.
 const PathsFile = "mysqld.json"

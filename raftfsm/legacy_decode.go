@@ -124,7 +124,7 @@ func (r *Report) DecodedStartError() *StartError {
 		return r.StartError
 	}
 	text := r.MysqldErr
-	failed := strings.HasPrefix(text, textStart) || strings.HasPrefix(text, "initialise ") //nolint:misspell // as older agents spell it
+	failed := strings.HasPrefix(text, textStart) || strings.HasPrefix(text, "initialise ") // as older agents spell it
 	if !failed && (r.Mysqld == MysqldDown || text == "" || text == MysqldExitedText) {
 		return nil
 	}

@@ -103,7 +103,7 @@ func TestOperate(t *testing.T) {
 
 	gone := other(st)
 	r.wants(0, []string{gone + " was taken out"}, "remove", gone)
-	r.wants(0, []string{"forgotten already"}, "remove", gone)
+	r.wants(0, []string{"already removed"}, "remove", gone)
 	if _, st = r.status(""); len(st.Nodes) > 3 {
 		t.Errorf("%+v", st.Nodes)
 	}

@@ -133,7 +133,7 @@ groups:
         for: 30s
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A server that is not in the cluster acknowledges commits. Rows that only it has would be lost in a failover. (HA-STRAY-ACKER)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A server that is not in the cluster acknowledges commits. A failover would lose the rows that only that server has received. (HA-STRAY-ACKER)'
           description: 'On that server, set `rpl_semi_sync_replica_enabled=OFF` and restart its IO thread. Run `ha status` for details.'
   - name: "ha: Nodes"
     rules:
@@ -264,7 +264,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The replica is delayed on purpose (`SOURCE_DELAY`). (HA-DELAY)'
-          description: 'Set the delay to 0 if the node is to acknowledge or take over quickly. Run `ha status` for details.'
+          description: 'Set the delay to 0 if the node should acknowledge commits or take over quickly. Run `ha status` for details.'
       - alert: HaAutoPosition
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-AUTO-POSITION",severity!="info"})
         for: 5m
@@ -593,7 +593,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Another host answers for the virtual IP, so the agent does not bootstrap a cluster. (HA-VIP-ANSWERS)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Another host already uses the virtual IP, so the agent does not bootstrap a cluster. (HA-VIP-ANSWERS)'
           description: 'Add `join` to the configuration, or choose another address. Run `ha status` for details.'
   - name: "ha: Binary logs and the archive"
     rules:

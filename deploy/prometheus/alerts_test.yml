@@ -32,7 +32,7 @@ tests:
           - exp_labels: {severity: critical, job: ha, code: HA-NO-PRIMARY}
             exp_annotations:
               summary: 'ha: No server accepts writes. (HA-NO-PRIMARY)'
-              description: 'Wait if a failover is under way. Otherwise start the hosts that `next:` names. `ha status` says more.'
+              description: 'Wait if a failover is in progress. Otherwise start the hosts listed after `next:`. Run `ha status` for details.'
 
   - name: a replica is late, and another agent begins to coordinate; what is for information is no alert
     interval: 15s
@@ -48,8 +48,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: ha, code: HA-LAG, node: db2}
             exp_annotations:
-              summary: 'ha, db2: A replica applies transactions later than `max_acker_lag` allows. (HA-LAG)'
-              description: 'Check the load of db2, and look for tables without a primary key. `ha status` says more.'
+              summary: 'ha, db2: The replication lag of a replica exceeds `max_acker_lag`. (HA-LAG)'
+              description: 'Check the load of db2, and look for tables without a primary key. Run `ha status` for details.'
 
   - name: the quorum is gone, and two agents with it
     interval: 15s
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {severity: warning, job: ha, code: HA-NO-FAILOVER}
             exp_annotations:
               summary: 'ha: HA-NO-FAILOVER'
-              description: '`ha status` says what is wrong and what to do.'
+              description: '`ha status` shows what is wrong and what to do.'
 
   - name: two servers take writes
     interval: 15s

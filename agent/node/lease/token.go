@@ -80,8 +80,8 @@ func (f osTokenFile) Datasync() error {
 	}
 	var synced error
 	err = raw.Control(func(fd uintptr) {
-		for synced = unix.EINTR; synced == unix.EINTR; {
-			synced = platform.Fdatasync(int(fd)) //nolint:gosec // a descriptor
+		for synced = unix.EINTR; errors.Is(synced, unix.EINTR); {
+			synced = platform.Fdatasync(int(fd))
 		}
 	})
 	return errors.Join(err, synced)

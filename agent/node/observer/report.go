@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// silenceMin is how long a source must send nothing to count as silent. A healthy source sends four
+	// minSilence is how long a source must send nothing to count as silent. A healthy source sends four
 	// heartbeats a second.
-	silenceMin = 270 * time.Millisecond
+	minSilence = 270 * time.Millisecond
 	// SilenceEvery is the shorter report interval while the source sends nothing, because its host may be down.
 	// The normal interval applies again after silenceMax.
 	SilenceEvery = 50 * time.Millisecond
@@ -29,7 +29,7 @@ func (o *Observer) sourceSilent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := o.status.Replica
-	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > silenceMin && c.HeartbeatAge < silenceMax
+	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > minSilence && c.HeartbeatAge < silenceMax
 }
 
 // AlertFor is how long after a call of Alert the node does not use the slower idle report interval.
