@@ -20,7 +20,7 @@ type Integrity struct {
 	// Break is the latest GTID reset or import on this server while it was the primary. The agent reports it
 	// until the replicated state has recorded it.
 	Break *Break `json:"break,omitempty"`
-	// Loading says why an import that bypasses the binary log may still be running. It is empty once the import
+	// Loading describes the evidence that an import is still bypassing the binary log. It is empty once the import
 	// has ended.
 	Loading string `json:"loading,omitempty"`
 	// Purged is the value of gtid_purged that the agent has accounted for, or nil if it cannot tell.

@@ -58,7 +58,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	svc.conn.Raft.ExpectJoin()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
 	if err := svc.markUnverified(); err != nil {
-		return coded.Failed("mark the existing data as unverified: %w", err)
+		return coded.Failed("cannot mark the existing data as unverified: %w", err)
 	}
 	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: dataOf, Version: svc.Version}
 	if named && dataOf == "" {

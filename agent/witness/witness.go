@@ -43,7 +43,7 @@ type Config struct {
 	Dir  string
 	Host string // advertised host
 	Port int    // listening port
-	// ServerID returns the server_id with which the log connects. On a replica it is the same as mysqld's, so
+	// ServerID returns the server_id that the receiver uses. A replica's agent uses the same as its mysqld, so
 	// that the source counts the agent and mysqld as one semi-sync replica.
 	ServerID func() uint32
 	Limit    int64 // maximum total size of the files, in bytes
