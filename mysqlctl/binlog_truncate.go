@@ -95,7 +95,7 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 		return Truncation{}, refuseUnreadable(err)
 	}
 	if lacking := base.Minus(keep); !lacking.IsEmpty() {
-		return Truncation{}, fmt.Errorf("%w: the server had already committed %s when ha last started it", ErrNoTruncation, lacking)
+		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it", ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {

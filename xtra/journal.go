@@ -220,7 +220,7 @@ func (mv mover) forget() error {
 	return mv.drop(waits)
 }
 
-// drop abandons a move, and removes its empty subdirectory, which would otherwise be mistaken for old data.
+// drop abandons the replacement of the data, and removes the empty subdirectory made for it, which would otherwise be mistaken for old data.
 func (mv mover) drop(empty string) error {
 	if err := os.Remove(mv.place.hidden(empty)); err != nil && !absent(err) {
 		return err

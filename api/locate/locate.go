@@ -28,7 +28,8 @@ const PeersFile = "peers.json"
 // to connect to the agent.
 const NoteFile = "client.toml"
 
-// Note returns the path of NoteFile in the default runtime directory, or "" if it does not exist.
+// Note returns the path of the file in which a running agent tells commands how to reach it (NoteFile), or ""
+// if the default runtime directory has no such file.
 func Note() string {
 	c := config.Config{Witness: true} // skips the lookup of mysqld's defaults
 	c.SetDefaults()
