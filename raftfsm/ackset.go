@@ -143,7 +143,10 @@ func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
 	if d.grade(id, UseAck) != avoid {
 		return false
 	}
-	better := slices.DeleteFunc(d.attached(), func(a Acker) bool { return d.grade(a.Node, UseAck) != fit || d.shouldLeave(p, a) })
+	better := slices.DeleteFunc(d.attached(), func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return d.grade(a.Node, UseAck) != fit || n.Report != nil && d.needsRebuild(p, n) || d.shouldLeave(p, a)
+	})
 	return len(better) >= max(1, d.s.KPolicy())
 }
 

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"ha/coded"
 	"ha/mysqlctl/gtid"
@@ -53,6 +54,35 @@ func TestWhoPassesOnTheLastRows(t *testing.T) {
 		}
 		if !slices.Equal(got, tc.orders) {
 			t.Errorf("%s: orders to %v, want %v", name, got, tc.orders)
+		}
+	}
+}
+
+// c fetches the last transactions from b, which is not promoted.
+func TestWhenAFetchCountsAsBlocked(t *testing.T) {
+	all, old := gtid.MustParse(uuidA+":1-9"), gtid.MustParse(uuidA+":1-8")
+	failedFetch := OrderView{Order: Order{Op: OpPrepare, Source: &Source{Node: "b"}}, Failed: persistentFailures}
+	for name, tc := range map[string]struct {
+		order     OrderView
+		applying  bool
+		allowLoss bool
+		blocked   bool
+	}{
+		"the fetch keeps failing":      {order: failedFetch, blocked: true},
+		"the source is still applying": {order: failedFetch, applying: true},
+		"prepared without the fetch, after the loss was accepted": {allowLoss: true, blocked: true,
+			order: OrderView{Order: Order{Op: OpPrepare}, Answer: &Answer{OK: true, Executed: old, ServerUUID: uuidC}}},
+	} {
+		s, v := raised(t)
+		s.Request, v.PhaseAge = &Request{Kind: RequestFailover, AllowLoss: tc.allowLoss}, time.Hour
+		tc.order.Order.Token = Token{Epoch: s.Epoch, Index: s.PhaseIndex}
+		v.Nodes[2] = NodeView{ID: "c", Report: &Report{Node: "c", Mysqld: MysqldRunning}, Orders: []OrderView{tc.order}}
+		if b := v.Node("b"); tc.applying {
+			b.Backlog, b.Report.Replica.SQLRunning = 1, true
+		}
+		c := sealed{m: Member{ID: "c"}, a: &Answer{ServerUUID: uuidC, Executed: old}, logSource: &sealed{m: Member{ID: "b"}}}
+		if why, _ := newDecider(&s, &v).failover.blocked(c, requirement{all}); (why != "") != tc.blocked {
+			t.Errorf("%s: blocked: %q", name, why)
 		}
 	}
 }

@@ -151,12 +151,19 @@ func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy st
 	case n.Report.Mysqld == MysqldRunning && n.Report.Replica != nil && n.Report.Replica.SQLError != "":
 		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
-	case isStarting(n.Report), n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning:
+	case c.logSource != nil && d.lossAllowed() && okAnswer(o) != nil && o.Order.Source == nil:
+		return "could not fetch the last transactions", "see the log of the agent on " + c.m.Name
+	case isStarting(n.Report), d.applying(n), c.logSource != nil && !c.logSource.m.Witness && d.applying(d.v.Node(c.logSource.m.ID)):
 	case o != nil && o.Order.Source != nil && c.logSource == nil: // the failed order fetched transactions that are no longer required
 	case o != nil && o.Failed >= persistentFailures:
 		return "cannot be prepared" + lastError(o), "see the log of the agent on " + c.m.Name
 	}
 	return "", ""
+}
+
+// applying reports whether a node's applier is running and has a backlog.
+func (d failoverPlanner) applying(n *NodeView) bool {
+	return d.fresh(n) && n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning
 }
 
 // lossySuccessor returns the member that would be promoted if data loss were accepted.

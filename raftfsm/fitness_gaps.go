@@ -14,6 +14,8 @@ type Gap struct {
 	Node NodeID  `json:"node"`
 	Text string  `json:"text"`
 	Kind GapKind `json:"kind,omitempty"`
+	// Load tells one dump from the next. It is when the primary noticed the dump, in Unix milliseconds.
+	Load int64 `json:"load,omitempty"`
 }
 
 // GapKind says in what way a member's data differ from the primary's.
@@ -32,8 +34,10 @@ func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
 // applyGaps records which members the primary has found to lack data that are in no binary log.
 func (s mutation) applyGaps(c Command) {
-	ofDump := func(g Gap) bool { return g.Kind == GapDump }
-	if slices.ContainsFunc(c.Gaps, ofDump) && !slices.ContainsFunc(s.Gaps, ofDump) {
+	newDump := func(g Gap) bool {
+		return g.Kind == GapDump && !slices.ContainsFunc(s.Gaps, func(o Gap) bool { return o.Kind == GapDump && o.Load >= g.Load })
+	}
+	if slices.ContainsFunc(c.Gaps, newDump) {
 		s.UnloggedAt = c.At
 	}
 	s.setGaps(c.Gaps)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/mysqlctl/gtid"
 )
 
 // gapsRecorded returns a cluster of three whose primary has found these gaps and then lost its host. The new
@@ -46,6 +47,20 @@ func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 	}
 	if c.Integrity = (&Integrity{Epoch: s.Epoch}); Fitness(s, &p.v, "b", UseBackup).Code != "" {
 		t.Error("b is refused after the new primary has found it equal")
+	}
+}
+
+func TestSecondDumpIsRecorded(t *testing.T) {
+	s := State{Gaps: []Gap{{Node: "b", Kind: GapDump, Load: 1}, {Node: "c", Kind: GapDump, Load: 1}}, UnloggedAt: 10}
+	record := func(at, load int64) int64 {
+		mutation{State: &s}.applyGaps(Command{At: at, Gaps: []Gap{{Node: "b", Kind: GapDump, Load: load}}})
+		return s.UnloggedAt
+	}
+	if got := record(20, 1); got != 10 {
+		t.Errorf("clearing one member counts as a load at %d", got)
+	}
+	if got := record(30, 2); got != 30 {
+		t.Errorf("the second dump is not recorded: the last load is at %d", got)
 	}
 }
 
@@ -103,6 +118,10 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 		"c lacks rows too": {func(s *State, _ *NodeView) { s.Gaps = append(s.Gaps, Gap{Node: "c", Kind: GapDump}) }, true},
 		"c lacks rows too, and acks is 0": {func(s *State, _ *NodeView) {
 			s.Gaps, s.K, s.Policy.Acks = append(s.Gaps, Gap{Node: "c", Kind: GapDump}), 0, 0
+		}, true},
+		"c is errant": {func(s *State, c *NodeView) {
+			c.Report.Executed = c.Report.Executed.Union(gtid.MustParse(uuidC + ":1"))
+			s.Checkpoints = []Checkpoint{{Node: "c", Set: c.Report.Executed}}
 		}, true},
 		"c is detached":          {func(s *State, c *NodeView) { c.Detached = s.Policy.AcksShort }, true},
 		"c has no agent":         {func(_ *State, c *NodeView) { c.Age = time.Hour }, true},

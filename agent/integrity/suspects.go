@@ -210,9 +210,10 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 		return
 	}
 	var all []suspect
+	now := time.Now().UnixMilli()
 	for _, m := range s.DataMembers() {
 		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
-			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: raftfsm.GapDump,
+			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: raftfsm.GapDump, Load: now,
 				Text: "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}

@@ -107,8 +107,8 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
 		if text := w.tables[id].lacks; text != "" {
 			gap := raftfsm.Gap{Node: id, Text: text}
-			if slices.ContainsFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id }) {
-				gap.Kind = raftfsm.GapDump
+			if i := slices.IndexFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id }); i >= 0 {
+				gap.Kind, gap.Load = raftfsm.GapDump, w.ledger.Suspects[i].Load
 			}
 			out.Gaps = append(out.Gaps, gap)
 		}
