@@ -63,7 +63,7 @@ func rebuildCommand() *cli.Command {
 			},
 			{
 				Name:        "cancel",
-				Usage:       "cancel a rebuild; the node keeps its old data",
+				Usage:       "cancel a rebuild; the node keeps its old data, unless --in-place has deleted them",
 				Description: "Also cancels an automatic rebuild, which then does not restart until you request it.",
 				Flags: timeoutFlags(locate.DefaultTimeout,
 					&cli.StringFlag{Name: "node", Usage: "`NODE` whose rebuild is canceled (default: the node of the contacted agent)"},

@@ -16,7 +16,7 @@ func switchoverCommand() *cli.Command {
 			"9 busy, or blocked by a session.",
 		Flags: operationFlags(
 			&cli.StringFlag{Name: "to", Usage: "`NODE` (name or id) that becomes the primary"},
-			&cli.BoolFlag{Name: "end-blockers", Usage: "kill sessions that block the switchover"},
+			&cli.BoolFlag{Name: "end-blockers", Usage: "if a session blocks the switchover, kill all client sessions on the primary"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 		),
 		Action: func(c *cli.Context) error {

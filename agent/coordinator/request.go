@@ -119,7 +119,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 		if r.EndBlockers {
 			add("%s is made read-only, which closes epoch %d; sessions that block this are killed", old, s.Epoch)
 		} else {
-			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers kills such sessions)", old, s.Epoch, old)
+			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers then kills all client sessions)", old, s.Epoch, old)
 		}
 		if p := v.Node(s.Primary).Report; p != nil && p.Waiting > 0 {
 			add("%s on %s for acknowledgements now: the switchover waits for them", status.Plural(p.Waiting, "commit waits", "commits wait"), old)

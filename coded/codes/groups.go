@@ -62,7 +62,7 @@ var Groups = []Group{
 	{"Data", []Code{
 		{coded.CodeRebuild, "The node is being rebuilt from another node, or is waiting for a rebuild.", "Wait. `ha rebuild status` shows the progress."},
 		{coded.CodeNotFilled, "The node stays empty: the binary logs do not contain all the data, and no donor can be cloned.", "Fix the cause given in the message. The node then receives its data automatically."},
-		{coded.CodeOldData, "Data that a rebuild replaced is still on the disk.", "Check the directory named in the message (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` if the data directory is a mount point) and delete what you no longer need."},
+		{coded.CodeOldData, "Data that a rebuild replaced is still on the disk.", "Check the directory of the old data (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` if the data directory is a mount point) and delete what you no longer need."},
 		{coded.CodeUnverified, "The node's data has not been verified against the primary's. The node is not promoted, cloned or backed up.", "If the message names a difference, repair it and run `ha verify --data`, or run `ha rebuild --node NODE --from best`. Otherwise wait for the comparison."},
 		{coded.CodeUnlogged, "Some data exists only on some nodes. It was written without binary logging, for example by the import of a dump.", "If the message says that the replicas have to be rebuilt, that happens automatically. Otherwise rebuild them from the node that has the data, or drop the data ([repair.md](../guides/repair.md#import-a-dump))."},
 		{coded.CodeNotCloned, "CLONE would leave these tables without rows, because it copies InnoDB only.", "Convert them to InnoDB, or install xtrabackup on both hosts (`ha rebuild --engine xtrabackup`)."},

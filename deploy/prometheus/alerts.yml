@@ -329,7 +329,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Data that a rebuild replaced is still on the disk. (HA-OLD-DATA)'
-          description: 'Check the directory named in the message (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` if the data directory is a mount point) and delete what you no longer need. Run `ha status` for details.'
+          description: 'Check the directory of the old data (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` if the data directory is a mount point) and delete what you no longer need. Run `ha status` for details.'
       - alert: HaUnverified
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-UNVERIFIED",severity!="info"})
         for: 5m
