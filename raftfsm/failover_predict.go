@@ -70,6 +70,12 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	if absent := d.failover.unsealedMembers(f); len(absent) > 0 {
 		remedies = append(remedies, "bring back "+names(s, absent))
 	}
+	for _, x := range f {
+		if x.m.NoPromote && !x.m.Witness && !x.m.Follower && !x.m.Leaving && required.metBy(x.a.Position()) && d.failover.grade(x.m.ID, UsePromote) != unfit &&
+			x.a.ApplierError == "" {
+			remedies = append(remedies, "allow the promotion of "+x.m.Name+", which has every acknowledged transaction: remove no_promote from its configuration and restart its agent")
+		}
+	}
 	out.Closed, out.Why = true, strings.Join(reasons, "; ")
 	out.Advice = cmp.Or(strings.Join(remedies, ", or "), "see the issues of the nodes")
 	if successor != nil {

@@ -50,6 +50,25 @@ func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 	}
 }
 
+func TestReplicaWithDifferentRowsFeedsNoArchive(t *testing.T) {
+	for kind, want := range map[GapKind]string{GapCompared: coded.CodeUnverified, GapAhead: coded.CodeUnlogged, GapDump: "", GapTables: ""} {
+		s, v := healthyThree(t)
+		s.Gaps = []Gap{{Node: "b", Kind: kind}}
+		if got := OwnFitness(&s, v.Node("b").Report, UseArchive).Code; got != want {
+			t.Errorf("gap %q: refused with %q, want %q", kind, got, want)
+		}
+	}
+}
+
+func TestImpasseNamesAReplicaThatMayNotBePromoted(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump})
+	p.m.State.Members[2].NoPromote = true
+	impasse, _ := FindImpasse(&p.m.State, &p.v, "")
+	if want := "allow the promotion of " + p.m.State.Name("c"); !strings.Contains(impasse.Advice, want) {
+		t.Errorf("the advice lacks %q: %+v", want, impasse)
+	}
+}
+
 func TestSecondDumpIsRecorded(t *testing.T) {
 	s := State{Gaps: []Gap{{Node: "b", Kind: GapDump, Load: 1}, {Node: "c", Kind: GapDump, Load: 1}}, UnloggedAt: 10}
 	record := func(at, load int64) int64 {

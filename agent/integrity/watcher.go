@@ -108,7 +108,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 		if text := w.tables[id].lacks; text != "" {
 			gap := raftfsm.Gap{Node: id, Text: text}
 			if i := slices.IndexFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id }); i >= 0 {
-				gap.Kind, gap.Load = raftfsm.GapDump, w.ledger.Suspects[i].Load
+				gap.Kind, gap.Load = w.ledger.Suspects[i].Kind, w.ledger.Suspects[i].Load
 			}
 			out.Gaps = append(out.Gaps, gap)
 		}
