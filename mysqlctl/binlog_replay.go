@@ -42,7 +42,7 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 		if r.Reached {
 			break
 		}
-		relay := fmt.Sprintf("relay-bin.%06d", r.Files+1)
+		relay := relayName(r.Files + 1)
 		found, filled, reached, torn, err := binlog.CopyUntil(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
@@ -67,12 +67,22 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 	if r.Files == 0 {
 		return r, nil
 	}
+	end := filepath.Join(s.cfg.DataDir, relayName(r.Files+1))
+	if err := binlog.WriteEnd(filepath.Join(s.cfg.DataDir, relayName(r.Files)), end); err != nil {
+		return r, fmt.Errorf("write the last relay log: %w", err)
+	}
+	if err := s.cfg.chown(end); err != nil {
+		return r, err
+	}
+	index.WriteString("./" + relayName(r.Files+1) + "\n")
 	name := filepath.Join(s.cfg.DataDir, "relay-bin.index")
 	if err := os.WriteFile(name, []byte(index.String()), 0o640); err != nil {
 		return r, err
 	}
 	return r, s.cfg.chown(name)
 }
+
+func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number) }
 
 // Replay applies the logs that PrepareReplay copied before this server started, until the GTID set want
 // is executed. It calls progress with the number of remaining transactions. It returns ErrApplier if a
@@ -82,7 +92,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 	if err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	for _, statement := range fl.Replay("relay-bin.000001") {
+	for _, statement := range fl.Replay(relayName(1)) {
 		if err == nil {
 			err = s.conn.exec(ctx, statement)
 		}

@@ -40,7 +40,8 @@ func TestReplay(t *testing.T) {
 	p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'",
 		"SET GLOBAL binlog_transaction_compression = ON", "CREATE TABLE app.other (id INT PRIMARY KEY)")
 	insert(10)
-	p.Exec("FLUSH BINARY LOGS")
+	// The last log begins with an empty transaction, for which MySQL 8.4 would remove it as a relay log.
+	p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb:1'", "BEGIN", "COMMIT", "SET gtid_next = 'AUTOMATIC'")
 	insert(7)
 	before := p.MustStatus().Executed
 	at := p.Value("SELECT NOW(6)")
