@@ -85,7 +85,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 
 // DescribeLoad explains that a restore lacks the changes that bypassed the binary log in the given period.
 func DescribeLoad(load archive.Span) string {
-	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by loading a dump with sql_log_bin=0, or by resetting the binary log), "+
+	return fmt.Sprintf("between %s and %s data were changed without the binary log (by loading a dump with sql_log_bin=0, by resetting the binary log, or on a replica whose rows differed), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
 }
 

@@ -105,10 +105,10 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	if gap, ok := d.gapOf(id); ok {
 		h := lacksTables[use]
-		if gap.Kind == GapDump {
-			h = lacksRows[use]
-		} else if gap.AffectsRows() {
+		if gap.differs() {
 			h = differentRows[use]
+		} else if gap.AffectsRows() {
+			h = lacksRows[use]
 		}
 		if h > g {
 			code, text := d.describeGap(gap)

@@ -32,12 +32,24 @@ const (
 // AffectsRows reports whether rows may differ, so that only a full comparison or a rebuild can clear the member.
 func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
+// differs reports whether the member's rows differ for an unknown reason, so that its binary log may lack updates.
+func (g Gap) differs() bool { return g.Kind == GapCompared || g.Kind == GapAhead }
+
+// RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
+func (s *State) RowsDiffer(id NodeID) bool { return rowsDiffer(s.Gaps, id) }
+
+func rowsDiffer(gaps []Gap, id NodeID) bool {
+	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Node == id && g.differs() })
+}
+
 // applyGaps records which members the primary has found to lack data that are in no binary log.
 func (s mutation) applyGaps(c Command) {
 	newDump := func(g Gap) bool {
 		return g.Kind == GapDump && !slices.ContainsFunc(s.Gaps, func(o Gap) bool { return o.Kind == GapDump && o.Load >= g.Load })
 	}
-	if slices.ContainsFunc(c.Gaps, newDump) {
+	// An archive on a repaired member may lack updates, so restores need a backup from after the repair.
+	repaired := func(g Gap) bool { return g.differs() && !rowsDiffer(c.Gaps, g.Node) }
+	if slices.ContainsFunc(c.Gaps, newDump) || slices.ContainsFunc(s.Gaps, repaired) {
 		s.UnloggedAt = c.At
 	}
 	s.setGaps(c.Gaps)

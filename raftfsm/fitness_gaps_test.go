@@ -69,6 +69,17 @@ func TestImpasseNamesAReplicaThatMayNotBePromoted(t *testing.T) {
 	}
 }
 
+func TestRepairOfDifferentRowsNeedsANewBackup(t *testing.T) {
+	s := State{}
+	mutation{State: &s}.applyGaps(Command{At: 10, Gaps: []Gap{{Node: "b", Kind: GapCompared}}})
+	if !s.RowsDiffer("b") || s.RowsDiffer("c") || s.UnloggedAt != 0 {
+		t.Errorf("after the finding: %+v at %d", s.Gaps, s.UnloggedAt)
+	}
+	if (mutation{State: &s}).applyGaps(Command{At: 20}); s.RowsDiffer("b") || s.UnloggedAt != 20 {
+		t.Errorf("after the repair: %+v at %d", s.Gaps, s.UnloggedAt)
+	}
+}
+
 func TestSecondDumpIsRecorded(t *testing.T) {
 	s := State{Gaps: []Gap{{Node: "b", Kind: GapDump, Load: 1}, {Node: "c", Kind: GapDump, Load: 1}}, UnloggedAt: 10}
 	record := func(at, load int64) int64 {

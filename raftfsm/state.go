@@ -182,7 +182,7 @@ type State struct {
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
-	// UnloggedAt is when the last dump import or GTID reset on a primary was recorded, in Unix milliseconds.
+	// UnloggedAt is when the last dump import, GTID reset or repair of differing rows was recorded, in Unix milliseconds.
 	// Backups from before that time cannot be brought up to date from the binary log archive.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
 

@@ -36,7 +36,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	svc.archive = archive.New(archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
-		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State()) }})
+		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }})
 	return svc
 }
 
@@ -55,9 +55,10 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 }
 
 // lastUnlogged returns when data were last loaded without being written to the binary log, or the zero time.
-func lastUnlogged(s raftfsm.State) time.Time {
+// While this node's rows differ from the primary's, its own log may be missing updates at any moment.
+func lastUnlogged(s raftfsm.State, self raftfsm.NodeID) time.Time {
 	switch {
-	case s.Break != nil && s.Break.Loading:
+	case s.Break != nil && s.Break.Loading, s.RowsDiffer(self):
 		return time.Now()
 	case s.UnloggedAt == 0:
 		return time.Time{}
