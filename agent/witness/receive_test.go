@@ -20,3 +20,16 @@ func TestOnlyAckerStaysConnected(t *testing.T) {
 		t.Errorf("the connection was %q and is %q", connection, now)
 	}
 }
+
+// A replica's agent relies on this when it hands acknowledging over to mysqld.
+func TestPositionIncludesEveryAcknowledgedTransaction(t *testing.T) {
+	a, r := onlyAcker(t)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	for range 20 {
+		must(t, a.Insert(ctx, "row"))
+		has, _ := r.log.Position()
+		if missing := a.MustStatus().Executed.Minus(has); !missing.IsEmpty() {
+			t.Fatalf("the position lacks %s", missing)
+		}
+	}
+}

@@ -263,6 +263,9 @@ func (l *Log) stop(limit time.Duration) error {
 // foldRecent merges the recently synced transactions into the log's GTID set.
 // The caller holds l.mu.
 func (l *Log) foldRecent() {
+	if len(l.seen.recent) == 0 {
+		return
+	}
 	texts := make([]string, len(l.seen.recent))
 	for i, b := range l.seen.recent {
 		texts[i] = b.String()
@@ -391,9 +394,10 @@ func (l *Log) Unfit() error {
 // full reports whether the log exceeds its limit. The caller holds l.mu.
 func (l *Log) full() bool { return l.cfg.Limit > 0 && l.seen.size > l.cfg.Limit }
 
-// Position returns the durable transactions and the log's identity.
+// Position returns the durable transactions, which include every acknowledged one, and the log's identity.
 func (l *Log) Position() (set gtid.Set, uuid string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.foldRecent()
 	return l.seen.has, l.seen.uuid
 }
