@@ -120,6 +120,22 @@ func TestPromoteWaitsForMembership(t *testing.T) {
 	})
 }
 
+// A heartbeat carries no log position, so its answer must not make a member look as if it were behind.
+func TestHeartbeatsDoNotDelayPromotion(t *testing.T) {
+	inBubble(t, func(t *testing.T, g *group) {
+		g.bootstrap("a", "b")
+		g.apply("a", "1")
+		g.agree("1")
+		a := g.nodes["a"]
+		for range 100 {
+			time.Sleep(50 * time.Millisecond)
+			if err := a.peers.awaitEntry(ctxFor(t, time.Millisecond), "b", a.LastIndex()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 // Until it asks to join, a wiped node rejects RPCs for its old id and reports their senders.
 func TestCallers(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {

@@ -26,7 +26,7 @@ func (p *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 		}
 		return err
 	}
-	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 { // Raft's own test for a heartbeat
+	if isHeartbeat(req) {
 		if !p.beats.wait(id, p.n.stop) {
 			return raft.ErrTransportShutdown
 		}
@@ -39,13 +39,18 @@ func (p *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 	return p.retry(id, addr, req.Term, try)
 }
 
+// isHeartbeat applies Raft's own test for a heartbeat, which carries no log position.
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+}
+
 // send sends entries or a heartbeat, unless this node's disk hangs: see [Node.watchDisk].
 func (p *transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if p.n.muted.Load() {
 		return errHangs
 	}
 	err := p.call(id, func() error { return p.NetworkTransport.AppendEntries(id, p.target(id, addr), req, resp) })
-	if err == nil && resp.Success {
+	if err == nil && resp.Success && !isHeartbeat(req) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.matched[id] = matchIndex{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
