@@ -4,7 +4,6 @@ package codes
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"strings"
 )
@@ -45,16 +44,4 @@ func phrase(s string) string {
 		s = strings.ToLower(s[:1]) + s[1:]
 	}
 	return strings.TrimSuffix(s, ".")
-}
-
-// Tables returns all codes as Markdown tables.
-func Tables() string {
-	var b strings.Builder
-	for _, g := range Groups {
-		fmt.Fprintf(&b, "\n### %s\n\n| code | what it means | what to do |\n|---|---|---|\n", g.Title)
-		for _, c := range g.Codes {
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Word, c.Means, c.Do)
-		}
-	}
-	return b.String()
 }

@@ -2,6 +2,7 @@ package codes
 
 import (
 	"flag"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,7 +29,7 @@ func TestOperationsPage(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no line %q", page, begin)
 	}
-	want := above + begin + Tables()
+	want := above + begin + tables()
 	if want == string(text) {
 		return
 	}
@@ -105,4 +106,16 @@ func definedCodes(t *testing.T) map[string]string {
 		defined[m[1]] = m[2]
 	}
 	return defined
+}
+
+// tables returns all codes as Markdown tables.
+func tables() string {
+	var b strings.Builder
+	for _, g := range Groups {
+		fmt.Fprintf(&b, "\n### %s\n\n| code | what it means | what to do |\n|---|---|---|\n", g.Title)
+		for _, c := range g.Codes {
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Word, c.Means, c.Do)
+		}
+	}
+	return b.String()
 }
