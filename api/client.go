@@ -31,23 +31,17 @@ type Client struct {
 	Addrs []string
 }
 
-// Failure is the error from one address.
-type Failure struct {
-	Addr string
-	Err  error
-}
-
 // Get asks for path and decodes the answer into v. It asks the next address as
 // soon as one fails, or has not answered for 0.3 s; the first answer wins. It
 // returns the address that answered. The context's deadline limits the whole call.
 //
-// The error is an [*Error]: with ExitUnreachable if no address answered,
+// The error is an [*coded.Error]: with ExitUnreachable if no address answered,
 // ExitRefused if one that was reached has another secret, else the agent's own.
 func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(c.Addrs))
-	var failures []Failure
+	var failures []answer
 	next := 0
 	ask := func() {
 		if next < len(c.Addrs) {
@@ -73,7 +67,7 @@ func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 			case errors.As(a.err, &own):
 				refused = a.err
 			default:
-				failures = append(failures, Failure{a.addr, a.err})
+				failures = append(failures, a)
 			}
 			ask()
 		}
@@ -84,6 +78,7 @@ func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 	return "", unreachable(failures)
 }
 
+// answer is the response or the error from one address.
 type answer struct {
 	addr string
 	body []byte
@@ -99,8 +94,8 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 		return fmt.Errorf("encode request: %w", err)
 	}
 	for began := time.Now(); ; {
-		var failures []Failure
-		var none *coded.Error // set if an agent knows no coordinator; an election may soon change that
+		var failures []answer
+		var noQuorum *coded.Error // set if an agent knows no coordinator; an election may soon change that
 		for _, addr := range c.Addrs {
 			actx, cancel := context.WithTimeout(ctx, postTimeout)
 			a := c.do(actx, http.MethodPost, addr, path, body)
@@ -109,21 +104,21 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 			switch {
 			case a.err == nil:
 				return json.Unmarshal(a.body, out)
-			case ctx.Err() != nil && len(failures) == 0 && none == nil:
+			case ctx.Err() != nil && len(failures) == 0 && noQuorum == nil:
 				return coded.Timeout("%s: %w", addr, ctx.Err())
 			case errors.As(a.err, &own) && own.Code == coded.ExitNoQuorum:
-				none = own
+				noQuorum = own
 			case own != nil:
 				return own
 			default:
-				failures = append(failures, Failure{addr, a.err})
+				failures = append(failures, a)
 			}
 		}
 		switch {
-		case none == nil:
+		case noQuorum == nil:
 			return unreachable(failures)
 		case ctx.Err() != nil || time.Since(began) > electionTimeout:
-			return none
+			return noQuorum
 		}
 		wait.Sleep(ctx, hedgeDelay)
 	}
@@ -158,7 +153,7 @@ func WriteJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// WriteError responds with an error that [Client] returns as the same [*Error], with its exit
+// WriteError responds with an error that [Client] returns as the same [*coded.Error], with its exit
 // code, HA- code and hint.
 func WriteError(w http.ResponseWriter, err error) {
 	e := coded.From(err)
@@ -195,19 +190,19 @@ func readError(status int, body []byte) error {
 }
 
 // unreachable returns an error that lists the addresses tried, why each failed, and what to do.
-func unreachable(failures []Failure) error {
+func unreachable(failures []answer) error {
 	if len(failures) == 0 {
 		return coded.Unreachable("no agent address is known").
 			WithHint("Give an agent's address with --addr host:port, or a configuration file with --config.")
 	}
 	lines := make([]string, len(failures))
-	wrong := false
+	wrongSecret := false
 	for i, f := range failures {
-		lines[i] = fmt.Sprintf("  %s: %s", f.Addr, reason(f.Err))
-		wrong = wrong || errors.Is(f.Err, wire.ErrWrongSecret)
+		lines[i] = fmt.Sprintf("  %s: %s", f.addr, reason(f.err))
+		wrongSecret = wrongSecret || errors.Is(f.err, wire.ErrWrongSecret)
 	}
 	tried := strings.Join(lines, "\n")
-	if wrong {
+	if wrongSecret {
 		return coded.Refused(coded.CodeWrongSecret, "the cluster does not accept the secret:\n%s%w", tried, hidden{wire.ErrWrongSecret}).
 			WithHint("Use the configuration of that cluster: --config, or HA_CONFIG (secret_file must name a copy of its secret).")
 	}
@@ -224,6 +219,7 @@ func (h hidden) Unwrap() error { return h.error }
 // reason describes a network error for the operator.
 func reason(err error) string {
 	var dns *net.DNSError
+	var netErr net.Error
 	switch {
 	case errors.Is(err, wire.ErrWrongSecret):
 		return "the agent has a different secret"
@@ -235,11 +231,7 @@ func reason(err error) string {
 		return "the name does not resolve: " + dns.Err
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
-	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer in time (host down, firewall, or a frozen agent?)"
-	}
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
 		return "no answer in time (host down, firewall, or a frozen agent?)"
 	}
 	return strings.TrimPrefix(err.Error(), "Get ")

@@ -111,7 +111,7 @@ func Find(o Options) (Cluster, error) {
 		return read(sandboxes[0], "")
 	}
 	if o.Addr == "" && len(sandboxes) > 1 {
-		return Cluster{}, several(sandboxes)
+		return Cluster{}, errSeveralSandboxes(sandboxes)
 	}
 	if note := Note(); note != "" {
 		if c, err := read(note, o.Addr); err == nil {
@@ -128,11 +128,11 @@ func Find(o Options) (Cluster, error) {
 
 // DefaultPaths returns the default paths of the configuration file.
 func DefaultPaths() []string {
-	var places []string
+	var paths []string
 	if dir, err := os.UserConfigDir(); err == nil {
-		places = append(places, filepath.Join(dir, "ha", "ha.toml"))
+		paths = append(paths, filepath.Join(dir, "ha", "ha.toml"))
 	}
-	return append(places, "/etc/ha/ha.toml")
+	return append(paths, "/etc/ha/ha.toml")
 }
 
 // read loads the secret and the addresses from a client's or an agent's configuration.
@@ -145,7 +145,7 @@ func read(path, addr string) (Cluster, error) {
 		return Cluster{}, err
 	}
 	c := Cluster{Secret: cfg.Secret, Source: path}
-	if cfg.Listen == "" && cfg.Advertise == "" && len(cfg.Join) == 0 || cfg.Listen != "" || cfg.Advertise != "" {
+	if len(cfg.Join) == 0 || cfg.Listen != "" || cfg.Advertise != "" {
 		cfg.SetDefaults() // an agent's configuration: include its own address
 		c.add(cfg.Advertise)
 	}
@@ -200,7 +200,7 @@ func Registered() []string {
 	})
 }
 
-func several(paths []string) error {
+func errSeveralSandboxes(paths []string) error {
 	var lines []string
 	for _, p := range paths {
 		if c, err := read(p, ""); err == nil && len(c.Addrs) > 0 {

@@ -26,7 +26,7 @@ const (
 // Kinds of messages in a stream, other than its end.
 const (
 	NoteProgress = "progress" // api.BackupProgress
-	NoteError    = "error"    // api.Error
+	NoteError    = "error"    // coded.Error
 )
 
 // Failure decodes the error in a NoteError message.
@@ -39,10 +39,10 @@ func Failure(text []byte) error {
 
 // Reader is an incoming stream. The caller must close it.
 type Reader struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	body   io.ReadCloser
-	alarm  *time.Timer
+	ctx        context.Context
+	cancel     context.CancelCauseFunc
+	body       io.ReadCloser
+	stallTimer *time.Timer
 }
 
 // Open posts req as JSON to path on the agent at addr (host:port) and returns the response stream.
@@ -52,20 +52,19 @@ func Open(ctx context.Context, client *http.Client, addr, path string, req any) 
 	if err != nil {
 		return nil, err
 	}
-	i := &Reader{}
-	i.ctx, i.cancel = context.WithCancelCause(ctx)
-	i.alarm = time.AfterFunc(Stall, func() { i.cancel(fmt.Errorf("no data received from %s for %s", addr, Stall)) })
-	err = i.open(client, addr, path, body)
-	if err != nil {
-		err = i.Because(err)
-		i.Close()
+	r := &Reader{}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	r.stallTimer = time.AfterFunc(Stall, func() { r.cancel(fmt.Errorf("no data received from %s for %s", addr, Stall)) })
+	if err := r.open(client, addr, path, body); err != nil {
+		err = r.Because(err)
+		r.Close()
 		return nil, err
 	}
-	return i, nil
+	return r, nil
 }
 
-func (i *Reader) open(client *http.Client, addr, path string, body []byte) error {
-	post, err := http.NewRequestWithContext(i.ctx, http.MethodPost, "https://"+addr+path, bytes.NewReader(body))
+func (r *Reader) open(client *http.Client, addr, path string, body []byte) error {
+	post, err := http.NewRequestWithContext(r.ctx, http.MethodPost, "https://"+addr+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -73,7 +72,7 @@ func (i *Reader) open(client *http.Client, addr, path string, body []byte) error
 	if err != nil {
 		return coded.Unreachable("open a stream from %s: %w", addr, wire.ClassifyDialError(err))
 	}
-	i.body = resp.Body
+	r.body = resp.Body
 	if resp.StatusCode == http.StatusOK {
 		return nil
 	}
@@ -85,29 +84,29 @@ func (i *Reader) open(client *http.Client, addr, path string, body []byte) error
 }
 
 // Context returns a context that is canceled when the stream stalls or is closed.
-func (i *Reader) Context() context.Context { return i.ctx }
+func (r *Reader) Context() context.Context { return r.ctx }
 
 // Read implements io.Reader. Any received data resets the stall timer.
-func (i *Reader) Read(p []byte) (int, error) {
-	n, err := i.body.Read(p)
+func (r *Reader) Read(p []byte) (int, error) {
+	n, err := r.body.Read(p)
 	if n > 0 {
-		i.alarm.Reset(Stall)
+		r.stallTimer.Reset(Stall)
 	}
 	return n, err
 }
 
 // Close ends the stream and closes the connection, which makes the sending agent stop.
-func (i *Reader) Close() {
-	i.alarm.Stop()
-	i.cancel(nil)
-	if i.body != nil {
-		_ = i.body.Close()
+func (r *Reader) Close() {
+	r.stallTimer.Stop()
+	r.cancel(nil)
+	if r.body != nil {
+		_ = r.body.Close()
 	}
 }
 
 // Because adds to an error the reason why the stream was canceled, if it was.
-func (i *Reader) Because(err error) error {
-	if cause := context.Cause(i.ctx); cause != nil {
+func (r *Reader) Because(err error) error {
+	if cause := context.Cause(r.ctx); cause != nil {
 		return fmt.Errorf("%w (%w)", cause, err)
 	}
 	return err

@@ -3,6 +3,8 @@ package stream
 import (
 	"context"
 	"time"
+
+	"ha/internal/wait"
 )
 
 // Pace is a rate limiter. Its zero value is unlimited.
@@ -25,12 +27,5 @@ func (p *Pace) Wait(ctx context.Context, n int) error {
 		return ctx.Err()
 	}
 	p.done += int64(n)
-	t := time.NewTimer(due.Sub(now))
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
+	return wait.For(ctx, due.Sub(now))
 }
