@@ -25,8 +25,8 @@ const (
 	longLog = 2 << 30
 )
 
-// mounted reports a required disk that is not mounted.
-func (h *Host) mounted() []finding {
+// missingDisk reports a required disk that is not mounted.
+func (h *Host) missingDisk() []finding {
 	if e := (*coded.Error)(nil); errors.As(h.Missing(), &e) {
 		return []finding{{code: e.Word, text: e.Msg, do: e.Hint}}
 	}
@@ -35,7 +35,7 @@ func (h *Host) mounted() []finding {
 
 // dataDirLayout reports what would prevent replacing the data directory in a rebuild.
 func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
-	if h.mounted() != nil {
+	if h.missingDisk() != nil {
 		return nil // the real disk is not mounted, so checking this directory would mislead
 	}
 	dir := h.Config.MySQL.DataDir

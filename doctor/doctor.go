@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -37,9 +38,9 @@ type finding struct {
 
 // CheckHost checks the host without querying mysqld; see [Host.CheckServer].
 func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
-	found := slices.Concat(h.configWarnings(), h.managers(), h.clock(), h.mounted())
+	found := slices.Concat(h.configWarnings(), h.otherManagers(), h.clock(), h.missingDisk())
 	if !h.Config.Witness {
-		found = slices.Concat(found, h.units(), h.unitFile(), h.running(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.address())
+		found = slices.Concat(found, h.mysqlUnits(), h.unitFile(), h.unmanagedMysqld(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.address())
 		if !h.Agent { // a running agent has already logged these
 			found = append(found, h.overrides(ctx)...)
 		}
@@ -52,10 +53,7 @@ func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
 func applyFixes(ctx context.Context, node string, found []finding, fix bool) []api.Finding {
 	out := make([]api.Finding, 0, len(found))
 	for _, f := range found {
-		if f.do == "" {
-			f.do = codes.Do(f.code, node)
-		}
-		t := api.Finding{Code: f.code, Text: f.text, Do: f.do}
+		t := api.Finding{Code: f.code, Text: f.text, Do: cmp.Or(f.do, codes.Do(f.code, node))}
 		if fix && f.fix != nil {
 			done, err := f.fix(ctx)
 			if t.Fixed = done; err != nil {

@@ -27,8 +27,8 @@ func (h *Host) enabledUnits(pattern string) []string {
 	return found
 }
 
-// units reports services that start their own mysqld.
-func (h *Host) units() (out []finding) {
+// mysqlUnits reports services that start their own mysqld.
+func (h *Host) mysqlUnits() (out []finding) {
 	for _, name := range h.enabledUnits("*.service") {
 		unit := strings.TrimSuffix(filepath.Base(name), ".service")
 		if !slices.Contains([]string{"mysql", "mysqld", "mariadb"}, unit) { // an instance (mysqld@x) has its own data directory
@@ -37,8 +37,7 @@ func (h *Host) units() (out []finding) {
 		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts its own mysqld at every boot", do: "systemctl disable --now " + unit}
 		if _, ours := h.mysqld(); !ours {
 			f.do = "run ha takeover, which disables this service"
-		}
-		if _, ours := h.mysqld(); ours && h.Agent && len(h.enabledUnits("ha.service")) > 0 { // disable the unit only if the agent will start mysqld at boot instead
+		} else if h.Agent && len(h.enabledUnits("ha.service")) > 0 { // disable the unit only if the agent will start mysqld at boot instead
 			f.fix = func(context.Context) (string, error) { return disable(name) }
 		}
 		out = append(out, f)
@@ -57,8 +56,8 @@ func disable(link string) (string, error) {
 	return "the service does not start at boot any more: " + link + " was removed", nil
 }
 
-// managers reports other running programs that manage MySQL's primary or IP addresses.
-func (h *Host) managers() (out []finding) {
+// otherManagers reports other running programs that manage MySQL's primary or IP addresses.
+func (h *Host) otherManagers() (out []finding) {
 	known := []string{"orchestrator", "xenon", "masterha_manager", "mysync", "mmm_agentd", "replication-man", "keepalived", "pacemakerd"}
 	found, _ := filepath.Glob(h.path("/proc/[0-9]*/comm"))
 	for _, name := range found {
@@ -84,14 +83,23 @@ func (h *Host) mysqld() (pid int, ours bool) {
 	return pid, mysqlctl.StartedFor(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), h.Mysqld.Socket)
 }
 
-// running reports a mysqld that uses the data directory but was not started by an agent.
-func (h *Host) running() []finding {
-	pid, ours := h.mysqld()
+// ExistingMysqld looks for a mysqld on this host's data directory, and reports whether an agent started it.
+func (h *Host) ExistingMysqld() (pid int, unit string, ours bool) {
+	pid, ours = h.mysqld()
+	if pid == 0 {
+		return 0, "", false
+	}
+	return pid, h.unitOf(pid), ours
+}
+
+// unmanagedMysqld reports a mysqld that uses the data directory but was not started by an agent.
+func (h *Host) unmanagedMysqld() []finding {
+	pid, unit, ours := h.ExistingMysqld()
 	if pid == 0 || ours {
 		return nil
 	}
 	who, do := fmt.Sprintf("process %d", pid), "ha takeover puts this mysqld under the agent's control (docs/start/migrate.md)"
-	if unit := h.unitOf(pid); unit != "" {
+	if unit != "" {
 		who += ", started by " + unit
 	}
 	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), and no agent has started it", do: do}}

@@ -18,11 +18,11 @@ func TestCheckHost(t *testing.T) {
 		files map[string]string
 		check func(h *Host) []finding
 	}{
-		{"HA-MYSQL-UNIT", map[string]string{"etc/systemd/system/multi-user.target.wants/mysql.service": ""}, (*Host).units},
-		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqld@replica1.service": ""}, (*Host).units},
-		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqlrouter.service": ""}, (*Host).units},
-		{"HA-OTHER-MANAGER", map[string]string{"proc/812/comm": "orchestrator\n"}, (*Host).managers},
-		{"", map[string]string{"proc/812/comm": "mysqld\n"}, (*Host).managers},
+		{"HA-MYSQL-UNIT", map[string]string{"etc/systemd/system/multi-user.target.wants/mysql.service": ""}, (*Host).mysqlUnits},
+		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqld@replica1.service": ""}, (*Host).mysqlUnits},
+		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqlrouter.service": ""}, (*Host).mysqlUnits},
+		{"HA-OTHER-MANAGER", map[string]string{"proc/812/comm": "orchestrator\n"}, (*Host).otherManagers},
+		{"", map[string]string{"proc/812/comm": "mysqld\n"}, (*Host).otherManagers},
 		{"HA-APPARMOR", map[string]string{"sys/kernel/security/apparmor/profiles": "/usr/sbin/mysqld (enforce)\n"},
 			(*Host).appArmor},
 		{"", map[string]string{"sys/kernel/security/apparmor/profiles": "/usr/sbin/mysqld (enforce)\n", "etc/apparmor.d/local/usr.sbin.mysqld": "/data/mysql** rwk,\n"},

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -18,8 +19,14 @@ import (
 // ports reports other programs that use the agent's or mysqld's port. It tests the port of a stopped
 // agent or mysqld by binding it briefly, which is more reliable than reading the socket tables.
 func (h *Host) ports() (out []finding) {
-	look := func(network, addr, whose string, open func() (interface{ Close() error }, error)) {
-		l, err := open()
+	check := func(network, addr, whose string) {
+		var l io.Closer
+		var err error
+		if network == "UDP" {
+			l, err = net.ListenPacket("udp", addr)
+		} else {
+			l, err = net.Listen("tcp", addr)
+		}
 		switch {
 		case err == nil:
 			_ = l.Close()
@@ -31,20 +38,17 @@ func (h *Host) ports() (out []finding) {
 			out = append(out, finding{code: coded.CodeAddress, text: whose + " address, " + addr + ", does not belong to this host"})
 		}
 	}
-	tcp := func(addr, whose string) {
-		look("TCP", addr, whose, func() (interface{ Close() error }, error) { return net.Listen("tcp", addr) })
-	}
 	if !h.Agent {
-		tcp(h.Config.Listen, "the agent's")
+		check("TCP", h.Config.Listen, "the agent's")
 		if len(out) == 0 || out[0].code != coded.CodeAddress { // report a wrong address only once
-			look("UDP", h.Config.Listen, "the agent's", func() (interface{ Close() error }, error) { return net.ListenPacket("udp", h.Config.Listen) })
+			check("UDP", h.Config.Listen, "the agent's")
 		}
 	}
 	if h.Config.Witness {
 		return out
 	}
 	if pid, _ := h.mysqld(); pid == 0 && h.mayRead("ibdata1") {
-		tcp(net.JoinHostPort(strings.TrimPrefix(h.Mysqld.Host, "*"), strconv.Itoa(h.Mysqld.Port)), "mysqld's")
+		check("TCP", net.JoinHostPort(strings.TrimPrefix(h.Mysqld.Host, "*"), strconv.Itoa(h.Mysqld.Port)), "mysqld's")
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
@@ -68,14 +69,7 @@ func definitions(ctx context.Context, r *compare.Reader, q api.AskData) (note ap
 // missing reports whether err means that a table, column or index does not exist.
 func missing(err error) bool {
 	var my *mysql.MySQLError
-	if !errors.As(err, &my) {
-		return false
-	}
-	switch my.Number {
-	case 1049, 1054, 1146, 1176:
-		return true
-	}
-	return false
+	return errors.As(err, &my) && slices.Contains([]uint16{1049, 1054, 1146, 1176}, my.Number)
 }
 
 // Remote is another node, queried through its agent.

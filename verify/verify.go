@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -60,7 +61,7 @@ type Comparer struct {
 	total        int
 	showAll      bool // all agents support AskData.ShowAll
 	lastProgress time.Time
-	found        map[string]int // number of differing row ranges found for each node and table
+	ranges       map[string]int // number of differing row ranges found, by rangeKey
 }
 
 // Run compares all selected schemas and tables.
@@ -69,7 +70,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	for _, o := range c.Others {
 		c.result.Nodes = append(c.result.Nodes, o.Name)
 	}
-	c.found, c.total = make(map[string]int), 0
+	c.ranges, c.total = make(map[string]int), 0
 	if c.Share <= 0 || c.Share > 1 {
 		c.Share = 0.5
 	}
@@ -117,8 +118,9 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	return c.result, nil
 }
 
-func (c *Comparer) reportProgress(what string, often bool) {
-	if often && time.Since(c.lastProgress) < progressInterval {
+// reportProgress reports what is being compared. If throttled is true, it reports at most once per progressInterval.
+func (c *Comparer) reportProgress(what string, throttled bool) {
+	if throttled && time.Since(c.lastProgress) < progressInterval {
 		return
 	}
 	c.lastProgress = time.Now()
@@ -299,11 +301,17 @@ func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) er
 			return err
 		}
 		from = to
-		with = slices.DeleteFunc(slices.Clone(with), func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= maxRanges })
-		if len(with) == 0 {
+		if with = c.belowMaxRanges(with, t); len(with) == 0 {
 			return nil
 		}
 	}
+}
+
+func rangeKey(n Remote, t compare.Table) string { return n.Name + " " + t.String() }
+
+// belowMaxRanges returns the nodes on which fewer than maxRanges differences have been found in a table.
+func (c *Comparer) belowMaxRanges(nodes []Remote, t compare.Table) []Remote {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Remote) bool { return c.ranges[rangeKey(n, t)] >= maxRanges })
 }
 
 // chunk compares a range of rows, halving it to narrow down the rows that differ.
@@ -338,8 +346,7 @@ func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, 
 			if err := c.chunk(ctx, t, compare.Range{From: g.From, To: middle}, with); err != nil {
 				return err
 			}
-			with = slices.DeleteFunc(with, func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= maxRanges })
-			if len(with) == 0 {
+			if with = c.belowMaxRanges(with, t); len(with) == 0 {
 				return nil
 			}
 			return c.chunk(ctx, t, compare.Range{From: middle, To: g.To}, with)
@@ -393,7 +400,7 @@ func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare
 		}
 	}
 	for _, n := range with {
-		c.found[n.Name+" "+t.String()]++
+		c.ranges[rangeKey(n, t)]++
 		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Range: rangeText(t, g), Engine: t.Engine,
 			Text: "its rows could not be locked long enough to be compared: " + last.Error()})
 	}
@@ -409,19 +416,18 @@ func (c *Comparer) altered(t compare.Table, with []Remote) {
 }
 
 func (c *Comparer) rowsDiffer(n Remote, t compare.Table, g compare.Range, own compare.Sum, a api.DataNote) {
-	c.found[n.Name+" "+t.String()]++
+	c.ranges[rangeKey(n, t)]++
 	text := a.Missing
 	switch {
 	case a.Sum == nil:
 	case a.Sum.Rows != own.Rows:
 		text = fmt.Sprintf("%s, and %d on the primary", plural(int(a.Sum.Rows), "row"), own.Rows)
+	case own.Rows > 1:
+		text = fmt.Sprintf("some of %d rows have different values", own.Rows)
 	default:
-		text = fmt.Sprintf("%s with different values", plural(int(own.Rows), "row"))
-		if own.Rows > 1 {
-			text = fmt.Sprintf("some of %d rows have different values", own.Rows)
-		}
+		text = plural(int(own.Rows), "row") + " with different values"
 	}
-	if c.found[n.Name+" "+t.String()] == maxRanges {
+	if c.ranges[rangeKey(n, t)] == maxRanges {
 		text += "; later rows may differ too"
 	}
 	c.differ(n, t.Schema, "table "+t.Name, rangeText(t, g), text, t.Engine)
@@ -437,14 +443,8 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 	if err != nil {
 		return own, nil, err
 	}
-	closed := false
-	free := func() {
-		if !closed {
-			closed = true
-			lock.Close()
-		}
-	}
-	defer free()
+	unlock := sync.OnceFunc(lock.Close)
+	defer unlock()
 	if err := lock.LockRange(limited, t, g); err != nil {
 		return own, nil, err
 	}
@@ -496,7 +496,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 			return own, nil, context.Cause(limited)
 		}
 	}
-	free()
+	unlock()
 	if own, err = view.Sum(ctx, t, g); err != nil {
 		stop(err)
 	}
