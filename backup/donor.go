@@ -55,14 +55,11 @@ type Donor struct {
 	Busy func() string
 	Log  *slog.Logger
 
-	running sync.Mutex
+	running sync.Mutex // held during a backup or its cleanup
+	cloning atomic.Bool
 
-	giving atomic.Bool
-
-	given struct {
-		sync.Mutex
-		Given
-	}
+	statsMu sync.Mutex
+	stats   Given
 }
 
 // Given counts the successful and failed backups of this node.
@@ -73,27 +70,27 @@ type Given struct {
 
 // Stats returns the counts of this node's backups. It is safe for concurrent use.
 func (d *Donor) Stats() Given {
-	d.given.Lock()
-	defer d.given.Unlock()
-	return d.given.Given
+	d.statsMu.Lock()
+	defer d.statsMu.Unlock()
+	return d.stats
 }
 
 func (d *Donor) count(err error) {
-	d.given.Lock()
-	defer d.given.Unlock()
+	d.statsMu.Lock()
+	defer d.statsMu.Unlock()
 	if err != nil {
-		d.given.Failed++
+		d.stats.Failed++
 		return
 	}
-	d.given.Done++
-	d.given.Last = time.Now()
+	d.stats.Done++
+	d.stats.Last = time.Now()
 }
 
 // dir holds all temporary files of a backup on the donor.
 func (d *Donor) dir() string  { return d.place().WorkDir(".backup") }
 func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
 
-func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
+func (d *Donor) temporaryServer(data string, more ...string) *mysqlctl.Server {
 	return TemporaryServer(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
@@ -139,7 +136,7 @@ func (d *Donor) Tidy(ctx context.Context) {
 func (d *Donor) tidy(ctx context.Context, dir string) {
 	d.Log.Info("removing an unfinished backup", "dir", dir)
 	for _, data := range []string{"data", filepath.Base(d.recipient())} {
-		if err := StopTemporary(d.private(filepath.Join(dir, data)), true); err != nil {
+		if err := StopTemporary(d.temporaryServer(filepath.Join(dir, data)), true); err != nil {
 			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
@@ -195,7 +192,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Cloning reports whether mysqld is being cloned for a backup. No other server can clone it meanwhile.
-func (d *Donor) Cloning() bool { return d.giving.Load() }
+func (d *Donor) Cloning() bool { return d.cloning.Load() }
 
 // check refuses a backup if the node is busy or short of space.
 func (d *Donor) check() error {
@@ -208,10 +205,10 @@ func (d *Donor) check() error {
 	if err != nil {
 		return coded.Failed("measure the size of the data directory: %w", err)
 	}
-	return noSpace(d.place().CheckSpace(int64(need)), d.roomHint())
+	return noSpace(d.place().CheckSpace(int64(need)), d.spaceHint())
 }
 
-func (d *Donor) roomHint() string {
+func (d *Donor) spaceHint() string {
 	return "free disk space on " + d.Node + ", or choose another donor with --from"
 }
 
@@ -228,7 +225,7 @@ func dirSize(dir string) (uint64, error) {
 		if err == nil && e.IsDir() && path != dir && xtra.IgnoredByServer(e.Name()) {
 			return fs.SkipDir
 		}
-		if err != nil || !e.Type().IsRegular() || isLog(e.Name()) || numbered.MatchString(e.Name()) {
+		if err != nil || !e.Type().IsRegular() || matchesAny(logFiles, e.Name()) || numbered.MatchString(e.Name()) {
 			return err
 		}
 		if info, err := e.Info(); err == nil {
@@ -249,10 +246,10 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 	if _, err := d.place().MakeWorkParent(); err != nil {
 		return m, err
 	}
-	if err := makeDir(d.dir(), d.Server.DataDir); err != nil {
+	if err := makeDirLike(d.dir(), d.Server.DataDir); err != nil {
 		return m, err
 	}
-	if err := watchRoom(ctx, d.dir(), d.roomHint(), func(ctx context.Context) error { return d.make(ctx, s, req, &m) }); err != nil {
+	if err := watchSpace(ctx, d.dir(), d.spaceHint(), func(ctx context.Context) error { return d.makeCopy(ctx, s, req, &m) }); err != nil {
 		return m, err
 	}
 	total, err := dirSize(d.data())
@@ -273,8 +270,8 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 	})
 }
 
-// make clones the data and prepares the cloned files for sending.
-func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
+// makeCopy clones the data and prepares the cloned files for sending.
+func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
 	err := runPhase(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
 		m.Without, err = d.clone(ctx, req.WithoutRows, report)
 		return err
@@ -292,8 +289,8 @@ func (d *Donor) remove(all func(dir string) error) {
 	}
 }
 
-// makeDir creates dir and gives it the same owner as the directory named by like.
-func makeDir(dir, like string) error {
+// makeDirLike creates dir and gives it the same owner as the directory named by like.
+func makeDirLike(dir, like string) error {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return err
 	}
@@ -330,8 +327,8 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	if _, err := d.omittedTables(ctx, live, withoutRows); err != nil {
 		return nil, err
 	}
-	d.giving.Store(true)
-	defer d.giving.Store(false)
+	d.cloning.Store(true)
+	defer d.cloning.Store(false)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var last mysqlctl.CloneProgress
@@ -365,11 +362,11 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	if err != nil {
 		return err
 	}
-	md := d.private(d.data(), ring.Options...)
+	server := d.temporaryServer(d.data(), ring.Options...)
 	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).ServerUUIDOnDisk(); err != nil {
 		return err
 	}
-	if err := d.open(ctx, md, m); err != nil {
+	if err := d.open(ctx, server, m); err != nil {
 		return err
 	}
 	if err := errors.Join(strip(d.data()), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
@@ -379,47 +376,47 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	return err
 }
 
-// open starts the temporary server md, records its GTID set, version and options in the manifest, and stops it.
-func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest) (err error) {
-	ctx, cancel := md.Starting(ctx, d.StartTimeout)
+// open starts the temporary server, records its GTID set, version and options in the manifest, and stops it.
+func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manifest) (err error) {
+	ctx, cancel := server.Starting(ctx, d.StartTimeout)
 	defer cancel()
-	if err := md.Start(ctx); err != nil {
-		return errors.Join(fmt.Errorf("start a temporary mysqld on the cloned data: %w", err), StopTemporary(md, true))
+	if err := server.Start(ctx); err != nil {
+		return errors.Join(fmt.Errorf("start a temporary mysqld on the cloned data: %w", err), StopTemporary(server, true))
 	}
 	err = func() error {
-		if err := md.ResetReplica(ctx); err != nil {
+		if err := server.ResetReplica(ctx); err != nil {
 			return err
 		}
-		st, err := md.Status(ctx)
+		st, err := server.Status(ctx)
 		if err != nil {
 			return err
 		}
 		m.Executed, m.MySQL = st.Executed, st.Version
-		m.Options, err = md.CopyOptions(ctx)
+		m.Options, err = server.CopyOptions(ctx)
 		return err
 	}()
-	if err = errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil)); err != nil {
+	if err = errors.Join(err, StopTemporary(server, err != nil || ctx.Err() != nil)); err != nil {
 		return fmt.Errorf("prepare the cloned data for the backup: %w", err)
 	}
 	return nil
 }
 
 // StopTemporary shuts down or kills a temporary server.
-func StopTemporary(md *mysqlctl.Server, kill bool) error {
+func StopTemporary(server *mysqlctl.Server, kill bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if kill {
-		if !md.Alive() {
-			if found, _ := md.Adopt(ctx); !found {
-				return md.Close()
+		if !server.Alive() {
+			if found, _ := server.Adopt(ctx); !found {
+				return server.Close()
 			}
 		}
-		return errors.Join(md.Kill(ctx), md.Close())
+		return errors.Join(server.Kill(ctx), server.Close())
 	}
-	if err := md.Stop(ctx); err != nil {
-		return errors.Join(err, md.Kill(context.WithoutCancel(ctx)), md.Close())
+	if err := server.Stop(ctx); err != nil {
+		return errors.Join(err, server.Kill(context.WithoutCancel(ctx)), server.Close())
 	}
-	return md.Close()
+	return server.Close()
 }
 
 // strip removes the server UUID, TLS keys and logs from a stopped server's data directory. The
@@ -431,7 +428,7 @@ func strip(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if isLog(name) || isServerSpecific(name) {
+		if matchesAny(logFiles, name) || matchesAny(serverFiles, name) {
 			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 				return err
 			}
@@ -440,22 +437,16 @@ func strip(dir string) error {
 	return nil
 }
 
-// isLog recognizes binary and relay logs by the names that the agent configures.
-func isLog(name string) bool {
-	for _, pattern := range []string{"binlog.*", "relay-bin.*", "relay-bin-*"} {
-		if ok, _ := filepath.Match(pattern, name); ok {
-			return true
-		}
-	}
-	return false
-}
+var (
+	// logFiles match binary and relay logs by the names that the agent configures.
+	logFiles = []string{"binlog.*", "relay-bin.*", "relay-bin-*"}
+	// serverFiles match the files that must not be copied to another server.
+	serverFiles = []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid"}
+)
 
-// isServerSpecific reports whether a file must not be copied to another server.
-func isServerSpecific(name string) bool {
-	for _, pattern := range []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid"} {
-		if ok, _ := filepath.Match(pattern, name); ok {
-			return true
-		}
-	}
-	return false
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, _ := filepath.Match(pattern, name)
+		return ok
+	})
 }

@@ -38,8 +38,8 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	const hint = "free disk space in the backup directory (ha backup delete), or choose another directory with --to"
 	data := filepath.Join(part, xtra.BackupData)
 	if err = os.Mkdir(data, 0o700); err == nil {
-		err = watchRoom(ctx, dir, hint, func(ctx context.Context) (err error) {
-			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return needRoom(dir, total, hint) },
+		err = watchSpace(ctx, dir, hint, func(ctx context.Context) (err error) {
+			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return requireSpace(dir, total, hint) },
 				func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 					return xtra.Receive(ctx, in, data, note, took)
 				})

@@ -14,16 +14,11 @@ import (
 	"ha/xtra"
 )
 
-// moment returns when the backup finished copying data. The backup has no transaction that was committed later.
-func (k *Stored) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
+// copiedAt returns when the backup finished copying data. The backup has no transaction that was committed later.
+func (k *Stored) copiedAt() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
 // reachesFrom returns the earliest whole second that can be restored from this backup.
-func (k *Stored) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
-
-// earlier reports whether a has older data than b.
-func earlier(a, b Stored) bool {
-	return schedule.Earlier(schedule.Backup{Set: a.Executed, At: a.moment()}, schedule.Backup{Set: b.Executed, At: b.moment()})
-}
+func (k *Stored) reachesFrom() time.Time { return k.copiedAt().Truncate(time.Second).Add(time.Second) }
 
 // Window is the period to which point-in-time recovery is possible. If it is zero, backups can be restored only without binary logs.
 type Window struct {
@@ -53,9 +48,7 @@ func (r Window) Extended(other Window) Window {
 	if other.From.Before(r.From) {
 		r.From = other.From
 	}
-	if other.To.After(r.To) {
-		r.To = other.To
-	}
+	r.To = later(r.To, other.To)
 	return r
 }
 
@@ -90,12 +83,17 @@ func WindowOf(ctx context.Context, all []Stored, logs archive.Logs) (Window, err
 	return r, nil
 }
 
+// earlier reports whether a has older data than b.
+func earlier(a, b Stored) bool {
+	return schedule.Earlier(schedule.Backup{Set: a.Executed, At: a.copiedAt()}, schedule.Backup{Set: b.Executed, At: b.copiedAt()})
+}
+
 // Find returns the backups that can be rolled forward to until with the binary logs, newest first.
 // begin is the GTID set that precedes the oldest log, or nil if there are no logs.
 func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 	out := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool {
 		return k.State != xtra.BackupWhole ||
-			!until.Time.IsZero() && until.Time.Before(k.moment()) ||
+			!until.Time.IsZero() && until.Time.Before(k.copiedAt()) ||
 			!until.GTID.IsEmpty() && k.Executed.Contains(until.GTID) ||
 			begin != nil && !k.Executed.Contains(*begin)
 	})

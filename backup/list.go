@@ -72,15 +72,8 @@ func Verify(ctx context.Context, path string, progress func(Progress)) (xtra.Man
 		at.Done += n
 		progress(at)
 	})
-	if err != nil {
-		return m, broken(path, err)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return m, coded.Failed("%s is damaged: %w", path, err).WithHint("`ha backup list %s` shows the other backups", filepath.Dir(filepath.Clean(path)))
 	}
-	return m, nil
-}
-
-func broken(path string, err error) error {
-	if errors.Is(err, context.Canceled) {
-		return err
-	}
-	return coded.Failed("%s is damaged: %w", path, err).WithHint("`ha backup list %s` shows the other backups", filepath.Dir(filepath.Clean(path)))
+	return m, err
 }

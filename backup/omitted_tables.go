@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// tablesNamed is the maximum number of tables that an error message lists. The manifest lists all of them.
-const tablesNamed = 5
+// maxNames is the maximum number of names that an error message lists. The manifest lists all of them.
+const maxNames = 5
 
 // omittedTables returns the non-empty tables whose rows CLONE does not copy. Unless allowed is true,
 // any such table is an error. MEMORY tables are ignored, because every restart empties them anyway.
@@ -28,8 +28,8 @@ func (d *Donor) omittedTables(ctx context.Context, live *mysqlctl.Server, allowe
 
 // NamesOf joins names for a message, and shortens a long list.
 func NamesOf(tables []string) string {
-	if more := len(tables) - tablesNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(tables[:tablesNamed], ", "), more)
+	if more := len(tables) - maxNames; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(tables[:maxNames], ", "), more)
 	}
 	return strings.Join(tables, ", ")
 }

@@ -137,13 +137,13 @@ const stageTries = 5
 // copyUncompressed replaces the last two files of an archive in names with copies, because a
 // running agent may compress and remove them. A server's own logs are read in place.
 func (r *Restore) copyUncompressed(names []string) error {
-	packed := func(name string) bool { return strings.HasSuffix(name, binlog.CompressedSuffix) }
-	if !r.temporary() && !slices.ContainsFunc(names, packed) {
+	compressed := func(name string) bool { return strings.HasSuffix(name, binlog.CompressedSuffix) }
+	if !r.temporary() && !slices.ContainsFunc(names, compressed) {
 		return nil
 	}
 	dir := filepath.Join(r.dir(), "logs")
 	for i, name := range names {
-		if packed(name) || i < len(names)-2 {
+		if compressed(name) || i < len(names)-2 {
 			continue
 		}
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -169,9 +169,8 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	}
 	head := func(i int) (binlog.Head, error) { return archive.Head(ctx, r.Archive, names[i]) }
 	first := firstNeeded(len(names), have, r.Until, head)
-	at := Progress{Phase: "fetch logs"}
 	for _, name := range names[first:] {
-		progress(at)
+		progress(Progress{Phase: "fetch logs"})
 		if err := r.Archive.Fetch(ctx, name, dir); err != nil {
 			return nil, coded.Failed("download the binary logs: %w", err)
 		}
@@ -183,7 +182,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	if err != nil {
 		return nil, err
 	}
-	return logs, needRoom(dir, 2*size, restoreRoomHint) // twice the size, because the server writes the replayed transactions to its own binary log
+	return logs, requireSpace(dir, 2*size, restoreSpaceHint) // twice the size, because the server writes the replayed transactions to its own binary log
 }
 
 func headOf(name string) (binlog.Head, error) {
@@ -196,8 +195,8 @@ func headOf(name string) (binlog.Head, error) {
 }
 
 // prepare extracts the transactions to replay from the binary logs and stores them next to the restored data.
-func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
-	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
+func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
+	found, err := server.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
 	case errors.Is(err, binlog.ErrGap):
 		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the binary logs that hold the missing transactions, or use a newer backup")
@@ -219,9 +218,9 @@ func tooLate(err error) error {
 }
 
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
-func (r *Restore) replay(ctx context.Context, md *mysqlctl.Server, m *Restored, progress func(Progress)) error {
+func (r *Restore) replay(ctx context.Context, server *mysqlctl.Server, m *Restored, progress func(Progress)) error {
 	all := m.Set.Minus(m.Executed).Count()
-	err := md.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
+	err := server.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {

@@ -47,7 +47,7 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	if err := r.clear(); err != nil {
 		return out, err
 	}
-	if err := needRoom(r.dir(), need, restoreRoomHint); err != nil {
+	if err := requireSpace(r.dir(), need, restoreSpaceHint); err != nil {
 		return out, errors.Join(err, os.RemoveAll(r.dir()))
 	}
 	err = r.runTemporary(ctx, &out, progress)
@@ -58,12 +58,12 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 }
 
 // keepOpen waits until ctx is done or the server exits.
-func (r *Restore) keepOpen(ctx context.Context, md *mysqlctl.Server, m *Restored) error {
+func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Restored) error {
 	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
 	}
-	for md.Alive() {
+	for server.Alive() {
 		if err := wait.For(ctx, rescuePoll); err != nil {
 			return err
 		}

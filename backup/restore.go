@@ -24,7 +24,7 @@ import (
 	"ha/xtra"
 )
 
-const restoreRoomHint = "free disk space on that file system, or restore on another host"
+const restoreSpaceHint = "free disk space on that file system, or restore on another host"
 
 // RestoredFile is the marker file in a data directory that was restored for a new cluster. It allows
 // the node to bootstrap a cluster from that data. The agent removes it once the data belongs to a cluster.
@@ -50,8 +50,8 @@ type Restore struct {
 	// Opened is called by Rescue when its temporary server accepts connections.
 	Opened func(Restored) error
 
-	trial bool // true for a restore test, whose data is discarded and during which the live server may be running
-	end   logsEnd
+	isTest bool // true for a restore test, whose data is discarded and during which the live server may be running
+	end    logsEnd
 }
 
 // Source gives access to the manifest and files of one backup.
@@ -111,6 +111,20 @@ type Restored struct {
 func (r *Restore) dir() string       { return r.place().WorkDir(r.suffix()) }
 func (r *Restore) data() string      { return filepath.Join(r.dir(), "data") }
 func (r *Restore) place() xtra.Place { return xtra.Place{DataDir: r.Server.DataDir} }
+
+// suffix distinguishes the work directory and the socket of each kind of restore.
+func (r *Restore) suffix() string {
+	switch {
+	case r.isTest:
+		return ".trial"
+	case r.Opened != nil:
+		return ".rescue"
+	}
+	return ".restore"
+}
+
+// temporary reports whether the restored data will be discarded afterwards, in which case the live server may be running.
+func (r *Restore) temporary() bool { return r.isTest || r.Opened != nil }
 
 // Run restores the backup. The data directory stays empty or missing until the data are copied,
 // verified against the manifest, opened once by a temporary mysqld and synced.
@@ -177,7 +191,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 		return nil, err
 	}
 	if r.place().IsMountPoint() { // a new disk belongs to root, but mysqld must be able to read the files restored there
-		if err := chownOne(r.Server.DataDir, r.Server.User); err != nil {
+		if err := chownTo(r.Server.DataDir, r.Server.User, os.Chown); err != nil {
 			return nil, coded.Failed("change the owner of %s to %s: %w", r.Server.DataDir, r.Server.User, err)
 		}
 	}
@@ -207,7 +221,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.clear(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	if err := needRoom(filepath.Dir(r.dir()), bytes, restoreRoomHint); err != nil {
+	if err := requireSpace(filepath.Dir(r.dir()), bytes, restoreSpaceHint); err != nil {
 		return nil, errors.Join(err, r.remove(), f.Close())
 	}
 	return func() { _ = f.Close() }, nil
@@ -251,7 +265,7 @@ func (r *Restore) checkEmpty() error {
 }
 
 func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress)) error {
-	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
+	err := watchSpace(ctx, r.dir(), restoreSpaceHint, func(ctx context.Context) error {
 		if err := r.copy(ctx, m.Manifest, progress); err != nil {
 			return err
 		}
@@ -275,6 +289,26 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	return nil
 }
 
+// copy copies the data of the backup and makes the server's user their owner.
+func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progress)) error {
+	at := Progress{Phase: "copy", Total: m.Bytes}
+	progress(at)
+	if err := os.Mkdir(r.data(), 0o750); err != nil {
+		return coded.Failed("create a directory for the data: %w", err)
+	}
+	err := r.source().CopyTo(ctx, r.data(), func(n int64) {
+		at.Done += n
+		progress(at)
+	})
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return unusable(r.Backup, err)
+	}
+	if err := chownTo(r.dir(), r.Server.User, fsutil.Chown); err != nil {
+		return coded.Failed("change the owner of the data to %s: %w", r.Server.User, err)
+	}
+	return nil
+}
+
 // open starts a temporary mysqld on the restored files and replays the binary logs. If that mysqld
 // does not start, the files are never moved into the data directory.
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
@@ -282,7 +316,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return err
 	}
-	md, err := r.server(ctx)
+	server, err := r.temporaryServer(ctx)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
@@ -293,7 +327,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	replay := false
 	if len(logs) > 0 {
 		progress(Progress{Phase: "read logs"})
-		found, err := r.prepare(ctx, md, m, logs)
+		found, err := r.prepare(ctx, server, m, logs)
 		if err != nil {
 			return err
 		}
@@ -306,31 +340,33 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		}
 	}
 	progress(Progress{Phase: "open"})
-	err = r.start(ctx, md)
-	if missing := r.checkKeys(ctx, md, m, err); missing != nil {
+	starting, cancel := server.Starting(ctx, r.StartTimeout)
+	err = server.Start(starting)
+	cancel()
+	if missing := r.checkKeys(ctx, server, m, err); missing != nil {
 		err = missing
 	} else if err != nil {
 		err = coded.Failed("open the copy of the backup with a temporary mysqld: %w", err).
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
-		err = r.replay(ctx, md, m, progress)
+		err = r.replay(ctx, server, m, progress)
 	}
 	if err == nil && !r.Member {
-		m.UnknownEvents, err = saveEventStates(ctx, md)
+		m.UnknownEvents, err = saveEventStates(ctx, server)
 	}
 	if err == nil && !r.Member {
-		err = md.ForgetCluster(ctx)
+		err = server.ForgetCluster(ctx)
 	}
 	if err == nil && r.Opened != nil {
-		err = r.keepOpen(ctx, md, m)
+		err = r.keepOpen(ctx, server, m)
 	}
-	return cmp.Or(errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+	return cmp.Or(errors.Join(err, StopTemporary(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
-// server returns the temporary mysqld for the restored files. A permanent restore uses the host's own
+// temporaryServer returns the temporary mysqld for the restored files. A permanent restore uses the host's own
 // keyring, so that the keys created during the binary log replay are kept.
-func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
+func (r *Restore) temporaryServer(ctx context.Context) (*mysqlctl.Server, error) {
 	var ring mysqlctl.Keyring
 	var err error
 	if r.temporary() {
@@ -341,12 +377,6 @@ func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
 	c := r.Server
 	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
 	return TemporaryServer(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
-}
-
-func (r *Restore) start(ctx context.Context, md *mysqlctl.Server) error {
-	ctx, cancel := md.Starting(ctx, r.StartTimeout)
-	defer cancel()
-	return md.Start(ctx)
 }
 
 // mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.
@@ -372,15 +402,10 @@ func (r *Restore) writeMarker(name, text string) error {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // not secret
 		return err
 	}
-	return chownAll(path, r.Server.User)
+	return chownTo(path, r.Server.User, fsutil.Chown)
 }
 
-// chownAll makes the named user the owner of everything below path. It does nothing unless run as root.
-func chownAll(path, name string) error { return chownTo(path, name, fsutil.Chown) }
-
-// chownOne is like chownAll, but not recursive.
-func chownOne(path, name string) error { return chownTo(path, name, os.Chown) }
-
+// chownTo uses chown to make the named user the owner of path. It does nothing unless run as root.
 func chownTo(path, name string, chown func(string, int, int) error) error {
 	if name == "" || name == "root" || os.Geteuid() != 0 {
 		return nil

@@ -10,8 +10,8 @@ import (
 // saveEventStates stores which scheduled events were enabled, for the new cluster's first primary.
 // That is known only from the ha schema and the binary logs, and a restore removes both. It
 // returns the events whose state is unknown, which stay disabled.
-func saveEventStates(ctx context.Context, md *mysqlctl.Server) (unknown []string, err error) {
-	states, err := md.EventStates(ctx)
+func saveEventStates(ctx context.Context, server *mysqlctl.Server) (unknown []string, err error) {
+	states, err := server.EventStates(ctx)
 	var known []mysqlctl.EventState
 	for _, e := range states {
 		switch {
@@ -22,7 +22,7 @@ func saveEventStates(ctx context.Context, md *mysqlctl.Server) (unknown []string
 		}
 	}
 	if err == nil {
-		err = md.ExpectEvents(ctx, known)
+		err = server.ExpectEvents(ctx, known)
 	}
 	if err != nil {
 		return nil, coded.Failed("save the state of scheduled events: %w", err)

@@ -12,13 +12,13 @@ import (
 // ErrStopped marks a lack of space that was detected only after writing had begun.
 var ErrStopped = errors.New("stopped before the disk was full")
 
-// needRoom refuses to start writing need bytes to dir if they do not fit.
-func needRoom(dir string, need int64, hint string) error {
+// requireSpace refuses to start writing need bytes to dir if they do not fit.
+func requireSpace(dir string, need int64, hint string) error {
 	return noSpace(xtra.CheckSpace(dir, need), hint)
 }
 
-// watchRoom calls write, and cancels it when the free space in dir drops to the reserved minimum.
-func watchRoom(ctx context.Context, dir, hint string, write func(context.Context) error) error {
+// watchSpace calls write, and cancels it when the free space in dir drops to the reserved minimum.
+func watchSpace(ctx context.Context, dir, hint string, write func(context.Context) error) error {
 	err := xtra.Watch(ctx, dir, write)
 	if errors.Is(err, xtra.ErrNoSpace) && coded.Word(err) == "" {
 		return noSpace(fmt.Errorf("%w: %w", ErrStopped, err), hint)

@@ -141,22 +141,24 @@ func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep tim
 		}
 		removed = append(removed, c)
 	}
-	left = slices.DeleteFunc(left, func(c schedule.Backup) bool {
-		return slices.ContainsFunc(removed, func(r schedule.Backup) bool { return r.Name == c.Name })
-	})
-	return removed, append(left, before...), nil
+	return removed, append(except(left, removed), before...), nil
 }
 
 // ancestors returns the unexpired backups of the cluster from which this cluster was restored. They
 // are still useful, because the operator may have restored to the wrong point in time.
 func ancestors(all []Stored, own []schedule.Backup, now time.Time, keep time.Duration) []schedule.Backup {
-	out := slices.DeleteFunc(Copies(slices.DeleteFunc(slices.Clone(all), func(k Stored) bool { return k.State != xtra.BackupWhole })), func(c schedule.Backup) bool {
+	complete := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool { return k.State != xtra.BackupWhole })
+	out := slices.DeleteFunc(Copies(complete), func(c schedule.Backup) bool {
 		later := func(o schedule.Backup) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups
-		kin := func(o schedule.Backup) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
-		return slices.ContainsFunc(own, later) || !slices.ContainsFunc(own, kin)
+		related := func(o schedule.Backup) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
+		return slices.ContainsFunc(own, later) || !slices.ContainsFunc(own, related)
 	})
-	old := schedule.Expired(slices.Concat(own, out), now, keep)
-	return slices.DeleteFunc(out, func(c schedule.Backup) bool {
-		return slices.ContainsFunc(old, func(o schedule.Backup) bool { return o.Name == c.Name })
+	return except(out, schedule.Expired(slices.Concat(own, out), now, keep))
+}
+
+// except deletes from all the backups that have the name of one in drop.
+func except(all, drop []schedule.Backup) []schedule.Backup {
+	return slices.DeleteFunc(all, func(c schedule.Backup) bool {
+		return slices.ContainsFunc(drop, func(d schedule.Backup) bool { return d.Name == c.Name })
 	})
 }

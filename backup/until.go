@@ -42,12 +42,12 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 		end.idle = idle
 	}
 	name := logs[len(logs)-1]
-	switch packed := strings.HasSuffix(name, binlog.CompressedSuffix); {
-	case r.Archive != nil && packed: // the end time of a compressed remote log is the start time of the next log
+	switch compressed := strings.HasSuffix(name, binlog.CompressedSuffix); {
+	case r.Archive != nil && compressed: // the end time of a compressed remote log is the start time of the next log
 		_, end.complete, _ = r.Archive.End(ctx, name)
 	case r.Archive != nil:
 		_, end.last, _ = r.Archive.End(ctx, name)
-	case !packed:
+	case !compressed:
 		if _, at, err := binlog.ReadEnd(name); err == nil {
 			end.last = at
 		}
@@ -85,9 +85,7 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 }
 
 func (r *Restore) errNotReached(m *Restored, last time.Time) error {
-	if last.Before(m.Moment) {
-		last = m.Moment
-	}
+	last = later(m.Moment, last)
 	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
 		WithHint("use --binlogs to give logs that reach further. If nothing was written after the logs end, or you accept losing it, omit --until (if you name a backup, still pass --binlogs)")

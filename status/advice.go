@@ -73,7 +73,7 @@ func (b *statusBuilder) changeStalled() string {
 	case b.State.Phase == raftfsm.PhaseSettled:
 		return ""
 	}
-	standing := ""
+	stalled := ""
 	for _, m := range b.members {
 		n := b.View.Node(m.ID)
 		if !b.up(m.ID) {
@@ -82,15 +82,15 @@ func (b *statusBuilder) changeStalled() string {
 		applies := n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning
 		switch {
 		case applies && n.StalledFor >= raftfsm.StalledAfter:
-			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.StalledFor) +
+			stalled = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.StalledFor) +
 				". Kill any session that blocks its applier; let a large transaction finish"
 		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && n.Report.DecodedStartError() == nil:
 			return ""
 		}
 	}
 	switch {
-	case standing != "" && b.View.PhaseAge >= raftfsm.StalledAfter:
-		return standing
+	case stalled != "" && b.View.PhaseAge >= raftfsm.StalledAfter:
+		return stalled
 	case b.View.PhaseAge >= phaseStallTimeout:
 		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " + seconds(b.View.PhaseAge) + Colon(b.Doing)
 	}

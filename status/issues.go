@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -104,10 +105,7 @@ func (b *statusBuilder) noQuorum() {
 
 func (b *statusBuilder) primaryIssues() {
 	s := &b.State
-	why := s.Why
-	if why != "" {
-		why = ": " + why
-	}
+	why := Colon(s.Why)
 	switch {
 	case !b.Quorum:
 	case b.external != nil:
@@ -153,19 +151,24 @@ func (b *statusBuilder) primaryIssues() {
 	}
 }
 
+// unreachableAckers returns the sorted names of the ackers whose agents do not report.
+func (b *statusBuilder) unreachableAckers() (names []string) {
+	for _, a := range b.State.Ackers {
+		if !b.up(a.Node) {
+			names = append(names, b.name(a.Node))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // hostsToStart returns advice on which hosts to start if too few are up for a failover without data loss (R1).
 func (b *statusBuilder) hostsToStart() string {
 	s := &b.State
 	if s.Primary == "" || b.up(s.Primary) {
 		return ""
 	}
-	var silent []string
-	for _, a := range s.Ackers {
-		if !b.up(a.Node) {
-			silent = append(silent, b.name(a.Node))
-		}
-	}
-	slices.Sort(silent)
+	silent := b.unreachableAckers()
 	missing := raftfsm.Need(s.Ackers, s.K) - (len(s.Ackers) - len(silent))
 	switch {
 	case missing <= 0:
@@ -192,12 +195,7 @@ func (b *statusBuilder) blockedIssue(missing string) {
 	s := &b.State
 	why := "its commits did not wait for any replica"
 	if s.K > 0 {
-		up := 0
-		for _, a := range s.Ackers {
-			if b.up(a.Node) {
-				up++
-			}
-		}
+		up := len(s.Ackers) - len(b.unreachableAckers())
 		why = fmt.Sprintf("%d of its %d acknowledging replicas must report their position, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
 	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
@@ -356,7 +354,7 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	switch {
 	case m.Witness:
 		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
-	case b.alive(m):
+	case b.mysqldSeenByOthers(m):
 		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
 	case b.lastPrimary() == m.ID:
 		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
@@ -436,10 +434,7 @@ func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string
 
 // ackerIssues adds the lag and acknowledgement issues of a working replica.
 func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
-	limit := b.State.Policy.MaxAckerLag
-	if limit == 0 {
-		limit = raftfsm.DefaultPolicy().MaxAckerLag
-	}
+	limit := cmp.Or(b.State.Policy.MaxAckerLag, raftfsm.DefaultPolicy().MaxAckerLag)
 	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
 	case late: // the replica is delayed on purpose, so its lag is not an issue
@@ -463,38 +458,4 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	case !b.attached(m.ID):
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is in the ack set but is not acknowledging", m.Name)
 	}
-}
-
-// either formats a choice of n names: "n1", "n1 or n2", "2 of n1 n2 n3".
-func either(names []string, n int) string {
-	switch {
-	case n >= len(names):
-		return strings.Join(names, " and ")
-	case n == 1:
-		return strings.Join(names, " or ")
-	}
-	return strconv.Itoa(n) + " of " + strings.Join(names, " ")
-}
-
-func seconds(d time.Duration) string {
-	if d < 10*time.Second {
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	}
-	return d.Round(time.Second).String()
-}
-
-// Plural formats a count with the singular or plural noun.
-func Plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.Itoa(n) + " " + many
-}
-
-// Colon returns s prefixed with ": ", or "" if s is empty.
-func Colon(s string) string {
-	if s == "" {
-		return ""
-	}
-	return ": " + s
 }

@@ -1,7 +1,9 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,20 +16,13 @@ import (
 // step: the replicas one at a time, then a switchover, then the former primary.
 func (b *statusBuilder) seriesIssue() {
 	runs := map[string][]string{} // names by version
-	var versions []string
 	for _, m := range b.State.DataMembers() {
 		if r := b.Reports[m.ID].Report; r != nil && r.Version != "" {
-			if runs[r.Version] == nil {
-				versions = append(versions, r.Version)
-			}
 			runs[r.Version] = append(runs[r.Version], m.Name)
 		}
 	}
-	slices.SortFunc(versions, func(v, w string) int {
-		if c := raftfsm.CompareVersions(v, w); c != 0 {
-			return c
-		}
-		return strings.Compare(v, w)
+	versions := slices.SortedFunc(maps.Keys(runs), func(v, w string) int {
+		return cmp.Or(raftfsm.CompareVersions(v, w), strings.Compare(v, w))
 	})
 	if len(versions) < 2 || raftfsm.CompareVersions(versions[0], versions[len(versions)-1]) == 0 {
 		return

@@ -42,13 +42,11 @@ func rebuildPercent(r *raftfsm.RebuildReport) *int64 {
 
 // rebuildBacklogIssues reports pending and suspended rebuilds, and old data left by earlier ones.
 func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report) {
-	if w, ok := b.State.RebuildRequest(m.ID); ok {
-		if _, leased := b.State.Rebuild(m.ID); !leased {
-			b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, requestedBy(w.By), Colon(w.Err))
-		}
-	}
-	_, requested := b.State.RebuildRequest(m.ID)
+	w, requested := b.State.RebuildRequest(m.ID)
 	_, leased := b.State.Rebuild(m.ID)
+	if requested && !leased {
+		b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, requestedBy(w.By), Colon(w.Err))
+	}
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
 		if why := raftfsm.RebuildBackoff(&b.State, b.View, m.ID); why != "" {
 			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start a rebuild now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)

@@ -29,7 +29,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 		switch {
 		case leased:
 			st.Donor, st.Copying, st.Request, st.Why, st.By = s.Name(r.Donor), r.Copying, r.Request, r.Why, w.By
-			st.Phase, st.Tries = "prepare", m.RebuildsFailed
+			st.Phase, st.Tries = api.PhasePreparing, m.RebuildsFailed
 			if rep := v.Node(m.ID).Report; rep != nil {
 				fromRecipient(&st, r, rep.Rebuild)
 			}
@@ -115,7 +115,7 @@ func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stoppe
 		return r.Replica.IOError, true, false
 	case r.Replica.SQLError != "":
 		return r.Replica.SQLError, true, false
-	case !r.Replica.IORunning || !r.Replica.SQLRunning:
+	case !Replicates(r.Replica):
 		return channelStopped, true, false
 	}
 	return "it is catching up", false, r.Replica.Lag > s.Policy.MaxAckerLag

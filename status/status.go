@@ -88,12 +88,10 @@ type statusBuilder struct {
 }
 
 func newStatusBuilder(in Input) *statusBuilder {
-	outside := in.State.External
+	external := in.State.External
 	in.State = in.State.WithReceiverAsPrimary()
-	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), deadAfter: in.State.Policy.DeadAfter}
-	if b.deadAfter == 0 {
-		b.deadAfter = raftfsm.DefaultPolicy().DeadAfter
-	}
+	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), external: external}
+	b.deadAfter = cmp.Or(in.State.Policy.DeadAfter, raftfsm.DefaultPolicy().DeadAfter)
 	if b.View == nil {
 		b.View = viewOf(in.Reports)
 	}
@@ -103,9 +101,8 @@ func newStatusBuilder(in Input) *statusBuilder {
 	if b.up(s.Primary) {
 		b.report = in.Reports[s.Primary].Report
 	}
-	b.external = outside
 	b.serving = b.isServing() || b.receives()
-	if in.Quorum && !b.serving && outside == nil {
+	if in.Quorum && !b.serving && external == nil {
 		if im, blocked := raftfsm.FindImpasse(&b.State, b.View, ""); blocked {
 			b.impasse = &im
 		}
@@ -120,11 +117,11 @@ func newStatusBuilder(in Input) *statusBuilder {
 	if r := s.Request; r != nil {
 		b.st.Request = &api.RequestStatus{Kind: r.Kind, Target: b.name(r.Target), Index: r.Index}
 	}
-	// A server whose epoch is being closed counts as the primary only while it accepts writes.
-	if outside != nil {
+	if external != nil {
 		b.st.Phase, b.st.AcksWanted, b.st.Follows = "following", 0, b.follows()
 	}
-	if s.Primary != "" && outside == nil && (s.Phase != raftfsm.PhaseRevoke || b.serving) {
+	// A server whose epoch is being closed counts as the primary only while it accepts writes.
+	if s.Primary != "" && external == nil && (s.Phase != raftfsm.PhaseRevoke || b.serving) {
 		b.st.Primary = b.name(s.Primary)
 	}
 	for _, a := range s.Ackers {
@@ -144,15 +141,15 @@ func (b *statusBuilder) name(id raftfsm.NodeID) string {
 
 // up reports whether the node's agent has reported recently.
 func (b *statusBuilder) up(id raftfsm.NodeID) bool {
-	r, ok := b.Reports[id]
-	return ok && r.Report != nil && r.Age <= b.deadAfter
+	r := b.Reports[id]
+	return r.Report != nil && r.Age <= b.deadAfter
 }
 
 // isServing reports whether the committed primary accepts writes.
 func (b *statusBuilder) isServing() bool {
 	s := &b.State
-	seen, ok := b.Reports[s.Primary]
-	if !ok || seen.Report == nil || s.Primary == "" {
+	seen := b.Reports[s.Primary]
+	if seen.Report == nil || s.Primary == "" {
 		return false
 	}
 	r := seen.Report
@@ -164,10 +161,7 @@ func (b *statusBuilder) isServing() bool {
 	}
 	if s.Phase == raftfsm.PhaseSettled {
 		// MySQL clients are unaffected by an unreachable agent until its lease expires.
-		lease := s.Policy.Lease
-		if lease == 0 {
-			lease = raftfsm.DefaultPolicy().Lease
-		}
+		lease := cmp.Or(s.Policy.Lease, raftfsm.DefaultPolicy().Lease)
 		return b.up(s.Primary) || seen.Age <= lease && b.primaryAppearsUp()
 	}
 	return seen.Age <= b.deadAfter && r.LeaseEpoch == s.Epoch
@@ -179,9 +173,9 @@ func (b *statusBuilder) attached(id raftfsm.NodeID) bool {
 	return ok && b.report != nil && slices.Contains(b.report.Attached, a.ServerUUID)
 }
 
-// alive reports whether other nodes still see the member's mysqld: the primary sends to it, or a
+// mysqldSeenByOthers reports whether other nodes still see the member's mysqld: the primary sends to it, or a
 // replica receives from it.
-func (b *statusBuilder) alive(m raftfsm.Member) bool {
+func (b *statusBuilder) mysqldSeenByOthers(m raftfsm.Member) bool {
 	if m.ServerUUID == "" {
 		return false
 	}
@@ -203,7 +197,7 @@ func (b *statusBuilder) alive(m raftfsm.Member) bool {
 // primaryAppearsUp reports whether a primary whose agent is unreachable still appears to run: a replica
 // receives from it, or no replica reports at all.
 func (b *statusBuilder) primaryAppearsUp() bool {
-	if b.alive(b.primary) {
+	if b.mysqldSeenByOthers(b.primary) {
 		return true
 	}
 	for _, m := range b.State.DataMembers() {
@@ -215,7 +209,7 @@ func (b *statusBuilder) primaryAppearsUp() bool {
 }
 
 func (b *statusBuilder) addNode(m raftfsm.Member) {
-	seen, known := b.Reports[m.ID]
+	seen := b.Reports[m.ID]
 	n := api.NodeStatus{
 		ID: string(m.ID), Name: m.Name, Address: m.Address,
 		Role: b.role(m), Raft: b.raftRole(m.ID), Agent: "down", SeenMS: -1,
@@ -229,23 +223,23 @@ func (b *statusBuilder) addNode(m raftfsm.Member) {
 		n.MySQL = config.WithPort(m.MySQLHost, m.MySQLPort)
 		n.GTIDExecuted = b.State.Checkpoint(m.ID).String()
 	}
-	if known && seen.Report != nil {
+	if seen.Report != nil {
 		n.SeenMS = seen.Age.Milliseconds()
 	}
 	switch {
 	case b.up(m.ID):
 		n.Agent = "up"
 		b.fromReport(&n, m, seen.Report)
-	case known && seen.Report != nil && !m.Witness:
+	case seen.Report != nil && !m.Witness:
 		// The agent is unreachable. Show its last report, but show mysqld as running only if other nodes confirm that.
 		n.Version = seen.Report.Version
 		if set := seen.Report.Executed; !set.IsEmpty() {
 			n.GTIDExecuted = set.String()
 		}
-		if b.alive(m) || b.serving && m.ID == b.State.Primary {
+		if b.mysqldSeenByOthers(m) || b.serving && m.ID == b.State.Primary {
 			n.Mysqld, n.ReadOnly = raftfsm.MysqldRunning, seen.Report.ReadOnly || seen.Report.SuperReadOnly
 		}
-	case b.alive(m):
+	case b.mysqldSeenByOthers(m):
 		n.Mysqld = raftfsm.MysqldRunning
 	}
 	b.setTakeoverTime(&n, m)

@@ -74,6 +74,7 @@ func (f forecast) verdict() *api.Verdict {
 	return v
 }
 
+// find returns a copy of the first issue that matches, or nil.
 func (f forecast) find(match func(api.Issue) bool) *api.Issue {
 	i := slices.IndexFunc(f.st.Issues, match)
 	if i < 0 {
@@ -274,17 +275,4 @@ func (f forecast) successors() api.Outlook {
 		}
 	}
 	return out
-}
-
-// Span formats seconds briefly.
-func Span(seconds float64) string {
-	switch {
-	case seconds < 10:
-		return fmt.Sprintf("%.1f s", seconds)
-	case seconds < 100:
-		return fmt.Sprintf("%.0f s", seconds)
-	case seconds < 100*60:
-		return fmt.Sprintf("%.0f min", seconds/60)
-	}
-	return fmt.Sprintf("%.0f h", seconds/3600)
 }

@@ -14,7 +14,7 @@ import (
 // unreachable agent counts only if no reachable node holds the address.
 func (b *statusBuilder) vips() {
 	for _, m := range b.members {
-		for _, v := range b.configured(m.ID) {
+		for _, v := range b.configuredVIPs(m.ID) {
 			st := b.vip(v)
 			if v.Held && (st.Holder == "" || m.ID == b.State.Primary || b.up(m.ID) && !b.upByName(st.Holder)) {
 				st.Holder, st.Interface = m.Name, v.Interface
@@ -26,9 +26,9 @@ func (b *statusBuilder) vips() {
 	})
 }
 
-// configured returns the virtual IPs in a node's last report. An address counts as held only
+// configuredVIPs returns the virtual IPs in a node's last report. An address counts as held only
 // while the report is younger than a lease.
-func (b *statusBuilder) configured(id raftfsm.NodeID) []raftfsm.VIPReport {
+func (b *statusBuilder) configuredVIPs(id raftfsm.NodeID) []raftfsm.VIPReport {
 	seen := b.Reports[id]
 	if seen.Report == nil {
 		return nil
@@ -78,7 +78,7 @@ func (b *statusBuilder) vipIssues() {
 			if m.Witness || !b.up(m.ID) || m.NoPromote && v.Role == string(vip.Primary) {
 				continue
 			}
-			has := slices.ContainsFunc(b.configured(m.ID), func(r raftfsm.VIPReport) bool {
+			has := slices.ContainsFunc(b.configuredVIPs(m.ID), func(r raftfsm.VIPReport) bool {
 				return r.Addr == v.Address && r.Reader == (v.Role == string(vip.Reader))
 			})
 			if !has {

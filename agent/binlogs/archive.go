@@ -56,6 +56,7 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 
 // lastUnlogged returns when data were last loaded without being written to the binary log, or the zero time.
 // While this node's rows differ from the primary's, its own log may be missing updates at any moment.
+// raftfsm.Fitness cannot be asked instead: it also refuses a server that is down, and then hides this defect.
 func lastUnlogged(s raftfsm.State, self raftfsm.NodeID) time.Time {
 	switch {
 	case s.Break != nil && s.Break.Loading, s.RowsDiffer(self):

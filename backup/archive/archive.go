@@ -121,18 +121,18 @@ func (a *Archive) report(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	word := coded.Word(err)
+	code := coded.Word(err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if word == "" {
+	if code == "" {
 		a.status.Code, a.status.Problem = "", ""
 		a.cfg.Log.Debug("archive interrupted", "err", err)
 		return
 	}
 	if err.Error() != a.status.Problem {
-		a.cfg.Log.Warn("archiving stopped", "code", word, "err", err)
+		a.cfg.Log.Warn("archiving stopped", "code", code, "err", err)
 	}
-	a.status.Code, a.status.Problem = word, err.Error()
+	a.status.Code, a.status.Problem = code, err.Error()
 }
 
 // archive opens the directory and appends to it until an error occurs.
@@ -204,17 +204,17 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		return failed(a.sync())
 	case s.Begins == nil:
 		if err := a.meter.Take(len(s.Raw)); err != nil {
-			return a.full(err)
+			return a.diskFull(err)
 		}
 		if err := a.store.Append(s.Raw); err != nil {
 			return failed(err)
 		}
 	default:
-		if err := a.hold(ctx, s.Begins); err != nil {
+		if err := a.awaitSafe(ctx, s.Begins); err != nil {
 			return err
 		}
 		if err := a.reserve(s.Begins.Length); err != nil {
-			return a.full(err)
+			return a.diskFull(err)
 		}
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
@@ -240,20 +240,20 @@ func (a *Archive) reserve(length int64) error {
 	return a.meter.Take(int(length))
 }
 
-// full rewrites an out-of-space error without byte counts, so that its text stays constant and is logged only once.
-func (a *Archive) full(err error) error {
+// diskFull rewrites an out-of-space error without byte counts, so that its text stays constant and is logged only once.
+func (a *Archive) diskFull(err error) error {
 	if errors.Is(err, xtra.ErrNoSpace) {
 		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when space is free", xtra.ErrNoSpace, a.cfg.Dir)
 	}
 	return failed(err)
 }
 
-// hold waits until the cluster can no longer lose the transaction. The server's binary log dump thread blocks meanwhile.
-func (a *Archive) hold(ctx context.Context, b *binlog.TxHeader) error {
+// awaitSafe waits until the cluster can no longer lose the transaction. The server's binary log dump thread blocks meanwhile.
+func (a *Archive) awaitSafe(ctx context.Context, b *binlog.TxHeader) error {
 	if a.safe.Has(b.UUID, b.Tag, b.Number) {
 		return nil
 	}
-	enough := time.After(maxHold)
+	timeout := time.After(maxHold)
 	for {
 		safe, _, changed := a.cfg.Safe()
 		if a.safe = safe; safe.Has(b.UUID, b.Tag, b.Number) {
@@ -264,7 +264,7 @@ func (a *Archive) hold(ctx context.Context, b *binlog.TxHeader) error {
 		}
 		select {
 		case <-changed:
-		case <-enough:
+		case <-timeout:
 			return fmt.Errorf("transaction %s cannot be archived yet, because a failover could still lose it", b)
 		case <-ctx.Done():
 			return ctx.Err()

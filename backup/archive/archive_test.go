@@ -271,7 +271,7 @@ func TestArchive(t *testing.T) {
 }
 
 // The archive stays unchanged if the server's history does not continue it.
-func TestArchiveStands(t *testing.T) {
+func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	r := newRig(t)
 	r.insert(5)
 	r.commit(r.executed())

@@ -94,11 +94,11 @@ func Head(ctx context.Context, l Logs, name string) (binlog.Head, error) {
 		return binlog.Head{}, err
 	}
 	defer in.Close()
-	packed := strings.HasSuffix(name, binlog.CompressedSuffix)
+	compressed := strings.HasSuffix(name, binlog.CompressedSuffix)
 	if f, ok := in.(*os.File); ok {
-		packed = strings.HasSuffix(f.Name(), binlog.CompressedSuffix)
+		compressed = strings.HasSuffix(f.Name(), binlog.CompressedSuffix)
 	}
-	h, err := binlog.ReadHead(in, packed)
+	h, err := binlog.ReadHead(in, compressed)
 	if err != nil {
 		return h, fmt.Errorf("%s: %w", name, err)
 	}

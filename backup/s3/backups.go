@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -169,11 +168,7 @@ func (s *Store) Tidy(ctx context.Context, cluster string) error {
 
 // Mark records the result of a restore test.
 func (s *Store) Mark(ctx context.Context, name string, t backup.RestoreTest) error {
-	text, err := json.Marshal(t)
-	if err != nil {
-		return err
-	}
-	return s.put(ctx, path.Join(name, backup.RestoreTestFile), bytes.NewReader(text), int64(len(text)), nil)
+	return s.putJSON(ctx, path.Join(name, backup.RestoreTestFile), t)
 }
 
 // Copy uploads the backup in dir. It skips the files that an interrupted upload has already stored with the right checksum.
@@ -320,8 +315,8 @@ func (s *Store) fetch(ctx context.Context, name, to string, progress func(n int6
 }
 
 func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n int64)) (string, error) {
-	ctx, alive := withWatchdog(ctx)
-	defer alive.stop()
+	ctx, watch := withWatchdog(ctx)
+	defer watch.stop()
 	in, err := s.get(ctx, name)
 	if err != nil {
 		return "", err
@@ -332,8 +327,8 @@ func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n 
 		return "", err
 	}
 	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(&xtra.Paced{File: out}, sum, counter(progress)), alive.reader(in))
-	if err = errors.Join(s.failed("read", alive.because(err)), out.Close()); err != nil {
+	_, err = io.Copy(io.MultiWriter(&xtra.Paced{File: out}, sum, counter(progress)), watch.reader(in))
+	if err = errors.Join(s.failed("read", watch.because(err)), out.Close()); err != nil {
 		return "", err
 	}
 	return hex.EncodeToString(sum.Sum(nil)), nil

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -74,8 +73,8 @@ func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	}
 	var out []string
 	for _, o := range all {
-		packed := func(p object) bool { return p.name == o.name+binlog.CompressedSuffix }
-		if !slices.ContainsFunc(all, packed) {
+		compressed := func(p object) bool { return p.name == o.name+binlog.CompressedSuffix }
+		if !slices.ContainsFunc(all, compressed) {
 			out = append(out, o.name)
 		}
 	}
@@ -119,19 +118,6 @@ func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
 	return c, err
 }
 
-// copyComplete uploads the local archive's archive.Complete record, if there is one.
-func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
-	c, _ := dir.Complete(ctx) // the binary logs can be restored without this record
-	if c.Until.IsZero() {
-		return nil
-	}
-	text, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	return l.store.put(ctx, l.completeKey(), bytes.NewReader(text), int64(len(text)), nil)
-}
-
 func (l *Logs) unloggedKey() string { return path.Join(completeDir, l.id+".unlogged.json") }
 
 // Unlogged returns the last uploaded list of periods in which data bypassed the binary log.
@@ -156,11 +142,7 @@ func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	if there, _ := l.Unlogged(ctx); len(there) == len(spans) && there[len(there)-1].To.Equal(spans[len(spans)-1].To) {
 		return nil
 	}
-	text, err := json.Marshal(spans)
-	if err != nil {
-		return err
-	}
-	return l.store.put(ctx, l.unloggedKey(), bytes.NewReader(text), int64(len(text)), nil)
+	return l.store.putJSON(ctx, l.unloggedKey(), spans)
 }
 
 // Prune removes the binary logs that no backup needs. It also removes each whole archive that was last
@@ -225,15 +207,15 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
-		plain, packed := strings.CutSuffix(name, binlog.CompressedSuffix)
+		plain, compressed := strings.CutSuffix(name, binlog.CompressedSuffix)
 		if gone(name) {
 			continue
 		}
-		if !packed && (i < len(names)-1 || !tail) { // not compressed yet; later files must wait for it
+		if !compressed && (i < len(names)-1 || !tail) { // not compressed yet; later files must wait for it
 			break
 		}
 		var end time.Time
-		if packed && size(name) < 0 && i < len(names)-1 { // a log counts as complete up to the first commit in the next log
+		if compressed && size(name) < 0 && i < len(names)-1 { // a log counts as complete up to the first commit in the next log
 			if h, err := archive.Head(ctx, dir, names[i+1]); err == nil && !h.First.IsZero() {
 				end = h.First.Add(-time.Microsecond)
 			}
@@ -241,7 +223,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		if err := l.copyFile(ctx, string(dir), name, size(name), end); err != nil {
 			return fmt.Errorf("copy %s: %w", filepath.Join(string(dir), name), err)
 		}
-		if packed && size(plain) >= 0 {
+		if compressed && size(plain) >= 0 {
 			if err := l.Remove(ctx, plain); err != nil {
 				return err
 			}
@@ -250,7 +232,10 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 	if !tail {
 		return nil
 	}
-	return l.copyComplete(ctx, dir)
+	if c, _ := dir.Complete(ctx); !c.Until.IsZero() { // the binary logs can be restored without this record
+		return l.store.putJSON(ctx, l.completeKey(), c)
+	}
+	return nil
 }
 
 // copyFile uploads a log file unless the store has it with the same size. there is the stored size, and end the log's end time, if known.
@@ -273,9 +258,9 @@ func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end 
 			end = at
 		}
 	}
-	notes := map[string]string{}
+	metadata := map[string]string{}
 	if !end.IsZero() {
-		notes[endKey] = end.UTC().Format(time.RFC3339Nano)
+		metadata[endKey] = end.UTC().Format(time.RFC3339Nano)
 	}
-	return l.store.put(ctx, l.key(name), io.NewSectionReader(in, 0, info.Size()), info.Size(), notes)
+	return l.store.put(ctx, l.key(name), io.NewSectionReader(in, 0, info.Size()), info.Size(), metadata)
 }

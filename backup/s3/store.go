@@ -3,8 +3,10 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -18,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"ha/coded"
+	"ha/config"
 )
 
 // Scheme is the prefix of locations in a store.
@@ -50,6 +53,14 @@ type Store struct {
 
 // Open returns a Store without connecting to it.
 func Open(c Config) (*Store, error) { return open(c, nil) }
+
+// OpenConfigured opens the object store that a configuration names. It returns nil if there is none.
+func OpenConfigured(c *config.Backup) (*Store, error) {
+	if c.S3 == "" {
+		return nil, nil //nolint:nilnil // no object store is configured
+	}
+	return Open(Config{Place: c.S3, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.CredentialsFile})
+}
 
 // open creates a Store. If transport is nil, the minio library's default HTTP transport is used.
 func open(c Config, transport http.RoundTripper) (*Store, error) {
@@ -145,17 +156,26 @@ func (s *Store) get(ctx context.Context, name string) (io.ReadCloser, error) {
 }
 
 // put uploads r. The server verifies the MD5 of each part.
-func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, notes map[string]string) error {
-	ctx, alive := withWatchdog(ctx)
-	defer alive.stop()
-	opts := minio.PutObjectOptions{UserMetadata: notes, SendContentMd5: true}
+func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, metadata map[string]string) error {
+	ctx, watch := withWatchdog(ctx)
+	defer watch.stop()
+	opts := minio.PutObjectOptions{UserMetadata: metadata, SendContentMd5: true}
 	var err error
 	if size > minPart && s3utils.IsGoogleEndpoint(*s.client.EndpointURL()) {
-		err = s.putParts(ctx, s.prefix+name, alive.reader(r), size, opts)
+		err = s.putParts(ctx, s.prefix+name, watch.reader(r), size, opts)
 	} else {
-		_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, alive.reader(r), size, opts)
+		_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, watch.reader(r), size, opts)
 	}
-	return s.failed("write to", alive.because(err))
+	return s.failed("write to", watch.because(err))
+}
+
+// putJSON uploads the JSON encoding of v.
+func (s *Store) putJSON(ctx context.Context, name string, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return s.put(ctx, name, bytes.NewReader(text), int64(len(text)), nil)
 }
 
 func (s *Store) remove(ctx context.Context, name string) error {

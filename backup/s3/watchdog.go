@@ -13,32 +13,32 @@ const stallTimeout = 5 * time.Minute
 
 // watchdog cancels a request that stalls.
 type watchdog struct {
-	ctx   context.Context
-	end   context.CancelCauseFunc
-	alarm *time.Timer
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	timer  *time.Timer
 }
 
 func withWatchdog(ctx context.Context) (context.Context, *watchdog) {
-	m := &watchdog{}
-	m.ctx, m.end = context.WithCancelCause(ctx)
-	m.alarm = time.AfterFunc(stallTimeout, func() { m.end(fmt.Errorf("no data transferred for %s", stallTimeout)) })
-	return m.ctx, m
+	w := &watchdog{}
+	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	w.timer = time.AfterFunc(stallTimeout, func() { w.cancel(fmt.Errorf("no data transferred for %s", stallTimeout)) })
+	return w.ctx, w
 }
 
-func (m *watchdog) stop() {
-	m.alarm.Stop()
-	m.end(nil)
+func (w *watchdog) stop() {
+	w.timer.Stop()
+	w.cancel(nil)
 }
 
 // because adds the reason for a cancellation to err. It does not wrap err, so that a stall is not mistaken for a user's interrupt.
-func (m *watchdog) because(err error) error {
-	if cause := context.Cause(m.ctx); err != nil && cause != nil {
+func (w *watchdog) because(err error) error {
+	if cause := context.Cause(w.ctx); err != nil && cause != nil {
 		return fmt.Errorf("%w (%v)", cause, err) //nolint:errorlint // wrapping would make a stall match context.Canceled
 	}
 	return err
 }
 
-func (m *watchdog) reader(r io.Reader) io.Reader { return watchedReader{m, r} }
+func (w *watchdog) reader(r io.Reader) io.Reader { return watchedReader{w, r} }
 
 type watchedReader struct {
 	*watchdog
@@ -47,6 +47,6 @@ type watchedReader struct {
 
 func (r watchedReader) Read(p []byte) (int, error) {
 	n, err := r.r.Read(p)
-	r.alarm.Reset(stallTimeout)
+	r.timer.Reset(stallTimeout)
 	return n, err
 }

@@ -18,9 +18,9 @@ import (
 // the present. Each new reason triggers a backup at once, and then another every restoreTestPause
 // while the reason remains. Only Scheduler.Run uses it.
 type needs struct {
-	// enough caches the list of backups while no extra backup is needed. If it is nil, the backups are listed again.
-	enough []backup.Stored
-	served map[string]time.Time // time of the last extra backup for each reason
+	// sufficient caches the list of backups while no extra backup is needed. If it is nil, the backups are listed again.
+	sufficient []backup.Stored
+	served     map[string]time.Time // time of the last extra backup for each reason
 
 	// The archive's first log and the GTID set before it, cached until the file changes.
 	firstPath string
@@ -31,16 +31,16 @@ type needs struct {
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
-	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
+	if n.sufficient != nil && len(missingBackupReasons(n.sufficient, cfg.Cluster(), begin, unlogged)) == 0 {
 		return nil
 	}
 	all, err := store.Backups(ctx)
 	if err != nil {
 		return nil
 	}
-	reasons := lacks(all, cfg.Cluster(), begin, unlogged)
-	if n.enough = nil; len(reasons) == 0 {
-		n.enough = all
+	reasons := missingBackupReasons(all, cfg.Cluster(), begin, unlogged)
+	if n.sufficient = nil; len(reasons) == 0 {
+		n.sufficient = all
 	}
 	maps.DeleteFunc(n.served, func(reason string, _ time.Time) bool { return !slices.Contains(reasons, reason) })
 	return reasons
@@ -53,7 +53,7 @@ func (n *needs) urgent(reasons []string) bool {
 
 // taken records a backup that was taken for the given reasons.
 func (n *needs) taken(reasons []string) {
-	n.enough, n.served = nil, map[string]time.Time{}
+	n.sufficient, n.served = nil, map[string]time.Time{}
 	for _, reason := range reasons {
 		n.served[reason] = time.Now()
 	}
@@ -84,8 +84,8 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	return &n.begin
 }
 
-// lacks returns the reasons why no backup can be rolled forward to the present.
-func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
+// missingBackupReasons returns the reasons why no backup can be rolled forward to the present.
+func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
 		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })

@@ -40,12 +40,12 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 		m.pass(time.Minute)
 		m.pass(time.Hour)
 		expect(2, "while the donor is behind the archive")
-		m.says("the archive begins after the last backup")
+		m.expectProblems("the archive begins after the last backup")
 
 		m.more = head.Before
 		m.pass(2 * restoreTestPause)
 		expect(3, "after it has caught up")
-		m.says()
+		m.expectProblems()
 
 		// Once a backup fits, neither the log nor the backups are read again.
 		if err := os.WriteFile(logstore.Name(logs, 1), make([]byte, len(text)), 0o600); err != nil {
@@ -64,12 +64,12 @@ func TestBackupWaitsForADonor(t *testing.T) {
 		m := &month{T: t, dir: dir, noDonor: errors.New("n1 does not answer")}
 		m.begin("@weekly", "")
 		m.pass(time.Minute)
-		m.says()
+		m.expectProblems()
 		m.pass(time.Hour)
-		m.says("n1 does not answer")
+		m.expectProblems("n1 does not answer")
 		m.noDonor = nil
 		m.pass(2 * pollInterval)
-		if m.says(); m.asked != 1 {
+		if m.expectProblems(); m.asked != 1 {
 			t.Errorf("%d backups, want 1", m.asked)
 		}
 	})

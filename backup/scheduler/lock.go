@@ -62,8 +62,8 @@ func (b backupRecord) claim(self raftfsm.NodeID, expired lockState) (backupRecor
 	return b, nil
 }
 
-// beat renews the lock.
-func (b backupRecord) beat(self raftfsm.NodeID) (backupRecord, error) {
+// renew renews the lock.
+func (b backupRecord) renew(self raftfsm.NodeID) (backupRecord, error) {
 	if b.Lock == nil || b.Lock.Node != self {
 		return b, errLockHeld
 	}
@@ -71,8 +71,8 @@ func (b backupRecord) beat(self raftfsm.NodeID) (backupRecord, error) {
 	return b, nil
 }
 
-// end releases the lock.
-func (b backupRecord) end(self raftfsm.NodeID) (backupRecord, error) {
+// release releases the lock.
+func (b backupRecord) release(self raftfsm.NodeID) (backupRecord, error) {
 	if b.Lock == nil || b.Lock.Node != self {
 		return b, errLockHeld
 	}
@@ -109,7 +109,7 @@ func (svc *Service) withLock(ctx context.Context, run func(context.Context) erro
 	renewal.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	if err := svc.writeBackups(last, func(b backupRecord) (backupRecord, error) { return b.end(svc.ID) }); err != nil {
+	if err := svc.writeBackups(last, func(b backupRecord) (backupRecord, error) { return b.release(svc.ID) }); err != nil {
 		svc.Log.Debug("backup lock not released; it will expire", "err", err)
 	}
 	return err
@@ -153,7 +153,7 @@ func (svc *Service) renewLock(ctx context.Context, lose func(error)) {
 	for last := time.Now(); wait.For(ctx, beatEvery) == nil; {
 		now := time.Now()
 		limited, cancel := context.WithTimeout(ctx, beatEvery)
-		err := svc.writeBackups(limited, func(b backupRecord) (backupRecord, error) { return b.beat(svc.ID) })
+		err := svc.writeBackups(limited, func(b backupRecord) (backupRecord, error) { return b.renew(svc.ID) })
 		cancel()
 		switch {
 		case err == nil:

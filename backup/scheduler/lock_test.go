@@ -27,16 +27,16 @@ func TestBackupLock(t *testing.T) {
 	}
 	must(b.claim("a", lockState{}))
 	refused(b.claim("b", lockState{}))
-	refused(b.beat("b"))
-	refused(b.end("b"))
+	refused(b.renew("b"))
+	refused(b.release("b"))
 	seen := *b.Lock
-	must(b.beat("a"))
+	must(b.renew("a"))
 	refused(b.claim("b", seen)) // the holder renewed the lock
 	must(b.claim("b", *b.Lock))
-	refused(b.beat("a"))
-	refused(b.end("a"))
+	refused(b.renew("a"))
+	refused(b.release("a"))
 	must(b.claim("b", lockState{})) // the holder's agent restarted
-	must(b.end("b"))
+	must(b.release("b"))
 	must(b.claim("a", lockState{}))
 	if b = readBackups("what another release wrote"); b.Lock != nil {
 		t.Errorf("%+v", b)

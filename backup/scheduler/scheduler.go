@@ -71,131 +71,128 @@ type Scheduler struct {
 	take, prunes, try, copy, logs task
 
 	// Only Run uses these fields.
-	copied  bool      // true if all backups have been uploaded to the object store
-	nextTry time.Time // when the next restore test is due
-	needs   needs
+	copied   bool      // true if all backups have been uploaded to the object store
+	nextTest time.Time // when the next restore test is due
+	needs    needs
 
-	mu      sync.Mutex
-	missing string // why the backup location is unavailable
-	known   bool   // true once the time of the last backup has been loaded
-	last    time.Time
-	waiting bool     // waiting for the backup lock
-	reasons []string // why a backup is needed outside the schedule
-	noDonor string   // why no node can be backed up although a backup is due
+	mu          sync.Mutex
+	locationErr string // why the backup location is unavailable
+	lastKnown   bool   // true once the time of the last backup has been loaded
+	last        time.Time
+	waiting     bool     // waiting for the backup lock
+	reasons     []string // why a backup is needed outside the schedule
+	noDonor     string   // why no node can be backed up although a backup is due
 }
 
 // New returns a scheduler without accessing the disk or the store.
 func New(cfg Config) *Scheduler {
-	k := &Scheduler{cfg: cfg, location: cfg.Store, began: time.Now()}
+	s := &Scheduler{cfg: cfg, location: cfg.Store, began: time.Now()}
 	if cfg.Dir != "" {
-		k.location = backup.Dir(cfg.Dir)
+		s.location = backup.Dir(cfg.Dir)
 	}
-	return k
+	return s
 }
 
 // Run runs the schedule until ctx is done.
-func (k *Scheduler) Run(ctx context.Context) {
-	if k.cfg.Store != nil && k.cfg.Archive != "" {
-		go k.copyLogs(ctx)
+func (s *Scheduler) Run(ctx context.Context) {
+	if s.cfg.Store != nil && s.cfg.Archive != "" {
+		go s.copyLogs(ctx)
 	}
 	for ctx.Err() == nil {
-		k.round(ctx)
-		_ = wait.For(ctx, k.pause())
+		s.round(ctx)
+		_ = wait.For(ctx, s.pause())
 	}
 }
 
 // pause returns the time until the next round.
-func (k *Scheduler) pause() time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.known {
-		return pollInterval
-	}
-	if left := time.Until(k.cfg.Plan.Next(k.last)); left > 0 && left < pollInterval {
+func (s *Scheduler) pause() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if left := time.Until(s.cfg.Plan.Next(s.last)); s.lastKnown && left > 0 && left < pollInterval {
 		return left
 	}
 	return pollInterval
 }
 
-func (k *Scheduler) round(ctx context.Context) {
-	if !k.checkLocation(ctx) {
+func (s *Scheduler) round(ctx context.Context) {
+	if !s.checkLocation(ctx) {
 		return
 	}
-	k.takeIfDue(ctx)
-	if k.prunes.text() != "" && k.prunes.ready() {
-		k.clean(ctx)
+	s.takeIfDue(ctx)
+	if s.prunes.text() != "" && s.prunes.ready() {
+		s.clean(ctx)
 	}
-	if k.cfg.Store != nil && !k.copied && k.copy.ready() {
-		err := k.copyAll(ctx)
-		k.copied = err == nil
-		k.copy.done(ctx, err, k.cfg.Log, "backups not copied to the object store")
+	if s.cfg.Store != nil && !s.copied && s.copy.ready() {
+		err := s.copyAll(ctx)
+		s.copied = err == nil
+		s.copy.done(ctx, err, s.cfg.Log, "backups not copied to the object store")
 	}
-	if k.cfg.Verify > 0 && !time.Now().Before(k.nextTry) && k.try.ready() {
-		k.try.done(ctx, k.testRestore(ctx), k.cfg.Log, "backup not verified")
+	if s.cfg.Verify > 0 && !time.Now().Before(s.nextTest) && s.try.ready() {
+		s.try.done(ctx, s.testRestore(ctx), s.cfg.Log, "backup not verified")
 	}
 }
 
 // takeIfDue takes a backup if one is scheduled, or needed outside the schedule.
-func (k *Scheduler) takeIfDue(ctx context.Context) {
-	reasons := k.findNeeds(ctx)
-	if !k.hasDonor(ctx, (k.due() || k.needs.urgent(reasons)) && k.take.ready()) {
+func (s *Scheduler) takeIfDue(ctx context.Context) {
+	reasons := s.findNeeds(ctx)
+	if !s.hasDonor(ctx, (s.due() || s.needs.urgent(reasons)) && s.take.ready()) {
 		return
 	}
-	err := k.takeOne(ctx)
-	k.take.done(ctx, err, k.cfg.Log, "backup failed")
+	err := s.takeOne(ctx)
+	s.take.done(ctx, err, s.cfg.Log, "backup failed")
 	if err == nil {
-		k.needs.taken(reasons)
-		k.findNeeds(ctx)
+		s.needs.taken(reasons)
+		s.findNeeds(ctx)
 	}
 }
 
-func (k *Scheduler) findNeeds(ctx context.Context) []string {
-	reasons := k.needs.find(ctx, &k.cfg, k.location)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.reasons = reasons
+func (s *Scheduler) findNeeds(ctx context.Context) []string {
+	reasons := s.needs.find(ctx, &s.cfg, s.location)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reasons = reasons
 	return reasons
 }
 
 // hasDonor reports whether a backup is wanted and a donor is available. The check is cheap and runs
 // in every round, so the problem clears and the backup starts as soon as there is a donor.
-func (k *Scheduler) hasDonor(ctx context.Context, wanted bool) bool {
+func (s *Scheduler) hasDonor(ctx context.Context, wanted bool) bool {
 	var err error
 	if wanted {
-		err = k.cfg.Donor(ctx)
+		err = s.cfg.Donor(ctx)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	was := k.noDonor
-	if k.noDonor = ""; err != nil && ctx.Err() == nil && time.Since(k.began) >= startGrace {
-		k.noDonor = textOf(err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.noDonor
+	if s.noDonor = ""; err != nil && ctx.Err() == nil && time.Since(s.began) >= startGrace {
+		s.noDonor = textOf(err)
 	}
-	if was == "" && k.noDonor != "" {
-		k.cfg.Log.Warn("backup failed", "err", err)
+	if was == "" && s.noDonor != "" {
+		s.cfg.Log.Warn("backup failed", "err", err)
 	}
 	return wanted && err == nil
 }
 
 // checkLocation reports whether the backup location is usable, and loads the time of the last backup.
-func (k *Scheduler) checkLocation(ctx context.Context) bool {
+func (s *Scheduler) checkLocation(ctx context.Context) bool {
 	var err error
-	if k.cfg.Dir != "" {
-		err = checkDir(k.cfg.Dir)
+	if s.cfg.Dir != "" {
+		err = checkDir(s.cfg.Dir)
 	}
-	if err == nil && !k.isKnown() {
-		err = k.loadLast(ctx)
+	if err == nil && !s.isLastKnown() {
+		err = s.loadLast(ctx)
 	}
 	if ctx.Err() != nil {
 		return false
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	was := k.missing
-	if k.missing = ""; err != nil {
-		k.missing, k.known = textOf(err), false
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.locationErr
+	if s.locationErr = ""; err != nil {
+		s.locationErr, s.lastKnown = textOf(err), false
 	}
-	if k.missing != was && err != nil {
-		k.cfg.Log.Warn("backup location unavailable", "err", err)
+	if s.locationErr != was && err != nil {
+		s.cfg.Log.Warn("backup location unavailable", "err", err)
 	}
 	return err == nil
 }
@@ -218,102 +215,102 @@ func checkDir(dir string) error {
 	return nil
 }
 
-func (k *Scheduler) isKnown() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.known
+func (s *Scheduler) isLastKnown() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastKnown
 }
 
 // loadLast finds the time of the last backup. If there is none, a backup is due at once.
-func (k *Scheduler) loadLast(ctx context.Context) error {
-	all, err := k.location.Backups(ctx)
+func (s *Scheduler) loadLast(ctx context.Context) error {
+	all, err := s.location.Backups(ctx)
 	if err != nil {
 		return err
 	}
 	var last time.Time
-	for _, b := range backup.Own(all, k.cfg.Cluster()) {
+	for _, b := range backup.Own(all, s.cfg.Cluster()) {
 		if b.At.After(last) {
 			last = b.At
 		}
 	}
-	if begun := k.cfg.Last(); !last.IsZero() && begun.After(last) {
+	if begun := s.cfg.Last(); !last.IsZero() && begun.After(last) {
 		last = begun
 	}
-	k.setLast(last)
+	s.setLast(last)
 	return nil
 }
 
-func (k *Scheduler) setLast(at time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.last, k.known = at.Round(0), true // drop the monotonic clock reading, so that corrections of the system clock affect the schedule
+func (s *Scheduler) setLast(at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last, s.lastKnown = at.Round(0), true // drop the monotonic clock reading, so that corrections of the system clock affect the schedule
 }
 
 // due reports whether it is time for a backup. If several scheduled times were missed, only one backup is taken.
-func (k *Scheduler) due() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (s *Scheduler) due() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	now := time.Now().Round(0)
-	if k.last.After(now) { // the last backup is dated in the future, so the clock was or is wrong
-		k.last = now
+	if s.last.After(now) { // the last backup is dated in the future, so the clock was or is wrong
+		s.last = now
 	}
-	return !now.Before(k.cfg.Plan.Next(k.last))
+	return !now.Before(s.cfg.Plan.Next(s.last))
 }
 
 // takeOne takes a backup while holding the backup lock. It deletes expired backups both first, to free space, and afterwards.
-func (k *Scheduler) takeOne(ctx context.Context) error {
-	k.setWaiting(true)
-	defer k.setWaiting(false)
-	return k.cfg.WithLock(ctx, func(ctx context.Context) error {
-		k.setWaiting(false)
-		k.clean(ctx)
+func (s *Scheduler) takeOne(ctx context.Context) error {
+	s.setWaiting(true)
+	defer s.setWaiting(false)
+	return s.cfg.WithLock(ctx, func(ctx context.Context) error {
+		s.setWaiting(false)
+		s.clean(ctx)
 		began := time.Now()
-		m, err := k.cfg.Take(ctx)
+		m, err := s.cfg.Take(ctx)
 		if err != nil {
 			return err
 		}
-		k.setLast(began)
-		k.copied = false
-		k.cfg.Took(ctx, began)
-		k.cfg.Log.Info("backup taken", "name", m.Name, "donor", m.Donor, "bytes", m.Bytes, "took", time.Since(began).Round(time.Millisecond))
-		k.clean(ctx)
+		s.setLast(began)
+		s.copied = false
+		s.cfg.Took(ctx, began)
+		s.cfg.Log.Info("backup taken", "name", m.Name, "donor", m.Donor, "bytes", m.Bytes, "took", time.Since(began).Round(time.Millisecond))
+		s.clean(ctx)
 		return nil
 	})
 }
 
 // clean deletes interrupted backups, expired backups and expired binary logs. A failure here does not prevent a backup.
-func (k *Scheduler) clean(ctx context.Context) {
+func (s *Scheduler) clean(ctx context.Context) {
 	var err error
-	if k.cfg.Dir != "" {
-		err = backup.Dir(k.cfg.Dir).Tidy()
+	if s.cfg.Dir != "" {
+		err = backup.Dir(s.cfg.Dir).Tidy()
 	}
-	k.prunes.done(ctx, errors.Join(err, k.prune(ctx)), k.cfg.Log, "old backups or binary logs not deleted")
+	s.prunes.done(ctx, errors.Join(err, s.prune(ctx)), s.cfg.Log, "old backups or binary logs not deleted")
 }
 
-func (k *Scheduler) setWaiting(waits bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.waiting = waits
+func (s *Scheduler) setWaiting(waits bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting = waits
 }
 
 // prune deletes the backups and logs that the retention window does not need.
-func (k *Scheduler) prune(ctx context.Context) error {
-	if k.cfg.Keep == 0 {
+func (s *Scheduler) prune(ctx context.Context) error {
+	if s.cfg.Keep == 0 {
 		return nil
 	}
-	gone, left, err := backup.Prune(ctx, k.location, k.cfg.Cluster(), time.Now(), k.cfg.Keep)
+	gone, left, err := backup.Prune(ctx, s.location, s.cfg.Cluster(), time.Now(), s.cfg.Keep)
 	for _, c := range gone {
-		k.cfg.Log.Info("old backup deleted", "name", c.Name)
+		s.cfg.Log.Info("old backup deleted", "name", c.Name)
 	}
-	if err != nil || k.cfg.Archive == "" {
+	if err != nil || s.cfg.Archive == "" {
 		return err
 	}
-	logs, err := archive.Prune(ctx, k.prunableLogs(ctx), left)
+	logs, err := archive.Prune(ctx, s.prunableLogs(ctx), left)
 	if errors.Is(err, errNotCopied) {
 		err = nil
 	}
 	if len(logs) > 0 {
-		k.cfg.Log.Info("old binary logs deleted from the archive", "first", logs[0], "last", logs[len(logs)-1])
+		s.cfg.Log.Info("old binary logs deleted from the archive", "first", logs[0], "last", logs[len(logs)-1])
 	}
 	if err != nil {
 		return coded.Failed("delete old binary logs: %w", err)
@@ -322,19 +319,19 @@ func (k *Scheduler) prune(ctx context.Context) error {
 }
 
 // testRestore tests the newest backup, unless a backup was tested within the Verify interval.
-func (k *Scheduler) testRestore(ctx context.Context) error {
-	all, err := k.location.Backups(ctx)
+func (s *Scheduler) testRestore(ctx context.Context) error {
+	all, err := s.location.Backups(ctx)
 	if err != nil {
 		return err
 	}
-	own := backup.Own(all, k.cfg.Cluster())
+	own := backup.Own(all, s.cfg.Cluster())
 	if len(own) == 0 {
 		return nil
 	}
 	newest := own[0]
 	for _, b := range own {
-		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < k.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
-			k.nextTry = b.LastTest.At.Add(k.cfg.Verify)
+		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
+			s.nextTest = b.LastTest.At.Add(s.cfg.Verify)
 			return nil
 		}
 		if schedule.Earlier(schedule.Backup{Set: newest.Executed, At: newest.At}, schedule.Backup{Set: b.Executed, At: b.At}) {
@@ -342,66 +339,61 @@ func (k *Scheduler) testRestore(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	err = k.cfg.Try(ctx, newest)
+	err = s.cfg.Try(ctx, newest)
 	damaged := coded.Word(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
 		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a test that was refused for lack of space copied nothing, so it can be retried soon
-			k.nextTry = time.Now().Add(restoreTestPause)
+			s.nextTest = time.Now().Add(restoreTestPause)
 		}
 		return err
 	}
 	t := backup.RestoreTest{At: time.Now()}
 	if damaged {
 		t.Damage = err.Error()
-		k.needs.enough = nil
+		s.needs.sufficient = nil
 	} else {
-		k.nextTry = t.At.Add(k.cfg.Verify)
-		k.cfg.Log.Info("backup verified", "name", newest.Name, "took", time.Since(began).Round(time.Millisecond))
+		s.nextTest = t.At.Add(s.cfg.Verify)
+		s.cfg.Log.Info("backup verified", "name", newest.Name, "took", time.Since(began).Round(time.Millisecond))
 	}
-	return errors.Join(err, k.location.Mark(ctx, newest.Name, t))
+	return errors.Join(err, s.location.Mark(ctx, newest.Name, t))
 }
 
 // Problems returns the backup problems for the node's status report. It does no I/O, because the backup directory may hang.
-func (k *Scheduler) Problems() []raftfsm.Problem {
+func (s *Scheduler) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.missing != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: k.missing})
-	} else if text := cmp.Or(k.noDonor, k.take.text()); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "no backup could be taken: " + text})
+	add := func(code, prefix, text string) {
+		if text != "" {
+			out = append(out, raftfsm.Problem{Code: code, Text: prefix + text})
+		}
 	}
-	if text := k.prunes.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "old backups or binary logs are not deleted: " + text})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.locationErr != "" {
+		add(coded.CodeBackupFailed, "", s.locationErr)
+	} else {
+		add(coded.CodeBackupFailed, "no backup could be taken: ", cmp.Or(s.noDonor, s.take.text()))
 	}
-	if text := k.copy.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "backups are not copied to the object store: " + text})
+	add(coded.CodeBackupFailed, "old backups or binary logs are not deleted: ", s.prunes.text())
+	add(coded.CodeBackupFailed, "backups are not copied to the object store: ", s.copy.text())
+	add(coded.CodeBackupFailed, "binary logs are not copied to the object store: ", s.logs.text())
+	add(coded.CodeBackupOld, "", s.overdue(time.Now()))
+	for _, reason := range s.reasons {
+		add(coded.CodeBackupOld, "", reason)
 	}
-	if text := k.logs.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied to the object store: " + text})
-	}
-	if text := k.overdue(time.Now()); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: text})
-	}
-	for _, reason := range k.reasons {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: reason})
-	}
-	if text := k.try.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeBackupUnverified, Text: text})
-	}
+	add(coded.CodeBackupUnverified, "", s.try.text())
 	return out
 }
 
-// overdue returns a problem text if a whole schedule interval was missed. k.mu must be held.
-func (k *Scheduler) overdue(now time.Time) string {
-	since, text := k.last, "the last scheduled backup was begun at "+k.last.UTC().Format(time.RFC3339)
+// overdue returns a problem text if a whole schedule interval was missed. s.mu must be held.
+func (s *Scheduler) overdue(now time.Time) string {
+	since, text := s.last, "the last scheduled backup was begun at "+s.last.UTC().Format(time.RFC3339)
 	if since.IsZero() {
-		since, text = k.began, "there is no scheduled backup yet"
+		since, text = s.began, "there is no scheduled backup yet"
 	}
-	if now.Before(k.cfg.Plan.Next(k.cfg.Plan.Next(since))) {
+	if now.Before(s.cfg.Plan.Next(s.cfg.Plan.Next(since))) {
 		return ""
 	}
-	if k.waiting {
+	if s.waiting {
 		text += ", and this node is waiting for the backup lock"
 	}
 	return text

@@ -76,7 +76,7 @@ func (m *month) order() {
 	_ = m.asked
 }
 
-func (m *month) says(words ...string) {
+func (m *month) expectProblems(words ...string) {
 	m.Helper()
 	var text []string
 	for _, p := range m.Problems() {
@@ -99,7 +99,7 @@ func TestSchedulerWithBrokenArchive(t *testing.T) {
 		m := &month{T: t, dir: dir}
 		m.begin("@daily", filepath.Join(dir, "none"))
 		m.pass(time.Minute)
-		m.says("not deleted: ")
+		m.expectProblems("not deleted: ")
 		if m.asked != 1 {
 			t.Errorf("%d backups", m.asked)
 		}
@@ -107,7 +107,7 @@ func TestSchedulerWithBrokenArchive(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.pass(time.Hour)
-		m.says()
+		m.expectProblems()
 	})
 }
 
@@ -133,7 +133,7 @@ func TestSchedulerReportsCanceledRequest(t *testing.T) {
 		m := &month{T: t, dir: dir, fails: fmt.Errorf("nothing came from n2 (%w)", context.Canceled)}
 		m.begin("@daily", "")
 		m.pass(time.Hour)
-		m.says("nothing came from n2")
+		m.expectProblems("nothing came from n2")
 		if m.asked < 2 || m.asked > 10 {
 			t.Errorf("it was tried %d times in an hour", m.asked)
 		}
@@ -171,7 +171,7 @@ func TestSchedulerOverOneMonth(t *testing.T) {
 		m := &month{T: t, dir: filepath.Join(root, "backups")}
 		m.begin("0 3 * * *", "")
 		m.pass(time.Minute)
-		m.says("there is no directory " + m.dir)
+		m.expectProblems("there is no directory " + m.dir)
 		if _, err := os.Stat(m.dir); err == nil {
 			t.Error("it was made")
 		}
@@ -179,12 +179,12 @@ func TestSchedulerOverOneMonth(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.pass(time.Minute)
-		m.says()
+		m.expectProblems()
 		if m.asked != 1 || len(m.tried) != 1 {
 			t.Errorf("the first backup: %d, %d tried", m.asked, len(m.tried))
 		}
 		m.pass(10 * schedule.Day)
-		m.says()
+		m.expectProblems()
 		all, err := os.ReadDir(m.dir)
 		if err != nil || m.asked != 11 || len(all) != 6 || len(m.tried) != 2 {
 			t.Errorf("%d backups were taken, %d are kept, %d were tried; %v", m.asked, len(all), len(m.tried), err)
@@ -195,12 +195,12 @@ func TestSchedulerOverOneMonth(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.pass(3 * schedule.Day)
-		m.says("mount its disk", "HA-BACKUP-OLD")
+		m.expectProblems("mount its disk", "HA-BACKUP-OLD")
 		if err := os.Rename(away, m.dir); err != nil {
 			t.Fatal(err)
 		}
 		m.pass(time.Minute)
-		m.says()
+		m.expectProblems()
 		if m.asked != 12 {
 			t.Errorf("three missed ones are made up for by %d", m.asked-11)
 		}
@@ -209,21 +209,21 @@ func TestSchedulerOverOneMonth(t *testing.T) {
 		before := m.asked
 		m.fails = coded.Refused("HA-NO-SPACE", "n2 is full").WithHint("make room")
 		m.pass(schedule.Day)
-		m.says("n2 is full; make room")
+		m.expectProblems("n2 is full; make room")
 		if n := m.asked - before; n < 10 || n > 60 {
 			t.Errorf("it was tried %d times in a day", n)
 		}
 		m.fails = nil
 		m.pass(time.Hour)
-		m.says()
+		m.expectProblems()
 
 		m.damage = coded.Refused(coded.CodeBadBackup, "a bit flipped")
 		for tried := len(m.tried); len(m.tried) == tried; {
 			m.pass(10 * time.Second)
 		}
-		m.says("HA-BACKUP-UNVERIFIED")
+		m.expectProblems("HA-BACKUP-UNVERIFIED")
 		m.pass(time.Hour)
-		m.says()
+		m.expectProblems()
 		kept, err := backup.List(m.dir)
 		broken := 0
 		for _, b := range kept {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -71,7 +70,7 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
 		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
 		Donor: func(ctx context.Context) error {
-			_, _, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
+			_, _, err := svc.bestDonor(ctx)
 			return err
 		},
 		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) }})
@@ -105,14 +104,13 @@ func (svc *Service) lastBackup() time.Time {
 // recordBackup records this node's backup in the cluster, and drops the entries of former members.
 func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
 	err := svc.writeBackups(ctx, func(b backupRecord) (backupRecord, error) {
-		taken := map[raftfsm.NodeID]time.Time{}
-		maps.Copy(taken, b.Taken)
 		s := svc.Cluster.State()
-		maps.DeleteFunc(taken, func(id raftfsm.NodeID, _ time.Time) bool {
-			_, ok := s.Member(id)
-			return !ok
-		})
-		taken[svc.ID] = began
+		taken := map[raftfsm.NodeID]time.Time{svc.ID: began}
+		for id, at := range b.Taken {
+			if _, member := s.Member(id); member && id != svc.ID {
+				taken[id] = at
+			}
+		}
 		b.Taken = taken
 		return b, nil
 	})
@@ -122,17 +120,18 @@ func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
 }
 
 // bestDonor chooses the donor of a scheduled backup.
-func bestDonor(ctx context.Context, client *http.Client, s raftfsm.State) (donor raftfsm.Member, why string, err error) {
+func (svc *Service) bestDonor(ctx context.Context) (donor raftfsm.Member, why string, err error) {
+	s := svc.Cluster.State()
 	var agents []string
 	for _, m := range s.DataMembers() {
 		agents = append(agents, m.Address)
 	}
-	return backup.Choose(ctx, client, agents, backup.Best)
+	return backup.Choose(ctx, svc.Streams, agents, backup.Best)
 }
 
 // takeBackup takes a backup from the best donor.
 func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
-	donor, why, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
+	donor, why, err := svc.bestDonor(ctx)
 	if err != nil {
 		return xtra.Manifest{}, err
 	}

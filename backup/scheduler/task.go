@@ -12,16 +12,16 @@ import (
 
 // task tracks the last error and the backoff of a recurring job.
 type task struct {
-	mu    sync.Mutex
-	err   string // error of the last attempt, or ""
-	pause time.Duration
-	again time.Time
+	mu      sync.Mutex
+	err     string // error of the last attempt, or ""
+	pause   time.Duration
+	retryAt time.Time
 }
 
 func (t *task) ready() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.err == "" || !time.Now().Before(t.again)
+	return t.err == "" || !time.Now().Before(t.retryAt)
 }
 
 // done records the result of an attempt. It ignores errors once ctx is done. It tests ctx rather
@@ -38,7 +38,7 @@ func (t *task) done(ctx context.Context, err error, log *slog.Logger, what strin
 	}
 	t.err = textOf(err)
 	t.pause = min(max(2*t.pause, firstPause), maxPause)
-	t.again = time.Now().Add(t.pause)
+	t.retryAt = time.Now().Add(t.pause)
 	log.Warn(what, "err", err, "again_in", t.pause) //nolint:sloglint // every caller passes a constant message
 }
 

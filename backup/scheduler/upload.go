@@ -19,45 +19,45 @@ const (
 )
 
 // copyAll uploads the backups that the store lacks, newest first, and prunes the store.
-func (k *Scheduler) copyAll(ctx context.Context) error {
-	store, cluster := k.cfg.Store, k.cfg.Cluster()
+func (s *Scheduler) copyAll(ctx context.Context) error {
+	store, cluster := s.cfg.Store, s.cfg.Cluster()
 	there, err := store.Backups(ctx)
-	if err == nil && k.cfg.Dir != "" {
+	if err == nil && s.cfg.Dir != "" {
 		var here []backup.Stored
-		if here, err = k.location.Backups(ctx); err != nil {
+		if here, err = s.location.Backups(ctx); err != nil {
 			return err
 		}
-		for _, b := range slices.Backward(lacking(backup.Own(here, cluster), backup.Own(there, cluster), time.Now(), k.cfg.Keep)) {
+		for _, b := range slices.Backward(notUploaded(backup.Own(here, cluster), backup.Own(there, cluster), time.Now(), s.cfg.Keep)) {
 			began := time.Now()
 			if err := store.Copy(ctx, b.Where); err != nil {
 				return err
 			}
-			k.cfg.Log.Info("backup copied", "name", b.Name, "to", store.String(), "took", time.Since(began).Round(time.Millisecond))
+			s.cfg.Log.Info("backup copied", "name", b.Name, "to", store.String(), "took", time.Since(began).Round(time.Millisecond))
 		}
 	}
 	if err == nil {
 		err = store.Tidy(ctx, cluster)
 	}
-	if err != nil || k.cfg.Keep == 0 {
+	if err != nil || s.cfg.Keep == 0 {
 		return err
 	}
 	now := time.Now()
-	_, left, err := backup.Prune(ctx, store, cluster, now, k.cfg.Keep)
+	_, left, err := backup.Prune(ctx, store, cluster, now, s.cfg.Keep)
 	if err != nil || len(left) == 0 {
 		return err
 	}
 	own := ""
-	if k.cfg.Archive != "" {
-		if own, err = archive.Dir(k.cfg.Archive).ID(); err != nil {
+	if s.cfg.Archive != "" {
+		if own, err = archive.Dir(s.cfg.Archive).ID(); err != nil {
 			return err
 		}
 	}
-	return store.Prune(ctx, left, now.Add(-k.cfg.Keep), own)
+	return store.Prune(ctx, left, now.Add(-s.cfg.Keep), own)
 }
 
-// lacking returns the local backups that still have to be uploaded. It omits those that would expire
+// notUploaded returns the local backups that still have to be uploaded. It omits those that would expire
 // at once because the object store has newer backups from other nodes.
-func lacking(here, there []backup.Stored, now time.Time, keep time.Duration) []backup.Stored {
+func notUploaded(here, there []backup.Stored, now time.Time, keep time.Duration) []backup.Stored {
 	var old []schedule.Backup
 	if keep > 0 {
 		old = schedule.Expired(backup.Copies(slices.Concat(there, here)), now, keep)
@@ -69,21 +69,21 @@ func lacking(here, there []backup.Stored, now time.Time, keep time.Duration) []b
 }
 
 // copyLogs uploads the archive until ctx is done.
-func (k *Scheduler) copyLogs(ctx context.Context) {
+func (s *Scheduler) copyLogs(ctx context.Context) {
 	var tail time.Time
 	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
-		if !k.logs.ready() {
+		if !s.logs.ready() {
 			continue
 		}
 		withTail := time.Since(tail) >= tailEvery
-		id, err := archive.Dir(k.cfg.Archive).ID()
+		id, err := archive.Dir(s.cfg.Archive).ID()
 		if err == nil {
-			err = k.cfg.Store.Logs(id).CopyFrom(ctx, archive.Dir(k.cfg.Archive), withTail)
+			err = s.cfg.Store.Logs(id).CopyFrom(ctx, archive.Dir(s.cfg.Archive), withTail)
 		}
 		if err == nil && withTail {
 			tail = time.Now()
 		}
-		k.logs.done(ctx, err, k.cfg.Log, "binary logs not copied to the object store")
+		s.logs.done(ctx, err, s.cfg.Log, "binary logs not copied to the object store")
 	}
 }
 
@@ -104,18 +104,14 @@ func (l copiedLogs) Remove(ctx context.Context, name string) error {
 }
 
 // prunableLogs returns a view of the archive that refuses to remove logs that have not been uploaded yet.
-func (k *Scheduler) prunableLogs(ctx context.Context) archive.Logs {
-	dir := archive.Dir(k.cfg.Archive)
-	if k.cfg.Store == nil {
+func (s *Scheduler) prunableLogs(ctx context.Context) archive.Logs {
+	dir := archive.Dir(s.cfg.Archive)
+	if s.cfg.Store == nil {
 		return dir
 	}
-	id, err := dir.ID()
-	if err != nil {
-		return copiedLogs{dir, nil}
-	}
-	there, err := k.cfg.Store.Logs(id).Names(ctx)
-	if err != nil { // copyLogs reports the error
-		there = nil
+	var there []string // stays empty after an error, which copyLogs reports
+	if id, err := dir.ID(); err == nil {
+		there, _ = s.cfg.Store.Logs(id).Names(ctx)
 	}
 	return copiedLogs{dir, there}
 }

@@ -48,7 +48,7 @@ func TestExpiredBackupsAreNotUploaded(t *testing.T) {
 	here := []backup.Stored{kept("1", "1-10", 9), kept("3", "1-30", 5), kept("5", "1-50", 1)}
 	there := []backup.Stored{kept("2", "1-20", 8), kept("3", "1-30", 5)}
 	for keep, want := range map[time.Duration]int{0: 2, 7 * schedule.Day: 1} {
-		if got := lacking(here, there, now, keep); len(got) != want || got[want-1].Name != "5" {
+		if got := notUploaded(here, there, now, keep); len(got) != want || got[want-1].Name != "5" {
 			t.Errorf("with %s: %v", keep, got)
 		}
 	}

@@ -21,8 +21,8 @@ func Explain(self api.Self, st api.Status, epoch uint64, now time.Time) (Explana
 		c, err := changeTo(&self.State, epoch)
 		return Explanation{Change: c}, err
 	}
-	ahead := forecastOf(&self.State, st, now)
-	out := Explanation{Now: &ahead}
+	forecast := forecastOf(&self.State, st, now)
+	out := Explanation{Now: &forecast}
 	if at := lastEpoch(&self.State); at > 0 && self.State.External == nil {
 		c, err := changeTo(&self.State, at)
 		if err != nil {

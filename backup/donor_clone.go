@@ -31,11 +31,11 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	if err != nil {
 		return err
 	}
-	md := d.private(d.recipient(), append(ring.Options, RecipientOptions...)...)
-	defer func() { err = errors.Join(err, StopTemporary(md, true), os.RemoveAll(d.recipient())) }()
+	server := d.temporaryServer(d.recipient(), append(ring.Options, RecipientOptions...)...)
+	defer func() { err = errors.Join(err, StopTemporary(server, true), os.RemoveAll(d.recipient())) }()
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()
-	if err := md.Initialize(limited); err != nil {
+	if err := server.Initialize(limited); err != nil {
 		return fmt.Errorf("initialize a temporary server: %w", err)
 	}
 	if err := ring.Install(d.recipient()); err != nil {
@@ -46,10 +46,10 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 			return err
 		}
 	}
-	if err := md.Start(limited); err != nil {
+	if err := server.Start(limited); err != nil {
 		return fmt.Errorf("start a temporary server: %w", err)
 	}
-	return md.Clone(ctx, d.Self(), d.data(), 0, progress)
+	return server.Clone(ctx, d.Self(), d.data(), 0, progress)
 }
 
 // copyDirs returns the directories in which an interrupted backup may have left files. Earlier

@@ -67,7 +67,7 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 // checkKeys checks that the temporary server has the backup's encryption keys. started is the error
 // from starting that server, which cannot start without the keys of the redo log and mysql tablespace.
 // `ha restore --rescue` tolerates other missing keys, because the remaining tables can still be read.
-func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restored, started error) error {
+func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Restored, started error) error {
 	if len(m.Keys) == 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restore
 		}
 		return errors.Join(missingKeys(m, m.Keys), started)
 	}
-	have, err := md.KeyringKeys(ctx)
+	have, err := server.KeyringKeys(ctx)
 	if err != nil {
 		return coded.Failed("list the keys of the keyring: %w", err)
 	}
