@@ -52,9 +52,6 @@ func agentCommand() *cli.Command {
 }
 
 func runAgent(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	// Make a panic exit with SIGABRT. By default a panic exits with code 2, which for ha means
 	// a configuration error, so systemd would not restart the agent.
 	debug.SetTraceback("crash")
@@ -68,7 +65,8 @@ func runAgent(c *cli.Context) error {
 		}
 	}
 	if c.Bool("check") {
-		return checkHost(c, &cfg)
+		findings := doctor.CheckHost(c.Context, &cfg, c.String("config"))
+		return printFindings(c, api.Diagnosis{Findings: findings}, "no problems found: the agent can be started")
 	}
 	if err := host.CheckMounts(&cfg); err != nil {
 		return err
@@ -85,19 +83,11 @@ func runAgent(c *cli.Context) error {
 	return nil // a requested shutdown is not an error
 }
 
-// checkHost runs the preflight checks. The exit code is 1 if they find a problem.
-func checkHost(c *cli.Context, cfg *config.Config) error {
-	return printFindings(c, api.Diagnosis{Findings: doctor.CheckHost(c.Context, cfg, c.String("config"))}, "no problems found: the agent can be started")
-}
-
 // agentConfig loads the configuration file and applies the flags to it.
 func agentConfig(c *cli.Context) (config.Config, error) {
-	var cfg config.Config
-	if path := c.String("config"); path != "" {
-		var err error
-		if cfg, err = config.Load(path); err != nil {
-			return cfg, err
-		}
+	cfg, err := loadConfig(c.String("config"))
+	if err != nil {
+		return cfg, err
 	}
 	for flag, field := range map[string]*string{
 		"name": &cfg.Name, "listen": &cfg.Listen, "advertise": &cfg.Advertise,

@@ -81,11 +81,11 @@ func split(command *cli.Command, path string, rest []string) (flags, args []stri
 			continue
 		}
 		name, _, valued := strings.Cut(strings.TrimLeft(word, "-"), "=")
-		i := slices.IndexFunc(command.Flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) })
-		if i < 0 {
+		flag := flagNamed(command, name)
+		if flag == nil {
 			return nil, nil, unknownFlag(command, path, name)
 		}
-		if _, isBool := command.Flags[i].(*cli.BoolFlag); isBool || valued {
+		if valued || !takesValue(flag) {
 			continue
 		}
 		if len(rest) == 0 {
@@ -127,4 +127,34 @@ func names(commands []*cli.Command) []string {
 		}
 	}
 	return out
+}
+
+func flagNamed(command *cli.Command, name string) cli.Flag {
+	name = strings.TrimLeft(name, "-")
+	for _, f := range command.Flags {
+		if slices.Contains(f.Names(), name) {
+			return f
+		}
+	}
+	return nil
+}
+
+func takesValue(f cli.Flag) bool {
+	_, isBool := f.(*cli.BoolFlag)
+	return !isBool
+}
+
+// checkArguments returns a usage error unless the arguments match the command's ArgsUsage. There,
+// brackets mark all arguments as optional, and "..." allows the last one to be repeated.
+func checkArguments(c *cli.Context) error {
+	name, usage := c.Command.HelpName, c.Command.ArgsUsage
+	want := strings.Fields(strings.Trim(usage, "[]"))
+	line := strings.Join(slices.Concat([]string{name}, want, []string{"[flags]"}), " ")
+	switch {
+	case c.NArg() > len(want) && !strings.Contains(usage, "..."):
+		return coded.Usage("%s: unexpected argument %q", name, c.Args().Get(len(want))).WithHint("Usage: %s", line)
+	case c.NArg() < len(want) && !strings.HasPrefix(usage, "["):
+		return coded.Usage("%s: %s is missing", name, want[c.NArg()]).WithHint("Usage: %s", line)
+	}
+	return nil
 }

@@ -3,7 +3,6 @@ package commands
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -62,16 +61,13 @@ func backupCommand() *cli.Command {
 }
 
 func takeBackup(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
-	dir, err := backupTo(c)
-	if err != nil {
-		return err
+	dir := c.String("to")
+	if dir == "" {
+		cfg, err := hostConfig(c)
+		if err != nil {
+			return err
+		}
+		dir = cfg.Backup.To
 	}
 	if dir == "" {
 		return coded.Usage("ha backup: --to is missing").WithHint("Name the backup directory: ha backup --to DIR")
@@ -114,7 +110,7 @@ func takeBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if format == "json" {
+	if wantsJSON(c) {
 		return printJSON(c.App.Writer, m)
 	}
 	if len(m.Without) > 0 {
@@ -131,15 +127,6 @@ func printKeys(prog *progress, keys []string, donor string) {
 	if len(keys) > 0 {
 		prog.line("the backup has encrypted data. The backup does not include the keyring of " + donor + ", and a restore needs these keys from it: " + strings.Join(keys, ", "))
 	}
-}
-
-// backupTo returns the value of --to, or else backup.to from the configuration.
-func backupTo(c *cli.Context) (string, error) {
-	if dir := c.String("to"); dir != "" {
-		return dir, nil
-	}
-	cfg, err := hostConfig(c.String("config"))
-	return cfg.Backup.To, err
 }
 
 // meter returns a callback that prints a backup's progress: continuously on a terminal,
@@ -177,27 +164,20 @@ func meter(prog *progress) func(backup.Progress) {
 }
 
 func listBackups(c *cli.Context) error {
-	if c.NArg() == 0 || c.NArg() == 1 && strings.HasPrefix(c.Args().First(), s3.Scheme) {
+	if c.NArg() == 0 || strings.HasPrefix(c.Args().First(), s3.Scheme) {
 		return listScheduled(c)
-	}
-	if err := arguments(c, "DIR"); err != nil {
-		return err
-	}
-	format, err := output(c, "table", "json")
-	if err != nil {
-		return err
 	}
 	list, err := backup.List(c.Args().First())
 	if err != nil {
 		return err
 	}
-	if format == "json" {
-		return printJSON(c.App.Writer, list)
-	}
-	return printBackups(c, list)
+	return printResult(c, list, renderBackups(list))
 }
 
-func printBackups(c *cli.Context, list []backup.Entry) error {
+func renderBackups(list []backup.Entry) string {
+	if len(list) == 0 {
+		return "no backups\n"
+	}
 	rows := make([]table.Row, 0, len(list))
 	for _, b := range list {
 		if b.State != "whole" {
@@ -206,18 +186,10 @@ func printBackups(c *cli.Context, list []backup.Entry) error {
 		}
 		rows = append(rows, table.Row{b.Name, b.State, size.Text(b.Bytes), b.Donor, b.MySQL, b.Executed})
 	}
-	if len(rows) == 0 {
-		_, err := fmt.Fprintln(c.App.Writer, "no backups")
-		return err
-	}
-	_, err := io.WriteString(c.App.Writer, plainTable(table.Row{"name", "state", "size", "donor", "mysql", "gtid executed"}, rows)+"\n")
-	return err
+	return plainTable(table.Row{"name", "state", "size", "donor", "mysql", "gtid executed"}, rows) + "\n"
 }
 
 func verifyBackup(c *cli.Context) error {
-	if err := arguments(c, "DIR/NAME"); err != nil {
-		return err
-	}
 	prog := newProgress(c.App.ErrWriter)
 	m, err := backup.Verify(c.Context, c.Args().First(), meter(prog))
 	prog.done()
@@ -230,9 +202,6 @@ func verifyBackup(c *cli.Context) error {
 }
 
 func deleteBackups(c *cli.Context) error {
-	if err := arguments(c, "DIR"); err != nil {
-		return err
-	}
 	if c.Int("keep") < 1 {
 		return coded.Usage("ha backup delete: --keep must be 1 or more").WithHint("The newest complete backup is never deleted.")
 	}

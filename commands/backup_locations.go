@@ -81,11 +81,7 @@ type scheduled struct {
 
 // listScheduled lists the backups in the configured locations, with the restorable time range.
 func listScheduled(c *cli.Context) error {
-	format, err := output(c, "table", "json")
-	if err != nil {
-		return err
-	}
-	cfg, err := hostConfig(c.String("config"))
+	cfg, err := hostConfig(c)
 	if err != nil {
 		return err
 	}
@@ -95,6 +91,7 @@ func listScheduled(c *cli.Context) error {
 		return coded.Usage("ha backup list: DIR is missing, and the configuration has no backup.to").WithHint("Usage: ha backup list [DIR] [flags]")
 	}
 	all := []scheduled{}
+	var texts []string
 	for _, p := range places {
 		s, failed := p.scheduled(c.Context)
 		if failed != nil { // still list the other backup location
@@ -102,21 +99,9 @@ func listScheduled(c *cli.Context) error {
 			continue
 		}
 		all = append(all, s)
+		texts = append(texts, fmt.Sprintf("%s\n\n%s\n%s\n", s.Place, renderBackups(s.Backups), s.restorableText()))
 	}
-	if format == "json" {
-		return cmp.Or(err, printJSON(c.App.Writer, map[string][]scheduled{"places": all}))
-	}
-	for i, s := range all {
-		if i > 0 {
-			fmt.Fprintln(c.App.Writer)
-		}
-		fmt.Fprintf(c.App.Writer, "%s\n\n", s.Place)
-		if err := printBackups(c, s.Backups); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.App.Writer, "\n%s\n", s.restorableText())
-	}
-	return err
+	return cmp.Or(err, printResult(c, map[string][]scheduled{"places": all}, strings.Join(texts, "\n")))
 }
 
 func (p backupLocation) scheduled(ctx context.Context) (scheduled, error) {

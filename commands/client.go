@@ -1,9 +1,11 @@
 package commands
 
 import (
+	"cmp"
 	"context"
-	"io"
 	"os"
+	"os/user"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -14,59 +16,37 @@ import (
 	"ha/internal/size"
 )
 
-// clientOf returns a client for the agents' API, configured by the --config and --addr flags.
-func clientOf(c *cli.Context) (*api.Client, error) {
+// findCluster locates the cluster that the --config and --addr flags select.
+func findCluster(c *cli.Context) (locate.Cluster, error) {
 	if err := checkTimeout(c); err != nil {
-		return nil, err
+		return locate.Cluster{}, err
 	}
-	cluster, err := locate.Find(locate.Options{Config: c.String("config"), Addr: c.String("addr")})
+	return locate.Find(locate.Options{Config: c.String("config"), Addr: c.String("addr")})
+}
+
+// clientOf returns a client for the API of the cluster's agents.
+func clientOf(c *cli.Context) (*api.Client, error) {
+	cluster, err := findCluster(c)
 	if err != nil {
 		return nil, err
 	}
 	return cluster.Client()
 }
 
-// withClient calls do with a context limited by --timeout, an API client and the output format.
-// text is the name of the command's default format; the alternative is json.
-func withClient(c *cli.Context, text string, do func(ctx context.Context, client *api.Client, format string) error) error {
-	format, err := output(c, text, "json")
-	if err != nil {
-		return err
-	}
+// withClient calls do with a context limited by --timeout and an API client.
+func withClient(c *cli.Context, do func(ctx context.Context, client *api.Client) error) error {
 	client, err := clientOf(c)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	return do(ctx, client, format)
-}
-
-func isTerminalInput(r io.Reader) bool {
-	f, ok := r.(*os.File)
-	return ok && isTerminal(f)
-}
-
-// show fetches the API path from any agent into doc, and prints it as JSON or as a table.
-func show[T any](c *cli.Context, path string, doc *T, table func() string) error {
-	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
-		if _, err := client.Get(ctx, path, doc); err != nil {
-			return err
-		}
-		if format == "json" {
-			return printJSON(c.App.Writer, doc)
-		}
-		_, err := io.WriteString(c.App.Writer, table())
-		return err
-	})
+	return do(ctx, client)
 }
 
 // statusOf locates the cluster and fetches its status, for commands that stream data.
 func statusOf(c *cli.Context) (locate.Cluster, api.Status, error) {
-	if err := checkTimeout(c); err != nil {
-		return locate.Cluster{}, api.Status{}, err
-	}
-	cluster, err := locate.Find(locate.Options{Config: c.String("config"), Addr: c.String("addr")})
+	cluster, err := findCluster(c)
 	if err != nil {
 		return cluster, api.Status{}, err
 	}
@@ -91,20 +71,69 @@ func throttle(c *cli.Context, least int64) (int64, error) {
 	return rate, nil
 }
 
-// hostConfig loads this host's agent configuration, from the default locations if path is empty.
-func hostConfig(path string) (config.Config, error) {
-	for _, usual := range append(locate.DefaultPaths(), locate.Note()) {
+// configPath returns the file that --config names, or else the first that exists in a default location.
+func configPath(c *cli.Context) string {
+	path := c.String("config")
+	for _, usual := range locate.DefaultPaths() {
 		if _, err := os.Stat(usual); path == "" && err == nil {
 			path = usual
 		}
 	}
-	var cfg config.Config
-	if path != "" {
-		var err error
-		if cfg, err = config.Load(path); err != nil {
-			return cfg, err
-		}
+	return path
+}
+
+// loadConfig loads the configuration file at path. An empty path gives an empty configuration.
+func loadConfig(path string) (config.Config, error) {
+	if path == "" {
+		return config.Config{}, nil
 	}
-	cfg.SetDefaults()
-	return cfg, nil
+	return config.Load(path)
+}
+
+// hostConfig returns the configuration of this host's agent, with its defaults. If there is no
+// configuration file, it uses the settings that a running agent has written for clients.
+func hostConfig(c *cli.Context) (config.Config, error) {
+	cfg, err := loadConfig(cmp.Or(configPath(c), locate.Note()))
+	if err == nil {
+		cfg.SetDefaults()
+	}
+	return cfg, err
+}
+
+func checkTimeout(c *cli.Context) error {
+	if d := c.Duration("timeout"); c.IsSet("timeout") && d <= 0 {
+		return coded.Usage("--timeout: %s is not a positive duration", d).WithHint("Use something like 60s.")
+	}
+	return nil
+}
+
+// clientFlags returns the flags shared by all commands that contact the cluster.
+func clientFlags(more ...cli.Flag) []cli.Flag { return timeoutFlags(locate.DefaultTimeout, more...) }
+
+func timeoutFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
+	return append(more,
+		&cli.StringFlag{Name: "addr", Usage: "`ADDRESS` of the agent to contact first, host[:port]"},
+		&cli.StringFlag{Name: "config", Usage: "configuration `FILE` with the cluster's secret", EnvVars: []string{"HA_CONFIG"}},
+		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for an answer", Value: timeout},
+	)
+}
+
+func fetchStatus(ctx context.Context, client *api.Client, timeout time.Duration) (api.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var st api.Status
+	_, err := client.Get(ctx, api.PathStatus, &st)
+	return st, err
+}
+
+// operatorName returns user@host, which identifies the operator in events.
+func operatorName() string {
+	name := "unknown"
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	if host, err := os.Hostname(); err == nil {
+		name += "@" + host
+	}
+	return name
 }

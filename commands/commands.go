@@ -3,6 +3,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,11 +68,20 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 	return app
 }
 
-// prepare applies the settings that all commands share.
+// prepare applies the settings that all commands share. A command's action runs only if the number
+// of arguments and the output format are valid.
 func prepare(commands []*cli.Command) {
 	for _, c := range commands {
 		c.OnUsageError = usageError
 		c.HideHelpCommand = true
+		if action := c.Action; action != nil {
+			c.Action = func(c *cli.Context) error {
+				if err := cmp.Or(checkArguments(c), checkFormat(c)); err != nil {
+					return err
+				}
+				return action(c)
+			}
+		}
 		prepare(c.Subcommands)
 	}
 }
@@ -103,33 +113,21 @@ func usageError(c *cli.Context, err error, _ bool) error {
 	return coded.Usage("%s: %w", c.Command.HelpName, err).WithHint("See `%s --help`.", c.Command.HelpName)
 }
 
-// exitCodes gives the exit codes for errors that do not carry an exit code themselves.
-var exitCodes = []struct {
-	err  error
-	code int
-}{
-	{wire.ErrWrongSecret, coded.ExitRefused},
-	{context.DeadlineExceeded, coded.ExitTimeout},
-	{os.ErrDeadlineExceeded, coded.ExitTimeout},
-	{context.Canceled, coded.ExitInterrupted},
-}
-
 func exitCode(ctx context.Context, err error) int {
-	if err == nil {
-		return coded.ExitOK
-	}
-	// Treat any error after Ctrl-C as caused by the interrupt.
-	if ctx.Err() != nil {
-		return coded.ExitInterrupted
-	}
 	var own interface{ ExitCode() int }
-	if errors.As(err, &own) {
+	switch {
+	case err == nil:
+		return coded.ExitOK
+	case ctx.Err() != nil: // treat any error after Ctrl-C as caused by the interrupt
+		return coded.ExitInterrupted
+	case errors.As(err, &own):
 		return own.ExitCode()
-	}
-	for _, m := range exitCodes {
-		if errors.Is(err, m.err) {
-			return m.code
-		}
+	case errors.Is(err, wire.ErrWrongSecret):
+		return coded.ExitRefused
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return coded.ExitTimeout
+	case errors.Is(err, context.Canceled):
+		return coded.ExitInterrupted
 	}
 	return coded.ExitFailed
 }
@@ -177,26 +175,7 @@ func withProgram(msg string) string {
 	return "ha: " + msg
 }
 
-// noArguments returns a usage error if the command was given arguments.
-func noArguments(c *cli.Context) error { return arguments(c) }
-
-// arguments returns a usage error unless the command was given one argument for each name in want.
-func arguments(c *cli.Context, want ...string) error {
-	name := c.Command.HelpName
-	if c.NArg() > len(want) {
-		return coded.Usage("%s: unexpected argument %q", name, c.Args().Get(len(want))).
-			WithHint("Usage: %s", usageLine(name, want))
-	}
-	if c.NArg() < len(want) {
-		return coded.Usage("%s: %s is missing", name, want[c.NArg()]).
-			WithHint("Usage: %s", usageLine(name, want))
-	}
-	return nil
-}
-
-func usageLine(name string, want []string) string {
-	for _, w := range want {
-		name += " " + w
-	}
-	return name + " [flags]"
+// reportedError returns the error for a failure that an agent reported in the fields of its reply.
+func reportedError(exit int, code, text, hint string) error {
+	return &coded.Error{Code: exit, Word: code, Msg: text, Hint: hint}
 }

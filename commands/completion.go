@@ -3,7 +3,6 @@ package commands
 import (
 	_ "embed"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -24,13 +23,7 @@ func completionCommand() *cli.Command {
 	script := func(shell, text, use string) *cli.Command {
 		return &cli.Command{
 			Name: shell, Usage: "print the completion script for " + shell, Description: use,
-			Action: func(c *cli.Context) error {
-				if err := noArguments(c); err != nil {
-					return err
-				}
-				_, err := io.WriteString(c.App.Writer, text)
-				return err
-			},
+			Action: func(c *cli.Context) error { return printText(c, text) },
 		}
 	}
 	return &cli.Command{
@@ -43,7 +36,7 @@ func completionCommand() *cli.Command {
 				"    ha completion zsh > /usr/local/share/zsh/site-functions/_ha"),
 			script("fish", fishCompletion, "The packages install it. To install it manually for one user:\n\n"+
 				"    ha completion fish > ~/.config/fish/completions/ha.fish"),
-			{Name: "words", Hidden: true, Action: printWords},
+			{Name: "words", Hidden: true, ArgsUsage: "[WORD...]", Action: printWords},
 		},
 	}
 }
@@ -55,11 +48,9 @@ func printWords(c *cli.Context) error {
 	if len(typed) < 2 {
 		return nil
 	}
-	var b strings.Builder
 	for _, w := range candidates(c.App, typed, &cluster{ctx: c.Context}) {
-		fmt.Fprintf(&b, "%s\t%s\n", w.text, firstLine(w.description))
+		fmt.Fprintf(c.App.Writer, "%s\t%s\n", w.text, firstLine(w.description))
 	}
-	_, _ = io.WriteString(c.App.Writer, b.String())
 	return nil
 }
 

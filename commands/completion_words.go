@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -38,11 +37,11 @@ func candidates(app *cli.App, typed []string, live *cluster) []candidate {
 	command := &cli.Command{Subcommands: app.Commands}
 	live.line.path = app.Name
 	for len(typed) > 0 {
-		i := slices.IndexFunc(command.Subcommands, func(c *cli.Command) bool { return c.HasName(typed[0]) })
-		if i < 0 {
+		sub := command.Command(typed[0])
+		if sub == nil {
 			break
 		}
-		command = command.Subcommands[i]
+		command = sub
 		live.line.path += " " + command.Name
 		typed = typed[1:]
 	}
@@ -98,21 +97,6 @@ func (l *line) read(command *cli.Command, typed []string) (open cli.Flag) {
 		}
 	}
 	return open
-}
-
-func flagNamed(command *cli.Command, name string) cli.Flag {
-	name = strings.TrimLeft(name, "-")
-	for _, f := range command.Flags {
-		if slices.Contains(f.Names(), name) {
-			return f
-		}
-	}
-	return nil
-}
-
-func takesValue(f cli.Flag) bool {
-	_, isBool := f.(*cli.BoolFlag)
-	return !isBool
 }
 
 // flagWords returns, as completion candidates, the flags that have not been typed yet or may be repeated.

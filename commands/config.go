@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -26,16 +25,8 @@ func configCommand() *cli.Command {
 				Usage: "show all settings and their defaults",
 				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
 					"in its my.cnf ha overrides and why.",
-				Flags: append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
-				Action: func(c *cli.Context) error {
-					if err := noArguments(c); err != nil {
-						return err
-					}
-					if c.IsSet("node") {
-						return showStarted(c, c.String("node"))
-					}
-					return showPolicy(c)
-				},
+				Flags:  append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
+				Action: showConfig,
 			},
 			{
 				Name:        "set",
@@ -44,9 +35,6 @@ func configCommand() *cli.Command {
 				Description: "Prints what has changed.",
 				Flags:       timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json")),
 				Action: func(c *cli.Context) error {
-					if c.NArg() == 0 {
-						return arguments(c, "NAME=VALUE...")
-					}
 					set := c.Args().Slice()
 					if err := coordinator.CheckSettings(set); err != nil {
 						return err
@@ -61,16 +49,12 @@ func configCommand() *cli.Command {
 }
 
 func setPolicy(c *cli.Context, set []string, text func(api.Policy) string) error {
-	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		var p api.Policy
 		if err := client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, &p); err != nil {
 			return err
 		}
-		if format == "json" {
-			return printJSON(c.App.Writer, p)
-		}
-		_, err := io.WriteString(c.App.Writer, text(p))
-		return err
+		return printResult(c, p, text(p))
 	})
 }
 
@@ -85,15 +69,17 @@ func changes(p api.Policy) string {
 	return b.String()
 }
 
-func showPolicy(c *cli.Context) error {
-	var p api.Policy
-	return show(c, api.PathPolicy, &p, func() string { return renderPolicy(p) })
-}
-
-// showStarted shows how a node's mysqld is started.
-func showStarted(c *cli.Context, name string) error {
-	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
-		n, own, err := mysqldNode(ctx, client, "ha config show", name)
+// showConfig shows the cluster's policy or, with --node, how that node's mysqld is started.
+func showConfig(c *cli.Context) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
+		if !c.IsSet("node") {
+			var p api.Policy
+			if _, err := client.Get(ctx, api.PathPolicy, &p); err != nil {
+				return err
+			}
+			return printResult(c, p, renderPolicy(p))
+		}
+		n, own, err := mysqldNode(ctx, client, "ha config show", c.String("node"))
 		if err != nil {
 			return err
 		}
@@ -101,11 +87,7 @@ func showStarted(c *cli.Context, name string) error {
 		if _, err := own.Get(ctx, api.PathStarted, &st); err != nil {
 			return err
 		}
-		if format == "json" {
-			return printJSON(c.App.Writer, st)
-		}
-		_, err = io.WriteString(c.App.Writer, renderStarted(n.Name, cleaned(st)))
-		return err
+		return printResult(c, st, renderStarted(n.Name, cleaned(st)))
 	})
 }
 

@@ -19,6 +19,7 @@ import (
 	"ha/api/locate"
 	"ha/coded"
 	"ha/commands/xenon"
+	"ha/config"
 )
 
 func configImportCommand() *cli.Command {
@@ -40,9 +41,6 @@ func configImportCommand() *cli.Command {
 }
 
 func importConfig(c *cli.Context) error {
-	if err := arguments(c, "FILE"); err != nil {
-		return err
-	}
 	from, to := c.Args().First(), c.String("output")
 	if slices.Contains([]string{"json", "table", "text"}, to) {
 		return coded.Usage("%s: --output takes a file here", c.Command.HelpName).WithHint("For a file with that name, use --output ./%s", to)
@@ -90,7 +88,7 @@ func importConfig(c *cli.Context) error {
 func readXenon(path string, join []string) (in xenon.Import, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return in, coded.Usage("%s: %w", path, reason(err)).WithHint("Give the path of Xenon's configuration file: `ps ax` shows it after -c.")
+		return in, coded.Usage("%s: %w", path, config.Cause(err)).WithHint("Give the path of Xenon's configuration file: `ps ax` shows it after -c.")
 	}
 	file, err := xenon.Parse(text)
 	if err == nil {
@@ -106,14 +104,6 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 		return in, coded.Usage("%s: %w", path, e.Err).WithHint("%s", e.Hint)
 	}
 	return in, err
-}
-
-// reason returns the cause of a file error, without the file's path.
-func reason(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // writeImport writes the output files. Without --force, it writes none if any already exists.
@@ -139,7 +129,7 @@ func writeImport(c *cli.Context, in xenon.Import) error {
 			continue
 		}
 		if err := writeAtomically(f.path, f.text, f.mode, c.Bool("force")); err != nil {
-			return coded.Failed("write %s: %w", f.path, reason(err)).WithHint("Check that the directory exists, is writable and has free space.")
+			return coded.Failed("write %s: %w", f.path, config.Cause(err)).WithHint("Check that the directory exists, is writable and has free space.")
 		}
 	}
 	return nil
@@ -188,16 +178,12 @@ func renderImport(in xenon.Import, to string, applied bool) string {
 }
 
 func applyPolicy(c *cli.Context, report io.Writer, set []string) error {
-	client, err := clientOf(c)
-	if err != nil {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
+		var p api.Policy
+		if err := client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, &p); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(report, "\nThe policy of the cluster:\n%s", changes(p))
 		return err
-	}
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
-	defer cancel()
-	var p api.Policy
-	if err := client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, &p); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(report, "\nThe policy of the cluster:\n%s", changes(p))
-	return err
+	})
 }

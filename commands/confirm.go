@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -11,17 +13,28 @@ import (
 
 // confirmed asks the operator for confirmation. It returns an error if ctx ends before the answer.
 func confirmed(ctx context.Context, c *cli.Context) (bool, error) {
-	fmt.Fprint(c.App.ErrWriter, "Type yes to continue: ")
+	answer, err := prompt(ctx, c.App.ErrWriter, bufio.NewReader(c.App.Reader), "Type yes to continue: ")
+	return answer == "yes", err
+}
+
+// prompt prints a question and returns the next line of input, or "" at the end of the input.
+func prompt(ctx context.Context, w io.Writer, in *bufio.Reader, question string) (string, error) {
+	fmt.Fprint(w, question)
 	answer := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(c.App.Reader).ReadString('\n')
+		line, _ := in.ReadString('\n')
 		answer <- strings.TrimSpace(line)
 	}()
 	select {
 	case <-ctx.Done():
-		fmt.Fprintln(c.App.ErrWriter)
-		return false, ctx.Err()
+		fmt.Fprintln(w)
+		return "", ctx.Err()
 	case a := <-answer:
-		return a == "yes", nil
+		return a, nil
 	}
+}
+
+func isTerminalInput(r io.Reader) bool {
+	f, ok := r.(*os.File)
+	return ok && isTerminal(f)
 }

@@ -174,14 +174,3 @@ func clientArgs(program, addr, socket string, more []string) []string {
 	}
 	return append(out, more[first:]...)
 }
-
-// configPath returns the file that --config names, or else the first that exists in a default location.
-func configPath(c *cli.Context) string {
-	path := c.String("config")
-	for _, usual := range locate.DefaultPaths() {
-		if _, err := os.Stat(usual); path == "" && err == nil {
-			path = usual
-		}
-	}
-	return path
-}

@@ -62,9 +62,6 @@ func sourcePassword(c *cli.Context) (string, error) {
 }
 
 func cutOver(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
 		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: operatorName()}
 	if ask.Off && ask.Back {
@@ -77,7 +74,7 @@ func cutOver(c *cli.Context) error {
 	if ask.Password, err = sourcePassword(c); err != nil {
 		return err
 	}
-	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		var st api.Status
 		if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
 			return err
@@ -113,11 +110,7 @@ func cutOver(c *cli.Context) error {
 			}
 		}
 		prog.done()
-		if format == "json" {
-			return printJSON(c.App.Writer, done)
-		}
-		_, err := fmt.Fprint(c.App.Writer, cutoverText(done, ask.DryRun))
-		return err
+		return printResult(c, done, cutoverText(done, ask.DryRun))
 	})
 }
 

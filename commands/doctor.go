@@ -1,17 +1,15 @@
 package commands
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/api"
-	"ha/api/locate"
 	"ha/coded"
-	"ha/config"
 	"ha/config/host"
 	"ha/doctor"
 )
@@ -34,29 +32,17 @@ func doctorCommand() *cli.Command {
 }
 
 func runDoctor(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	if _, err := output(c, "text", "json"); err != nil {
-		return err
-	}
 	path := configPath(c)
-	var cfg config.Config
-	if from := cmp.Or(path, locate.Note()); from != "" {
-		var err error
-		if cfg, err = config.Load(from); err != nil {
-			return err
-		}
+	cfg, err := hostConfig(c)
+	if err != nil {
+		return err
 	}
-	cfg.SetDefaults()
 	if err := cfg.Validate(); err != nil {
 		if missing := host.NotMounted(&cfg); missing != nil {
 			return missing
 		}
-		if path == "" {
-			if e, ok := errors.AsType[*coded.Error](err); ok {
-				return e.WithHint("No configuration file was found in the default locations: name it with --config.")
-			}
+		if e, ok := errors.AsType[*coded.Error](err); ok && path == "" {
+			return e.WithHint("No configuration file was found in the default locations: name it with --config.")
 		}
 		return err
 	}
@@ -69,13 +55,9 @@ func runDoctor(c *cli.Context) error {
 
 // printFindings prints a diagnosis. The exit code is 1 if a finding remains unfixed.
 func printFindings(c *cli.Context, d api.Diagnosis, good string) error {
-	if c.String("output") == "json" {
-		d.Findings = slices.Concat([]api.Finding{}, d.Findings)
-		if err := printJSON(c.App.Writer, d); err != nil {
-			return err
-		}
-	} else {
-		writeFindings(c, d, good)
+	d.Findings = slices.Concat([]api.Finding{}, d.Findings)
+	if err := printResult(c, d, renderFindings(d, good)); err != nil {
+		return err
 	}
 	if slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Fixed == "" }) {
 		return healthCode(coded.ExitFailed)
@@ -83,8 +65,8 @@ func printFindings(c *cli.Context, d api.Diagnosis, good string) error {
 	return nil
 }
 
-func writeFindings(c *cli.Context, d api.Diagnosis, good string) {
-	w := c.App.Writer
+func renderFindings(d api.Diagnosis, good string) string {
+	w := new(strings.Builder)
 	for _, f := range d.Findings {
 		fmt.Fprintf(w, "%s %s\n", f.Code, f.Text)
 		switch {
@@ -106,4 +88,5 @@ func writeFindings(c *cli.Context, d api.Diagnosis, good string) {
 	if len(d.Findings) == 0 {
 		fmt.Fprintln(w, good)
 	}
+	return w.String()
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,13 +68,6 @@ type drillSwitchover struct {
 }
 
 func runDrill(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
 	login, err := drillLogin(c)
 	if err != nil {
 		return err
@@ -93,7 +86,8 @@ func runDrill(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("dry-run") {
-		return answerDrillPlan(c, plan, format)
+		steps := append(slices.Clone(plan.Plan), "switch back in the same way")
+		return printResult(c, plan, drillText(plan)+numbered(steps)+"Nothing was changed.\n")
 	}
 	if err := confirmDrill(c, plan); err != nil {
 		return err
@@ -111,7 +105,7 @@ func runDrill(c *cli.Context) error {
 			d.prog.line("ha: " + left.Error())
 		}
 	}
-	return d.answer(c, format, plan.Primary, err)
+	return d.answer(c, plan.Primary, err)
 }
 
 // drillLogin returns the test client's login, or nil without --login.
@@ -200,32 +194,15 @@ func drillText(plan api.Begun) string {
 		"Writes are blocked briefly, twice, and clients of the primary must reconnect.\n", plan.Primary, plan.Name)
 }
 
-func answerDrillPlan(c *cli.Context, plan api.Begun, format string) error {
-	if format == "json" {
-		return printJSON(c.App.Writer, plan)
-	}
-	text := drillText(plan)
-	for i, step := range plan.Plan {
-		text += fmt.Sprintf("%2d. %s\n", i+1, step)
-	}
-	_, err := io.WriteString(c.App.Writer, text+fmt.Sprintf("%2d. switch back in the same way\nNothing was changed.\n", len(plan.Plan)+1))
-	return err
-}
-
 func confirmDrill(c *cli.Context, plan api.Begun) error {
-	w := c.App.ErrWriter
-	fmt.Fprint(w, drillText(plan))
+	fmt.Fprint(c.App.ErrWriter, drillText(plan))
 	if c.Bool("yes") {
 		return nil
 	}
-	yes, err := confirmed(c.Context, c)
-	switch {
-	case err != nil:
+	if yes, err := confirmed(c.Context, c); yes || err != nil {
 		return err
-	case !yes:
-		return coded.Failed("ha drill: not confirmed: nothing was started")
 	}
-	return nil
+	return coded.Failed("ha drill: not confirmed: nothing was started")
 }
 
 // run switches over to the node named to, and then back to the original primary, from.
@@ -279,18 +256,11 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 }
 
 func movedTo(primary string) error {
-	e := coded.Failed("%s became the primary meanwhile", primary).WithHint("`ha explain` shows why.")
-	e.Word = coded.CodeOtherPrimary
-	return e
+	return coded.Coded(coded.CodeOtherPrimary, "%s became the primary meanwhile", primary).WithHint("`ha explain` shows why.")
 }
 
 func couldTakeOver(st api.Status, node string) bool {
-	for _, n := range st.Nodes {
-		if n.Name == node {
-			return n.TakeoverSeconds != nil
-		}
-	}
-	return false
+	return slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == node && n.TakeoverSeconds != nil })
 }
 
 // change performs one switchover and records how long writes were blocked.
@@ -317,9 +287,7 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	case err != nil:
 		return o.stillRunning(fmt.Errorf("the switchover to %s did not finish in time: %w", to, err))
 	case !out.OK:
-		e := coded.Errorf(out.Exit, "%s", out.Text)
-		e.Word = out.Code
-		return e.WithHint("%s", out.Next)
+		return reportedError(out.Exit, out.Code, out.Text, out.Next)
 	}
 	d.Changes = append(d.Changes, drillSwitchover{From: from, To: to, OutageMS: out.Outage().Milliseconds(), ClientMS: d.measured(ctx, to)})
 	return nil
@@ -342,18 +310,14 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 }
 
 // answer prints the measurements and the current primary, also after a failure.
-func (d *drill) answer(c *cli.Context, format, before string, failed error) error {
+func (d *drill) answer(c *cli.Context, before string, failed error) error {
 	d.prog.done()
 	st, err := fetchStatus(context.WithoutCancel(c.Context), d.client, pollTimeout)
 	if err == nil {
 		d.Primary = st.Primary
 	}
 	d.Done = failed == nil && d.Primary == before
-	if format == "json" {
-		if err := printJSON(c.App.Writer, d); err != nil {
-			return err
-		}
-	} else if _, err := io.WriteString(c.App.Writer, renderDrill(d, before)); err != nil {
+	if err := printResult(c, d, renderDrill(d, before)); err != nil {
 		return err
 	}
 	var own *coded.Error

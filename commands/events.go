@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,9 +29,6 @@ func eventsCommand() *cli.Command {
 			&cli.StringFlag{Name: "since", Usage: "show only events since `TIME`"},
 			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing events as they happen"}),
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			w, err := eventsWanted(c)
 			if err != nil {
 				return err
@@ -40,16 +36,12 @@ func eventsCommand() *cli.Command {
 			if c.Bool("follow") {
 				return followEvents(c, w)
 			}
-			return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
+			return withClient(c, func(ctx context.Context, client *api.Client) error {
 				e, _, err := w.first(ctx, client)
-				switch {
-				case err != nil:
+				if err != nil {
 					return err
-				case format == "json":
-					return printJSON(c.App.Writer, e)
 				}
-				_, err = io.WriteString(c.App.Writer, renderEvents(e, time.Now()))
-				return err
+				return printResult(c, e, renderEvents(e, time.Now()))
 			})
 		},
 	}

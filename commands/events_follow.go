@@ -32,15 +32,11 @@ type eventFollower struct {
 }
 
 func followEvents(c *cli.Context, w wantedEvents) error {
-	format, err := output(c, "table", "json")
-	if err != nil {
-		return err
-	}
 	client, err := clientOf(c)
 	if err != nil {
 		return err
 	}
-	f := &eventFollower{client: client, timeout: c.Duration("timeout"), out: c.App.Writer, errOut: c.App.ErrWriter, json: format == "json"}
+	f := &eventFollower{client: client, timeout: c.Duration("timeout"), out: c.App.Writer, errOut: c.App.ErrWriter, json: wantsJSON(c)}
 	ctx, cancel := context.WithTimeout(c.Context, f.timeout)
 	e, newest, err := w.first(ctx, client)
 	cancel()
@@ -116,7 +112,7 @@ func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 		f.seen = ev.Index
 		var err error
 		if f.json {
-			err = printJSONLine(f.out, ev)
+			err = printIndented(f.out, ev, "")
 		} else {
 			at := "-"
 			if ev.At != 0 {
@@ -130,6 +126,3 @@ func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 	}
 	return nil
 }
-
-// printJSONLine writes v as JSON on a single line.
-func printJSONLine(w io.Writer, v any) error { return printIndented(w, v, "") }

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"io"
 	"slices"
 	"time"
 
@@ -24,23 +23,16 @@ func explainCommand() *cli.Command {
 		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json"),
 			&cli.IntFlag{Name: "epoch", DefaultText: "the current epoch, with a forecast", Usage: "explain only how `EPOCH` began"}),
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			epoch := c.Int("epoch")
 			if c.IsSet("epoch") && epoch < 1 {
 				return coded.Usage("--epoch: epochs start at 1").WithHint("`ha events` shows the epoch of each event.")
 			}
-			return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+			return withClient(c, func(ctx context.Context, client *api.Client) error {
 				explanation, err := fetchExplanation(ctx, client, uint64(epoch))
-				switch {
-				case err != nil:
+				if err != nil {
 					return err
-				case format == "json":
-					return printJSON(c.App.Writer, explanation)
 				}
-				_, err = io.WriteString(c.App.Writer, renderExplanation(explanation))
-				return err
+				return printResult(c, explanation, renderExplanation(explanation))
 			})
 		},
 	}

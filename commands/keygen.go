@@ -16,9 +16,6 @@ func keygenCommand() *cli.Command {
 			"\n" +
 			"    (umask 077; ha keygen > /etc/ha/secret)",
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			if _, err := fmt.Fprintln(c.App.Writer, wire.NewSecret()); err != nil {
 				return err
 			}

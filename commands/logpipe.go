@@ -29,14 +29,14 @@ type logPipe struct {
 	lines chan []byte
 	done  chan struct{} // closed when all lines are written
 
-	mu   sync.Mutex
-	end  bool
-	lost int
+	mu     sync.Mutex
+	closed bool
+	lost   int
 }
 
-// newLogPipe returns a logPipe that writes to w. Once the buffer has drained, it calls tell
+// newLogPipe returns a logPipe that writes to w. Once the buffer has drained, it calls report
 // with the number of dropped lines.
-func newLogPipe(w io.Writer, tell func(lost int)) *logPipe {
+func newLogPipe(w io.Writer, report func(lost int)) *logPipe {
 	p := &logPipe{lines: make(chan []byte, logBufferLines), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
@@ -50,7 +50,7 @@ func newLogPipe(w io.Writer, tell func(lost int)) *logPipe {
 			p.lost = 0
 			p.mu.Unlock()
 			if lost > 0 {
-				tell(lost)
+				report(lost)
 			}
 		}
 	}()
@@ -61,7 +61,7 @@ func newLogPipe(w io.Writer, tell func(lost int)) *logPipe {
 func (p *logPipe) Write(line []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.end {
+	if p.closed {
 		return len(line), nil
 	}
 	select {
@@ -75,7 +75,7 @@ func (p *logPipe) Write(line []byte) (int, error) {
 // Close waits up to logFlush for the buffered lines to be written.
 func (p *logPipe) Close() {
 	p.mu.Lock()
-	p.end = true
+	p.closed = true
 	close(p.lines)
 	p.mu.Unlock()
 	select {

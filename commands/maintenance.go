@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -29,9 +28,6 @@ func maintenanceCommand() *cli.Command {
 }
 
 func maintain(c *cli.Context) error {
-	if err := arguments(c, "NODE", "on|off"); err != nil {
-		return err
-	}
 	ask := api.AskMaintenance{Node: c.Args().First(), On: c.Args().Get(1) == "on", For: c.Duration("for"), Reason: c.String("reason"), By: operatorName()}
 	switch {
 	case !ask.On && c.Args().Get(1) != "off":
@@ -39,7 +35,7 @@ func maintain(c *cli.Context) error {
 	case ask.For < 0:
 		return coded.Usage("ha maintenance: --for %s is negative", ask.For)
 	}
-	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		var b api.Begun
 		if err := client.Post(ctx, api.PathMaintenance, ask, &b); err != nil {
 			return err
@@ -51,11 +47,7 @@ func maintain(c *cli.Context) error {
 			}
 			text = b.Name + " is in maintenance until `ha maintenance " + b.Name + " off`"
 		}
-		if format == "json" {
-			return printJSON(c.App.Writer, b)
-		}
-		_, err := fmt.Fprintln(c.App.Writer, text)
-		return err
+		return printResult(c, b, text+"\n")
 	})
 }
 

@@ -18,9 +18,6 @@ func manCommand() *cli.Command {
 	return &cli.Command{
 		Name: "man", Hidden: true, Usage: "write the manual pages into DIR", ArgsUsage: "DIR",
 		Action: func(c *cli.Context) error {
-			if err := arguments(c, "DIR"); err != nil {
-				return err
-			}
 			for name, text := range manPages(c.App) {
 				if err := os.WriteFile(filepath.Join(c.Args().First(), name), []byte(text), 0o644); err != nil { //nolint:gosec // manual pages are world-readable
 					return coded.Failed("write a manual page: %w", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -49,10 +48,7 @@ func mysqldCommand() *cli.Command {
 }
 
 func doMysqld(c *cli.Context, do string) error {
-	if err := arguments(c, "NODE"); err != nil {
-		return err
-	}
-	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		n, own, err := mysqldNode(ctx, client, "ha mysqld "+do, c.Args().First())
 		if err != nil {
 			return err
@@ -67,11 +63,7 @@ func doMysqld(c *cli.Context, do string) error {
 		case err != nil:
 			return err
 		case d.Failed != "":
-			e := coded.Errorf(d.Exit, "ha mysqld %s: %s", do, d.Failed).WithHint("%s", cmp.Or(d.Hint, "`ha status` shows the state of "+n.Name+"."))
-			e.Word = d.Code
-			return e
-		case format == "json":
-			return printJSON(c.App.Writer, d)
+			return reportedError(d.Exit, d.Code, "ha mysqld "+do+": "+d.Failed, cmp.Or(d.Hint, "`ha status` shows the state of "+n.Name+"."))
 		}
 		text := "mysqld of " + d.Name + " runs"
 		if do == api.MysqldStop {
@@ -80,8 +72,7 @@ func doMysqld(c *cli.Context, do string) error {
 		if d.Primary != "" {
 			text += "; " + d.Primary + " is the primary"
 		}
-		_, err = fmt.Fprintln(c.App.Writer, text)
-		return err
+		return printResult(c, d, text+"\n")
 	})
 }
 

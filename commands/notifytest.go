@@ -8,7 +8,6 @@ import (
 
 	"ha/agent/notify"
 	"ha/coded"
-	"ha/config"
 )
 
 func notifyTestCommand() *cli.Command {
@@ -23,18 +22,14 @@ func notifyTestCommand() *cli.Command {
 }
 
 func notifyTest(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	path := configPath(c)
 	if path == "" {
 		return coded.Usage("no configuration file was found in the default locations").WithHint("Name the agent's configuration file with --config.")
 	}
-	cfg, err := config.Load(path)
+	cfg, err := hostConfig(c)
 	if err != nil {
 		return err
 	}
-	cfg.SetDefaults()
 	if err := cfg.Validate(); err != nil {
 		return err
 	}

@@ -1,14 +1,13 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -44,22 +43,19 @@ type operation struct {
 // operate asks the coordinator to start an operation and waits for the outcome. Any agent
 // can report the outcome, so the coordinator may change meanwhile.
 func operate(c *cli.Context, o operation) error {
-	removing := o.path == api.PathRemove
-	if !removing {
-		if err := noArguments(c); err != nil {
-			return err
-		}
-	}
-	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		prog := newProgress(c.App.ErrWriter)
 		defer prog.done()
 
-		if !removing {
+		if o.path != api.PathRemove {
 			// Do a dry run first, and send its last event index with the real request. The operation
 			// then starts only once, even if a reply is lost and the request is retried on another agent.
 			plan, err := o.begin(ctx, client, true)
-			if err != nil || plan.Already || c.Bool("dry-run") {
-				return o.answerPlan(c, plan, format, err)
+			if err != nil {
+				return err
+			}
+			if plan.Already || c.Bool("dry-run") {
+				return printResult(c, plan, o.planText(plan))
 			}
 			if err := o.warn(ctx, c, plan); err != nil {
 				return err
@@ -71,14 +67,14 @@ func operate(c *cli.Context, o operation) error {
 			return o.unknown(c.Context, err)
 		}
 		if begun.Already {
-			return o.answerPlan(c, begun, format, nil)
+			return printResult(c, begun, o.planText(begun))
 		}
 		out, err := o.await(ctx, client, begun, prog)
 		prog.done()
 		if err != nil {
 			return o.unfinished(c, err)
 		}
-		return o.answer(c, begun, out, format)
+		return o.answer(c, begun, out)
 	})
 }
 
@@ -157,12 +153,11 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		}
 		if o.ask.Gone && n%10 == 9 { // with --gone, repeat the removal request: it succeeds once the cluster no longer depends on the node
 			actx, cancel := context.WithTimeout(ctx, pollTimeout)
-			var again *coded.Error
-			if _, err := o.begin(actx, client, false); errors.As(err, &again) && again.Code == coded.ExitRefused {
-				cancel()
+			_, err := o.begin(actx, client, false)
+			cancel()
+			if e, ok := errors.AsType[*coded.Error](err); ok && e.Code == coded.ExitRefused {
 				return out, err
 			}
-			cancel()
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			return out, ctx.Err()
@@ -170,56 +165,30 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 	}
 }
 
-// answerPlan prints the steps of a dry run, or that there is nothing to do.
-func (o *operation) answerPlan(c *cli.Context, b api.Begun, format string, err error) error {
-	if err != nil {
-		return err
-	}
-	w := c.App.Writer
-	if format == "json" {
-		return printJSON(w, b)
-	}
+// planText lists the steps of a dry run, or explains that there is nothing to do.
+func (o *operation) planText(b api.Begun) string {
 	if b.Already {
-		_, err = fmt.Fprintln(w, b.Text)
-		return err
+		return b.Text + "\n"
 	}
-	var text strings.Builder
-	to := b.Name
-	if to == "" {
-		to = "the best node"
-	}
-	fmt.Fprintf(&text, "%s from %s to %s would take these steps:\n", o.name, b.Primary, to)
-	for i, step := range b.Plan {
-		fmt.Fprintf(&text, "%2d. %s\n", i+1, step)
-	}
+	text := fmt.Sprintf("%s from %s to %s would take these steps:\n", o.name, b.Primary, cmp.Or(b.Name, "the best node")) + numbered(b.Plan)
 	if b.Loss != "" {
-		fmt.Fprintf(&text, "MAY BE LOST: %s\n", b.Loss)
+		text += "MAY BE LOST: " + b.Loss + "\n"
 	}
-	text.WriteString("Nothing was changed.\n")
-	_, err = io.WriteString(w, text.String())
-	return err
+	return text + "Nothing was changed.\n"
 }
 
-func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome, format string) error {
+// answer prints the outcome. If the operation failed, the text is in the returned error.
+func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome) error {
 	text := out.Text
-	if o.path == api.PathRemove && out.OK {
+	switch {
+	case !out.OK:
+		return cmp.Or(printResult(c, out, ""), reportedError(out.Exit, out.Code, out.Text, out.Next))
+	case o.path == api.PathRemove:
 		text = b.Name + " was taken out of the cluster"
-	} else if out.OK && out.TookMS > 0 {
+	case out.TookMS > 0:
 		text += fmt.Sprintf(" (was %s; %.2f s)", b.Primary, float64(out.TookMS)/1000)
 	}
-	var err error
-	switch {
-	case format == "json":
-		err = printJSON(c.App.Writer, out)
-	case out.OK:
-		_, err = fmt.Fprintln(c.App.Writer, text)
-	}
-	if out.OK || err != nil {
-		return err
-	}
-	e := coded.Errorf(out.Exit, "%s", out.Text)
-	e.Word = out.Code
-	return e.WithHint("%s", out.Next)
+	return printResult(c, out, text+"\n")
 }
 
 // unknown returns the error for a failed request to start the operation. After a timeout or an

@@ -31,16 +31,42 @@ func outputFlag(formats ...string) cli.Flag {
 	}}
 }
 
-func output(c *cli.Context, formats ...string) (string, error) {
+// checkFormat returns a usage error if -o names a format that the command does not have.
+func checkFormat(c *cli.Context) error {
+	flag, ok := flagNamed(c.Command, "output").(formatFlag)
 	format := c.String("output")
-	if slices.Contains(formats, format) {
-		return format, nil
+	if !ok || slices.Contains(flag.formats, format) {
+		return nil
 	}
 	e := coded.Usage("%s: unknown format %q", c.Command.HelpName, format)
-	if near := config.Nearest(format, formats); near != "" {
-		return "", e.WithHint("Did you mean -o %s?", near)
+	if near := config.Nearest(format, flag.formats); near != "" {
+		return e.WithHint("Did you mean -o %s?", near)
 	}
-	return "", e.WithHint("Formats: %s.", strings.Join(formats, ", "))
+	return e.WithHint("Formats: %s.", strings.Join(flag.formats, ", "))
+}
+
+func wantsJSON(c *cli.Context) bool { return c.String("output") == "json" }
+
+// printResult prints a command's result: doc with -o json, and text otherwise.
+func printResult(c *cli.Context, doc any, text string) error {
+	if wantsJSON(c) {
+		return printJSON(c.App.Writer, doc)
+	}
+	return printText(c, text)
+}
+
+func printText(c *cli.Context, text string) error {
+	_, err := io.WriteString(c.App.Writer, text)
+	return err
+}
+
+// numbered formats the steps of a plan, one per line.
+func numbered(steps []string) string {
+	var b strings.Builder
+	for i, step := range steps {
+		fmt.Fprintf(&b, "%2d. %s\n", i+1, step)
+	}
+	return b.String()
 }
 
 // printJSON writes v as indented JSON. Control characters in strings are written as JSON escapes,
@@ -60,9 +86,6 @@ func printIndented(w io.Writer, v any, indent string) error {
 }
 
 func escapeJSON(text string) string {
-	if !strings.ContainsFunc(text, dangerous) {
-		return text
-	}
 	var b strings.Builder
 	for _, r := range text {
 		if dangerous(r) { // such a character can occur only inside a JSON string, where \u is valid

@@ -24,9 +24,6 @@ func switchCommand(name, paused, usage, description, done, already string) *cli.
 		Name: name, Usage: usage, Description: description,
 		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json")),
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			return setPolicy(c, []string{"paused=" + paused}, func(p api.Policy) string {
 				if len(p.Changed) == 0 {
 					return already + "\n"

@@ -20,7 +20,7 @@ func (p *progress) update(what string) {
 	}
 	p.last = what
 	if p.terminal {
-		fmt.Fprintf(p.w, "\r\x1b[K%s", what)
+		fmt.Fprintf(p.w, "%s%s", eraseLine, what)
 		return
 	}
 	fmt.Fprintln(p.w, what)
@@ -36,6 +36,6 @@ func (p *progress) line(what string) {
 // done erases the current progress line from the terminal.
 func (p *progress) done() {
 	if p.terminal && p.last != "" {
-		fmt.Fprint(p.w, "\r\x1b[K")
+		fmt.Fprint(p.w, eraseLine)
 	}
 }

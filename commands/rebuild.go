@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/user"
 	"strings"
 	"time"
 
@@ -75,13 +72,6 @@ func rebuildCommand() *cli.Command {
 }
 
 func rebuild(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
 	ask, err := rebuildAsk(c)
 	if err != nil {
 		return err
@@ -96,8 +86,11 @@ func rebuild(c *cli.Context) error {
 	// Do a dry run first, and send its last event index with the real request. The rebuild
 	// then starts only once, even if a reply is lost and the request is retried on another agent.
 	plan, err := postRebuild(c, client, api.PathRebuild, ask, true)
-	if err != nil || c.Bool("dry-run") {
-		return showPlan(c, plan, format, err)
+	if err != nil {
+		return err
+	}
+	if c.Bool("dry-run") {
+		return printResult(c, plan, renderRebuildPlan(plan))
 	}
 	ask.Node, ask.Seen = string(plan.Node), plan.Seen
 	begun, err := postRebuild(c, client, api.PathRebuild, ask, false)
@@ -108,13 +101,9 @@ func rebuild(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("detach") {
-		if format == "json" {
-			return printJSON(c.App.Writer, begun)
-		}
-		_, err := fmt.Fprintf(c.App.Writer, "the rebuild of %s from %s has begun; %s\n", begun.Name, begun.Donor, followHint(begun.Name))
-		return err
+		return printResult(c, begun, fmt.Sprintf("the rebuild of %s from %s has begun; %s\n", begun.Name, begun.Donor, followHint(begun.Name)))
 	}
-	return watchRebuild(c, client, string(begun.Node), begun.Name, begun.Index, format == "json")
+	return watchRebuild(c, client, string(begun.Node), begun.Name, begun.Index)
 }
 
 func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
@@ -134,18 +123,6 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 	ask.InPlace = c.Bool("in-place")
 	ask.Throttle, err = throttle(c, minThrottle)
 	return ask, err
-}
-
-// operatorName returns user@host, which identifies the operator in events.
-func operatorName() string {
-	name := "unknown"
-	if u, err := user.Current(); err == nil {
-		name = u.Username
-	}
-	if host, err := os.Hostname(); err == nil {
-		name += "@" + host
-	}
-	return name
 }
 
 // targetNode returns --node, or else the node of the first agent contacted.
@@ -172,33 +149,12 @@ func postRebuild(c *cli.Context, client *api.Client, path string, ask api.AskReb
 	return b, err
 }
 
-func showPlan(c *cli.Context, b api.RebuildBegun, format string, err error) error {
-	if err != nil {
-		return err
-	}
-	if format == "json" {
-		return printJSON(c.App.Writer, b)
-	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "rebuild of %s from %s would take these steps:\n", b.Name, b.Donor)
-	for i, step := range b.Plan {
-		fmt.Fprintf(&text, "%2d. %s\n", i+1, step)
-	}
-	text.WriteString("The donor:\n")
-	for _, line := range b.Choice {
-		fmt.Fprintf(&text, "  - %s\n", line)
-	}
-	text.WriteString("Nothing was changed.\n")
-	_, err = io.WriteString(c.App.Writer, text.String())
-	return err
-}
-
 func followHint(name string) string {
 	return fmt.Sprintf("`ha rebuild status --node %s --follow` shows its progress, `ha rebuild cancel --node %s` cancels it", name, name)
 }
 
 // watchRebuild shows a rebuild's progress until it ends.
-func watchRebuild(c *cli.Context, client *api.Client, node string, name string, index uint64, asJSON bool) error {
+func watchRebuild(c *cli.Context, client *api.Client, node string, name string, index uint64) error {
 	ctx, cancel := c.Context, context.CancelFunc(func() {})
 	if wait := c.Duration("wait"); wait > 0 {
 		ctx, cancel = context.WithTimeout(ctx, wait)
@@ -215,18 +171,13 @@ func watchRebuild(c *cli.Context, client *api.Client, node string, name string, 
 	case err != nil:
 		return err
 	}
-	if asJSON {
-		if err := printJSON(c.App.Writer, end); err != nil {
-			return err
-		}
+	if end.OK {
+		return printResult(c, end, copyEnded(end)+"\n")
 	}
-	switch {
-	case end.OK && asJSON:
-		return nil
-	case end.OK:
-		_, err := fmt.Fprintln(c.App.Writer, copyEnded(end))
+	if err := printResult(c, end, ""); err != nil {
 		return err
-	case end.Canceled:
+	}
+	if end.Canceled {
 		return coded.Failed("the rebuild of %s was canceled %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state.", name, end.Holds)
 	}
 	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state; see its agent's log for details.", name, end.Holds)
@@ -272,35 +223,25 @@ func rebuildOf(all api.Rebuilds, node string) (api.RebuildStatus, bool) {
 }
 
 func rebuildStatus(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
-		var err error
+	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		var all api.Rebuilds
 		if _, err := client.Get(ctx, api.PathRebuild, &all); err != nil {
 			return err
 		}
-		if name := c.String("node"); name != "" || c.Bool("follow") {
-			if name == "" {
-				if name, err = targetNode(c, client); err != nil {
-					return err
-				}
+		if c.String("node") != "" || c.Bool("follow") {
+			name, err := targetNode(c, client)
+			if err != nil {
+				return err
 			}
 			st, found := rebuildOf(all, name)
 			if c.Bool("follow") && found && !st.Done {
-				return watchRebuild(c, client, string(st.Node), st.Name, st.Request, format == "json")
+				return watchRebuild(c, client, string(st.Node), st.Name, st.Request)
 			}
 			if all.Rebuilds = []api.RebuildStatus{}; found {
 				all.Rebuilds = append(all.Rebuilds, st)
 			}
 		}
-		if format == "json" {
-			err = printJSON(c.App.Writer, all)
-		} else {
-			_, err = io.WriteString(c.App.Writer, renderRebuilds(all))
-		}
-		if err != nil {
+		if err := printResult(c, all, renderRebuilds(all)); err != nil {
 			return err
 		}
 		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // with --follow, exit with 1 even if the rebuild had already failed before the command began
@@ -311,13 +252,6 @@ func rebuildStatus(c *cli.Context) error {
 }
 
 func rebuildCancel(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
 	client, err := clientOf(c)
 	if err != nil {
 		return err
@@ -330,12 +264,8 @@ func rebuildCancel(c *cli.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case format == "json":
-		return printJSON(c.App.Writer, b)
 	case b.Already:
-		_, err = fmt.Fprintln(c.App.Writer, b.Text)
-	default:
-		_, err = fmt.Fprintf(c.App.Writer, "the rebuild of %s is canceled: the partial copy is removed, and the old data is kept unless --in-place deleted it\n", b.Name)
+		return printResult(c, b, b.Text+"\n")
 	}
-	return err
+	return printResult(c, b, "the rebuild of "+b.Name+" is canceled: the partial copy is removed, and the old data is kept unless --in-place deleted it\n")
 }

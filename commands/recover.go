@@ -2,9 +2,9 @@ package commands
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -15,6 +15,7 @@ import (
 	"ha/api/local"
 	"ha/coded"
 	"ha/config"
+	"ha/internal/wait"
 )
 
 // recoverTimeout is how long `ha recover` waits by default for the cluster to have a coordinator
@@ -44,14 +45,7 @@ func recoverCommand() *cli.Command {
 }
 
 func recoverCluster(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	if err := checkTimeout(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
 		return err
 	}
 	lost, ask := c.StringSlice("lost"), !c.Bool("yes")
@@ -63,7 +57,7 @@ func recoverCluster(c *cli.Context) error {
 		return coded.Usage("ha recover: --yes and a --lost for each lost host are required when there is no terminal").
 			WithHint("`ha recover --dry-run` lists the lost hosts.")
 	}
-	cfg, err := hostConfig(c.String("config"))
+	cfg, err := hostConfig(c)
 	if err != nil {
 		return err
 	}
@@ -75,13 +69,13 @@ func recoverCluster(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("dry-run") {
-		return answerRecovery(c, format, r, true)
+		return printRecovery(c, r, renderRecovery(r)+"Nothing was changed.\n")
 	}
 	if r.Exit != 0 {
-		return refusedRecovery(r)
+		return reportedError(r.Exit, r.Code, r.Text, r.Next)
 	}
-	if format == "text" || ask {
-		writeRecovery(c.App.ErrWriter, r)
+	if !wantsJSON(c) || ask {
+		fmt.Fprint(c.App.ErrWriter, renderRecovery(r))
 	}
 	if ask {
 		if lost, err = confirmLost(c, r); err != nil {
@@ -95,62 +89,49 @@ func recoverCluster(c *cli.Context) error {
 		return err
 	}
 	if r.Exit == 0 {
-		err = awaitRecovery(c, cfg, &r)
+		if err := awaitRecovery(c, cfg, &r); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	return answerRecovery(c, format, r, false)
+	return printRecovery(c, r, r.Text+"\n")
 }
 
-func refusedRecovery(r api.Recovery) error {
-	e := coded.Errorf(r.Exit, "%s", r.Text)
-	e.Word = r.Code
-	return e.WithHint("%s", r.Next)
+// printRecovery prints the result. If the recovery failed, text is left out and the error gives the reason.
+func printRecovery(c *cli.Context, r api.Recovery, text string) error {
+	if r.Exit != 0 {
+		return cmp.Or(printResult(c, r, ""), reportedError(r.Exit, r.Code, r.Text, r.Next))
+	}
+	return printResult(c, r, text)
 }
 
-// writeRecovery prints the recovery plan and what may be lost.
-func writeRecovery(w io.Writer, r api.Recovery) {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+// renderRecovery describes the recovery plan and what may be lost.
+func renderRecovery(r api.Recovery) string {
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "LOST\tAGENT\tMYSQL")
 	for _, l := range r.Lost {
-		at := l.MySQL
-		if at == "" {
-			at = "-"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Address, at)
+		fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Address, dash(l.MySQL))
 	}
 	_ = t.Flush()
-	fmt.Fprintln(w)
-	for i, step := range r.Plan {
-		fmt.Fprintf(w, "%2d. %s\n", i+1, step)
-	}
+	b.WriteString("\n" + numbered(r.Plan))
 	for _, what := range r.Loss {
-		fmt.Fprintln(w, "MAY BE LOST:", what)
+		fmt.Fprintln(&b, "MAY BE LOST:", what)
 	}
+	return b.String()
 }
 
 // confirmLost asks the operator to confirm that each lost host is off.
 func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
-	w, lines := c.App.ErrWriter, make(chan string)
-	go func() {
-		for in := bufio.NewScanner(c.App.Reader); in.Scan(); {
-			lines <- strings.TrimSpace(in.Text())
-		}
-		close(lines)
-	}()
+	w, in := c.App.ErrWriter, bufio.NewReader(c.App.Reader)
 	fmt.Fprintln(w, "\nEach of these hosts must be off, and stay off until its agent's data_dir is emptied:\notherwise they could elect a second primary.")
 	var lost []string
 	for _, l := range r.Lost {
-		fmt.Fprintf(w, "Type %s if that host is off: ", l.Name)
-		select {
-		case <-c.Context.Done():
-			fmt.Fprintln(w)
-			return nil, fmt.Errorf("nothing was started: %w", c.Context.Err())
-		case answer := <-lines:
-			if answer != l.Name {
-				return nil, coded.Failed("ha recover: the shutdown of %s is not confirmed: nothing was started", l.Name)
-			}
+		answer, err := prompt(c.Context, w, in, "Type "+l.Name+" if that host is off: ")
+		if err != nil {
+			return nil, fmt.Errorf("nothing was started: %w", err)
+		}
+		if answer != l.Name {
+			return nil, coded.Failed("ha recover: the shutdown of %s is not confirmed: nothing was started", l.Name)
 		}
 		lost = append(lost, string(l.ID))
 	}
@@ -184,11 +165,9 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 		default:
 			prog.update("waiting for a primary: " + st.Doing)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("no primary after %s; the recovery continues: %w", c.Duration("timeout"), ctx.Err()).
 				WithHint("`ha status` shows what the recovery is waiting for")
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -216,22 +195,4 @@ func acceptLoss(ctx context.Context, c *cli.Context, prog *progress, r *api.Reco
 	}
 	r.Exit, r.Code, r.Text, r.Next, r.Primary, r.Epoch = out.Exit, out.Code, "recovered: "+out.Text, out.Next, out.Primary, out.Epoch
 	return nil
-}
-
-func answerRecovery(c *cli.Context, format string, r api.Recovery, dry bool) error {
-	var err error
-	switch {
-	case format == "json":
-		err = printJSON(c.App.Writer, r)
-	case r.Exit != 0:
-	case dry:
-		writeRecovery(c.App.Writer, r)
-		_, err = fmt.Fprintln(c.App.Writer, "Nothing was changed.")
-	default:
-		_, err = fmt.Fprintln(c.App.Writer, r.Text)
-	}
-	if err != nil || r.Exit == 0 {
-		return err
-	}
-	return refusedRecovery(r)
 }

@@ -18,9 +18,6 @@ func removableCommand() *cli.Command {
 }
 
 func removable(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	found, err := locate.Find(locate.Options{Config: os.Getenv("HA_CONFIG")})
 	if err != nil || len(found.Addrs) == 0 {
 		return nil //nolint:nilerr // no agent has run with this configuration

@@ -19,9 +19,6 @@ func removeCommand() *cli.Command {
 			&cli.BoolFlag{Name: "gone", Usage: "the host is permanently gone: do not wait for it"},
 		),
 		Action: func(c *cli.Context) error {
-			if err := arguments(c, "NODE"); err != nil {
-				return err
-			}
 			return operate(c, operation{name: "remove", path: api.PathRemove, ask: api.Ask{Node: c.Args().First(), Gone: c.Bool("gone")}})
 		},
 	}

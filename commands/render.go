@@ -40,9 +40,7 @@ func renderStatus(st api.Status, wide, colours bool) string {
 }
 
 func headline(st api.Status, p painter) string {
-	primary, coordinator := st.Primary, st.Coordinator
-	primary = cmp.Or(primary, "none")
-	coordinator = cmp.Or(coordinator, "none")
+	primary, coordinator := cmp.Or(st.Primary, "none"), cmp.Or(st.Coordinator, "none")
 	acks := fmt.Sprintf("acks %d of %d", st.Acks, st.AcksWanted)
 	if len(st.AckSet) > 0 {
 		acks += ", set " + strings.Join(st.AckSet, " ")
@@ -140,36 +138,6 @@ func renderPolicy(p api.Policy) string {
 	return plainTable(table.Row{"setting", "value", ""}, rows) + "\n"
 }
 
-func renderEvents(e api.Events, now time.Time) string {
-	if len(e.Events) == 0 {
-		return "no events\n"
-	}
-	var rows []table.Row
-	for _, ev := range e.Events {
-		at, age := "-", "-"
-		if ev.At != 0 {
-			at, age = eventTime(ev.At), ago(now.Sub(time.UnixMilli(ev.At)))
-		}
-		rows = append(rows, table.Row{at, age, ev.Epoch, eventText(ev.Text, ev.Outage)})
-	}
-	return plainTable(table.Row{"time", "ago", "epoch", "what"}, rows) + "\n"
-}
-
-// ago formats an elapsed time in its largest unit.
-func ago(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return "now"
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d d", int(d.Hours()/24))
-}
-
 // mode returns whether a running server is writable or read-only, as a table cell.
 func mode(n api.NodeStatus) string {
 	switch {
@@ -233,12 +201,7 @@ func lag(n api.NodeStatus) string {
 	return fmt.Sprintf("%.1f s", *n.LagSeconds) // always print the lag in seconds, because scripts compare the number
 }
 
-func dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func dash(s string) string { return cmp.Or(s, "-") }
 
 // painter adds terminal colours to text. A false painter leaves the text unchanged.
 type painter bool

@@ -3,6 +3,10 @@ package commands
 import (
 	"fmt"
 	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"ha/api"
 )
 
 // eventText returns an event's text, followed by how long writes were blocked, if they were.
@@ -27,4 +31,34 @@ func formatOutage(ms int64) string {
 		return fmt.Sprintf("%.1f s", float64(ms)/1000)
 	}
 	return span(float64(ms) / 1000)
+}
+
+func renderEvents(e api.Events, now time.Time) string {
+	if len(e.Events) == 0 {
+		return "no events\n"
+	}
+	var rows []table.Row
+	for _, ev := range e.Events {
+		at, age := "-", "-"
+		if ev.At != 0 {
+			at, age = eventTime(ev.At), ago(now.Sub(time.UnixMilli(ev.At)))
+		}
+		rows = append(rows, table.Row{at, age, ev.Epoch, eventText(ev.Text, ev.Outage)})
+	}
+	return plainTable(table.Row{"time", "ago", "epoch", "what"}, rows) + "\n"
+}
+
+// ago formats an elapsed time in its largest unit.
+func ago(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return "now"
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d d", int(d.Hours()/24))
 }

@@ -158,3 +158,12 @@ func renderRebuilds(all api.Rebuilds) string {
 	}
 	return plainTable(table.Row{"node", "from", "phase", "asked by", ""}, rows) + "\n"
 }
+
+// renderRebuildPlan lists the steps of a dry run, and explains the choice of the donor.
+func renderRebuildPlan(b api.RebuildBegun) string {
+	text := fmt.Sprintf("rebuild of %s from %s would take these steps:\n%sThe donor:\n", b.Name, b.Donor, numbered(b.Plan))
+	for _, line := range b.Choice {
+		text += "  - " + line + "\n"
+	}
+	return text + "Nothing was changed.\n"
+}

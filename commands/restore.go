@@ -2,14 +2,12 @@ package commands
 
 import (
 	"fmt"
-	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api/locate"
 	"ha/backup"
 	"ha/internal/size"
 )
@@ -46,17 +44,10 @@ func restoreCommand() *cli.Command {
 }
 
 func restore(c *cli.Context) error {
-	if c.NArg() > 1 {
-		return arguments(c, "DIR/NAME")
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
 	if path := restoreConfig(c); path != "" {
-		talk.line("using the configuration " + path)
+		prog.line("using the configuration " + path)
 		if err := c.Set("config", path); err != nil {
 			return err
 		}
@@ -70,11 +61,11 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	report := func(m backup.Restored, where, next string) error {
-		talk.done()
-		if format == "json" {
+		prog.done()
+		if wantsJSON(c) {
 			return printJSON(c.App.Writer, m)
 		}
-		printGaps(talk, m)
+		printGaps(prog, m)
 		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
 	}
@@ -88,7 +79,7 @@ func restore(c *cli.Context) error {
 			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
 		}
 	}
-	m, err := restoreFirst(c, cfg, &r, found, talk)
+	m, err := restoreFirst(c, cfg, &r, found, prog)
 	if err != nil || r.Opened != nil {
 		return err
 	}
@@ -108,12 +99,7 @@ func restoreConfig(c *cli.Context) string {
 	if c.String("config") != "" || c.NArg() > 0 && c.IsSet("data-dir") {
 		return ""
 	}
-	for _, path := range locate.DefaultPaths() {
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	return ""
+	return configPath(c)
 }
 
 // reached describes the point in time that the restore reached.
@@ -126,20 +112,20 @@ func reached(m backup.Restored) string {
 }
 
 // printGaps prints what is missing from the restored data.
-func printGaps(talk *progress, m backup.Restored) {
+func printGaps(prog *progress, m backup.Restored) {
 	if m.Torn != "" {
-		talk.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
+		prog.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
 	}
 	if m.Unlogged != nil {
-		talk.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
+		prog.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
 	if len(m.Without) > 0 {
-		talk.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
+		prog.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
 	if len(m.UnknownEvents) > 0 {
-		talk.line("these events stay disabled, because it is not known whether they were enabled: " + backup.NamesOf(m.UnknownEvents))
+		prog.line("these events stay disabled, because it is not known whether they were enabled: " + backup.NamesOf(m.UnknownEvents))
 	}
 	if len(m.MissingKeys) > 0 {
-		talk.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))
+		prog.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))
 	}
 }

@@ -53,28 +53,28 @@ func sandboxCommand() *cli.Command {
 				Usage: "show the state of the sandbox's cluster, like ha status",
 				Flags: with(outputFlag("table", "wide", "json"), &cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every second"},
 					deadline(locate.DefaultTimeout)),
-				Action: sandboxStatus,
+				Action: inSandbox(sandboxStatus),
 			},
 			{
 				Name:      "kill",
 				Usage:     "kill a node's mysqld, agent, or both (host) with SIGKILL",
 				ArgsUsage: "NODE mysqld|agent|host",
 				Flags:     with(),
-				Action:    sandboxKill,
+				Action:    inSandbox(sandboxKill),
 			},
 			{
 				Name:      "start",
 				Usage:     "start a node again",
 				ArgsUsage: "NODE",
 				Flags:     with(deadline(time.Minute)),
-				Action:    sandboxStart,
+				Action:    inSandbox(sandboxStart),
 			},
 			{
 				Name:        "add",
 				Usage:       "add an empty node",
 				Description: "It joins like a new host and gets its data from the others. Returns when it acknowledges.",
 				Flags:       with(deadline(10 * time.Minute)),
-				Action:      sandboxAdd,
+				Action:      inSandbox(sandboxAdd),
 			},
 			{
 				Name:   "down",
@@ -87,9 +87,6 @@ func sandboxCommand() *cli.Command {
 }
 
 func sandboxUp(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	o := sandbox.Options{Dir: c.String("dir"), Mysqld: c.String("mysqld"), DefaultsFile: c.String("defaults-file"), Witnesses: -1, KeepLog: c.Bool("keep-log")}
 	// Pass on only the flags that were given, because a default could conflict with the settings
 	// of an existing sandbox.
@@ -142,14 +139,21 @@ func checkUp(c *cli.Context, o sandbox.Options) error {
 	return checkTimeout(c)
 }
 
-func sandboxStatus(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
+// inSandbox returns an action that calls do with the sandbox that --dir and --addr select.
+func inSandbox(do func(*cli.Context, *sandbox.Sandbox) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if err := checkTimeout(c); err != nil {
+			return err
+		}
+		s, err := sandbox.Find(c.String("dir"), c.String("addr"))
+		if err != nil {
+			return err
+		}
+		return do(c, s)
 	}
-	s, err := sandbox.Find(c.String("dir"), c.String("addr"))
-	if err != nil {
-		return err
-	}
+}
+
+func sandboxStatus(c *cli.Context, s *sandbox.Sandbox) error {
 	cluster, err := s.Cluster()
 	if err != nil {
 		return err
@@ -157,14 +161,7 @@ func sandboxStatus(c *cli.Context) error {
 	return showStatus(c, cluster)
 }
 
-func sandboxKill(c *cli.Context) error {
-	if err := arguments(c, "NODE", "mysqld|agent|host"); err != nil {
-		return err
-	}
-	s, err := sandbox.Find(c.String("dir"), c.String("addr"))
-	if err != nil {
-		return err
-	}
+func sandboxKill(c *cli.Context, s *sandbox.Sandbox) error {
 	node, what := c.Args().Get(0), c.Args().Get(1)
 	n, err := s.Kill(node, what)
 	if err != nil {
@@ -178,17 +175,7 @@ func sandboxKill(c *cli.Context) error {
 	return nil
 }
 
-func sandboxStart(c *cli.Context) error {
-	if err := arguments(c, "NODE"); err != nil {
-		return err
-	}
-	if err := checkTimeout(c); err != nil {
-		return err
-	}
-	s, err := sandbox.Find(c.String("dir"), c.String("addr"))
-	if err != nil {
-		return err
-	}
+func sandboxStart(c *cli.Context, s *sandbox.Sandbox) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	note, err := s.Start(ctx, c.Args().First())
@@ -198,17 +185,7 @@ func sandboxStart(c *cli.Context) error {
 	return err
 }
 
-func sandboxAdd(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	if err := checkTimeout(c); err != nil {
-		return err
-	}
-	s, err := sandbox.Find(c.String("dir"), c.String("addr"))
-	if err != nil {
-		return err
-	}
+func sandboxAdd(c *cli.Context, s *sandbox.Sandbox) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	began := time.Now()
@@ -226,9 +203,6 @@ func sandboxAdd(c *cli.Context) error {
 }
 
 func sandboxDown(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	s, err := sandbox.Find(c.String("dir"), c.String("addr"))
 	if errors.Is(err, fs.ErrNotExist) {
 		fmt.Fprintf(c.App.ErrWriter, "%s: nothing to stop\n", err)
@@ -244,11 +218,4 @@ func sandboxDown(c *cli.Context) error {
 		fmt.Fprintf(c.App.ErrWriter, "the sandbox in %s is down\n", s.Dir)
 	}
 	return err
-}
-
-func checkTimeout(c *cli.Context) error {
-	if d := c.Duration("timeout"); d <= 0 {
-		return coded.Usage("--timeout: %s is not a positive duration", d).WithHint("Use something like 60s.")
-	}
-	return nil
 }

@@ -31,13 +31,7 @@ func secretCommand() *cli.Command {
 }
 
 func rotateSecret(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	if err := checkTimeout(c); err != nil {
-		return err
-	}
-	cluster, err := locate.Find(locate.Options{Config: c.String("config"), Addr: c.String("addr")})
+	cluster, err := findCluster(c)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,24 +10,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/api/locate"
 	"ha/coded"
 )
 
 // watchPeriod is the refresh interval of `ha status --watch`.
 const watchPeriod = time.Second
-
-// clientFlags returns the flags shared by all commands that contact the cluster.
-func clientFlags(more ...cli.Flag) []cli.Flag { return timeoutFlags(locate.DefaultTimeout, more...) }
-
-func timeoutFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
-	return append(more,
-		&cli.StringFlag{Name: "addr", Usage: "`ADDRESS` of the agent to contact first, host[:port]"},
-		&cli.StringFlag{Name: "config", Usage: "configuration `FILE` with the cluster's secret", EnvVars: []string{"HA_CONFIG"}},
-		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for an answer", Value: timeout},
-	)
-}
 
 func statusCommand() *cli.Command {
 	return &cli.Command{
@@ -39,10 +28,7 @@ func statusCommand() *cli.Command {
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every second until interrupted"},
 		),
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			cluster, err := locate.Find(locate.Options{Config: c.String("config"), Addr: c.String("addr")})
+			cluster, err := findCluster(c)
 			if err != nil {
 				return err
 			}
@@ -53,13 +39,6 @@ func statusCommand() *cli.Command {
 
 // showStatus fetches and prints a cluster's status. The exit code reflects its health.
 func showStatus(c *cli.Context, cluster locate.Cluster) error {
-	format, err := output(c, "table", "wide", "json")
-	if err != nil {
-		return err
-	}
-	if err := checkTimeout(c); err != nil {
-		return err
-	}
 	client, err := cluster.Client()
 	if err != nil {
 		return err
@@ -69,10 +48,10 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 		if err != nil {
 			return err
 		}
-		if format == "json" {
+		if wantsJSON(c) {
 			err = printJSON(w, st)
 		} else {
-			err = printStatus(w, st, format == "wide", colourful(c.App.Writer))
+			_, err = io.WriteString(raw(w), renderStatus(cleaned(st), c.String("output") == "wide", colourful(c.App.Writer)))
 		}
 		if err != nil {
 			return err
@@ -86,24 +65,10 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 		return show(c.Context, c.App.Writer)
 	}
 	faults := c.App.ErrWriter // keep errors out of JSON output
-	if format != "json" {
+	if !wantsJSON(c) {
 		faults = nil
 	}
 	return watch(c.Context, c.App.Writer, faults, show)
-}
-
-// printStatus prints a status, escaping any control sequences in its texts.
-func printStatus(w io.Writer, st api.Status, wide, colours bool) error {
-	_, err := io.WriteString(raw(w), renderStatus(cleaned(st), wide, colours))
-	return err
-}
-
-func fetchStatus(ctx context.Context, client *api.Client, timeout time.Duration) (api.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var st api.Status
-	_, err := client.Get(ctx, api.PathStatus, &st)
-	return st, err
 }
 
 // watch prints the status repeatedly until interrupted, redrawing the screen on a terminal.
@@ -116,7 +81,7 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 	ticker := time.NewTicker(watchPeriod)
 	defer ticker.Stop()
 	for {
-		var p screenBuffer
+		var p bytes.Buffer
 		err := show(ctx, &p)
 		var health healthCode
 		if err != nil && !errors.As(err, &health) {
@@ -132,8 +97,8 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 				printError(faults, err, coded.ExitFailed)
 			}
 		}
-		if len(p) > 0 {
-			if _, err := fmt.Fprintf(raw(w), "%s%s\n", clear, p); err != nil {
+		if p.Len() > 0 {
+			if _, err := fmt.Fprintf(raw(w), "%s%s\n", clear, &p); err != nil {
 				return err
 			}
 		}
@@ -143,12 +108,4 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 		case <-ticker.C:
 		}
 	}
-}
-
-// screenBuffer buffers one screen of output.
-type screenBuffer []byte
-
-func (t *screenBuffer) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	return len(p), nil
 }

@@ -32,9 +32,6 @@ func stepDownCommand() *cli.Command {
 }
 
 func stepDown(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	if err := checkTimeout(c); err != nil {
 		return err
 	}
@@ -49,8 +46,7 @@ func stepDown(c *cli.Context) error {
 	cfg.SetDefaults()
 	stop := c.Bool("stop-mysqld") && !cfg.Witness
 	if stop && shutdown.StopSoleMysqld(c.Context, cfg) {
-		_, err := fmt.Fprintln(c.App.Writer, "mysqld is stopped; no other node has a mysqld")
-		return err
+		return printText(c, "mysqld is stopped; no other node has a mysqld\n")
 	}
 	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))
 	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // the file is invalid, so the command may have looked for the agent in the wrong place
@@ -65,8 +61,7 @@ func stepDown(c *cli.Context) error {
 	if err := shutdown.StopMysqld(c.Context, cfg); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(c.App.Writer, "mysqld is stopped")
-	return err
+	return printText(c, "mysqld is stopped\n")
 }
 
 func steppedDown(r api.StepDownReply) string {

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,13 +37,6 @@ func takeoverCommand() *cli.Command {
 }
 
 func takeOver(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
 	cfg, err := config.Load(c.String("config"))
 	if err != nil {
 		return err
@@ -64,12 +58,7 @@ func takeOver(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if format == "json" {
-		err = printJSON(c.App.Writer, t)
-	} else {
-		err = printTakeover(c, t)
-	}
-	if err != nil || c.Bool("dry-run") {
+	if err := printResult(c, t, renderTakeover(t)); err != nil || c.Bool("dry-run") {
 		return err
 	}
 	prog := newProgress(c.App.ErrWriter)
@@ -80,12 +69,11 @@ func takeOver(c *cli.Context) error {
 	}
 	cfg.Follow = t.Begin == takeover.BeginFollow
 	cfg.Found = t.Begin != takeover.BeginJoin
-	if err := runTemporaryAgent(ctx, c, cfg, prog); err != nil {
+	if err := runTemporaryAgent(ctx, cfg, prog); err != nil {
 		return err
 	}
 	prog.done()
-	_, err = fmt.Fprintf(c.App.Writer, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n")
-	return err
+	return printText(c, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n")
 }
 
 // planTakeover plans the takeover. Except in a dry run, it first waits until the cluster that this
@@ -105,19 +93,18 @@ func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*tak
 	}
 }
 
-func printTakeover(c *cli.Context, t *takeover.Takeover) error {
-	fmt.Fprintf(c.App.Writer, "%s is %s\n", t.Host, t.Role)
+func renderTakeover(t *takeover.Takeover) string {
+	text := fmt.Sprintf("%s is %s\n", t.Host, t.Role)
 	for i, step := range t.Plan {
-		fmt.Fprintf(c.App.Writer, "%d. %s\n", i+1, step)
+		text += fmt.Sprintf("%d. %s\n", i+1, step)
 	}
-	_, err := fmt.Fprintf(c.App.Writer, "writers %s\nthe way back: %s\n", t.Writers, t.Back)
-	return err
+	return text + fmt.Sprintf("writers %s\nthe way back: %s\n", t.Writers, t.Back)
 }
 
 // runTemporaryAgent runs an agent in this process until that agent has started mysqld and mysqld
 // has caught up. It then stops the agent and leaves mysqld running.
-func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, prog *progress) error {
-	log, flush := newLogger(raw(logOf(cfg)), cfg.Log)
+func runTemporaryAgent(ctx context.Context, cfg config.Config, prog *progress) error {
+	log, flush := newLogger(logOf(cfg), cfg.Log)
 	defer flush()
 	a, err := agent.New(cfg, log, version)
 	if err != nil {
@@ -130,10 +117,7 @@ func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, p
 	for tick := time.NewTicker(500 * time.Millisecond); ; {
 		select {
 		case err := <-ended:
-			if err == nil {
-				err = ctx.Err()
-			}
-			return err
+			return cmp.Or(err, ctx.Err())
 		case <-tick.C:
 		}
 		doing, healthy := takeover.Progress(run, &cfg)

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"fmt"
-	"io"
 	"path"
 	"strconv"
 	"strings"
@@ -46,17 +45,11 @@ func shareOf(text string) (float64, error) {
 }
 
 func verifyData(c *cli.Context) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	if !c.Bool("data") {
 		return coded.Usage("ha verify: --data is missing").WithHint("Specify what to compare: ha verify --data")
 	}
-	format, err := output(c, "text", "json")
-	if err != nil {
-		return err
-	}
 	ask := api.AskVerify{Nodes: c.StringSlice("node"), Tables: c.StringSlice("table")}
+	var err error
 	if ask.Share, err = shareOf(c.String("throttle")); err != nil {
 		return err
 	}
@@ -99,12 +92,7 @@ func verifyData(c *cli.Context) error {
 	if len(ask.Tables) > 0 && result.Tables+result.Objects+len(result.Differences)+len(result.Open) == 0 {
 		return coded.Usage("--table: no table matches %s", strings.Join(ask.Tables, " or ")).WithHint("Write schema.table, with * and ?, like 'shop.*'.")
 	}
-	if format == "json" {
-		err = printJSON(c.App.Writer, result)
-	} else {
-		err = printVerified(c.App.Writer, &result)
-	}
-	switch {
+	switch err := printResult(c, result, renderVerified(&result)); {
 	case err != nil:
 		return err
 	case len(result.Differences) > 0:
@@ -131,20 +119,13 @@ func verifyMeter(prog *progress) func(api.VerifyNote) {
 	}
 }
 
-func printVerified(w io.Writer, r *api.VerifyResult) error {
-	show := func(what string, all []api.Difference) error {
-		for _, d := range all {
-			if _, err := fmt.Fprintf(w, "%s  %s: %s\n", what, d.Node, d); err != nil {
-				return err
-			}
-		}
-		return nil
+func renderVerified(r *api.VerifyResult) string {
+	var b strings.Builder
+	for _, d := range r.Differences {
+		fmt.Fprintf(&b, "differs  %s: %s\n", d.Node, d)
 	}
-	if err := show("differs", r.Differences); err != nil {
-		return err
-	}
-	if err := show("open", r.Open); err != nil {
-		return err
+	for _, d := range r.Open {
+		fmt.Fprintf(&b, "open  %s: %s\n", d.Node, d)
 	}
 	verdict := "equal"
 	switch {
@@ -153,6 +134,6 @@ func printVerified(w io.Writer, r *api.VerifyResult) error {
 	case len(r.Open) > 0:
 		verdict = "some objects could not be compared"
 	}
-	_, err := fmt.Fprintf(w, "%s: %d rows in %d tables of %s compared with %s\n", verdict, r.Rows, r.Tables, r.Primary, strings.Join(r.Nodes, " "))
-	return err
+	fmt.Fprintf(&b, "%s: %d rows in %d tables of %s compared with %s\n", verdict, r.Rows, r.Tables, r.Primary, strings.Join(r.Nodes, " "))
+	return b.String()
 }

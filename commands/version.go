@@ -37,24 +37,12 @@ func versionCommand() *cli.Command {
 		Usage: "print the release number and commit",
 		Flags: []cli.Flag{outputFlag("text", "json")},
 		Action: func(c *cli.Context) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			format, err := output(c, "text", "json")
-			if err != nil {
-				return err
-			}
-			if format == "json" {
-				return printJSON(c.App.Writer, map[string]string{
-					"version": version, "commit": buildCommit(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
-				})
-			}
-			build := runtime.Version()
-			if id := buildCommit(); id != "" {
+			id, build, platform := buildCommit(), runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH
+			doc := map[string]string{"version": version, "commit": id, "go": build, "platform": platform}
+			if id != "" {
 				build = "commit " + id + ", " + build
 			}
-			_, err = fmt.Fprintf(c.App.Writer, "ha %s (%s, %s/%s)\n", version, build, runtime.GOOS, runtime.GOARCH)
-			return err
+			return printResult(c, doc, fmt.Sprintf("ha %s (%s, %s)\n", version, build, platform))
 		},
 	}
 }

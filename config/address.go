@@ -89,7 +89,7 @@ func (c *Config) checkAddressCommand(f *problems, key string, argv Hook) {
 		return
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil {
-		f.add(key, "%s cannot be run: %s", argv[0], cause(err))
+		f.add(key, "%s cannot be run: %s", argv[0], Cause(err))
 	}
 	for _, v := range c.VIPAddresses() {
 		if mentions(argv.text(), v.Addr) {

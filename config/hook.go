@@ -63,7 +63,7 @@ func (c *Config) checkHooks(f *problems) {
 			continue
 		}
 		if _, err := exec.LookPath(h.argv[0]); err != nil {
-			f.add(h.key, "%s cannot be run: %s", h.argv[0], cause(err))
+			f.add(h.key, "%s cannot be run: %s", h.argv[0], Cause(err))
 		}
 		text := h.argv.text()
 		for _, a := range c.VIPAddresses() {

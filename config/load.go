@@ -29,7 +29,7 @@ func LoadPartial(path string) (Config, error) {
 	var c Config
 	text, err := os.ReadFile(path)
 	if err != nil {
-		e := coded.Usage("configuration %s: %w", path, cause(err))
+		e := coded.Usage("configuration %s: %w", path, Cause(err))
 		if errors.Is(err, fs.ErrNotExist) {
 			return c, e.WithHint("Give the path of an existing file with --config or HA_CONFIG; docs/reference/configuration.md shows one.")
 		}
@@ -173,8 +173,8 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// cause strips the path from a file error, for messages that already name the file.
-func cause(err error) error {
+// Cause strips the path from a file error, for messages that already name the file.
+func Cause(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}

@@ -66,7 +66,7 @@ func (c *Config) checkNotify(f *problems) {
 	}
 	if len(n.Command) > 0 {
 		if _, err := exec.LookPath(n.Command[0]); err != nil {
-			f.add("notify.command", "%s cannot be run: %s", n.Command[0], cause(err))
+			f.add("notify.command", "%s cannot be run: %s", n.Command[0], Cause(err))
 		}
 	}
 	n.checkWebhook(f)
@@ -164,14 +164,14 @@ const missingFileHint = "correct the path, or write the file"
 func readPrivate(path, missing string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", path, cause(err), missing)
+		return nil, fmt.Errorf("%s: %w: %s", path, Cause(err), missing)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
 		return nil, fmt.Errorf("%s is readable by all users of this host: chmod 600 %s", path, path)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: run as its owner, or change its permissions", path, cause(err))
+		return nil, fmt.Errorf("%s: %w: run as its owner, or change its permissions", path, Cause(err))
 	}
 	return b, nil
 }

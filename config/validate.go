@@ -188,7 +188,7 @@ func (m *MySQL) check(c *Config, f *problems) {
 	if m.Mysqld == "" {
 		f.add("mysql.mysqld", "there is no mysqld in PATH: give its path with mysql.mysqld or --mysqld (a node without mysqld is a witness: --witness)")
 	} else if info, err := os.Stat(m.Mysqld); err != nil {
-		f.add("mysql.mysqld", "%s: %s: give the path of a mysqld", m.Mysqld, cause(err))
+		f.add("mysql.mysqld", "%s: %s: give the path of a mysqld", m.Mysqld, Cause(err))
 	} else if info.IsDir() || info.Mode()&0o111 == 0 {
 		f.add("mysql.mysqld", "%s is not a program: give the path of a mysqld", m.Mysqld)
 	}
@@ -217,7 +217,7 @@ func (m *MySQL) check(c *Config, f *problems) {
 	}
 	if m.DefaultsFile != "" {
 		if _, err := os.Stat(m.DefaultsFile); err != nil {
-			f.add("mysql.defaults_file", "%s: %s: correct the path or remove it", m.DefaultsFile, cause(err))
+			f.add("mysql.defaults_file", "%s: %s: correct the path or remove it", m.DefaultsFile, Cause(err))
 		}
 	}
 	if m.StartTimeout < 0 {
