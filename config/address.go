@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os/exec"
 	"slices"
 	"strconv"
 	"time"
@@ -39,16 +38,9 @@ func (c *Config) setAddressDefaults() {
 		a := &c.Addresses[i]
 		setDefault(&a.Name, strconv.Itoa(i+1))
 		a.Timeout, a.CheckEvery = inSeconds(a.Timeout), inSeconds(a.CheckEvery)
-		if a.Timeout == 0 {
-			a.Timeout = 5 * time.Second
-		}
-		if a.CheckEvery == 0 {
-			a.CheckEvery = 10 * time.Second
-		}
-		if a.Retries == nil {
-			a.Retries = new(int)
-			*a.Retries = 2
-		}
+		setDefault(&a.Timeout, 5*time.Second)
+		setDefault(&a.CheckEvery, 10*time.Second)
+		setDefault(&a.Retries, new(2))
 	}
 }
 
@@ -88,9 +80,7 @@ func (c *Config) checkAddressCommand(f *problems, key string, argv Hook) {
 	if len(argv) == 0 {
 		return
 	}
-	if _, err := exec.LookPath(argv[0]); err != nil {
-		f.add(key, "%s cannot be run: %s", argv[0], Cause(err))
-	}
+	argv.checkProgram(f, key)
 	for _, v := range c.VIPAddresses() {
 		if mentions(argv.text(), v.Addr) {
 			f.add(key, "names %s, which is a [[vip]] too: manage the address either as a [[vip]] or as an [[address]]", v.Addr)

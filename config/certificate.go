@@ -2,38 +2,34 @@ package config
 
 import (
 	"crypto/tls"
+	"os"
 	"sync"
 	"time"
 )
 
 // certCache holds the last certificate that was loaded successfully.
 type certCache struct {
-	mu   sync.Mutex
-	at   time.Time
-	last *tls.Certificate
+	certFile, keyFile string
+
+	mu       sync.Mutex
+	modified time.Time // of certFile, when last was loaded
+	last     *tls.Certificate
 }
 
-func (cc *certCache) get() *tls.Certificate {
-	cc.mu.Lock()
-	defer cc.mu.Unlock()
-	return cc.last
-}
-
-// load returns the certificate, and rereads it if its modification time has changed. If reading
+// get returns the certificate, and rereads it if its modification time has changed. If reading
 // fails, for example because the key has not been replaced yet, the previous one stays in use.
-func (cc *certCache) load(at time.Time, read func() (tls.Certificate, error)) (*tls.Certificate, error) {
+func (cc *certCache) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	info, err := os.Stat(cc.certFile)
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
-	if cc.last != nil && at.Equal(cc.at) {
-		return cc.last, nil
+	if err != nil || cc.last != nil && info.ModTime().Equal(cc.modified) {
+		return cc.last, nil //nolint:nilerr // a missing file is being replaced
 	}
-	c, err := read()
-	if err != nil {
-		if cc.last != nil {
-			return cc.last, nil
-		}
+	c, err := tls.LoadX509KeyPair(cc.certFile, cc.keyFile)
+	if err == nil {
+		cc.last, cc.modified = &c, info.ModTime()
+	} else if cc.last == nil {
 		return nil, err
 	}
-	cc.last, cc.at = &c, at
 	return cc.last, nil
 }

@@ -167,9 +167,7 @@ func (c *Config) SetDefaults() {
 	c.setAddressDefaults()
 	c.Backup.setDefaults()
 	c.Hooks.Timeout, c.MySQL.StartTimeout, c.Delay = inSeconds(c.Hooks.Timeout), inSeconds(c.MySQL.StartTimeout), inSeconds(c.Delay)
-	if c.Hooks.Timeout == 0 {
-		c.Hooks.Timeout = 30 * time.Second
-	}
+	setDefault(&c.Hooks.Timeout, 30*time.Second)
 	setDefault(&c.Log.Level, "info")
 	setDefault(&c.Log.Format, "text")
 }
@@ -207,8 +205,12 @@ func (m *MySQL) setAddress(c *Config) {
 	if m.Host == "" {
 		m.Host, _, _ = net.SplitHostPort(c.Advertise)
 	}
-	m.Port = cmp.Or(m.Port, DefaultMySQLPort)
+	setDefault(&m.Port, DefaultMySQLPort)
 }
+
+// OnlyJoins reports whether this host is configured to join an existing cluster: it has a join
+// list, and --found was not given.
+func (c *Config) OnlyJoins() bool { return len(c.Join) > 0 && !c.Found }
 
 // LogLimit returns KeepLog in bytes.
 func (c *Config) LogLimit() int64 {
@@ -274,11 +276,8 @@ func Owner(dir string) string {
 	return "root"
 }
 
-func setDefault(s *string, value string) {
-	if *s == "" {
-		*s = value
-	}
-}
+// setDefault sets *field to value if the field is not set.
+func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func absolute(path string) string {
 	if path == "" {

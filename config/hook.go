@@ -45,6 +45,13 @@ func (h *Hook) UnmarshalTOML(value any) error {
 	return fmt.Errorf("a hook is a list of strings, or one string for /bin/sh")
 }
 
+// checkProgram adds a problem if the program of a non-empty hook cannot be run.
+func (h Hook) checkProgram(f *problems, key string) {
+	if _, err := exec.LookPath(h[0]); err != nil {
+		f.add(key, "%s cannot be run: %s", h[0], Cause(err))
+	}
+}
+
 // vipHint explains how to fix a hook that manages a virtual IP.
 const vipHint = "an address that a hook adds never expires, so it can stay on a host that is no longer the primary. " +
 	"Remove the address commands from the hook (or its script): the address is managed by its [[vip]]; to notify other systems, use $HA_VIP. " +
@@ -62,9 +69,7 @@ func (c *Config) checkHooks(f *problems) {
 			f.add(h.key, "a witness is never promoted: remove this hook")
 			continue
 		}
-		if _, err := exec.LookPath(h.argv[0]); err != nil {
-			f.add(h.key, "%s cannot be run: %s", h.argv[0], Cause(err))
-		}
+		h.argv.checkProgram(f, h.key)
 		text := h.argv.text()
 		for _, a := range c.VIPAddresses() {
 			if mentions(text, a.Addr) {

@@ -3,7 +3,6 @@ package config
 import (
 	"crypto/tls"
 	"net"
-	"os"
 )
 
 // DefaultHTTPPort is the default port for load balancers and monitoring.
@@ -20,9 +19,7 @@ type HTTP struct {
 }
 
 func (h *HTTP) setDefaults() {
-	if h.Listen != "" {
-		h.Listen = WithPort(h.Listen, DefaultHTTPPort)
-	}
+	h.Listen = WithPort(h.Listen, DefaultHTTPPort)
 	h.TokenFile, h.Certificate, h.Key = absolute(h.TokenFile), absolute(h.Certificate), absolute(h.Key)
 }
 
@@ -45,10 +42,8 @@ func (c *Config) checkHTTP(f *problems) {
 			f.add(a.key, "%s is already used by this agent: choose another port", a.addr)
 		}
 	}
-	if h.TokenFile != "" {
-		if _, err := readSecret(h.TokenFile); err != nil {
-			f.add("http.token_file", "%s", err)
-		}
+	if _, err := h.Token(); err != nil {
+		f.add("http.token_file", "%s", err)
 	}
 	switch {
 	case (h.Certificate == "") != (h.Key == ""):
@@ -73,13 +68,6 @@ func (h *HTTP) TLS() *tls.Config {
 	if h.Certificate == "" {
 		return nil
 	}
-	certificate, key := h.Certificate, h.Key
-	var cache certCache
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		info, err := os.Stat(certificate)
-		if err != nil {
-			return cache.get(), nil //nolint:nilerr // the file is being replaced
-		}
-		return cache.load(info.ModTime(), func() (tls.Certificate, error) { return tls.LoadX509KeyPair(certificate, key) })
-	}}
+	cache := &certCache{certFile: h.Certificate, keyFile: h.Key}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: cache.get}
 }

@@ -106,7 +106,7 @@ func unknownKeys(path string, unknown []toml.Key, at map[string]position) error 
 // configKeys lists the keys that a configuration file may have.
 func configKeys(t reflect.Type, prefix string) []string {
 	var keys []string
-	for f := range fields(t) {
+	for f := range t.Fields() {
 		tag := f.Tag.Get("toml")
 		switch {
 		case tag == "-":
@@ -119,16 +119,6 @@ func configKeys(t reflect.Type, prefix string) []string {
 		}
 	}
 	return keys
-}
-
-func fields(t reflect.Type) func(yield func(reflect.StructField) bool) {
-	return func(yield func(reflect.StructField) bool) {
-		for i := range t.NumField() {
-			if !yield(t.Field(i)) {
-				return
-			}
-		}
-	}
 }
 
 // Nearest returns the candidate that word is probably a misspelling of, or "".

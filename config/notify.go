@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -43,12 +43,8 @@ func (n *Notify) setDefaults() {
 		return
 	}
 	setDefault(&n.Severity, "warning")
-	if n.After == 0 {
-		n.After = 10 * time.Second
-	}
-	if n.Timeout == 0 {
-		n.Timeout = 10 * time.Second
-	}
+	setDefault(&n.After, 10*time.Second)
+	setDefault(&n.Timeout, 10*time.Second)
 }
 
 const (
@@ -65,14 +61,10 @@ func (c *Config) checkNotify(f *problems) {
 		return
 	}
 	if len(n.Command) > 0 {
-		if _, err := exec.LookPath(n.Command[0]); err != nil {
-			f.add("notify.command", "%s cannot be run: %s", n.Command[0], Cause(err))
-		}
+		n.Command.checkProgram(f, "notify.command")
 	}
 	n.checkWebhook(f)
-	switch n.Severity {
-	case "info", "warning", "critical":
-	default:
+	if !slices.Contains([]string{"info", "warning", "critical"}, n.Severity) {
 		f.add("notify.severity", "%q is unknown: use info, warning or critical", n.Severity)
 	}
 	if n.After < time.Second || n.After > maxAfter {

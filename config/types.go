@@ -33,7 +33,7 @@ func wrongTypes(text string) []string {
 
 func checkTypes(t reflect.Type, table map[string]any, prefix string, report func(key, problem string)) {
 	types := map[string]reflect.Type{}
-	for f := range fields(t) {
+	for f := range t.Fields() {
 		types[f.Tag.Get("toml")] = f.Type
 	}
 	for _, name := range slices.Sorted(maps.Keys(table)) {

@@ -268,14 +268,10 @@ func hostOf(addr string) string {
 // counts as reachable from outside, because what it resolves to may change.
 func loopback(addr string) bool {
 	host := hostOf(addr)
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-func unspecified(host string) bool {
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsUnspecified()
-}
+func unspecified(host string) bool { return net.ParseIP(host).IsUnspecified() }
 
 // Within reports whether path is dir or below it.
 func Within(dir, path string) bool {

@@ -79,7 +79,7 @@ func (c *Config) checkVariablesOf(f *problems, key string, vs Variables) {
 		case why == "" || follows && c.Role == RoleFollower:
 		case follows:
 			f.add(key, "%s is set by ha (%s): remove it. Only a server with role = %q may have another value", name, why, RoleFollower)
-		case managedOptions[name] != "" && strings.HasPrefix(managedOptions[name], "mysql."):
+		case strings.HasPrefix(managedOptions[name], "mysql."):
 			f.add(key, "%s is set by ha (%s): use %s", name, why, managedOptions[name])
 		default:
 			f.add(key, "%s is set by ha (%s): remove it", name, why)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,23 +36,14 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	defer release()
 	primary := s.writable(ctx)
 	progress("stopping agents")
-	_, err = s.terminate(s.find("", "agent"), unix.SIGTERM, agentStopTimeout)
-	errs := []error{err}
+	errs := []error{s.terminate(s.find("", "agent"), unix.SIGTERM, agentStopTimeout)}
 	progress("stopping mysqlds")
-	var replicas []proc
-	for _, p := range s.find("", "mysqld") {
-		if p.node != primary {
-			replicas = append(replicas, p)
-		}
-	}
-	_, err = s.terminate(replicas, unix.SIGTERM, mysqldStopTimeout)
-	errs = append(errs, err, s.stopPrimary(primary))
+	replicas := slices.DeleteFunc(s.find("", "mysqld"), func(p proc) bool { return p.node == primary })
+	errs = append(errs, s.terminate(replicas, unix.SIGTERM, mysqldStopTimeout))
+	errs = append(errs, s.stopPrimary(primary))
 	// Kill processes that were still starting.
 	for range 3 {
-		if rest := s.procs(); len(rest) > 0 {
-			_, err = s.terminate(rest, unix.SIGKILL, mysqldStopTimeout)
-			errs = append(errs, err)
-		}
+		errs = append(errs, s.terminate(s.procs(), unix.SIGKILL, mysqldStopTimeout))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return coded.Failed("stop the sandbox: %w", err)
@@ -77,8 +69,7 @@ func (s *Sandbox) stopPrimary(name string) error {
 	if name != "" && s.freeze(name) != nil {
 		sig = unix.SIGKILL
 	}
-	_, err := s.terminate(procs, sig, mysqldStopTimeout)
-	return err
+	return s.terminate(procs, sig, mysqldStopTimeout)
 }
 
 // writable returns the name of the node whose mysqld is writable, or "". It queries each mysqld
@@ -125,9 +116,7 @@ func (s *Sandbox) purge() error {
 			return coded.Failed("remove the sandbox: %w", err)
 		}
 	}
-	if err := os.Remove(s.Dir); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil //nolint:nilerr // keep a directory that contains other files
-	}
+	_ = os.Remove(s.Dir) // fails, as intended, if the directory contains other files
 	return nil
 }
 

@@ -130,8 +130,8 @@ func (h *handle) wait(ctx context.Context) bool {
 }
 
 // terminate sends sig to procs, waits up to timeout for them to exit, and then sends SIGKILL
-// to the rest. It returns how many had to be killed.
-func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration) (killed int, err error) {
+// to the rest.
+func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var errs []error
@@ -150,7 +150,6 @@ func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration
 		if h.wait(ctx) {
 			continue
 		}
-		killed++
 		last, err := s.signal(p, unix.SIGKILL)
 		if err != nil || last == nil {
 			errs = append(errs, err)
@@ -163,5 +162,5 @@ func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration
 		kcancel()
 		last.close()
 	}
-	return killed, errors.Join(errs...)
+	return errors.Join(errs...)
 }

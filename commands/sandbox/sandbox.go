@@ -254,18 +254,16 @@ func Find(dir, addr string) (*Sandbox, error) {
 		}
 		return nil, notFound("no sandbox here has an agent at " + addr)
 	}
-	if len(dirs) > 1 {
-		// If only one sandbox is running, choose it.
-		if running := registeredDirs(); len(running) == 1 {
-			return openExisting(running[0])
-		}
-		return nil, coded.Usage("there are %d sandboxes: which one?", len(dirs)).
-			WithHint("Choose one with --dir: %s", strings.Join(dirs, ", "))
-	}
-	if len(dirs) == 1 {
+	switch running := registeredDirs(); {
+	case len(dirs) == 0:
+		return nil, notFound("there is no sandbox")
+	case len(dirs) == 1:
 		return openExisting(dirs[0])
+	case len(running) == 1:
+		return openExisting(running[0])
 	}
-	return nil, notFound("there is no sandbox")
+	return nil, coded.Usage("there are %d sandboxes: which one?", len(dirs)).
+		WithHint("Choose one with --dir: %s", strings.Join(dirs, ", "))
 }
 
 func openExisting(dir string) (*Sandbox, error) {

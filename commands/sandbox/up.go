@@ -96,9 +96,7 @@ func prepare(o Options) (*Sandbox, error) {
 		return nil, err
 	}
 	o.Binary = binary
-	base, port := o.Base, o.Port
-	base = cmp.Or(base, DefaultBase)
-	port = cmp.Or(port, DefaultPort)
+	base, port := cmp.Or(o.Base, DefaultBase), cmp.Or(o.Port, DefaultPort)
 	if o.Dir == "" {
 		o.Dir = DefaultDir(base, port)
 	}
@@ -472,6 +470,5 @@ func (s *Sandbox) Kill(name, what string) (int, error) {
 	if n.Witness && what == KillMysqld {
 		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill its agent.")
 	}
-	_, err = s.terminate(procs, unix.SIGKILL, 10*time.Second)
-	return len(procs), err
+	return len(procs), s.terminate(procs, unix.SIGKILL, 10*time.Second)
 }

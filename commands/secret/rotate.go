@@ -109,12 +109,7 @@ func interrupted(err error, step, agents, of int) error {
 	if !errors.As(err, &own) {
 		return fmt.Errorf("%s: %w", how, err)
 	}
-	e := coded.Errorf(own.Code, "%s: %w", how, err)
-	e.Word = own.Word
-	if own.Hint != "" {
-		e = e.WithHint("%s", own.Hint)
-	}
-	return e
+	return &coded.Error{Code: own.Code, Word: own.Word, Msg: how, Hint: own.Hint, Err: err}
 }
 
 // done reports whether an agent has completed a step.

@@ -212,13 +212,12 @@ func (t *Takeover) describe(ctx context.Context) error {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
 	}
 	next := "the agent starts mysqld on the same data"
-	for i, p := range pairs {
-		if i == 0 {
-			next += ", with other options: "
-		} else {
-			next += ", "
-		}
-		next += p[1] + " (was " + p[0] + ")"
+	var changed []string
+	for _, p := range pairs {
+		changed = append(changed, p[1]+" (was "+p[0]+")")
+	}
+	if len(changed) > 0 {
+		next += ", with other options: " + strings.Join(changed, ", ")
 	}
 	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
 	t.Plan = append(t.Plan, map[string]string{
@@ -264,7 +263,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		return "", coded.Refused(coded.CodeNotReady, "the agent is running and would restart mysqld").WithHint("stop it first: systemctl disable --now ha")
 	}
 	if b.Source == nil {
-		if err := staysClosed(ctx, c); err != nil {
+		if err := refuseSecondPrimary(ctx, c); err != nil {
 			return "", err
 		}
 	}
@@ -326,10 +325,10 @@ func readBefore(c *config.Config) (b before, err error) {
 	return b, err
 }
 
-// staysClosed returns an error if undoing the takeover would start this mysqld writable while other
+// refuseSecondPrimary returns an error if undoing the takeover would start this mysqld writable while other
 // agents of its cluster are still running, because two servers would then accept writes.
-func staysClosed(ctx context.Context, c *config.Config) error {
-	name, err := othersLive(ctx, c)
+func refuseSecondPrimary(ctx context.Context, c *config.Config) error {
+	name, err := runningPeer(ctx, c)
 	if name == "" || err != nil {
 		return err
 	}
@@ -344,8 +343,8 @@ func staysClosed(ctx context.Context, c *config.Config) error {
 	return nil
 }
 
-// othersLive returns the name of another agent in this host's cluster that answers, or "".
-func othersLive(ctx context.Context, c *config.Config) (string, error) {
+// runningPeer returns the name of another agent in this host's cluster that answers, or "".
+func runningPeer(ctx context.Context, c *config.Config) (string, error) {
 	var peers []string
 	text, err := os.ReadFile(filepath.Join(c.DataDir, locate.PeersFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -407,13 +406,13 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	return nil
 }
 
-// takenLag is the replication lag below which a takeover counts as complete. It is small because the
+// caughtUpLag is the replication lag below which a takeover counts as complete. It is small because the
 // operator stops the next replica then, and the source may need this replica's acknowledgements.
-const takenLag = time.Second
+const caughtUpLag = time.Second
 
-// Progress describes the state of this host's mysqld under its new agent. well is true once mysqld
+// Progress describes the state of this host's mysqld under its new agent. healthy is true once mysqld
 // is the primary or has caught up with its source.
-func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
+func Progress(ctx context.Context, c *config.Config) (doing string, healthy bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	self, err := local.Ask[api.Self](ctx, c, http.MethodGet, api.PathSelf, nil)
@@ -429,7 +428,7 @@ func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 		return "this server is the primary", s.Phase == raftfsm.PhaseSettled
 	case channel == nil || !channel.IORunning || !channel.SQLRunning:
 		return "replication is being set up", false
-	case channel.Lag > takenLag:
+	case channel.Lag > caughtUpLag:
 		return fmt.Sprintf("this replica is catching up: %s behind", channel.Lag.Round(time.Second)), false
 	case acks && !channel.Ack:
 		return "the source uses semi-sync: waiting for this replica to start acknowledging commits", false

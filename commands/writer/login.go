@@ -55,11 +55,7 @@ func (l Login) config(addr string) *mysql.Config {
 	c.User, c.Passwd, c.DBName = l.User, l.Password, l.Schema
 	c.Net, c.Addr, c.TLSConfig = "tcp", addr, l.TLS
 	c.Timeout, c.ReadTimeout, c.WriteTimeout = connectTimeout, writeTimeout, writeTimeout
-	c.InterpolateParams, c.Logger = true, discardLogger{}
+	c.InterpolateParams = true
+	c.Logger = &mysql.NopLogger{} // the driver would log every connection that a failover closes
 	return c
 }
-
-// discardLogger silences the driver, which logs every connection that a failover closes.
-type discardLogger struct{}
-
-func (discardLogger) Print(...any) {}

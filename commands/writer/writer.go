@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -89,7 +90,7 @@ func (w *Writer) execOnWritable(ctx context.Context, statement string) error {
 			return nil
 		}
 		var no *mysql.MySQLError
-		if refused := errors.As(err, &no) && no.Number != readOnly[0] && no.Number != readOnly[1]; first == nil || refused {
+		if refused := errors.As(err, &no) && !slices.Contains(readOnly, no.Number); first == nil || refused {
 			first = fmt.Errorf("%s: %w", addr, err)
 		}
 	}

@@ -72,17 +72,12 @@ func (t *translation) translated(key, format string, args ...any) {
 
 func (t *translation) notTranslated(key, format string, args ...any) {
 	t.done[key] = true
-	t.out.Left = note(t.out.Left, key, fmt.Sprintf(format, args...))
-}
-
-// note appends a note, or adds key to an existing note with the same text.
-func note(notes []Note, key, text string) []Note {
-	i := slices.IndexFunc(notes, func(n Note) bool { return n.Text == text })
-	if i < 0 {
-		return append(notes, Note{key, text})
+	text := fmt.Sprintf(format, args...)
+	if i := slices.IndexFunc(t.out.Left, func(n Note) bool { return n.Text == text }); i >= 0 {
+		t.out.Left[i].Keys += ", " + key // keys with the same reason share one note
+	} else {
+		t.out.Left = append(t.out.Left, Note{key, text})
 	}
-	notes[i].Keys += ", " + key
-	return notes
 }
 
 func (t *translation) addError(e entry, format string, args ...any) {
@@ -122,7 +117,7 @@ func (t *translation) node() {
 	default:
 		host, port, err := net.SplitHostPort(addr)
 		ip, _ := netip.ParseAddr(host)
-		if n, perr := strconv.Atoi(port); err != nil || host == "" || perr != nil || n < 1 || n > 65535 || ip.IsUnspecified() && ip.IsValid() {
+		if n, perr := strconv.Atoi(port); err != nil || host == "" || perr != nil || n < 1 || n > 65535 || ip.IsUnspecified() {
 			t.addError(e, "is %q: want this host's address, like 10.0.0.1:8801", e.value)
 		}
 		t.file.set("listen", addr, "")
@@ -147,14 +142,12 @@ func (t *translation) node() {
 // mysqld translates the settings for starting mysqld.
 func (t *translation) mysqld() {
 	t.file.table("[mysql]")
-	if base := filepath.Clean("/" + strings.TrimSuffix(t.text("mysql.basedir"), "/bin")); t.text("mysql.basedir") != "" {
-		if e, _ := t.get("mysql.basedir"); !t.placeholder(e) {
-			if base == "/usr" || base == "/" {
-				t.notTranslated(e.key, "the mysqld in PATH is used")
-			} else {
-				t.file.set("mysqld", filepath.Join(base, "bin/mysqld"), "")
-				t.translated(e.key, "mysql.mysqld")
-			}
+	if e, given := t.get("mysql.basedir"); given && !t.placeholder(e) {
+		if base := filepath.Clean("/" + strings.TrimSuffix(t.text(e.key), "/bin")); base == "/usr" || base == "/" {
+			t.notTranslated(e.key, "the mysqld in PATH is used")
+		} else {
+			t.file.set("mysqld", filepath.Join(base, "bin/mysqld"), "")
+			t.translated(e.key, "mysql.mysqld")
 		}
 	}
 	t.dataDir()
@@ -184,13 +177,12 @@ func (t *translation) dataDir() {
 		dir = t.DataDir
 	case t.DataDir != "":
 		dir = t.DataDir
-	case given && t.placeholder(e):
-		return
 	case !given:
 		t.out.Todo = append(t.out.Todo, "name mysqld's data directory in `mysql.data_dir`: my.cnf could not be read here")
 		return
-	}
-	if t.DataDir == "" {
+	case t.placeholder(e):
+		return
+	default:
 		t.out.Todo = append(t.out.Todo, "check that `mysql.data_dir` is the datadir of your my.cnf, which could not be read here")
 	}
 	t.file.set("data_dir", dir, "")

@@ -10,14 +10,12 @@ import (
 
 	"ha/coded"
 	"ha/config"
+	"ha/internal/fsutil"
 	"ha/raftnode"
 )
 
-// The files that list the configured mounts and the calling thread's actual mounts.
-const (
-	fstab      = "/etc/fstab"
-	mountsFile = "/proc/thread-self/mountinfo"
-)
+// fstab lists the configured mounts.
+const fstab = "/etc/fstab"
 
 // CheckMounted returns an error if path should be on a disk that is not mounted. A host boots without
 // a disk that has "nofail" in /etc/fstab, and mounting it later would hide any files created meanwhile.
@@ -32,13 +30,11 @@ func CheckMounted(path string) error {
 			return nil
 		}
 		mark := mountMark(dir)
-		_, err := os.Lstat(mark)
-		marked, wanted := err == nil, slices.Contains(shouldBeMounted(fstab), dir)
+		marked, wanted := fsutil.Exists(mark), slices.Contains(shouldBeMounted(fstab), dir)
 		if !marked && !wanted {
 			continue
 		}
-		e := coded.Failed("%s is empty, and the disk that belongs on %s is not mounted: refusing to create new files there", path, dir)
-		e.Word = coded.CodeNotMounted
+		e := coded.Coded(coded.CodeNotMounted, "%s is empty, and the disk that belongs on %s is not mounted: refusing to create new files there", path, dir)
 		why := "correct its line in " + fstab
 		if marked {
 			why = "remove " + mark
@@ -54,15 +50,11 @@ func CheckMounts(c *config.Config) error {
 		RecordMount(c.DataDir)
 		return nil
 	}
-	dirs := []string{c.DataDir}
-	if !c.Witness {
-		dirs = append(dirs, c.MySQL.DataDir)
+	if err := CheckMounted(c.DataDir); err != nil {
+		return err
 	}
-	for _, dir := range dirs {
-		if entries, err := os.ReadDir(dir); err == nil && len(entries) > 0 && dir != c.DataDir {
-			continue // the directory holds data
-		}
-		if err := CheckMounted(dir); err != nil {
+	if entries, err := os.ReadDir(c.MySQL.DataDir); !c.Witness && (err != nil || len(entries) == 0) {
+		if err := CheckMounted(c.MySQL.DataDir); err != nil {
 			return err
 		}
 	}
@@ -137,15 +129,12 @@ func ResolveLinks(path string) string {
 
 // MountPoints returns the directories on which something is mounted.
 func MountPoints() ([]string, error) {
-	return column(mountsFile, 4)
+	return column(fsutil.MountInfo, 4)
 }
 
 // shouldBeMounted returns the mount points in a file like /etc/fstab.
 func shouldBeMounted(file string) []string {
-	dirs, err := column(file, 1)
-	if err != nil {
-		return nil
-	}
+	dirs, _ := column(file, 1) // none if the file cannot be read
 	for i := range dirs {
 		dirs[i] = ResolveLinks(dirs[i])
 	}

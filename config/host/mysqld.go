@@ -33,9 +33,10 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 	if len(c.VIPs)+len(c.Addresses) > 0 { // listen on all addresses, because a virtual IP is added only after mysqld has started
 		m.Host = "*"
 	}
-	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
+	in, _ := ReadInheritance(c) // the error is ignored here, because the agent does not start mysqld if the file is unreadable
+	return Inherit(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDIsDefault: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
-		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout})
+		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout}, in)
 }
 
 // StoredMysqldConfig is like [MysqldConfig], but reads the node ID from disk and has no password. It is
@@ -79,12 +80,6 @@ func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 		return coded.Failed("save the settings of mysqld: %w", err).WithHint("nothing has changed")
 	}
 	return nil
-}
-
-// withInheritance reads [InheritedFile] and applies its settings to run with [Inherit].
-func withInheritance(c *config.Config, run mysqlctl.Config) mysqlctl.Config {
-	in, _ := ReadInheritance(c) // the error is ignored here, because the agent does not start mysqld if the file is unreadable
-	return Inherit(c, run, in)
 }
 
 // Inherit returns run with mysqld's report_host and bind_address set, and with the options that

@@ -96,7 +96,7 @@ func answersAt(socket string) bool {
 // clients to look for it.
 func LinkSocket(m *config.MySQL) error {
 	link := m.SocketLink
-	if link == "" || !strings.HasPrefix(link, "/") {
+	if !strings.HasPrefix(link, "/") {
 		return nil
 	}
 	if to, err := os.Readlink(link); err == nil && to == m.Socket {
