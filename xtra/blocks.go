@@ -41,28 +41,19 @@ func (d *Digest) Sum() Sum {
 }
 
 // Block sends the next part of a backup program's output as one entry of the stream.
-func (s *Sender) Block(p []byte) error {
-	err := s.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: blockName, Size: int64(len(p)), Mode: 0o600})
-	if err == nil {
-		_, err = s.tar.Write(p)
-	}
-	return err
-}
+func (s *Sender) Block(p []byte) error { return s.entry(blockName, p) }
 
 // ReceiveBlocks reads a stream written with Block, and writes the program's output to out. It returns the output's
-// checksum and the stream's final message. The callbacks are as for Receive. After ErrTruncated, discard the output.
-func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error, progress func(n int64)) (Sum, []byte, error) {
+// checksum and the stream's final message. note is as for Receive. After ErrTruncated, discard the output.
+func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error) (Sum, []byte, error) {
 	var got Digest
 	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		n, err := io.Copy(io.MultiWriter(&got, out), r)
+		_, err := io.Copy(io.MultiWriter(&got, out), r)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = ErrTruncated
-		}
-		if err == nil && progress != nil {
-			progress(n)
 		}
 		return err
 	})

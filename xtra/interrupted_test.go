@@ -150,7 +150,7 @@ func TestRecoverWithRecreatedDataDir(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
 	put(t, p.DataDir, server("v1"))
 	must(t, p.Prepare())
-	must(t, p.Take(t.Context(), cloner(t, "v2"), func(int64, int64) {}))
+	must(t, p.Take(t.Context(), cloner(t, "v2")))
 	must(t, p.Mark(7, Replaced{}))
 	crashing := p
 	crashing.Step = func(next string) error {

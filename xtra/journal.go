@@ -183,14 +183,14 @@ func (mv mover) checkMarker() error {
 	if err != nil || dir == "" {
 		return nil //nolint:nilerr // without a complete marker file, no move has begun
 	}
-	unless := "; if the data are no longer needed, remove " + mv.markerFile()
+	advice := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: point it back to the original directory%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), unless)
+		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: point it back to the original directory%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), advice)
 	}
 	if isMount(dir) || mv.place.mounted && dir == mv.place.RealPath() {
 		return nil // the move never began, or has finished
 	}
-	return fmt.Errorf("%w: moving the data files in %s was interrupted, and no disk is mounted there: mount the data disk%s", ErrDiskMissing, dir, unless)
+	return fmt.Errorf("%w: moving the data files in %s was interrupted, and no disk is mounted there: mount the data disk%s", ErrDiskMissing, dir, advice)
 }
 
 // checkIdle returns an error while a move of the data files is unfinished, because some of the files may
@@ -210,14 +210,14 @@ func (mv mover) forget() error {
 	if err != nil || !found {
 		return err
 	}
-	waits := m.Out
+	pending := m.Out
 	if m.Emptied {
-		waits = m.In
+		pending = m.In
 	}
-	if names, err := namesIn(mv.place.hidden(waits)); err != nil || waits == "" || len(names) > 0 {
+	if names, err := namesIn(mv.place.hidden(pending)); err != nil || pending == "" || len(names) > 0 {
 		return errors.Join(err, mv.checkIdle())
 	}
-	return mv.drop(waits)
+	return mv.drop(pending)
 }
 
 // drop abandons the replacement of the data, and removes the empty subdirectory made for it, which would otherwise be mistaken for old data.

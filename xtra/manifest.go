@@ -120,20 +120,16 @@ func ReadManifest(dir string) (Manifest, error) {
 	if (m.Format != withoutSum || m.Sum != "") && m.Sum != hex.EncodeToString(sum[:]) {
 		return m, fmt.Errorf("%s %w: its checksum does not match", ManifestFile, ErrDiffers)
 	}
-	for _, path := range slices.Concat(m.Dirs, paths(m.Files)) {
+	paths := slices.Clone(m.Dirs)
+	for _, f := range m.Files {
+		paths = append(paths, f.Path)
+	}
+	for _, path := range paths {
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
 			return m, fmt.Errorf("%s names %q, which is outside the backup", ManifestFile, path)
 		}
 	}
 	return m, nil
-}
-
-func paths(files []File) []string {
-	out := make([]string, len(files))
-	for i, f := range files {
-		out[i] = f.Path
-	}
-	return out
 }
 
 // SameTree compares the actual files (is) with the expected files (want), and returns ErrDiffers for the
@@ -169,48 +165,39 @@ func SameTree(is, want Tree) error {
 // VerifyBackup reads all files of a backup and compares them with its manifest. It returns
 // ErrDiffers or ErrIncomplete. progress, if not nil, receives the size of each read.
 func VerifyBackup(ctx context.Context, dir string, progress func(n int64)) (Manifest, error) {
-	m, err := ReadManifest(dir)
-	if err != nil {
-		return m, err
-	}
-	data := filepath.Join(dir, BackupData)
-	is, err := walk(data, func(path string, info fs.FileInfo) (string, error) {
-		if info.IsDir() {
-			return "", nil
-		}
-		f, err := os.Open(filepath.Join(data, filepath.FromSlash(path)))
-		if err != nil {
-			return "", err
-		}
-		defer f.Close()
-		return copySum(ctx, io.Discard, f, progress)
+	return readBackup(dir, func(string) error { return nil }, func(_ string, r io.Reader) (string, error) {
+		return copySum(ctx, io.Discard, r, progress)
 	})
-	if err != nil {
-		return m, err
-	}
-	return m, SameTree(is, m.Tree)
 }
 
 // CopyBackup copies the data files of a backup into the existing empty directory dir, and checks them
 // against the manifest. It does not sync the files; call Sync for that.
 func CopyBackup(ctx context.Context, backup, dir string, progress func(n int64)) (Manifest, error) {
+	mkdir := func(name string) error { return os.Mkdir(filepath.Join(dir, name), 0o750) }
+	return readBackup(backup, mkdir, func(name string, r io.Reader) (string, error) {
+		return writeFile(ctx, filepath.Join(dir, name), r, progress)
+	})
+}
+
+// readBackup calls mkdir for each directory of a backup and read for each file, with names relative to the
+// data. It compares the checksums that read returns with the manifest.
+func readBackup(backup string, mkdir func(name string) error, read func(name string, r io.Reader) (string, error)) (Manifest, error) {
 	m, err := ReadManifest(backup)
 	if err != nil {
 		return m, err
 	}
 	data := filepath.Join(backup, BackupData)
 	is, err := walk(data, func(path string, info fs.FileInfo) (string, error) {
-		name := filepath.Join(dir, filepath.FromSlash(path))
+		name := filepath.FromSlash(path)
 		if info.IsDir() {
-			return "", os.Mkdir(name, 0o750)
+			return "", mkdir(name)
 		}
-		in, err := os.Open(filepath.Join(data, filepath.FromSlash(path)))
+		f, err := os.Open(filepath.Join(data, name))
 		if err != nil {
 			return "", err
 		}
-		defer in.Close()
-		f, err := writeFile(ctx, name, in, progress)
-		return f.SHA256, err
+		defer f.Close()
+		return read(name, f)
 	})
 	if err != nil {
 		return m, err
@@ -238,7 +225,7 @@ type Backup struct {
 
 // ListBackups returns the backups in dir, oldest first. It ignores other entries.
 func ListBackups(dir string) ([]Backup, error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := os.ReadDir(dir) // sorted by name, and so by time
 	if err != nil {
 		return nil, err
 	}
@@ -258,8 +245,8 @@ func ListBackups(dir string) ([]Backup, error) {
 			continue
 		}
 		if b.Manifest, err = ReadManifest(path); err == nil {
-			err = sizes(filepath.Join(path, BackupData), b.Files)
-		} else if _, no := os.Stat(filepath.Join(path, BackupData)); no != nil && errors.Is(err, ErrIncomplete) {
+			err = checkSizes(filepath.Join(path, BackupData), b.Files)
+		} else if _, statErr := os.Stat(filepath.Join(path, BackupData)); statErr != nil && errors.Is(err, ErrIncomplete) {
 			continue // not a backup
 		}
 		if err != nil {
@@ -267,13 +254,11 @@ func ListBackups(dir string) ([]Backup, error) {
 		}
 		out = append(out, b)
 	}
-	slices.SortStableFunc(out, func(a, b Backup) int {
-		return bytes.Compare([]byte(a.Name), []byte(b.Name))
-	})
 	return out, nil
 }
 
-func sizes(data string, files []File) error {
+// checkSizes returns ErrDiffers if a file is missing or has the wrong size.
+func checkSizes(data string, files []File) error {
 	for _, f := range files {
 		info, err := os.Stat(filepath.Join(data, filepath.FromSlash(f.Path)))
 		if err != nil {

@@ -84,15 +84,12 @@ func (p Place) Empty() error {
 	if err := p.step("the rest"); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(p.DataDir)
+	names, err := p.Contents()
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if IgnoredByServer(e.Name()) {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(p.DataDir, e.Name())); err != nil {
+	for _, name := range names {
+		if err := os.RemoveAll(filepath.Join(p.DataDir, name)); err != nil {
 			return err
 		}
 	}
@@ -185,7 +182,7 @@ func tables(dir string) []string {
 				name = name[:i]
 			}
 			name, _, _ = strings.Cut(name, "#")
-			if name == "" || strings.HasPrefix(name, "fts_") || slices.Contains([]string{"mysql", "sys", "performance_schema", "ha"}, schema) {
+			if name == "" || strings.HasPrefix(name, "fts_") || slices.Contains(systemSchemas, schema) {
 				continue // a temporary table, a full-text index or a system schema
 			}
 			out = append(out, schema+"."+name)

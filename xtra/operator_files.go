@@ -24,8 +24,6 @@ var serverFiles = []string{
 	"ha.*", ".ha_*", ".rocksdb",
 }
 
-func isServerFile(name string) bool { return matches(name, serverFiles) }
-
 // IgnoredByServer reports whether mysqld ignores an entry of its data directory, even with --initialize.
 func IgnoredByServer(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, ".") && !strings.HasPrefix(name, ".ha_") && name != ".rocksdb"
@@ -66,7 +64,7 @@ func isOperatorFile(dir, name string) bool {
 	path := filepath.Join(dir, name)
 	info, err := os.Stat(path)
 	if err != nil || !info.IsDir() {
-		return err == nil && info.Mode().IsRegular() && !isServerFile(name)
+		return err == nil && info.Mode().IsRegular() && !matches(name, serverFiles)
 	}
 	names, err := namesIn(path)
 	return err == nil && !isServerDir(names)
@@ -104,24 +102,21 @@ func (p Place) OperatorFiles() ([]string, error) {
 // keepOperatorFiles moves an operator's own files from a replaced data directory into the current one.
 // It is called after Swap, and again before the replaced directory is deleted.
 func (p Place) keepOperatorFiles(from string) error {
-	entries, err := os.ReadDir(from)
-	if absent(err) {
-		return nil
-	}
+	names, err := namesIn(from)
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if !isOperatorFile(from, e.Name()) {
+	for _, name := range names {
+		if !isOperatorFile(from, name) {
 			continue
 		}
-		to := filepath.Join(p.RealPath(), e.Name())
-		err := renameNew(filepath.Join(from, e.Name()), to)
+		to := filepath.Join(p.RealPath(), name)
+		err := renameNew(filepath.Join(from, name), to)
 		for n := 1; errors.Is(err, unix.EEXIST) && n < 100; n++ {
-			err = renameNew(filepath.Join(from, e.Name()), fmt.Sprintf("%s.was-%d", to, n))
+			err = renameNew(filepath.Join(from, name), fmt.Sprintf("%s.was-%d", to, n))
 		}
 		if err != nil {
-			return fmt.Errorf("%s is not a MySQL file and will not be deleted with the old data: move it away: %w", filepath.Join(from, e.Name()), err)
+			return fmt.Errorf("%s is not a MySQL file and will not be deleted with the old data: move it away: %w", filepath.Join(from, name), err)
 		}
 	}
 	return nil

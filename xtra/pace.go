@@ -14,9 +14,9 @@ import (
 
 // Large writes and deletions are throttled, because they would delay MySQL's commits on the same disk.
 const (
-	pushEvery = 50 * time.Millisecond
-	// pushShare makes the pause between scans for files to flush ten times as long as a scan takes.
-	pushShare = 10
+	flushEvery = 50 * time.Millisecond
+	// flushShare makes the pause between scans for files to flush ten times as long as a scan takes.
+	flushShare = 10
 	// freeStep is how many bytes of a file are deleted at a time. With the discard mount option, every step causes disk I/O.
 	freeStep = 16 << 20
 	// FreePause is the pause after each 16 MiB that are deleted, which limits deletion to 800 MB/s.
@@ -30,20 +30,20 @@ const (
 type Paced struct {
 	File *os.File
 	// These count the bytes written to the file, submitted to the disk, and confirmed by the disk.
-	written, given, stored int64
+	written, submitted, stored int64
 }
 
 func (p *Paced) Write(b []byte) (int, error) {
 	n, err := p.File.Write(b)
 	p.written += int64(n)
-	if p.written-p.given < writeAhead {
+	if p.written-p.submitted < writeAhead {
 		return n, err
 	}
-	platform.Writeback(p.File, p.given, p.written-p.given, false)
-	if p.given > p.stored {
-		platform.Writeback(p.File, p.stored, p.given-p.stored, true)
+	platform.Writeback(p.File, p.submitted, p.written-p.submitted, false)
+	if p.submitted > p.stored {
+		platform.Writeback(p.File, p.stored, p.submitted-p.stored, true)
 	}
-	p.stored, p.given = p.given, p.written
+	p.stored, p.submitted = p.submitted, p.written
 	return n, err
 }
 
@@ -51,17 +51,14 @@ func (p *Paced) Write(b []byte) (int, error) {
 func WithWriteback(ctx context.Context, dir string, write func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go push(ctx, dir) // do not wait for this goroutine, because the disk may hang
+	go flushRepeatedly(ctx, dir) // do not wait for this goroutine, because the disk may hang
 	return write()
 }
 
-// push repeatedly starts flushing the files below dir to the disk, until ctx is done. Otherwise the kernel
+// flushRepeatedly keeps flushing the files below dir to the disk, until ctx is done. Otherwise the kernel
 // would buffer them for 30 seconds, and a commit's fsync would then have to wait for gigabytes.
-func push(ctx context.Context, dir string) {
-	for pause := pushEvery; ; {
-		if !wait.Sleep(ctx, pause) {
-			return
-		}
+func flushRepeatedly(ctx context.Context, dir string) {
+	for pause := flushEvery; wait.Sleep(ctx, pause); {
 		began := time.Now()
 		_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 			if err != nil || !e.Type().IsRegular() {
@@ -73,7 +70,7 @@ func push(ctx context.Context, dir string) {
 			}
 			return ctx.Err()
 		})
-		pause = max(pushEvery, pushShare*time.Since(began))
+		pause = max(flushEvery, flushShare*time.Since(began))
 	}
 }
 

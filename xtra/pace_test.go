@@ -56,7 +56,7 @@ func TestACopyIsPushedToTheDisk(t *testing.T) {
 	put(t, p.DataDir, server("v1"))
 	onDisk(t, p.DataDir)
 	must(t, p.Prepare())
-	err := p.Take(t.Context(), func(_ context.Context, dir string, _ Progress) error {
+	err := p.Take(t.Context(), func(_ context.Context, dir string) error {
 		put(t, dir, server("v2"))
 		name := filepath.Join(dir, "app", "big.ibd") // a new file: ext4 syncs a truncated one
 		must(t, os.WriteFile(name, make([]byte, 8<<20), 0o600))
@@ -66,7 +66,7 @@ func TestACopyIsPushedToTheDisk(t *testing.T) {
 			}
 		}
 		return nil
-	}, nil)
+	})
 	must(t, err)
 }
 

@@ -57,13 +57,13 @@ func SpaceOf(dir string) (Space, error) {
 // Fits reports whether need bytes can be written without using the reserved disk space.
 func (s Space) Fits(need int64) bool { return s.unknown || s.Free-need >= s.Reserve }
 
-type roomError struct {
+type spaceError struct {
 	dir   string
 	space Space
 	need  int64 // the bytes still to be written, or 0 if unknown
 }
 
-func (e *roomError) Error() string {
+func (e *spaceError) Error() string {
 	text := fmt.Sprintf("%v in %s: %s are free, and ha reserves %s for MySQL and the Raft store", ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
 	if e.need >= meterStep {
 		text += fmt.Sprintf("; this operation needs to write %s", megabytes(e.need))
@@ -71,20 +71,21 @@ func (e *roomError) Error() string {
 	return text
 }
 
-func (e *roomError) Unwrap() []error { return []error{ErrNoSpace, unix.ENOSPC} }
+func (e *spaceError) Unwrap() []error { return []error{ErrNoSpace, unix.ENOSPC} }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
 // CheckSpace returns ErrNoSpace if writing need bytes to dir would use the reserved disk space.
 func CheckSpace(dir string, need int64) error {
-	_, err := checkRoom(dir, need)
+	_, err := spaceFor(dir, need)
 	return err
 }
 
-func checkRoom(dir string, need int64) (Space, error) {
+// spaceFor is CheckSpace that also describes the file system.
+func spaceFor(dir string, need int64) (Space, error) {
 	s, err := SpaceOf(dir)
 	if err == nil && !s.Fits(need) {
-		err = &roomError{dir, s, need}
+		err = &spaceError{dir, s, need}
 	}
 	return s, err
 }
@@ -103,7 +104,7 @@ func (m *Meter) Take(n int) error {
 		return nil
 	}
 	m.credit = 0
-	s, err := checkRoom(m.Dir, int64(n))
+	s, err := spaceFor(m.Dir, int64(n))
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func watch(ctx context.Context, dir string, stop context.CancelCauseFunc) {
 				used = max(used, before-s.Free)
 			}
 			if !s.Fits(min(used, s.Reserve)) {
-				stop(&roomError{dir: dir, space: s})
+				stop(&spaceError{dir: dir, space: s})
 				return
 			}
 		}

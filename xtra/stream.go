@@ -2,6 +2,7 @@ package xtra
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -83,11 +84,16 @@ func (s *Sender) Note(kind string, v any) error {
 	if err != nil {
 		return err
 	}
-	err = s.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: notes + kind, Size: int64(len(text)), Mode: 0o600})
+	return errors.Join(s.entry(notes+kind, text), s.tar.Flush(), s.comp.Flush(), s.out.Flush())
+}
+
+// entry sends a tar entry from memory.
+func (s *Sender) entry(name string, content []byte) error {
+	err := s.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: int64(len(content)), Mode: 0o600})
 	if err == nil {
-		_, err = s.tar.Write(text)
+		_, err = s.tar.Write(content)
 	}
-	return errors.Join(err, s.tar.Flush(), s.comp.Flush(), s.out.Flush())
+	return err
 }
 
 // Files sends the contents of dir, which must not change meanwhile, and returns their list.
@@ -180,27 +186,45 @@ func copySum(ctx context.Context, dst io.Writer, src io.Reader, progress func(n 
 // final message, or ErrTruncated. note is called with every other message, and can abort by returning an
 // error. progress is called with the size of each write. The files are not synced; call Sync for that.
 func Receive(ctx context.Context, in io.Reader, dir string, note func(kind string, text []byte) error, progress func(n int64)) (Tree, []byte, error) {
+	mkdir := func(path string) error { return os.Mkdir(filepath.Join(dir, filepath.FromSlash(path)), 0o750) }
+	return receiveTree(in, note, mkdir, func(path string, _ int64, r io.Reader) (string, error) {
+		return writeFile(ctx, filepath.Join(dir, filepath.FromSlash(path)), r, progress)
+	})
+}
+
+// ReceiveTo is like Receive, but passes each file to put, which must read it to the end.
+func ReceiveTo(in io.Reader, note func(kind string, text []byte) error, put func(path string, size int64, r io.Reader) error) (Tree, []byte, error) {
+	return receiveTree(in, note, func(string) error { return nil }, func(path string, size int64, r io.Reader) (string, error) {
+		sum := sha256.New()
+		if err := put(path, size, io.TeeReader(r, sum)); err != nil {
+			return "", fmt.Errorf("%s: %w", path, err)
+		}
+		return hex.EncodeToString(sum.Sum(nil)), nil
+	})
+}
+
+// receiveTree reads a stream of files. It calls mkdir for each directory, and store for each file. store
+// returns the file's checksum.
+func receiveTree(in io.Reader, note func(kind string, text []byte) error, mkdir func(path string) error,
+	store func(path string, size int64, r io.Reader) (string, error)) (Tree, []byte, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
 		path := strings.TrimSuffix(h.Name, "/")
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
 			return fmt.Errorf("the stream has a file %q, which is outside the target directory", path)
 		}
-		name := filepath.Join(dir, filepath.FromSlash(path))
 		if h.Typeflag == tar.TypeDir {
-			if err := os.Mkdir(name, 0o750); err != nil {
+			if err := mkdir(path); err != nil {
 				return err
 			}
 			t.Dirs = append(t.Dirs, path)
 			return nil
 		}
-		f, err := writeFile(ctx, name, r, progress)
-		if err != nil {
-			return err
+		sum, err := store(path, h.Size, r)
+		if err == nil {
+			t.Files = append(t.Files, File{path, h.Size, sum})
 		}
-		f.Path = path
-		t.Files = append(t.Files, f)
-		return nil
+		return err
 	})
 	return t, end, err
 }
@@ -240,48 +264,18 @@ func receive(in io.Reader, note func(kind string, text []byte) error, entry func
 	}
 }
 
-// writeFile creates a file, which must not exist.
-func writeFile(ctx context.Context, name string, r io.Reader, progress func(n int64)) (File, error) {
+// writeFile creates a file, which must not exist, and returns its checksum.
+func writeFile(ctx context.Context, name string, r io.Reader, progress func(n int64)) (string, error) {
 	out, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
-		return File{}, err
+		return "", err
 	}
-	defer out.Close()
 	sum, err := copySum(ctx, &Paced{File: out}, r, progress)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = ErrTruncated
 	}
-	if err != nil {
-		return File{}, err
-	}
-	info, err := out.Stat()
-	if err != nil {
-		return File{}, err
-	}
-	return File{Size: info.Size(), SHA256: sum}, out.Close()
+	return sum, cmp.Or(err, out.Close())
 }
 
 // Sync makes everything below dir durable.
 func Sync(dir string) error { return platform.SyncAll(dir) }
-
-// ReceiveTo is like Receive, but passes each file to put, which must read it to the end.
-func ReceiveTo(in io.Reader, note func(kind string, text []byte) error, put func(path string, size int64, r io.Reader) error) (Tree, []byte, error) {
-	t := Tree{Dirs: []string{}, Files: []File{}}
-	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
-		path := strings.TrimSuffix(h.Name, "/")
-		if !filepath.IsLocal(filepath.FromSlash(path)) {
-			return fmt.Errorf("the stream has a file %q, which is outside the target directory", path)
-		}
-		if h.Typeflag == tar.TypeDir {
-			t.Dirs = append(t.Dirs, path)
-			return nil
-		}
-		sum := sha256.New()
-		if err := put(path, h.Size, io.TeeReader(r, sum)); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-		t.Files = append(t.Files, File{path, h.Size, hex.EncodeToString(sum.Sum(nil))})
-		return nil
-	})
-	return t, end, err
-}

@@ -47,12 +47,9 @@ var (
 	ErrDiskMissing = errors.New("the disk that holds the data is not available")
 )
 
-// Progress receives the number of bytes copied and an estimate of the total.
-type Progress func(bytes, total int64)
-
 // CloneFunc copies a server's data into the new directory dir, whose parent already exists. It returns
 // nil only if all data were copied.
-type CloneFunc func(ctx context.Context, dir string, progress Progress) error
+type CloneFunc func(ctx context.Context, dir string) error
 
 // Place manages a data directory and the working directories that hold new clones and old data. Only one
 // goroutine may use it at a time.
@@ -102,13 +99,13 @@ func (p Place) Prepare() error {
 
 // Take runs clone, verifies the cloned data and removes their server UUID, so that Swap can install them.
 // It returns ErrNoSpace if the clone would use the reserved disk space.
-func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) error {
+func (p Place) Take(ctx context.Context, clone CloneFunc) error {
 	dir := p.Unfinished()
 	if err := p.step("copy"); err != nil {
 		return err
 	}
 	err := Watch(ctx, dir, func(ctx context.Context) error {
-		return WithWriteback(ctx, dir, func() error { return clone(ctx, dir, progress) })
+		return WithWriteback(ctx, dir, func() error { return clone(ctx, dir) })
 	})
 	if err != nil {
 		return fmt.Errorf("copy: %w", err)
@@ -214,16 +211,10 @@ func (p Place) recover() (swapped bool, err error) {
 	} else if err := p.mover().end(); err != nil {
 		return false, err
 	}
-	data, err := exists(p.RealPath())
-	if err != nil {
-		return false, err
-	}
-	fresh, err := exists(p.fresh())
-	if err != nil {
-		return false, err
-	}
-	old, err := exists(p.Old())
-	if err != nil {
+	data, dataErr := exists(p.RealPath())
+	fresh, freshErr := exists(p.fresh())
+	old, oldErr := exists(p.Old())
+	if err := cmp.Or(dataErr, freshErr, oldErr); err != nil {
 		return false, err
 	}
 	if data && fresh && old && p.recreatedEmpty() {
@@ -257,11 +248,10 @@ func (p Place) recover() (swapped bool, err error) {
 		return false, p.Clean()
 	}
 	// An operator's own files may still be in the old data directory, because Swap and Undo move them last.
-	err = p.keepOperatorFiles(p.Old())
-	if err == nil {
-		err = p.removeGone()
+	if err := p.keepOperatorFiles(p.Old()); err != nil {
+		return swapped, err
 	}
-	if err != nil {
+	if err := p.removeGone(); err != nil {
 		return swapped, err
 	}
 	return swapped, p.Clean()

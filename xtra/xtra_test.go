@@ -34,9 +34,8 @@ func server(version string) map[string]string {
 }
 
 func cloner(t *testing.T, version string) CloneFunc {
-	return func(_ context.Context, dir string, progress Progress) error {
+	return func(_ context.Context, dir string) error {
 		put(t, dir, server(version))
-		progress(1, 2)
 		return nil
 	}
 }
@@ -59,7 +58,7 @@ func run(t *testing.T, p Place, version string) error {
 	if err := p.Prepare(); err != nil {
 		return err
 	}
-	if err := p.Take(t.Context(), cloner(t, version), func(int64, int64) {}); err != nil {
+	if err := p.Take(t.Context(), cloner(t, version)); err != nil {
 		return err
 	}
 	return p.Swap()
@@ -95,11 +94,11 @@ func TestVerify(t *testing.T) {
 		if err := p.Prepare(); err != nil {
 			t.Fatal(err)
 		}
-		err := p.Take(t.Context(), func(_ context.Context, dir string, _ Progress) error {
+		err := p.Take(t.Context(), func(_ context.Context, dir string) error {
 			put(t, dir, server("v2"))
 			tc(dir)
 			return nil
-		}, nil)
+		})
 		if !errors.Is(err, ErrIncomplete) {
 			t.Errorf("%s: %v", name, err)
 		}

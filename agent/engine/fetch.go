@@ -114,7 +114,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 		}
 		return nil
 	}
-	got, text, err := xtra.ReceiveBlocks(in.Context(), in, to, note, nil)
+	got, text, err := xtra.ReceiveBlocks(in.Context(), in, to, note)
 	if errors.Is(err, xtra.ErrTruncated) {
 		err = coded.Failed("lost the connection to the donor: %w", err)
 	}

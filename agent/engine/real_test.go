@@ -84,7 +84,7 @@ func testMariaDBCopy(t *testing.T, throttle int64) {
 	first := sequence(t, src.get("SELECT @@gtid_binlog_pos"))
 	var got Copy
 	var sawArgs, sawCopied atomic.Bool
-	copied := func(ctx context.Context, dir string, _ xtra.Progress) (err error) {
+	copied := func(ctx context.Context, dir string) (err error) {
 		got, err = MariaDBBackup.Fetch(ctx, client, addr, dir, throttle, func(at api.BackupProgress) {
 			sawCopied.Store(sawCopied.Load() || at.Done > 1<<20)
 			for _, line := range processes(t, d.Dir) {
@@ -97,7 +97,7 @@ func testMariaDBCopy(t *testing.T, throttle int64) {
 		return err
 	}
 	began := time.Now()
-	if err := p.Take(t.Context(), copied, nil); err != nil {
+	if err := p.Take(t.Context(), copied); err != nil {
 		t.Fatal(err)
 	}
 	last := sequence(t, src.get("SELECT @@gtid_binlog_pos"))
@@ -181,7 +181,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 			defer cancel()
 			through, cut := breakableProxy(t, addr)
 			var harmed atomic.Bool
-			err := p.Take(ctx, func(ctx context.Context, dir string, _ xtra.Progress) error {
+			err := p.Take(ctx, func(ctx context.Context, dir string) error {
 				_, err := MariaDBBackup.Fetch(ctx, client, through, dir, slow, func(at api.BackupProgress) {
 					if at.Done > 8<<20 && harmed.CompareAndSwap(false, true) {
 						c.harm(t, p, cut, cancel)
@@ -191,7 +191,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 					t.Errorf("half a copy was left")
 				}
 				return err
-			}, nil)
+			})
 			if err == nil || !strings.Contains(err.Error(), c.want) || !harmed.Load() {
 				t.Errorf("harmed %v: %v", harmed.Load(), err)
 			}

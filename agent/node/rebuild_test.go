@@ -16,7 +16,6 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 func rebuildOrder(step, lease uint64) raftfsm.Order {
@@ -532,7 +531,7 @@ func TestRebuildCrashPoints(t *testing.T) {
 				if err := place.Prepare(); err != nil {
 					t.Fatal(err)
 				}
-				err := place.Take(b.t.Context(), func(_ context.Context, dir string, _ xtra.Progress) error { return cloneFiles(dir) }, nil)
+				err := place.Take(b.t.Context(), func(_ context.Context, dir string) error { return cloneFiles(dir) })
 				if err == nil {
 					err = place.Swap()
 				}

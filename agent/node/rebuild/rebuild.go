@@ -334,7 +334,7 @@ func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 	if err != nil {
 		return err
 	}
-	err = rb.place.Take(ctx, clone, nil)
+	err = rb.place.Take(ctx, clone)
 	cleanUp()
 	if err != nil {
 		return err
@@ -374,7 +374,7 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 		by, own, cleanUp = scratch, false, end
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	return func(ctx context.Context, dir string, _ xtra.Progress) error {
+	return func(ctx context.Context, dir string) error {
 		rb.phase(raftfsm.CopyRunning)
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)

@@ -25,7 +25,7 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 		}
 		cleanUp = rb.sup.Release
 	}
-	return func(ctx context.Context, dir string, _ xtra.Progress) error {
+	return func(ctx context.Context, dir string) error {
 		rb.phase(raftfsm.CopyRunning)
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
