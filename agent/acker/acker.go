@@ -26,9 +26,6 @@ import (
 // SourceTLS returns the TLS configuration for connecting to a source, or nil for no TLS.
 type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, error)
 
-// acker supplies a witness.Log with values from the replicated state.
-type acker struct{ *component.Env }
-
 // witnessLog is the agent component that stores the primary's binary log on a witness. node.Node runs the log.
 type witnessLog struct {
 	component.Defaults
@@ -48,18 +45,18 @@ const logDir = "log"
 
 // OpenWitness opens the log of a witness that acknowledges. It returns nil for any other node.
 func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, error) {
-	svc := &acker{Env: env}
-	if !svc.Config.Acknowledge {
+	if !env.Config.Acknowledge {
 		return nil, nil //nolint:nilnil // there is no log
 	}
-	dir := filepath.Join(svc.Config.DataDir, logDir)
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return nil, coded.Failed("%w", err)
-	}
-	l, err := witness.Open(witness.Config{Dir: dir, Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, ServerID: svc.ServerID, Limit: svc.Config.LogLimit(),
-		Marks: svc.logMarks(), Node: string(svc.ID), Held: svc.heldByAll, Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log})
+	cfg, err := logConfig(env, sourceTLS)
 	if err != nil {
-		return nil, coded.Failed("open the witness log in %s: %w", dir, err)
+		return nil, err
+	}
+	cfg.Host, cfg.Port, cfg.ServerID = env.Config.MySQL.Host, env.Config.MySQL.Port, env.ServerID
+	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.State()) }
+	l, err := witness.Open(cfg)
+	if err != nil {
+		return nil, coded.Failed("open the witness log in %s: %w", cfg.Dir, err)
 	}
 	return &witnessLog{log: l}, nil
 }
@@ -67,55 +64,60 @@ func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, 
 // Attach wraps c.Mysqld so that the agent can acknowledge instead of mysqld. server is the unwrapped
 // mysqld. usedID returns mysqld's server_id, or 0 if that is not known yet.
 func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID func() uint32, sourceTLS SourceTLS) error {
-	svc := &acker{Env: env}
-	var slow acks.Slow
-	dir := filepath.Join(svc.Config.DataDir, logDir)
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return coded.Failed("%w", err)
+	cfg, err := logConfig(env, sourceTLS)
+	if err != nil {
+		return err
 	}
-	s, err := acks.New(acks.Config{Mysqld: c.Mysqld,
-		Log: witness.Config{Dir: dir, Host: "127.0.0.1", ServerID: func() uint32 { return cmp.Or(usedID(), svc.ServerID()) }, Limit: svc.Config.LogLimit(),
-			Marks: svc.logMarks(), Node: string(svc.ID), Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log},
+	cfg.Host, cfg.ServerID = "127.0.0.1", func() uint32 { return cmp.Or(usedID(), env.ServerID()) }
+	var slow acks.Slow
+	s, err := acks.New(acks.Config{Mysqld: c.Mysqld, Log: cfg,
 		Wanted: func() bool {
-			s := svc.Cluster.State()
-			if s.External != nil && s.External.Receiver == svc.ID {
+			s := env.Cluster.State()
+			if s.External != nil && s.External.Receiver == env.ID {
 				return false // an external source expects acknowledgements from mysqld itself
 			}
 			by := s.Policy.AcksBy
 			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), server.SyncTime())
 		},
 		Dismissed: func() bool {
-			s, n := svc.Cluster.State(), svc.Node()
-			return n != nil && s.Dismissed(svc.ID, n.Report().Token)
+			s, n := env.Cluster.State(), env.Node()
+			return n != nil && s.Dismissed(env.ID, n.Report().Token)
 		},
 		TakeoverLimit: func() time.Duration {
-			s := svc.Cluster.State()
-			if !s.ThrottleHelps(svc.ID) {
+			s := env.Cluster.State()
+			if !s.ThrottleHelps(env.ID) {
 				return 0
 			}
 			return s.Policy.TakeoverLimit()
 		},
 		Account: func() (user, password string) {
-			s := svc.Cluster.State()
-			m, _ := s.Member(svc.ID)
+			s := env.Cluster.State()
+			m, _ := s.Member(env.ID)
 			return m.ReplicationUser(), m.ReplicationPassword
 		},
 	})
 	if err != nil {
-		return coded.Failed("open the agent's acknowledgement log in %s: %w", dir, err)
+		return coded.Failed("open the agent's acknowledgement log in %s: %w", cfg.Dir, err)
 	}
 	c.Mysqld = s
 	c.Background = append(c.Background, s.Run)
 	return nil
 }
 
-// logMarks returns the directories in which the agent records how much of its binary log is synced. The record
-// in data_dir survives a reboot, and the record in runtime_dir survives restoring data_dir from a backup.
-func (svc *acker) logMarks() []string { return []string{svc.Config.DataDir, svc.Config.RuntimeDir} }
+// logConfig creates the log's directory, and returns the settings that a witness and a replica have in common.
+func logConfig(env *component.Env, sourceTLS SourceTLS) (witness.Config, error) {
+	dir := filepath.Join(env.Config.DataDir, logDir)
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return witness.Config{}, coded.Failed("%w", err)
+	}
+	return witness.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Log: env.Log,
+		// The mark in data_dir survives a reboot, and the mark in runtime_dir survives restoring data_dir from a backup.
+		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
+		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil
+}
 
 // heldByAll returns the transactions that every host with a mysqld is known to have.
-func (svc *acker) heldByAll() (all gtid.Set) {
-	s := svc.Cluster.State()
+func heldByAll(s raftfsm.State) (all gtid.Set) {
 	for i, m := range s.DataMembers() {
 		if has := s.Checkpoint(m.ID); i == 0 {
 			all = has
@@ -126,8 +128,7 @@ func (svc *acker) heldByAll() (all gtid.Set) {
 	return all
 }
 
-func (svc *acker) replicaPassword(user string) (string, bool) {
-	s := svc.Cluster.State()
+func replicaPassword(s raftfsm.State, user string) (string, bool) {
 	for _, m := range s.DataMembers() {
 		if m.ReplicationUser() == user {
 			return m.ReplicationPassword, true

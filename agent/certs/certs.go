@@ -37,7 +37,7 @@ type Service struct {
 
 // New returns the certificate service. admin is the local server, and may be nil.
 func New(env *component.Env, admin *mysqlctl.Server) *Service {
-	return &Service{Env: env, admin: admin}
+	return &Service{Env: env, admin: admin, others: map[raftfsm.NodeID]peerCerts{}}
 }
 
 // ConfigureNode saves a reference to the node's mysqld.
@@ -192,9 +192,6 @@ func (t *Service) fetch(ctx context.Context, m raftfsm.Member) (peerCerts, error
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.others == nil {
-		t.others = map[raftfsm.NodeID]peerCerts{}
-	}
 	t.others[m.ID] = k
 	return k, nil
 }
@@ -206,13 +203,13 @@ func memberAt(s *raftfsm.State, host string, port int) int {
 
 // trustFor returns the TLS options for verifying the mysqld at an address. If that server is to be used
 // without verification, why gives the reason.
-func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, port int) (trust mysqlctl.Trust, why string, err error) {
 	i := memberAt(s, host, port)
 	if o := s.External; i < 0 && o != nil && o.Host == host && o.Port == port {
 		return mysqlctl.Trust{Plain: o.Plain}, "", nil // keep the TLS setting that the replica used before ha managed it
 	}
 	if i < 0 {
-		return how, "the server is not a member of the cluster", nil
+		return trust, "the server is not a member of the cluster", nil
 	}
 	m := s.Members[i]
 	t.mu.Lock()
@@ -228,7 +225,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld
-			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
+			return trust, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
 				WithHint("start the agent on the source's host")
 		}
 	}
@@ -237,7 +234,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 
 // trustForDonor is like trustFor, but first fetches the donor's current certificates, which change with a
 // rebuild. Unlike replication, CLONE does not retry after a failed verification.
-func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host string, port int) (trust mysqlctl.Trust, why string, err error) {
 	if i := memberAt(s, host, port); i >= 0 {
 		if _, err := t.fetch(ctx, s.Members[i]); err != nil { // the previous certificates stay in use
 			t.Log.Debug("cannot refresh the donor's certificates", "err", err)
@@ -250,20 +247,20 @@ func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host stri
 const noTLSHint = "give that mysqld valid TLS certificates and a non-empty tls_version (its error log shows why TLS is off), or allow replication without TLS: ha config set source_tls=any"
 
 // judge returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
-func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
+func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (trust mysqlctl.Trust, why string, err error) {
 	switch {
 	case policy == raftfsm.TLSAny:
 		return mysqlctl.Trust{Plain: k.off}, "", nil
 	case k.off:
-		return how, "", coded.Refused(coded.CodeNoTLS, "the mysqld of %s has no TLS", name).
+		return trust, "", coded.Refused(coded.CodeNoTLS, "the mysqld of %s has no TLS", name).
 			WithHint("%s", noTLSHint)
 	case k.why == "":
 		return k.Trust, "", nil
 	case policy == raftfsm.TLSVerified:
-		return how, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
+		return trust, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
 			WithHint("fix the source's certificate, or allow replication from unverified sources: ha config set source_tls=%s", raftfsm.TLSAuto)
 	}
-	return how, k.why, nil
+	return trust, k.why, nil
 }
 
 // checkSource checks that the local server can verify its source, and reports any problem.
@@ -287,7 +284,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	if p.ID == t.ID {
 		return nil
 	}
-	how, why, err := t.trustFor(ctx, s, p.MySQLHost, p.MySQLPort)
+	trust, why, err := t.trustFor(ctx, s, p.MySQLHost, p.MySQLPort)
 	if e := (*coded.Error)(nil); errors.As(err, &e) {
 		code := e.Word
 		if code == coded.CodeNoTLS { // the source's own agent reports the missing TLS
@@ -299,7 +296,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
 		return nil
 	}
-	if c.Connecting && !c.Matches(how) {
+	if c.Connecting && !c.Matches(trust) {
 		// The source has new certificates, so reconnecting cannot succeed. Once the receiver thread is
 		// stopped, the coordinator reconfigures it.
 		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)

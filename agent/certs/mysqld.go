@@ -28,13 +28,13 @@ type verified struct {
 // Follow starts replication from src, with the TLS options that verify src's certificate.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesExternal(ctx, &s, src) {
-		how, _, err := v.certs.trustFor(ctx, &s, src.Host, src.Port)
+		trust, _, err := v.certs.trustFor(ctx, &s, src.Host, src.Port)
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
-		trusting := mysqlctl.WithTrust(ctx, how)
+		trusting := mysqlctl.WithTrust(ctx, trust)
 		err = v.Mysqld.Follow(trusting, src, ack)
-		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, how) {
+		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, trust) {
 			return v.Follow(ctx, src, ack)
 		}
 		return err
@@ -54,7 +54,7 @@ func (v verified) verifiesExternal(ctx context.Context, s *raftfsm.State, src my
 
 // stopIfCertsChanged reports whether the source failed verification because it has new certificates. If so,
 // it also stops the replication receiver thread, so that the channel can be reconfigured.
-func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
+func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, trust mysqlctl.Trust) bool {
 	i := memberAt(s, src.Host, src.Port)
 	if v.admin == nil || i < 0 {
 		return false
@@ -62,7 +62,7 @@ func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src 
 	if c, err := v.admin.Channel(ctx); err != nil || !c.VerificationFailed() {
 		return false
 	}
-	if k, err := v.certs.fetch(ctx, s.Members[i]); err != nil || k.Trust == how {
+	if k, err := v.certs.fetch(ctx, s.Members[i]); err != nil || k.Trust == trust {
 		return false
 	}
 	_, err := v.SealReplica(ctx)
@@ -72,15 +72,15 @@ func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src 
 // Clone clones from a verified donor.
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
 	if s := v.Cluster.State(); v.admin != nil && s.At(levelTrust) {
-		how, why, err := v.certs.trustForDonor(ctx, &s, donor.Host, donor.Port)
+		trust, why, err := v.certs.trustForDonor(ctx, &s, donor.Host, donor.Port)
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
 		if why != "" {
 			v.Log.Warn("cloning from a donor whose certificate is not verified", "donor", donor.Host, "why", why)
 		}
-		donor.NoTLS = how.Plain
-		if err := v.admin.SetDonorCA(ctx, how); err != nil {
+		donor.NoTLS = trust.Plain
+		if err := v.admin.SetDonorCA(ctx, trust); err != nil {
 			return fmt.Errorf("set the donor's CA: %w", err)
 		}
 	}

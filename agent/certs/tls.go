@@ -13,11 +13,11 @@ import (
 // SourceTLS returns the TLS configuration with which this node verifies a replication source.
 func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
 	s := t.Cluster.State()
-	how, _, err := t.trustFor(ctx, &s, host, port)
+	trust, _, err := t.trustFor(ctx, &s, host, port)
 	if err != nil {
 		return nil, err
 	}
-	return tlsOf(how, host)
+	return tlsOf(trust, host)
 }
 
 // WitnessTLS returns the TLS configuration with which a witness verifies a source. If the source's agent does not answer, the
@@ -38,34 +38,34 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 		}
 		k = last
 	}
-	how, _, err := k.judge(s.Policy.SourceTLS, s.Members[i].Name)
+	trust, _, err := k.judge(s.Policy.SourceTLS, s.Members[i].Name)
 	if err != nil {
 		return nil, err
 	}
-	return tlsOf(how, host)
+	return tlsOf(trust, host)
 }
 
-// tlsOf returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if how.Named is set.
-func tlsOf(how mysqlctl.Trust, host string) (*tls.Config, error) {
+// tlsOf returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if trust.Named is set.
+func tlsOf(trust mysqlctl.Trust, host string) (*tls.Config, error) {
 	switch {
-	case how.Plain:
+	case trust.Plain:
 		return nil, nil //nolint:nilnil // no TLS
-	case how.CA == "":
+	case trust.CA == "":
 		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the policy allows it
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(how.CA)) {
+	if !roots.AppendCertsFromPEM([]byte(trust.CA)) {
 		return nil, errors.New("the source's certificates cannot be read")
 	}
-	if how.Named {
+	if trust.Named {
 		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the default minimum
 	}
 	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
-		between := x509.NewCertPool()
+		intermediates := x509.NewCertPool()
 		for _, ca := range c.PeerCertificates[1:] {
-			between.AddCert(ca)
+			intermediates.AddCert(ca)
 		}
-		_, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+		_, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
 		return err
 	}}, nil
 }

@@ -39,7 +39,7 @@ type Donor struct {
 	// Version asks the server for its version.
 	Version func(ctx context.Context) (string, error)
 	// Size, if set, estimates the size of a copy in bytes.
-	Size func() (uint64, error)
+	Size func() int64
 	// Busy, if set, returns why a copy cannot start now, or "".
 	Busy func() string
 	Log  *slog.Logger
@@ -143,9 +143,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	}
 	at := api.BackupProgress{Phase: "copy"}
 	if d.Size != nil {
-		if n, err := d.Size(); err == nil {
-			at.Total = int64(n)
-		}
+		at.Total = d.Size()
 	}
 	parallel := threads
 	if throttle > 0 {
@@ -167,7 +165,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		return xtra.Sum{}, exitError(ctx, cmd, stderr, err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- exitError(ctx, cmd, stderr, cmd.Wait()) }()
+	go func() { done <- awaitSuccess(ctx, cmd, stderr) }()
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
@@ -197,9 +195,6 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, timeout))
 			}
 		case err := <-done:
-			if err == nil && !stderr.done() {
-				err = fmt.Errorf("%s exited without reporting success: %s", e.backup, stderr.last(3))
-			}
 			d.remove() // clean up before the recipient learns that the copy is done
 			return sum.Sum(), err
 		}

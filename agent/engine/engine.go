@@ -69,16 +69,14 @@ const versionTimeout = 5 * time.Second
 
 // Check runs the tool and returns why it cannot copy a server of the given @@version, or "" if it can.
 func (e Engine) Check(ctx context.Context, server string) string {
-	if _, err := exec.LookPath(e.unpack); err != nil {
-		return fmt.Sprintf("%s is not installed", e.unpack)
-	}
-	path, err := exec.LookPath(e.backup)
-	if err != nil {
-		return fmt.Sprintf("%s is not installed", e.backup)
+	for _, program := range []string{e.unpack, e.backup} {
+		if _, err := exec.LookPath(program); err != nil {
+			return program + " is not installed"
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	output, err := exec.CommandContext(ctx, path, "--no-defaults", "--version").CombinedOutput()
+	output, err := exec.CommandContext(ctx, e.backup, "--no-defaults", "--version").CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s --version: %s", e.backup, errors.Join(err, ctx.Err()))
 	}

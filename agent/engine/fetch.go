@@ -70,8 +70,8 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 func removeLogs(dir, last string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		number, of := strings.CutPrefix(e.Name(), strings.TrimSuffix(last, filepath.Ext(last))+".")
-		if of && (number == "index" || strings.Trim(number, "0123456789") == "") {
+		number, ok := strings.CutPrefix(e.Name(), strings.TrimSuffix(last, filepath.Ext(last))+".")
+		if ok && (number == "index" || strings.Trim(number, "0123456789") == "") {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}
@@ -89,8 +89,8 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	// If the stream fails, kill the unpacker: it would treat closed input as a complete stream.
 	unpacking, kill := context.WithCancel(in.Context())
 	defer kill()
-	said := &tail{}
-	cmd := tool(unpacking, said, e.unpack, "-x", "-C", dir, fmt.Sprintf("--parallel=%d", threads))
+	stderr := &tail{}
+	cmd := tool(unpacking, stderr, e.unpack, "-x", "-C", dir, fmt.Sprintf("--parallel=%d", threads))
 	from, to, err := os.Pipe()
 	if err != nil {
 		return end, err
@@ -129,7 +129,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 		kill()
 	}
 	_ = to.Close()
-	if died := exitError(unpacking, cmd, said, cmd.Wait()); err == nil || errors.Is(err, syscall.EPIPE) {
+	if died := exitError(unpacking, cmd, stderr, cmd.Wait()); err == nil || errors.Is(err, syscall.EPIPE) {
 		err = errors.Join(died, err)
 	}
 	if err != nil {

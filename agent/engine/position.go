@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -53,9 +52,8 @@ func (e Engine) checkPrepared(dir string) error {
 	if err != nil {
 		return err
 	}
-	lines := bufio.NewScanner(strings.NewReader(text))
-	for lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), "=")
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(line, "=")
 		if strings.TrimSpace(name) != "backup_type" {
 			continue
 		}

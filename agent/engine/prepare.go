@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"ha/internal/wait"
 )
 
 const (
@@ -29,13 +31,7 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 		return exitError(ctx, cmd, stderr, err)
 	}
 	go stopWhenIdle(ctx, cmd.Process.Pid, cancel)
-	if err := exitError(ctx, cmd, stderr, cmd.Wait()); err != nil {
-		return err
-	}
-	if !stderr.done() {
-		return fmt.Errorf("%s exited without reporting success: %s", e.backup, stderr.last(3))
-	}
-	return nil
+	return awaitSuccess(ctx, cmd, stderr)
 }
 
 // prepareMemory returns the value for --use-memory. It takes only a quarter of the available memory, because
@@ -47,15 +43,12 @@ func prepareMemory(meminfo string) int64 {
 	return min(max(kB<<10/4, minPrepareMemory), maxPrepareMemory)
 }
 
+// stopWhenIdle calls stop once the process has used neither CPU nor disk for prepareIdle.
 func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
 	w := work{pid: pid}
 	for moved := time.Now(); time.Since(moved) < prepareIdle; {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollEvery) {
 			return
-		case <-tick.C:
 		}
 		if w.progressed() {
 			moved = time.Now()

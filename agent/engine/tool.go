@@ -22,9 +22,9 @@ const killTimeout = 5 * time.Second
 
 // tool returns a command that runs in its own process group, which is killed when ctx is done or
 // the agent exits.
-func tool(ctx context.Context, said *tail, name string, args ...string) *exec.Cmd {
+func tool(ctx context.Context, stderr *tail, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Stderr = said
+	cmd.Stderr = stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL)
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -55,14 +55,23 @@ func (w *work) progressed() bool {
 }
 
 // exitError returns an error that explains how a tool exited.
-func exitError(ctx context.Context, cmd *exec.Cmd, said *tail, err error) error {
+func exitError(ctx context.Context, cmd *exec.Cmd, stderr *tail, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", cmd.Args[0], context.Cause(ctx))
 	}
-	return fmt.Errorf("%s: %w: %s", cmd.Args[0], err, said.last(3))
+	return fmt.Errorf("%s: %w: %s", cmd.Args[0], err, stderr.last(3))
+}
+
+// awaitSuccess waits for a backup tool to exit, and returns an error unless the tool reported success.
+func awaitSuccess(ctx context.Context, cmd *exec.Cmd, stderr *tail) error {
+	err := exitError(ctx, cmd, stderr, cmd.Wait())
+	if err == nil && !stderr.done() {
+		return fmt.Errorf("%s exited without reporting success: %s", cmd.Args[0], stderr.last(3))
+	}
+	return err
 }
 
 // tail keeps the end of a program's output.

@@ -41,7 +41,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	if err != nil {
 		d.Skipped = append(d.Skipped, err.Error())
 	}
-	asked := err == nil
+	checked := err == nil
 	if n := svc.Node(); n != nil && n.Admin != nil {
 		d.Advice = doctor.Advise(&s, n.Admin.SyncTime())
 	}
@@ -52,8 +52,8 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	for _, i := range st.Issues {
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
 		// Skip the cluster's issues about variables that were just read from mysqld, because those issues may be stale.
-		over := asked && mysqlctl.Settable(i.Code)
-		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !over {
+		stale := checked && mysqlctl.Settable(i.Code)
+		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !stale {
 			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})
 		}
 	}

@@ -20,31 +20,31 @@ const readerIdleTimeout = time.Minute
 type Reader struct {
 	*component.Env
 
-	mu    sync.Mutex
-	own   *mysqlctl.Server // reused, because each Server keeps watching mysqld until mysqld exits
-	up    bool             // whether the server in the field own is connected
-	users int
-	idle  *time.Timer
+	mu     sync.Mutex
+	server *mysqlctl.Server // reused, because each Server keeps watching mysqld until mysqld exits
+	up     bool             // whether server is connected
+	users  int
+	idle   *time.Timer
 }
 
 // Open returns the connected server. The caller calls free when it is done.
-func (d *Reader) Open(ctx context.Context) (own *mysqlctl.Server, free func(), err error) {
+func (d *Reader) Open(ctx context.Context) (server *mysqlctl.Server, free func(), err error) {
 	if why := AwaitReadable(d.Env); why != "" {
 		return nil, nil, coded.Busy("%s cannot be read: %s", d.Config.Name, why)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.own == nil {
+	if d.server == nil {
 		s := d.Cluster.State()
-		d.own = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
+		d.server = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
 	}
-	if !d.up || !d.own.Alive() { // mysqld may have restarted
-		found, err := d.own.Adopt(ctx)
+	if !d.up || !d.server.Alive() { // mysqld may have restarted
+		found, err := d.server.Adopt(ctx)
 		if err == nil && !found {
 			err = mysqlctl.ErrNotRunning
 		}
 		if err != nil {
-			return nil, nil, coded.Failed("connect to mysqld of %s: %w", d.Config.Name, errors.Join(err, d.own.Close()))
+			return nil, nil, coded.Failed("connect to mysqld of %s: %w", d.Config.Name, errors.Join(err, d.server.Close()))
 		}
 		d.up = true
 	}
@@ -52,7 +52,7 @@ func (d *Reader) Open(ctx context.Context) (own *mysqlctl.Server, free func(), e
 		d.idle.Stop()
 	}
 	d.users++
-	return d.own, d.free, nil
+	return d.server, d.free, nil
 }
 
 func (d *Reader) free() {
@@ -68,7 +68,7 @@ func (d *Reader) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.users == 0 && d.up {
-		_ = d.own.Close()
+		_ = d.server.Close()
 		d.up = false
 	}
 }

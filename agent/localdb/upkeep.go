@@ -15,7 +15,6 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
-	"ha/raftfsm"
 )
 
 // NewUpkeep returns the component that maintains mysqld's marker files, replication delay and binary log
@@ -114,7 +113,7 @@ func (svc *upkeep) writeClusterFile() {
 	if b, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(b)) == svc.Cluster.ClusterID() {
 		return
 	}
-	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning {
+	if !svc.MysqldRuns() {
 		return
 	}
 	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil { //nolint:gosec // not a secret; operators may read it
@@ -127,7 +126,7 @@ func (svc *upkeep) writeClusterFile() {
 // persistReadOnly makes sure that super_read_only is persisted for a running server. The setting is missing
 // after RESET PERSIST, and on servers that an earlier release of ha set up.
 func (svc *upkeep) persistReadOnly() error {
-	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.InMaintenance() || svc.Cluster.Removed() {
+	if !svc.MysqldRuns() || svc.InMaintenance() || svc.Cluster.Removed() {
 		return nil
 	}
 	return datadir.PersistReadOnly(svc.Config.MySQL.DataDir)

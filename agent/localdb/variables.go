@@ -40,11 +40,11 @@ func (v *variables) ConfigureNode(c *node.Config) {
 // during maintenance, and all are set again afterwards.
 type maintenanceServer struct {
 	sysvar.Server
-	handsOff func() bool
+	inMaintenance func() bool
 }
 
 func (s maintenanceServer) PID() int {
-	if s.handsOff() {
+	if s.inMaintenance() {
 		return 0
 	}
 	return s.Server.PID()

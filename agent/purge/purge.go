@@ -3,6 +3,7 @@
 package purge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,9 +53,7 @@ type Purger struct {
 
 // New returns a Purger that has not started.
 func New(cfg Config) *Purger {
-	if cfg.Every == 0 {
-		cfg.Every = Every
-	}
+	cfg.Every = cmp.Or(cfg.Every, Every)
 	return &Purger{cfg: cfg}
 }
 

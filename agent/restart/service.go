@@ -105,16 +105,25 @@ func (svc *Service) set(change func(*api.MysqldDone)) {
 	change(&svc.now)
 }
 
+// nodeWithMysqld returns this host's node. It fails on a witness, and while the agent is starting.
+func (svc *Service) nodeWithMysqld() (*component.LocalNode, error) {
+	if svc.Config.Witness {
+		return nil, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
+	}
+	if n := svc.Node(); n != nil {
+		return n, nil
+	}
+	return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
+}
+
 // handleRequest starts the requested job once, and returns its progress on repeated requests.
 func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
-	p := svc.Node()
-	switch {
-	case ask.Node != string(svc.ID):
+	if ask.Node != string(svc.ID) {
 		return api.MysqldDone{}, coded.Failed("%s received a request that is meant for node %s", svc.Config.Name, ask.Node)
-	case svc.Config.Witness:
-		return api.MysqldDone{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
-	case p == nil:
-		return api.MysqldDone{}, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
+	}
+	n, err := svc.nodeWithMysqld()
+	if err != nil {
+		return api.MysqldDone{}, err
 	}
 	if ask.Do != api.MysqldStop && ask.Do != api.MysqldStart && ask.Do != api.MysqldRestart {
 		return api.MysqldDone{}, coded.Usage("unknown mysqld action %q: use start, stop or restart", ask.Do)
@@ -138,7 +147,7 @@ func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.Mys
 		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "starting the request"}
 		svc.Log.Info("operator request for mysqld", "what", ask.Do, "by", ask.By)
 		svc.done = make(chan struct{})
-		go svc.do(p, ask)
+		go svc.do(n, ask)
 	}
 	now := svc.now
 	now.Primary = svc.primaryName()
@@ -242,18 +251,14 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 
 // started returns the options with which this node's mysqld is started.
 func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
-	p := svc.Node()
-	if svc.Config.Witness {
-		return mysqlctl.Started{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
+	n, err := svc.nodeWithMysqld()
+	if err != nil {
+		return mysqlctl.Started{}, err
 	}
-	if p == nil {
-		return mysqlctl.Started{}, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
-	}
-	server := p.Admin
-	if server == nil {
+	if n.Admin == nil {
 		return mysqlctl.Started{}, coded.Failed("cannot determine the startup options of the mysqld of %s", svc.Config.Name)
 	}
-	st, err := server.Started(ctx)
+	st, err := n.Admin.Started(ctx)
 	if err != nil {
 		return st, coded.Failed("cannot determine mysqld's startup options: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
 	}

@@ -22,6 +22,7 @@ import (
 	"ha/config"
 	"ha/config/host"
 	"ha/gossip"
+	"ha/internal/fsutil"
 	"ha/raftfsm"
 	"ha/wire"
 )
@@ -175,26 +176,11 @@ func replaceSecret(path, text string) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	if st, ok := old.Sys().(*syscall.Stat_t); ok && (int(st.Uid) != os.Geteuid() || int(st.Gid) != os.Getegid()) {
 		err = f.Chown(int(st.Uid), int(st.Gid))
 	}
 	if err == nil {
 		err = f.Chmod(old.Mode().Perm())
 	}
-	if err == nil {
-		_, err = f.WriteString(text)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), file); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return fsutil.Install(f, file, []byte(text), err)
 }

@@ -30,21 +30,13 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 	place := xtra.Place{DataDir: c.DataDir}
 	return &engine.Donor{Login: engine.Login{DataDir: c.DataDir, Socket: c.Socket, User: c.Account.User, Password: c.Account.Password},
 		Node: svc.Config.Name, Dir: place.WorkDir(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) }, Log: svc.Log,
-		Size: func() (uint64, error) { return uint64(max(place.DataSize(), 0)), nil },
+		Size: place.DataSize,
 		Version: func(context.Context) (string, error) {
-			if v := svc.serverVersion(); v != "" {
+			if v := svc.LastReport().Version; v != "" {
 				return v, nil
 			}
 			return "", errors.New("mysqld is not running")
 		}}
-}
-
-// serverVersion returns mysqld's version, or "" if it is not known yet.
-func (svc *service) serverVersion() string {
-	if n := svc.Node(); n != nil {
-		return n.Report().Version
-	}
-	return ""
 }
 
 // detectEngines periodically checks which copy tools are installed and match the server's version. If mysqld is
@@ -52,13 +44,13 @@ func (svc *service) serverVersion() string {
 func (svc *service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
-		outside, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
+		option, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
 		cancel()
 		if err != nil { // mysqld itself will fail to start with unreadable options
 			svc.Log.Debug("cannot read mysqld's options", "err", err)
 		}
-		svc.outsideData.Store(&outside)
-		version := svc.serverVersion()
+		svc.externalData.Store(&option)
+		version := svc.LastReport().Version
 		if version == "" {
 			limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
 			version, _ = mysqlctl.InstalledVersion(limited, svc.Config.MySQL.Mysqld)
@@ -86,7 +78,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 				return "the agent's own directory " + own + " is inside mysql.data_dir and a rebuild would replace it: move it elsewhere"
 			}
 		}
-		if option := svc.outsideData.Load(); option != nil && *option != "" {
+		if option := svc.externalData.Load(); option != nil && *option != "" {
 			return "some data files are outside the data directory (" + *option + ") and would not be replaced by a rebuild"
 		}
 		return ""

@@ -35,8 +35,8 @@ type service struct {
 	copier *engine.Donor
 	// engines are the copy tools of this host, once they are known.
 	engines atomic.Pointer[[]raftfsm.EngineReport]
-	// outsideData names the mysqld option, if any, that puts data files outside the data directory.
-	outsideData atomic.Pointer[string]
+	// externalData names the mysqld option, if any, that puts data files outside the data directory.
+	externalData atomic.Pointer[string]
 }
 
 func (svc *service) Run(ctx context.Context) error {
