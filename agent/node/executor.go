@@ -3,15 +3,10 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"time"
 
-	"ha/agent/node/fence"
 	"ha/agent/node/lease"
-	"ha/agent/node/observer"
-	"ha/agent/node/rebuild"
-	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/raftfsm"
 )
@@ -20,18 +15,7 @@ import (
 // order and waits for it to return. A cancelled statement cannot undo the newer order, because mysqlctl
 // either waits for that statement's session to end or delays the conflicting statements.
 type executor struct {
-	cfg     *Config
-	md      Mysqld
-	clock   lease.Clock
-	log     *slog.Logger
-	tokens  *lease.Tokens
-	lease   *lease.Lease
-	sup     *supervisor.Supervisor
-	fence   *fence.Fence
-	obs     *observer.Observer
-	rebuild *rebuild.Rebuilder
-
-	inMaintenance func() bool
+	*parts
 
 	examined     examined       // transactions that this server wrote by itself
 	housekeeping chan struct{}  // requests housekeeping
@@ -123,7 +107,7 @@ func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 	e.obs.Refresh()
 	switch {
 	case ok && (op == raftfsm.OpSeal || op == raftfsm.OpPromote):
-		e.obs.PostponeRefresh(e.clock.Boottime() + clientsWaitFor)
+		e.obs.PostponeRefresh(e.cfg.Clock.Boottime() + clientsWaitFor)
 		time.AfterFunc(clientsWaitFor, e.obs.Trigger)
 		return
 	case op == raftfsm.OpBarrier: // the change of primary is complete, so polls need no longer be delayed
@@ -202,7 +186,7 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 		return nil, nil, err
 	}
 	return ctx, func() {
-		<-e.orderLock
+		e.unlockOrders()
 		done()
 	}, nil
 }
@@ -210,19 +194,14 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 // awaitOrderLock takes the order lock. The previous order has been cancelled, and returns within
 // mysqlctl.KillGrace, or within seconds if its statement must not be interrupted.
 func (e *executor) awaitOrderLock(ctx context.Context) error {
-	for {
-		select {
-		case e.orderLock <- struct{}{}:
-			if ctx.Err() != nil { // select picks at random if the lock is free and ctx has ended too
-				<-e.orderLock
-				continue
-			}
+	if e.lockOrders(ctx) {
+		if ctx.Err() == nil { // select picks at random if the lock is free and ctx has ended too
 			return nil
-		case <-ctx.Done():
-			if errors.Is(context.Cause(ctx), errSuperseded) {
-				return coded.Refused(coded.CodeStaleToken, "%w", errSuperseded)
-			}
-			return coded.Refused(coded.CodeBusy, "another order is in progress")
 		}
+		e.unlockOrders()
 	}
+	if errors.Is(context.Cause(ctx), errSuperseded) {
+		return coded.Refused(coded.CodeStaleToken, "%w", errSuperseded)
+	}
+	return coded.Refused(coded.CodeBusy, "another order is in progress")
 }

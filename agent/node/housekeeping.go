@@ -20,7 +20,7 @@ import (
 // On a replica it turns off the source side of semi-sync and keeps the binary log short. Each MB adds a
 // millisecond to a failover: no replica acknowledges until the new primary has found its position in the log.
 func (e *executor) runHousekeeping(ctx context.Context) error {
-	lastErr, events := "", e.clock.Boottime()
+	lastErr, events := "", e.cfg.Clock.Boottime()
 	tick := time.NewTimer(wait.About(binlogEvery))
 	defer tick.Stop()
 	for {
@@ -31,7 +31,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 				return ctx.Err()
 			}
 		case <-tick.C:
-			now := e.clock.Boottime()
+			now := e.cfg.Clock.Boottime()
 			tick.Reset(wait.About(binlogEvery))
 			last, _ := e.obs.LastStatus()
 			if e.tokens.Now().Role == lease.RolePrimary && e.sup.IsUp() && now-events >= eventsEvery-wait.Beat {
@@ -88,7 +88,7 @@ func (e *executor) housekeep(ctx context.Context) error {
 	default:
 		return errSuperseded
 	}
-	defer func() { <-e.orderLock }()
+	defer e.unlockOrders()
 	if !e.mu.TryLock() { // a new order is storing its token, and has priority
 		return errSuperseded
 	}

@@ -11,6 +11,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -118,11 +119,17 @@ type Config struct {
 
 // Node manages one agent's mysqld. It connects the supervisor, fence, observer, rebuilder and executor.
 type Node struct {
+	parts
+	id    string // random ID of this run of the agent
+	place xtra.Place
+	exec  *executor
+}
+
+// parts holds what a Node shares with its executor.
+type parts struct {
 	cfg    Config
-	id     string // random ID of this run of the agent
 	log    *slog.Logger
 	md     Mysqld
-	place  xtra.Place
 	tokens *lease.Tokens
 	lease  *lease.Lease
 
@@ -130,7 +137,6 @@ type Node struct {
 	fence   *fence.Fence
 	obs     *observer.Observer
 	rebuild *rebuild.Rebuilder
-	exec    *executor
 }
 
 // New opens the token file and the lease. Nothing is done to mysqld before Run.
@@ -147,15 +153,13 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Alone == nil {
 		cfg.Alone = func() bool { return false }
 	}
-	if cfg.StartTimeout == 0 {
-		cfg.StartTimeout = 10 * time.Minute
-	}
+	cfg.StartTimeout = cmp.Or(cfg.StartTimeout, 10*time.Minute)
 	boot, err := lease.BootID()
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Log, md: cfg.Mysqld,
+		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld},
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
 			cfg.Log.Warn("renamed a file that was in the way of the data directory", "was", was, "is", is)
 		}},
@@ -187,11 +191,11 @@ func (n *Node) wire() {
 		InMaintenance: n.inMaintenance, Alone: cfg.Alone, Trigger: n.Trigger,
 		Opened: cfg.Opened, Closed: cfg.Closed, Lead: cfg.Lead, Leave: cfg.Leave, Reader: cfg.Reader,
 	})
-	tidy := make(chan struct{}, 1)
+	housekeeping := make(chan struct{}, 1)
 	observing := observer.Config{
 		Server: n.md, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
-		OnReplicaLeftovers: func() { wait.Signal(tidy) },
+		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
 	}
 	if cfg.WitnessLog != nil {
 		observing.FillWitness = cfg.WitnessLog.Fill
@@ -207,11 +211,7 @@ func (n *Node) wire() {
 		rebuilding.Scratch = func(dir string) rebuild.Cloner { return cfg.Scratch(dir) }
 	}
 	n.rebuild = rebuild.New(rebuilding)
-	n.exec = &executor{
-		cfg: cfg, md: n.md, clock: cfg.Clock, log: n.log, tokens: n.tokens, lease: n.lease,
-		sup: n.sup, fence: n.fence, obs: n.obs, rebuild: n.rebuild, inMaintenance: n.inMaintenance,
-		housekeeping: tidy, orderLock: make(chan struct{}, 1),
-	}
+	n.exec = &executor{parts: &n.parts, housekeeping: housekeeping, orderLock: make(chan struct{}, 1)}
 	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
 }
 
@@ -249,8 +249,8 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.cfg.WitnessLog.Run(ctx) })
 	}
 	group.Go(func() error { return n.obs.RunReports(ctx) })
-	for _, keep := range n.cfg.Background {
-		group.Go(func() error { return keep(ctx) })
+	for _, run := range n.cfg.Background {
+		group.Go(func() error { return run(ctx) })
 	}
 	err := group.Wait()
 	n.exec.stop()
@@ -319,10 +319,7 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		a.OK = true
 		n.log.Info("order executed", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
 	} else {
-		a.Code, a.Err = coded.CodeFailed, err.Error()
-		if word := coded.Word(err); word != "" {
-			a.Code = word
-		}
+		a.Code, a.Err = cmp.Or(coded.Word(err), coded.CodeFailed), err.Error()
 		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
 	}
 	n.exec.pollAfter(o.Op, a.OK)

@@ -162,7 +162,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		}
 		return err
 	}
-	e.obs.ResetUnacked(e.clock.Boottime())
+	e.obs.ResetUnacked(e.cfg.Clock.Boottime())
 	if err := e.openWrites(ctx, o.Token.Epoch); err != nil {
 		return err
 	}
@@ -252,7 +252,7 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	if err := e.checkAckers(ctx, o.Allowed); err != nil {
 		return err
 	}
-	e.obs.ResetUnacked(e.clock.Boottime())
+	e.obs.ResetUnacked(e.cfg.Clock.Boottime())
 	return nil
 }
 
@@ -362,7 +362,7 @@ func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
 	if err := e.md.ConfigureSource(ctx, o.K); err != nil {
 		return err
 	}
-	e.obs.ResetUnacked(e.clock.Boottime())
+	e.obs.ResetUnacked(e.cfg.Clock.Boottime())
 	return nil
 }
 
@@ -372,27 +372,25 @@ func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		return e.unlockEverywhere(ctx, o, a)
 	}
 	for _, acc := range o.Accounts {
-		if o.Here {
-			err := e.obs.WhileWritable(func() error { return e.md.EnsureLocalAccount(ctx, acc.User, acc.Password) })
-			if err != nil {
-				return err
-			}
-			continue
-		}
-		if o.Again {
-			if err := e.md.LogReplicationAccount(ctx, acc.User, acc.Password); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := e.md.EnsureReplicationAccount(ctx, acc.User, acc.Password); err != nil {
-			return err
-		}
-		if err := e.md.LockAccount(ctx, acc.User, false); err != nil {
+		if err := e.ensureAccount(ctx, o, acc.User, acc.Password); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// ensureAccount creates one replication account in the way that the order asks for.
+func (e *executor) ensureAccount(ctx context.Context, o raftfsm.Order, user, password string) error {
+	switch {
+	case o.Here:
+		return e.obs.WhileWritable(func() error { return e.md.EnsureLocalAccount(ctx, user, password) })
+	case o.Again:
+		return e.md.LogReplicationAccount(ctx, user, password)
+	}
+	if err := e.md.EnsureReplicationAccount(ctx, user, password); err != nil {
+		return err
+	}
+	return e.md.LockAccount(ctx, user, false)
 }
 
 // unlockEverywhere unlocks the accounts on this server and all its replicas.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"ha/agent/node/fence"
@@ -37,8 +36,6 @@ const (
 	// successorOpens is how long after a switchover the old primary's clients are disconnected at the latest.
 	// The delay lets the new primary become writable first, so that the clients do not reconnect to the old one.
 	successorOpens = 300 * time.Millisecond
-	// maxBlockers is how many blocking sessions an error lists.
-	maxBlockers = 5
 )
 
 var errDumping = errors.New("mysqld has crashed, and the failover cannot wait for the core file")
@@ -83,7 +80,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 // retrySeal repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without
 // a kill as soon as the epoch has been closed without this node.
 func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
-	for began := e.clock.Boottime(); ; {
+	for began := e.cfg.Clock.Boottime(); ; {
 		poll := time.AfterFunc(fence.BlockersAfter, e.obs.Trigger) // polls early, to detect a hang in time
 		err = attempt()
 		poll.Stop()
@@ -98,7 +95,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 			return true, fmt.Errorf("mysqld does not answer: %w", err)
 		case errors.Is(err, fence.ErrRollingBack) && e.cfg.Alone():
 			return false, err
-		case e.clock.Boottime()-began >= sealKillAfter:
+		case e.cfg.Clock.Boottime()-began >= sealKillAfter:
 			return true, err
 		case !wait.Sleep(ctx, sealRetry):
 			return false, err
@@ -224,8 +221,8 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 	}
 	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealKillAfter)
 	defer cancel()
-	if back := e.resumeWrites(reopen); back != nil {
-		return errors.Join(err, back)
+	if resumeErr := e.resumeWrites(reopen); resumeErr != nil {
+		return errors.Join(err, resumeErr)
 	}
 	e.declined = o.Token
 	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", gentleTimeout, cmp.Or(blocking, err.Error()))
@@ -260,15 +257,7 @@ func (e *executor) blockers(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
-	var out []string
-	for i, b := range bs {
-		if i == maxBlockers {
-			out = append(out, fmt.Sprintf("and %d more", len(bs)-i))
-			break
-		}
-		out = append(out, b.String())
-	}
-	return strings.Join(out, "; ")
+	return coded.List(bs)
 }
 
 // deposed records that the former primary is now read-only. It disconnects the clients in the background,
@@ -276,10 +265,10 @@ func (e *executor) blockers(ctx context.Context) string {
 func (e *executor) deposed(gen uint64, within time.Duration) {
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)
-	cuts := e.fence.Disconnects()
+	disconnects := e.fence.Disconnects()
 	if run := e.running(); run != nil {
 		e.background.Go(func() {
-			if within == 0 || wait.Sleep(run, within) && e.fence.Disconnects() == cuts && e.fence.Armed() == 0 {
+			if within == 0 || wait.Sleep(run, within) && e.fence.Disconnects() == disconnects && e.fence.Armed() == 0 {
 				e.fence.DisconnectClients(run)
 			}
 		})

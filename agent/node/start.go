@@ -117,8 +117,8 @@ func (n *Node) onExit(expected bool) {
 
 // inMaintenance reports whether the node is under maintenance. A deposed primary can be put under
 // maintenance while it is cut off and still writable: it is fenced first.
-func (n *Node) inMaintenance() bool {
-	return n.cfg.InMaintenance != nil && n.cfg.InMaintenance() && !n.fence.Served()
+func (p *parts) inMaintenance() bool {
+	return p.cfg.InMaintenance != nil && p.cfg.InMaintenance() && !p.fence.Served()
 }
 
 // onDead reports a crashed mysqld to the coordinator and routes clients away, without waiting for the process

@@ -17,16 +17,16 @@ type WitnessLog interface {
 	Seal() error                           // stops acknowledging
 	Verified(ctx context.Context) error    // fails until the position has been verified
 	Follow(ctx context.Context, from raftfsm.Source, ack bool) error
-	// TruncateStale removes leftover transactions of earlier epochs. It first calls sure, which must confirm that
+	// TruncateStale removes leftover transactions of earlier epochs. It first calls confirm, which must check that
 	// the order's epoch is still current.
-	TruncateStale(floor gtid.Set, primary string, sure func() error) error
+	TruncateStale(floor gtid.Set, primary string, confirm func() error) error
 	Reset(has gtid.Set) error
 }
 
 // dispatchWitness runs an order against a witness's log.
 func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	l := e.cfg.WitnessLog
-	sure := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
+	confirm := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if err := l.Seal(); err != nil {
@@ -36,7 +36,7 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 			return err
 		}
 		if o.UUID != "" {
-			if err := l.TruncateStale(o.Keep, o.UUID, sure); err != nil {
+			if err := l.TruncateStale(o.Keep, o.UUID, confirm); err != nil {
 				return err
 			}
 		}
@@ -53,11 +53,11 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 		if err := l.Seal(); err != nil {
 			return err
 		}
-		if err := l.TruncateStale(o.Keep, o.Source.UUID, sure); err != nil {
+		if err := l.TruncateStale(o.Keep, o.Source.UUID, confirm); err != nil {
 			return err
 		}
 		if o.Discard {
-			if err := sure(); err != nil {
+			if err := confirm(); err != nil {
 				return err
 			}
 			if err := l.Reset(o.Keep); err != nil {

@@ -120,11 +120,11 @@ func (f *Fence) Arm() {
 	wait.Signal(f.wake)
 }
 
-// FoundWritable arms the fence because a poll found the server writable. ended is the value of DisarmCount from
+// FoundWritable arms the fence because a poll found the server writable. disarms is the value of DisarmCount from
 // before the poll. If the count has changed since, the poll may be out of date and is ignored.
-func (f *Fence) FoundWritable(ended uint64) {
+func (f *Fence) FoundWritable(disarms uint64) {
 	f.mu.Lock()
-	unknown := f.gen == 0 && f.ended == ended
+	unknown := f.gen == 0 && f.ended == disarms
 	f.mu.Unlock()
 	if unknown {
 		f.Arm()

@@ -106,9 +106,9 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 // nor a primary, which the coordinator handles.
 func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
-	diskIsWell := o.disk == nil
+	diskHealthy := o.disk == nil
 	o.mu.Unlock()
-	if silent := o.silentFor(); silent >= DeadlockedAfter && diskIsWell && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
+	if silent := o.silentFor(); silent >= DeadlockedAfter && diskHealthy && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
 		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))); err != nil {
 			o.log.Error("cannot kill mysqld", "err", err)
 		}

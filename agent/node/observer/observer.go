@@ -211,7 +211,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.mu.Lock()
 	run := o.run
 	o.mu.Unlock()
-	began, closings := o.clock.Boottime(), o.fence.DisarmCount()
+	began, disarms := o.clock.Boottime(), o.fence.DisarmCount()
 	st, err := o.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
@@ -248,7 +248,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.mu.Unlock()
 
 	if err == nil && !st.SuperReadOnly && int64(began) >= o.writable.Load() {
-		o.fence.FoundWritable(closings) // a writable server without a lease is fenced, whoever made it writable
+		o.fence.FoundWritable(disarms) // a writable server without a lease is fenced, whoever made it writable
 		if st.Replica != nil || st.ReplicaAckWanted {
 			o.cfg.OnReplicaLeftovers()
 		}

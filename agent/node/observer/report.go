@@ -220,19 +220,17 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 			r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: "its clone plugin is not active"})
 		}
 		r.WaitingFor = min(r.WaitingFor, now-max(o.ackedAt, o.resumed))
-		if let := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && let > 0 && r.SourceOn {
-			r.Unacked = uint64(let)
+		if unacked := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && unacked > 0 && r.SourceOn {
+			r.Unacked = uint64(unacked)
 		}
 		o.remember(r.Replica, now)
-	}
-	r.ClusterOnDisk, r.Locked = o.cluster, o.locked
-	if o.seen {
 		r.Accounts = o.accounts
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
+		if !r.SuperReadOnly {
+			r.DisabledEvents = o.disabledEvents
+		}
 	}
-	if !r.SuperReadOnly && o.seen {
-		r.DisabledEvents = o.disabledEvents
-	}
+	r.ClusterOnDisk, r.Locked = o.cluster, o.locked
 	if o.cfg.FillWitness != nil {
 		o.cfg.FillWitness(&r)
 	}

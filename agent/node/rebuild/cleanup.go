@@ -28,7 +28,7 @@ const (
 	sizeShare = 100
 )
 
-// diskSpace is what reports say about the data directory and its disk.
+// diskSpace holds what the node reports about the data directory and its disk.
 type diskSpace struct {
 	mu              sync.Mutex
 	data, old, free int64
@@ -37,8 +37,8 @@ type diskSpace struct {
 	sizeTook        time.Duration
 	sizeFree        int64  // free space when the data were last measured
 	blank           bool   // no check so far has found a schema
-	why             string // why the data that a rebuild replaced are still kept
-	no              string // why this node cannot be rebuilt, or ""
+	whyKept         string // why the data that a rebuild replaced are still kept
+	noCopy          string // why this node cannot be rebuilt, or ""
 	dir             string // the data directory, once mysqld was found or started
 	uncloned        string // tables whose rows CLONE would not copy from this server
 }
@@ -50,16 +50,11 @@ func (r *diskSpace) forget() {
 	r.sizedAt = 0
 }
 
-func (r *diskSpace) kept(why string) {
+// set stores text in one of r's fields.
+func (r *diskSpace) set(field *string, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.why = why
-}
-
-func (r *diskSpace) place(no string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.no = no
+	*field = text
 }
 
 func (r *diskSpace) fill(rep *raftfsm.Report) {
@@ -69,7 +64,7 @@ func (r *diskSpace) fill(rep *raftfsm.Report) {
 		schemas, err := xtra.Schemas(r.dir)
 		r.blank = err == nil && len(schemas) == 0
 	}
-	rep.NoCopy, rep.Blank, rep.DataSize, rep.OldData, rep.OldWhy, rep.DiskFree = r.no, r.blank, r.data, r.old, r.why, r.free
+	rep.NoCopy, rep.Blank, rep.DataSize, rep.OldData, rep.OldWhy, rep.DiskFree = r.noCopy, r.blank, r.data, r.old, r.whyKept, r.free
 	rep.DiskReserve = r.reserve
 	if r.uncloned != "" {
 		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, SkippedTables: r.uncloned})
@@ -110,9 +105,7 @@ func (rb *Rebuilder) findUncloned(ctx context.Context) {
 		rb.log.Debug("cannot list the tables that CLONE does not copy", "err", err)
 		return
 	}
-	rb.space.mu.Lock()
-	defer rb.space.mu.Unlock()
-	rb.space.uncloned = abbreviateTables(tables)
+	rb.space.set(&rb.space.uncloned, abbreviateTables(tables))
 }
 
 // tablesNamed is how many tables a report names.
@@ -140,7 +133,7 @@ func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 		}
 		rb.measure()
 		rb.findUncloned(ctx)
-		rb.space.place(rb.noCopy())
+		rb.space.set(&rb.space.noCopy, rb.noCopy())
 		if err := wait.Idle(ctx, CleanEvery); err != nil {
 			return err
 		}
@@ -163,7 +156,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	if there && why == "" {
 		why = reasonToKeep(rb.place, old)
 	}
-	rb.space.kept(why)
+	rb.space.set(&rb.space.whyKept, why)
 	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
 		return nil
 	}

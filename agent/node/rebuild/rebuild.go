@@ -63,7 +63,7 @@ type Server interface {
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
 	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
-	// PassLogLocations makes the copied data in directory to use the same log locations as the current data.
+	// PassLogLocations makes the copied data in the directory "to" use the same log locations as the current data.
 	PassLogLocations(to string) error
 	// DropLogs removes the logs that belong to the data in dir but are stored elsewhere.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
@@ -138,18 +138,6 @@ func (rb *Rebuilder) Report() *raftfsm.RebuildReport {
 	return &state
 }
 
-func (rb *Rebuilder) mustHold() gtid.Set {
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	return rb.floor
-}
-
-func (rb *Rebuilder) hasUnloggedTables() bool {
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	return rb.unlogged
-}
-
 func (rb *Rebuilder) change(f func(*raftfsm.RebuildReport)) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
@@ -169,13 +157,6 @@ func (rb *Rebuilder) Active() bool {
 }
 
 var errEnded = errors.New("the rebuild was ended")
-
-// end cancels the running rebuild with the given cause.
-func (rb *Rebuilder) end(why error) {
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	rb.cancel(why)
-}
 
 // Stop cancels the rebuild and waits until it has ended, or until ctx ends.
 func (rb *Rebuilder) Stop(ctx context.Context) error {
@@ -285,17 +266,17 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 
 // transientCode returns the error code if a copy failed for a temporary reason, or "".
 func transientCode(err error) string {
-	for _, r := range []struct {
-		err  error
-		code string
-	}{
-		{mysqlctl.ErrDenied, coded.CodeDenied}, {mysqlctl.ErrLocked, coded.CodeLocked}, {mysqlctl.ErrExpired, coded.CodeExpired},
-		{mysqlctl.ErrCloneBusy, coded.CodeDonorBusy},
-		{mysqlctl.ErrDiskFull, coded.CodeNoSpace}, {syscall.ENOSPC, coded.CodeNoSpace},
-	} {
-		if errors.Is(err, r.err) {
-			return r.code
-		}
+	switch {
+	case errors.Is(err, mysqlctl.ErrDenied):
+		return coded.CodeDenied
+	case errors.Is(err, mysqlctl.ErrLocked):
+		return coded.CodeLocked
+	case errors.Is(err, mysqlctl.ErrExpired):
+		return coded.CodeExpired
+	case errors.Is(err, mysqlctl.ErrCloneBusy):
+		return coded.CodeDonorBusy
+	case errors.Is(err, mysqlctl.ErrDiskFull), errors.Is(err, syscall.ENOSPC):
+		return coded.CodeNoSpace
 	}
 	return ""
 }
@@ -374,11 +355,7 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 		by, own, cleanUp = scratch, false, end
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	return func(ctx context.Context, dir string) error {
-		rb.phase(raftfsm.CopyRunning)
-		ctx, cancel := context.WithCancelCause(ctx)
-		defer cancel(nil)
-		watch := rb.newCopyWatch(cancel)
+	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
 		began := rb.clock.Boottime()
 		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
@@ -391,32 +368,22 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 			// because a server that is being rebuilt has no clients.
 			err = rb.endAbandonedClone(ctx, err)
 		}
-		if ctx.Err() != nil && err != nil {
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		}
-		rb.phase(PhaseVerify)
 		return err
-	}, cleanUp, nil
+	}), cleanUp, nil
 }
 
-// scratch starts a temporary mysqld to run CLONE. If beside is true, the node's own mysqld keeps running.
+// scratch starts a temporary mysqld to run CLONE. If ownRuns is true, the node's own mysqld keeps running.
 // Otherwise that mysqld is not started while the temporary server exists.
-func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Cloner, func(), error) {
+func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool) (Cloner, func(), error) {
 	if rb.cfg.Scratch == nil {
 		return nil, nil, errors.New("no temporary server is configured")
 	}
 	release := func() {}
-	if !beside {
-		if err := rb.holdForCopy(ctx); err != nil {
+	if !ownRuns {
+		if err := rb.holdAndEmpty(ctx, o); err != nil {
 			return nil, nil, err
 		}
 		release = rb.sup.Release
-	}
-	if o.InPlace {
-		if err := rb.empty(ctx, o); err != nil {
-			release()
-			return nil, nil, err
-		}
 	}
 	dir := rb.place.Scratch()
 	md := rb.cfg.Scratch(dir)
@@ -491,6 +458,18 @@ func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
 		}
 	}
 	return rb.sup.Hold(ctx)
+}
+
+// holdAndEmpty calls holdForCopy, and deletes the node's data if the rebuild is in place. Unless it fails, the
+// caller must release the supervisor.
+func (rb *Rebuilder) holdAndEmpty(ctx context.Context, o raftfsm.Order) error {
+	err := rb.holdForCopy(ctx)
+	if err == nil && o.InPlace {
+		if err = rb.empty(ctx, o); err != nil {
+			rb.sup.Release()
+		}
+	}
+	return err
 }
 
 // endAbandonedClone kills mysqld if err shows that its CLONE cannot be cancelled otherwise, because that

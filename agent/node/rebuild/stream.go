@@ -16,33 +16,20 @@ import (
 func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	cleanUp := func() {}
 	if o.InPlace {
-		if err := rb.holdForCopy(ctx); err != nil {
-			return nil, nil, err
-		}
-		if err := rb.empty(ctx, o); err != nil {
-			rb.sup.Release()
+		if err := rb.holdAndEmpty(ctx, o); err != nil {
 			return nil, nil, err
 		}
 		cleanUp = rb.sup.Release
 	}
-	return func(ctx context.Context, dir string) error {
-		rb.phase(raftfsm.CopyRunning)
-		ctx, cancel := context.WithCancelCause(ctx)
-		defer cancel(nil)
-		watch := rb.newCopyWatch(cancel)
-		err := rb.cfg.Stream(ctx, o, dir, func(p mysqlctl.CloneProgress) {
+	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
+		return rb.cfg.Stream(ctx, o, dir, func(p mysqlctl.CloneProgress) {
 			if p.Stage == PhaseVerify { // the transfer is complete, so the donor no longer matters
 				rb.phase(PhaseVerify)
 				return
 			}
 			watch.progress(p)
 		})
-		if ctx.Err() != nil && err != nil {
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		}
-		rb.phase(PhaseVerify)
-		return err
-	}, cleanUp, nil
+	}), cleanUp, nil
 }
 
 // copyWatch monitors the transfer of a donor's data: its rate, whether it has stalled, and whether it fits on the disk.
@@ -56,9 +43,20 @@ type copyWatch struct {
 	last     mysqlctl.CloneProgress
 }
 
-func (rb *Rebuilder) newCopyWatch(cancel context.CancelCauseFunc) *copyWatch {
-	now := rb.clock.Boottime()
-	return &copyWatch{rb: rb, cancel: cancel, reported: now, moved: now, at: now}
+// watched returns a function that runs transfer under a copyWatch, and reports the phases of the copy.
+func (rb *Rebuilder) watched(transfer func(ctx context.Context, dir string, watch *copyWatch) error) xtra.CloneFunc {
+	return func(ctx context.Context, dir string) error {
+		rb.phase(raftfsm.CopyRunning)
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		now := rb.clock.Boottime()
+		err := transfer(ctx, dir, &copyWatch{rb: rb, cancel: cancel, reported: now, moved: now, at: now})
+		if ctx.Err() != nil && err != nil {
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		}
+		rb.phase(PhaseVerify)
+		return err
+	}
 }
 
 func (w *copyWatch) progress(p mysqlctl.CloneProgress) {

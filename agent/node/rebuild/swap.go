@@ -35,7 +35,7 @@ const (
 // a rebuild that the coordinator has cancelled never replaces any data. Like Begin, Swap refuses to run on a
 // primary or on a writable server.
 func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
-	now, floor, unlogged := rb.Report(), rb.mustHold(), rb.hasUnloggedTables()
+	now := rb.Report()
 	switch {
 	case now == nil || now.Index != o.Lease:
 		return coded.Refused(coded.CodeBusy, "rebuild %d has not started on this node yet", o.Lease)
@@ -48,7 +48,10 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	defer rb.sup.Release()
-	old := xtra.Replaced{Keep: o.KeepOld, Floor: floor.String(), Unlogged: unlogged}
+	rb.mu.Lock()
+	old := xtra.Replaced{Keep: o.KeepOld, Floor: rb.floor.String(), Unlogged: rb.unlogged}
+	cancel := rb.cancel
+	rb.mu.Unlock()
 	if err := rb.mayCopyOver(ctx, o); err != nil {
 		return err
 	}
@@ -66,7 +69,7 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 		if ctx.Err() != nil { // the order was interrupted, and the coordinator may send it again
 			rb.phase(raftfsm.CopyReady)
 		} else { // any other error, such as a full disk, fails the whole rebuild
-			rb.end(err)
+			cancel(err)
 		}
 		return err
 	}

@@ -32,16 +32,11 @@ type stopped struct {
 	unacked bool   // that shutdown completed unacknowledged commits
 }
 
-func (s *stopped) note(by string, at time.Duration) {
+// update runs f under the lock.
+func (s *stopped) update(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.by, s.at, s.ends = by, at, true
-}
-
-func (s *stopped) ended() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ends = false
+	f()
 }
 
 // ShuttingDown reports whether mysqld was told to stop, by anyone, and has not exited yet.
@@ -52,13 +47,6 @@ func (s *Supervisor) ShuttingDown() bool {
 	s.stopped.mu.Lock()
 	defer s.stopped.mu.Unlock()
 	return stopping || s.stopped.ends
-}
-
-// leaves records that a replica is stopping before its source.
-func (s *stopped) leaves() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.left = true
 }
 
 // Problems returns the problems that result from stopping mysqld. receiving reports whether mysqld is
@@ -113,7 +101,8 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 		exited := s.md.Exited()
 		onProcess(ctx)
 		if by := s.md.AwaitStop(ctx); by != "" {
-			s.stopped.note(by, s.clock.Boottime())
+			now := s.clock.Boottime()
+			s.stopped.update(func() { s.stopped.by, s.stopped.at, s.stopped.ends = by, now, true })
 			if mustKill() && !s.cfg.InMaintenance() {
 				s.killStopping(ctx, by)
 			} else {
@@ -124,7 +113,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 		}
 		select {
 		case <-exited:
-			s.stopped.ended()
+			s.stopped.update(func() { s.stopped.ends = false })
 		case <-ctx.Done():
 		}
 	}
@@ -135,7 +124,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 // unacknowledged commits after that, which this node cannot see.
 func (s *Supervisor) RecordReplicaStopped() {
 	if s.tokens.Now().Role == lease.RoleReplica {
-		s.stopped.leaves()
+		s.stopped.update(func() { s.stopped.left = true })
 	}
 }
 

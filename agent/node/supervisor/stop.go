@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +35,7 @@ func (s *Supervisor) StoppedBy() string {
 	if err != nil {
 		return ""
 	}
-	if by := strings.TrimSpace(string(text)); by != "" {
-		return by
-	}
-	return "somebody"
+	return cmp.Or(strings.TrimSpace(string(text)), "somebody")
 }
 
 // Stop shuts mysqld down cleanly and keeps it down. If by names who stopped it, mysqld also stays down across
