@@ -229,7 +229,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 				WithHint("start the agent on the source's host")
 		}
 	}
-	return k.judge(s.Policy.SourceTLS, m.Name)
+	return k.trustUnder(s.Policy.SourceTLS, m.Name)
 }
 
 // trustForDonor is like trustFor, but first fetches the donor's current certificates, which change with a
@@ -246,8 +246,8 @@ func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host stri
 // noTLSHint tells an operator how to fix a mysqld without TLS.
 const noTLSHint = "give that mysqld valid TLS certificates and a non-empty tls_version (its error log shows why TLS is off), or allow replication without TLS: ha config set source_tls=any"
 
-// judge returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
-func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (trust mysqlctl.Trust, why string, err error) {
+// trustUnder returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
+func (k peerCerts) trustUnder(policy raftfsm.SourceTLS, name string) (trust mysqlctl.Trust, why string, err error) {
 	switch {
 	case policy == raftfsm.TLSAny:
 		return mysqlctl.Trust{Plain: k.off}, "", nil

@@ -30,7 +30,7 @@ func TestJudge(t *testing.T) {
 		{raftfsm.TLSAny, over, any, "", ""},
 		{raftfsm.TLSAny, bare, mysqlctl.Trust{Plain: true}, "", ""},
 	} {
-		how, why, err := c.is.judge(c.policy, "n1")
+		how, why, err := c.is.trustUnder(c.policy, "n1")
 		word := ""
 		if e, ok := err.(*coded.Error); ok { //nolint:errorlint // judge does not wrap its errors
 			word = e.Word

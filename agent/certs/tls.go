@@ -38,7 +38,7 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 		}
 		k = last
 	}
-	trust, _, err := k.judge(s.Policy.SourceTLS, s.Members[i].Name)
+	trust, _, err := k.trustUnder(s.Policy.SourceTLS, s.Members[i].Name)
 	if err != nil {
 		return nil, err
 	}

@@ -214,7 +214,7 @@ func TestRestartKeepsTheLease(t *testing.T) {
 		if !b.open() || b.md.did("Fence") {
 			t.Errorf("clients noticed: %s", b.md.effects())
 		}
-		if s := b.n.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != 1 {
+		if s := b.n.tokens.Now(); s.Role != lease.RolePrimary || s.PrimaryEpoch != 1 {
 			t.Errorf("stored %+v", s)
 		}
 	})

@@ -96,7 +96,7 @@ func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.
 // fillGaps commits an empty transaction for each GTID in o.Await that the primary lacks. It checks the role and
 // the lease first, because even a read-only server would accept empty transactions.
 func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
-	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
+	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.PrimaryEpoch != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "this node is not the primary of epoch %d", o.Token.Epoch)
 	}
 	st, err := e.fence.StatusWithin(ctx, nodeutil.QueryTimeout)

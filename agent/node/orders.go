@@ -351,7 +351,7 @@ func (e *executor) depose(ctx context.Context) error {
 // setAcks changes how many acknowledgements a commit waits for. Lowering the number releases waiting
 // commits, so it requires the current primary with a valid lease.
 func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
-	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch {
+	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.PrimaryEpoch != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "this node is not the primary of epoch %d", o.Token.Epoch)
 	}
 	if e.lease.Held() != o.Token.Epoch {
@@ -423,7 +423,7 @@ func (e *executor) startFormerPrimary(ctx context.Context, o raftfsm.Order, a *r
 		return err
 	}
 	a.Executed, a.Received, a.ServerUUID, a.Running = st.Executed, st.Received, st.ServerUUID, true
-	if s := e.tokens.Now(); s.Role == lease.RolePrimary && (s.Reign >= o.Token.Epoch || !st.SuperReadOnly) {
+	if s := e.tokens.Now(); s.Role == lease.RolePrimary && (s.PrimaryEpoch >= o.Token.Epoch || !st.SuperReadOnly) {
 		return nil // it is the current primary or still writable, so it keeps its role
 	}
 	return e.tokens.SetRole(o.Token, lease.RoleNone)
@@ -436,7 +436,7 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	defer e.sup.Release()
-	if s := e.tokens.Now(); e.md.Alive() || s.Role != lease.RolePrimary || s.Reign >= o.Token.Epoch {
+	if s := e.tokens.Now(); e.md.Alive() || s.Role != lease.RolePrimary || s.PrimaryEpoch >= o.Token.Epoch {
 		return nil
 	}
 	done, err := e.md.TruncateBinlog(ctx, o.Keep)

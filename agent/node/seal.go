@@ -27,15 +27,15 @@ const (
 	// readOnlyTimeout limits one attempt to make a primary read-only. It exceeds one second, because commits
 	// can wait that long for a replica that has just reconnected, which is no reason to kill a healthy server.
 	readOnlyTimeout = 1200 * time.Millisecond
-	// gentleTimeout limits each attempt to make the primary read-only in a switchover: before and after
+	// switchoverReadOnlyTimeout limits each attempt to make the primary read-only in a switchover: before and after
 	// the blocking sessions are killed. New writes queue meanwhile.
-	gentleTimeout = 300 * time.Millisecond
+	switchoverReadOnlyTimeout = 300 * time.Millisecond
 	// awaitTimeout is how long the target of a switchover may take to receive and apply the
 	// old primary's last transactions.
 	awaitTimeout = time.Second
-	// successorOpens is how long after a switchover the old primary's clients are disconnected at the latest.
+	// disconnectDelay is how long after a switchover the old primary's clients are disconnected at the latest.
 	// The delay lets the new primary become writable first, so that the clients do not reconnect to the old one.
-	successorOpens = 300 * time.Millisecond
+	disconnectDelay = 300 * time.Millisecond
 )
 
 var errDumping = errors.New("mysqld has crashed, and the failover cannot wait for the core file")
@@ -55,7 +55,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	if e.obs.MayBePrimary() {
 		switch {
 		case o.Gentle:
-			return e.sealGently(ctx, o, a)
+			return e.sealForSwitchover(ctx, o, a)
 		case state == raftfsm.MysqldRunning || state == raftfsm.MysqldHung:
 			return e.sealPrimary(ctx, o, a)
 		}
@@ -176,7 +176,7 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		return e.sealFenced(ctx, a)
 	})
 	if err == nil {
-		e.deposed(gen, 0)
+		e.finishDemotion(gen, 0)
 		return nil
 	}
 	needed := !o.Former || e.tokens.Now().Role == lease.RolePrimary || errors.Is(err, mysqlctl.ErrWaitingCommits)
@@ -191,9 +191,9 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	return e.answerOffline(a)
 }
 
-// sealGently makes the primary read-only for a switchover, or leaves it writable and names the
+// sealForSwitchover makes the primary read-only for a switchover, or leaves it writable and names the
 // blocking sessions.
-func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
@@ -201,21 +201,21 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 		return coded.Refused(coded.CodeBlocked, "this switchover has already been abandoned")
 	}
 	gen := e.fence.Armed()
-	err := e.fenceWithin(ctx, gentleTimeout)
+	err := e.fenceWithin(ctx, switchoverReadOnlyTimeout)
 	blocking := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
 		blocking = e.blockers(ctx)
 		if o.EndBlockers {
 			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
 			e.fence.DisconnectClients(ctx)
-			if err = e.fenceWithin(ctx, gentleTimeout); err != nil {
+			if err = e.fenceWithin(ctx, switchoverReadOnlyTimeout); err != nil {
 				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
 		}
 	}
 	if err == nil {
 		if err = e.sealFenced(ctx, a); err == nil {
-			e.deposed(gen, successorOpens)
+			e.finishDemotion(gen, disconnectDelay)
 			return nil
 		}
 	}
@@ -225,7 +225,7 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 		return errors.Join(err, resumeErr)
 	}
 	e.declined = o.Token
-	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", gentleTimeout, cmp.Or(blocking, err.Error()))
+	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", switchoverReadOnlyTimeout, cmp.Or(blocking, err.Error()))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
@@ -243,10 +243,10 @@ func (e *executor) resumeWrites(ctx context.Context) error {
 		return err
 	}
 	s := e.tokens.Now()
-	if s.Role != lease.RolePrimary || e.lease.Held() != s.Reign {
+	if s.Role != lease.RolePrimary || e.lease.Held() != s.PrimaryEpoch {
 		return coded.Refused(coded.CodeNoGrant, "mysqld stays read-only: its lease has expired")
 	}
-	return e.openWrites(ctx, s.Reign)
+	return e.openWrites(ctx, s.PrimaryEpoch)
 }
 
 // blockers describes the sessions that keep the server from becoming read-only.
@@ -260,9 +260,9 @@ func (e *executor) blockers(ctx context.Context) string {
 	return coded.List(bs)
 }
 
-// deposed records that the former primary is now read-only. It disconnects the clients in the background,
+// finishDemotion records that the former primary is now read-only. It disconnects the clients in the background,
 // after the delay within, so that the answer to the coordinator does not wait.
-func (e *executor) deposed(gen uint64, within time.Duration) {
+func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)
 	disconnects := e.fence.Disconnects()

@@ -33,7 +33,7 @@ func TestSealGently(t *testing.T) {
 				b.md.set(tc.change)
 				began := time.Now()
 				a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true, EndBlockers: tc.end})
-				if took := time.Since(began); took > 2*gentleTimeout+4*killGrace {
+				if took := time.Since(began); took > 2*switchoverReadOnlyTimeout+4*killGrace {
 					t.Errorf("took %s", took)
 				}
 				time.Sleep(time.Second)
@@ -59,7 +59,7 @@ func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 		time.Sleep(time.Second)
 		before, _ := b.co.all()
 		b.md.set(func(f *fakeMysqld) { f.blocked = true })
-		time.AfterFunc(gentleTimeout/2, b.n.Trigger)
+		time.AfterFunc(switchoverReadOnlyTimeout/2, b.n.Trigger)
 		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
 		if a := b.order(seal); a.Code != coded.CodeBlocked {
 			t.Fatalf("%+v", a)
@@ -172,12 +172,12 @@ func TestClientsAreDisconnectedOnceAfterASwitchover(t *testing.T) {
 		b.lead(1)
 		b.md.forget()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
-		time.Sleep(successorOpens / 3)
+		time.Sleep(disconnectDelay / 3)
 		if b.md.did("KillClients") {
 			t.Error("clients were disconnected while no server was writable")
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(2, 12, 1), Op: raftfsm.OpFollow, Source: source("n2")})
-		time.Sleep(2 * successorOpens)
+		time.Sleep(2 * disconnectDelay)
 		if got := b.md.effects(); strings.Count(got, "KillClients") != 1 {
 			t.Errorf("not once: %s", got)
 		}

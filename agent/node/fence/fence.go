@@ -71,8 +71,8 @@ type Fence struct {
 	clock  lease.Clock
 	log    *slog.Logger
 
-	closing closing
-	read    reader
+	readOnly readOnlyState
+	read     reader
 
 	epoch       atomic.Uint64 // the newest epoch that a coordinator has announced
 	disconnects atomic.Uint64 // how often clients were disconnected
@@ -81,12 +81,12 @@ type Fence struct {
 	// served is true if this agent made the server writable as a primary, and has not fenced it since.
 	served atomic.Bool
 
-	mu    sync.Mutex
-	gen   uint64 // the value of last when the fence was armed; 0 while it is disarmed
-	last  uint64
-	ended uint64 // how often the fence was disarmed
-	wake  chan struct{}
-	open  bool // Opened was called, Closed not yet
+	mu      sync.Mutex
+	gen     uint64 // the value of last when the fence was armed; 0 while it is disarmed
+	last    uint64
+	disarms uint64 // how often the fence was disarmed
+	wake    chan struct{}
+	open    bool // Opened was called, Closed not yet
 
 	// notifyMu orders the calls of Opened and Closed: a concurrent grant must not put the VIP back on a
 	// server that has just been fenced.
@@ -124,7 +124,7 @@ func (f *Fence) Arm() {
 // before the poll. If the count has changed since, the poll may be out of date and is ignored.
 func (f *Fence) FoundWritable(disarms uint64) {
 	f.mu.Lock()
-	unknown := f.gen == 0 && f.ended == disarms
+	unknown := f.gen == 0 && f.disarms == disarms
 	f.mu.Unlock()
 	if unknown {
 		f.Arm()
@@ -135,7 +135,7 @@ func (f *Fence) FoundWritable(disarms uint64) {
 func (f *Fence) DisarmCount() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ended
+	return f.disarms
 }
 
 // Armed returns 0 if the server is known to be read-only. Otherwise it returns a generation number for Disarm.
@@ -151,7 +151,7 @@ func (f *Fence) Disarm(gen uint64) {
 	defer f.mu.Unlock()
 	if f.gen == gen {
 		f.gen = 0
-		f.ended++
+		f.disarms++
 		f.unfinished.Store(false)
 		f.served.Store(false)
 	}
@@ -177,7 +177,7 @@ func (f *Fence) Run(ctx context.Context) error {
 					wait.Sleep(ctx, Tick)
 				}
 				continue
-			case f.unfinished.Swap(false) && f.tokens.Now().Reign == epoch: // the lease was renewed before the server became read-only
+			case f.unfinished.Swap(false) && f.tokens.Now().PrimaryEpoch == epoch: // the lease was renewed before the server became read-only
 				f.NotifyOpened(f.lease.Deadline())
 				f.Lead(epoch)
 			}

@@ -28,9 +28,9 @@ const (
 // ErrRollingBack means that only the rollback of killed statements keeps the server from becoming read-only.
 var ErrRollingBack = errors.New("the blocking statements were killed and are still rolling back")
 
-// closing tracks the agent's own SET GLOBAL super_read_only. MySQL 9 shows the variable as ON while that
+// readOnlyState tracks the agent's own SET GLOBAL super_read_only. MySQL 9 shows the variable as ON while that
 // statement waits for its lock, although clients can still commit and the statement may be cancelled.
-type closing struct {
+type readOnlyState struct {
 	mu        sync.Mutex
 	running   int    // statements that have not returned
 	returned  uint64 // statements that have returned
@@ -42,7 +42,7 @@ type closing struct {
 
 // SetReadOnly sets super_read_only, and tracks the statement for Status.
 func (f *Fence) SetReadOnly(ctx context.Context) error {
-	c := &f.closing
+	c := &f.readOnly
 	c.mu.Lock()
 	c.running++
 	c.mu.Unlock()
@@ -57,7 +57,7 @@ func (f *Fence) SetReadOnly(ctx context.Context) error {
 
 // Status returns the server's status. A writable server counts as writable until SetReadOnly has returned.
 func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
-	c := &f.closing
+	c := &f.readOnly
 	c.mu.Lock()
 	if c.abandoned {
 		c.abandoned = f.md.HasAbandoned()
@@ -79,7 +79,7 @@ func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 
 // Reset forgets the read-only state of the previous mysqld.
 func (f *Fence) Reset() {
-	c := &f.closing
+	c := &f.readOnly
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writable, c.abandoned = false, false

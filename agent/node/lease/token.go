@@ -37,8 +37,8 @@ type Stored struct {
 	// Digest is a hash of the order. An order with the same token but another hash is rejected as stale.
 	Digest string `json:"digest,omitempty"`
 	Role   Role   `json:"role"`
-	// Reign is the epoch in which this node was promoted. It is set only while Role is RolePrimary.
-	Reign uint64 `json:"reign,omitempty"`
+	// PrimaryEpoch is the epoch in which this node was promoted. It is set only while Role is RolePrimary.
+	PrimaryEpoch uint64 `json:"reign,omitempty"`
 }
 
 // Verdict is the result of checking an order's token.
@@ -179,7 +179,7 @@ func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 	}
 	next.Token, next.Digest = o.Token, digest
 	if o.Op == raftfsm.OpPromote {
-		next.Role, next.Reign = RolePrimary, o.Token.Epoch
+		next.Role, next.PrimaryEpoch = RolePrimary, o.Token.Epoch
 	}
 	if err := t.write(next); err != nil {
 		return Stale, err
@@ -195,7 +195,7 @@ func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	if next.Token != by || next.Role == role {
 		return nil
 	}
-	next.Role, next.Reign = role, 0
+	next.Role, next.PrimaryEpoch = role, 0
 	return t.write(next)
 }
 

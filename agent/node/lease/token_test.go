@@ -53,13 +53,13 @@ func TestTokensVerdicts(t *testing.T) {
 			t.Errorf("%s: stored %+v, in memory %+v", step.name, again.Now(), s.Now())
 		}
 	}
-	if s.Now().Reign != 2 {
-		t.Errorf("epoch %d, want 2", s.Now().Reign)
+	if s.Now().PrimaryEpoch != 2 {
+		t.Errorf("epoch %d, want 2", s.Now().PrimaryEpoch)
 	}
 	if err := s.SetRole(tokenOf(1, 1, 1), RoleReplica); err != nil || s.Now().Role != RolePrimary {
 		t.Errorf("an older order's role was stored: %v", err)
 	}
-	if err := s.SetRole(promote.Token, RoleReplica); err != nil || s.Now().Role != RoleReplica || s.Now().Reign != 0 {
+	if err := s.SetRole(promote.Token, RoleReplica); err != nil || s.Now().Role != RoleReplica || s.Now().PrimaryEpoch != 0 {
 		t.Errorf("role not stored: %v, %+v", err, s.Now())
 	}
 	if v, err := s.Accept(promote); err != nil || v != Repeated {

@@ -122,7 +122,7 @@ type Observer struct {
 	due            time.Duration // when the next report is due
 	idleInterval   time.Duration // report interval while idle; 0 for the default
 	alert          time.Duration // the idle interval does not apply before this time
-	news           bool          // the last report contained a change
+	changed        bool          // the last report contained a change
 	resumed        time.Duration // when the agent itself resumed after a pause
 
 	next  chan struct{} // closed when the next poll is done

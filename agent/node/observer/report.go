@@ -52,7 +52,7 @@ func (o *Observer) pause() time.Duration {
 	switch {
 	case silent:
 		pause = min(pause, SilenceEvery)
-	case o.idleInterval > Heartbeat && !o.news && !o.awaited && now > o.alert:
+	case o.idleInterval > Heartbeat && !o.changed && !o.awaited && now > o.alert:
 		pause = wait.About(o.idleInterval)
 	}
 	o.due = now + pause
@@ -223,7 +223,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		if unacked := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && unacked > 0 && r.SourceOn {
 			r.Unacked = uint64(unacked)
 		}
-		o.remember(r.Replica, now)
+		o.holdApplierError(r.Replica, now)
 		r.Accounts = o.accounts
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 		if !r.SuperReadOnly {
@@ -240,7 +240,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		problem.For = now - max(o.diskAt, o.resumed)
 		r.Problems = append(slices.Clip(r.Problems), problem)
 	}
-	o.news = r.ChangedSince(&o.last)
+	o.changed = r.ChangedSince(&o.last)
 	o.last = r
 	return r, now
 }
@@ -262,9 +262,9 @@ func (o *Observer) refusal() (unseen bool, err error) {
 // applierErrorHold is the longest that a restarted applier takes to hit the same error again.
 const applierErrorHold = 5 * time.Second
 
-// remember keeps an applier error in the reports for applierErrorHold. Each START REPLICA clears the
+// holdApplierError keeps an applier error in the reports for applierErrorHold. Each START REPLICA clears the
 // error for a moment, even if the applier is about to fail again.
-func (o *Observer) remember(c *raftfsm.ReplicaReport, now time.Duration) {
+func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration) {
 	switch {
 	case c == nil:
 		o.applierErr = ""

@@ -13,7 +13,7 @@ func TestApplierErrorOutlastsAStart(t *testing.T) {
 	var o Observer
 	told := func(now time.Duration, running bool, err string) string {
 		c := &raftfsm.ReplicaReport{SQLRunning: running, SQLError: err}
-		o.remember(c, now)
+		o.holdApplierError(c, now)
 		return c.SQLError
 	}
 	for _, c := range []struct {
@@ -35,7 +35,7 @@ func TestApplierErrorOutlastsAStart(t *testing.T) {
 		}
 	}
 	told(time.Hour, false, "gone away")
-	o.remember(nil, time.Hour) // no channel any more
+	o.holdApplierError(nil, time.Hour) // no channel any more
 	if got := told(time.Hour+time.Second, true, ""); got != "" {
 		t.Errorf("of an earlier channel: %q", got)
 	}

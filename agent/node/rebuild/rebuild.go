@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
 	"ha/coded"
-	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -222,8 +220,8 @@ func (rb *Rebuilder) Cancel(ctx context.Context, o raftfsm.Order) error {
 // mayReplace returns an error if the data must not be replaced: the node is the primary of the order's
 // epoch or a later one, or its server is writable.
 func (rb *Rebuilder) mayReplace(epoch uint64) error {
-	if s := rb.tokens.Now(); s.Role == lease.RolePrimary && s.Reign >= epoch {
-		return coded.Refused(coded.CodeFailed, "cannot rebuild the primary of epoch %d", s.Reign)
+	if s := rb.tokens.Now(); s.Role == lease.RolePrimary && s.PrimaryEpoch >= epoch {
+		return coded.Refused(coded.CodeFailed, "cannot rebuild the primary of epoch %d", s.PrimaryEpoch)
 	}
 	if rb.fence.Armed() != 0 {
 		return coded.Refused(coded.CodeFailed, "cannot rebuild a writable server")
@@ -327,156 +325,4 @@ func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 		return context.Cause(ctx)
 	}
 	return rb.startCopy(ctx, o, o.Keep)
-}
-
-// cloner returns the function that runs CLONE. It uses a temporary server if the node's own does not
-// start, if its data are removed first, or if the copy must go inside its data directory: CLONE refuses
-// to write inside the data directory of the server that runs it.
-func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
-	by, own, cleanUp := Cloner(rb.md), true, func() {}
-	err := errors.New("an in-place rebuild removes the server's data before copying")
-	if !o.InPlace {
-		err = rb.upForCopy(ctx)
-	}
-	if err != nil && ctx.Err() != nil {
-		return nil, nil, err
-	}
-	if err != nil || rb.place.IsMountPoint() {
-		scratch, end, scratchErr := rb.scratch(ctx, o, err == nil)
-		if scratchErr != nil && o.InPlace {
-			return nil, nil, scratchErr
-		}
-		if scratchErr != nil && err != nil {
-			return nil, nil, fmt.Errorf("mysqld does not start (%w), and no temporary server can run the clone: %w", err, scratchErr)
-		}
-		if scratchErr != nil {
-			return nil, nil, fmt.Errorf("cannot start the temporary server that CLONE needs when the data directory is a mount point: %w", scratchErr)
-		}
-		by, own, cleanUp = scratch, false, end
-	}
-	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
-		began := rb.clock.Boottime()
-		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
-		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
-			if err = os.RemoveAll(dir); err == nil {
-				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
-			}
-		}
-		if own {
-			// A CLONE that is stuck on a frozen donor blocks every later CLONE. Killing mysqld is safe,
-			// because a server that is being rebuilt has no clients.
-			err = rb.endAbandonedClone(ctx, err)
-		}
-		return err
-	}), cleanUp, nil
-}
-
-// scratch starts a temporary mysqld to run CLONE. If ownRuns is true, the node's own mysqld keeps running.
-// Otherwise that mysqld is not started while the temporary server exists.
-func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool) (Cloner, func(), error) {
-	if rb.cfg.Scratch == nil {
-		return nil, nil, errors.New("no temporary server is configured")
-	}
-	release := func() {}
-	if !ownRuns {
-		if err := rb.holdAndEmpty(ctx, o); err != nil {
-			return nil, nil, err
-		}
-		release = rb.sup.Release
-	}
-	dir := rb.place.Scratch()
-	md := rb.cfg.Scratch(dir)
-	end := func() {
-		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Close(), os.RemoveAll(dir))
-		if err != nil {
-			rb.log.Warn("cannot kill the temporary server", "err", err)
-		}
-		release()
-	}
-	limited, cancel := md.Starting(ctx, rb.cfg.StartTimeout)
-	defer cancel()
-	err := xtra.Watch(limited, dir, md.Initialize)
-	var ring mysqlctl.Keyring
-	if err == nil {
-		ring, err = mysqlctl.SharedKeyring(mysqlctl.Config{DataDir: rb.place.DataDir})
-	}
-	if err == nil {
-		err = ring.Install(dir)
-	}
-	if err == nil {
-		err = md.Start(limited)
-	}
-	if err != nil {
-		end()
-		return nil, nil, err
-	}
-	return md, end, nil
-}
-
-// KillLeftoverServers kills the temporary servers that a previous agent left running.
-func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
-	for _, dir := range []string{rb.place.Scratch(), rb.place.Unfinished()} {
-		if _, err := os.Stat(dir); err != nil || rb.cfg.Scratch == nil {
-			continue
-		}
-		md := rb.cfg.Scratch(dir)
-		limited, cancel := context.WithTimeout(ctx, supervisor.KillTimeout)
-		found, _ := md.Adopt(limited)
-		err := md.Close()
-		if found {
-			err = errors.Join(supervisor.KillTemporary(limited, md), err)
-		}
-		cancel()
-		if err != nil {
-			rb.log.Warn("cannot kill the temporary server of an earlier agent", "err", err)
-		}
-	}
-}
-
-// errStillStarting means that mysqld takes longer to start than a rebuild waits.
-var errStillStarting = errors.New("mysqld takes too long to start, and its data will be replaced")
-
-// upForCopy starts mysqld to run CLONE. It does not wait for a long crash recovery, which can take
-// hours and whose result the copy replaces anyway.
-func (rb *Rebuilder) upForCopy(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, rb.cfg.StartTimeout)
-	defer cancel()
-	err := rb.sup.EnsureUp(limited)
-	if err == nil || ctx.Err() != nil || limited.Err() == nil {
-		return err
-	}
-	return errors.Join(errStillStarting, rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting))
-}
-
-// holdForCopy keeps mysqld from starting on data that will be replaced. It kills a start that has
-// taken too long.
-func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
-	if rb.sup.StartingFor() > rb.cfg.StartTimeout {
-		if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting); err != nil {
-			return err
-		}
-	}
-	return rb.sup.Hold(ctx)
-}
-
-// holdAndEmpty calls holdForCopy, and deletes the node's data if the rebuild is in place. Unless it fails, the
-// caller must release the supervisor.
-func (rb *Rebuilder) holdAndEmpty(ctx context.Context, o raftfsm.Order) error {
-	err := rb.holdForCopy(ctx)
-	if err == nil && o.InPlace {
-		if err = rb.empty(ctx, o); err != nil {
-			rb.sup.Release()
-		}
-	}
-	return err
-}
-
-// endAbandonedClone kills mysqld if err shows that its CLONE cannot be cancelled otherwise, because that
-// statement would block every later clone.
-func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
-	if !errors.Is(err, mysqlctl.ErrAbandoned) {
-		return err
-	}
-	return errors.Join(err, rb.sup.KillFor(context.WithoutCancel(ctx), supervisor.KillReplaced, fmt.Errorf("a cancelled CLONE statement is still running and would block the next CLONE: %w", err)))
 }

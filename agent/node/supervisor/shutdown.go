@@ -23,13 +23,13 @@ const (
 
 // stopped describes the last shutdown request that mysqld received.
 type stopped struct {
-	mu      sync.Mutex
-	by      string
-	at      time.Duration
-	ends    bool   // the shutdown is in progress
-	left    bool   // mysqld was stopped as a replica, and has not reconnected since
-	epoch   uint64 // the last epoch in which the primary's mysqld exited
-	unacked bool   // that shutdown completed unacknowledged commits
+	mu         sync.Mutex
+	by         string
+	at         time.Duration
+	inProgress bool   // the shutdown is in progress
+	asReplica  bool   // mysqld was stopped as a replica, and has not reconnected since
+	epoch      uint64 // the last epoch in which the primary's mysqld exited
+	unacked    bool   // that shutdown completed unacknowledged commits
 }
 
 // update runs f under the lock.
@@ -46,7 +46,7 @@ func (s *Supervisor) ShuttingDown() bool {
 	s.mu.Unlock()
 	s.stopped.mu.Lock()
 	defer s.stopped.mu.Unlock()
-	return stopping || s.stopped.ends
+	return stopping || s.stopped.inProgress
 }
 
 // Problems returns the problems that result from stopping mysqld. receiving reports whether mysqld is
@@ -59,21 +59,21 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 	receives := receiving()
 	s.stopped.mu.Lock()
 	defer s.stopped.mu.Unlock()
-	s.stopped.left = s.stopped.left && (s.stopped.ends || !receives)
+	s.stopped.asReplica = s.stopped.asReplica && (s.stopped.inProgress || !receives)
 	if ago := s.clock.Boottime() - s.stopped.at; !isKept && s.stopped.by != "" && ago < StopReportedFor {
 		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "mysqld was stopped " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")"})
 	}
 	stored := s.tokens.Now()
 	if stored.Role != lease.RolePrimary {
-		if s.stopped.left {
+		if s.stopped.asReplica {
 			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while replicating, and has not reconnected to its source yet"})
 		}
 		return out
 	}
-	if s.stopped.epoch != stored.Reign && s.IsDead() { // check once per epoch: a primary's epoch ends when its mysqld dies
-		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.ReleasedUnacked()
+	if s.stopped.epoch != stored.PrimaryEpoch && s.IsDead() { // check once per epoch: a primary's epoch ends when its mysqld dies
+		s.stopped.epoch, s.stopped.unacked = stored.PrimaryEpoch, s.md.ReleasedUnacked()
 	}
-	if s.stopped.epoch == stored.Reign && s.stopped.unacked { // even if mysqld has been restarted
+	if s.stopped.epoch == stored.PrimaryEpoch && s.stopped.unacked { // even if mysqld has been restarted
 		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "during its shutdown, mysqld returned OK for commits that no replica had acknowledged"})
 	}
 	return out
@@ -102,7 +102,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 		onProcess(ctx)
 		if by := s.md.AwaitStop(ctx); by != "" {
 			now := s.clock.Boottime()
-			s.stopped.update(func() { s.stopped.by, s.stopped.at, s.stopped.ends = by, now, true })
+			s.stopped.update(func() { s.stopped.by, s.stopped.at, s.stopped.inProgress = by, now, true })
 			if mustKill() && !s.cfg.InMaintenance() {
 				s.killStopping(ctx, by)
 			} else {
@@ -113,7 +113,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 		}
 		select {
 		case <-exited:
-			s.stopped.update(func() { s.stopped.ends = false })
+			s.stopped.update(func() { s.stopped.inProgress = false })
 		case <-ctx.Done():
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 // unacknowledged commits after that, which this node cannot see.
 func (s *Supervisor) RecordReplicaStopped() {
 	if s.tokens.Now().Role == lease.RoleReplica {
-		s.stopped.update(func() { s.stopped.left = true })
+		s.stopped.update(func() { s.stopped.asReplica = true })
 	}
 }
 

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// keptFile, in the agent's data directory, records who stopped mysqld. No agent starts mysqld while
+	// stoppedFile, in the agent's data directory, records who stopped mysqld. No agent starts mysqld while
 	// it exists.
-	keptFile = "mysqld-stopped"
+	stoppedFile = "mysqld-stopped"
 	// ManualStartEvery is how often to check whether a mysqld that is kept down was started by other means.
 	ManualStartEvery = 2 * time.Second
 )
@@ -27,7 +27,7 @@ const (
 // ErrStillRunning means that Stop failed and mysqld is still running.
 var ErrStillRunning = errors.New("mysqld is still running")
 
-func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, keptFile) }
+func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, stoppedFile) }
 
 // StoppedBy returns who stopped mysqld, or "" if it was not stopped.
 func (s *Supervisor) StoppedBy() string {

@@ -25,8 +25,8 @@ const (
 	// and stopped mysqld, and this node needs time to learn of that.
 	maintenanceDelay = 300 * time.Millisecond
 	// AdoptTimeout limits connecting to a mysqld that is already running.
-	AdoptTimeout = 5 * time.Second
-	ownSessions  = time.Second // timeout for killing the SQL sessions of the previous agent process
+	AdoptTimeout        = 5 * time.Second
+	killSessionsTimeout = time.Second // timeout for killing the SQL sessions of the previous agent process
 )
 
 // Server is the part of mysqld that the supervisor uses.
@@ -206,7 +206,7 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 	}
 	if found && err == nil {
 		s.cfg.OnAdopt()
-		own, cancel := context.WithTimeout(ctx, ownSessions)
+		own, cancel := context.WithTimeout(ctx, killSessionsTimeout)
 		err = s.md.KillOwnSessions(own)
 		cancel()
 	}

@@ -11,27 +11,6 @@ import (
 	"ha/xtra"
 )
 
-// streamer returns a function that copies the donor's data with an external backup tool instead of CLONE. As
-// with CLONE, mysqld can start on the result and gtid_executed is set, so the later steps are the same.
-func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
-	cleanUp := func() {}
-	if o.InPlace {
-		if err := rb.holdAndEmpty(ctx, o); err != nil {
-			return nil, nil, err
-		}
-		cleanUp = rb.sup.Release
-	}
-	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
-		return rb.cfg.Stream(ctx, o, dir, func(p mysqlctl.CloneProgress) {
-			if p.Stage == PhaseVerify { // the transfer is complete, so the donor no longer matters
-				rb.phase(PhaseVerify)
-				return
-			}
-			watch.progress(p)
-		})
-	}), cleanUp, nil
-}
-
 // copyWatch monitors the transfer of a donor's data: its rate, whether it has stalled, and whether it fits on the disk.
 type copyWatch struct {
 	rb       *Rebuilder
