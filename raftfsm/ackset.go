@@ -65,13 +65,8 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 		return false
 	}
 	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
-	// there are too few. (An async primary can outrun its replicas' appliers forever.) Diverged ackers do not
-	// count, because they will have to leave.
-	healthy := slices.DeleteFunc(d.attached(), func(a Acker) bool {
-		n := d.v.Node(a.Node)
-		return n.Report != nil && d.needsRebuild(p, n)
-	})
-	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(healthy) >= d.s.KPolicy() {
+	// there are too few. (An async primary can outrun its replicas' appliers forever.)
+	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() {
 		return false
 	}
 	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Minus(r.Position()).Count() <= maxEntryBacklog
@@ -143,9 +138,8 @@ func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
 	if d.grade(id, UseAck) != avoid {
 		return false
 	}
-	better := slices.DeleteFunc(d.attached(), func(a Acker) bool {
-		n := d.v.Node(a.Node)
-		return d.grade(a.Node, UseAck) != fit || n.Report != nil && d.needsRebuild(p, n) || d.shouldLeave(p, a)
+	better := slices.DeleteFunc(d.healthyAckers(p), func(a Acker) bool {
+		return d.grade(a.Node, UseAck) != fit || d.shouldLeave(p, a)
 	})
 	return len(better) >= max(1, d.s.KPolicy())
 }

@@ -44,6 +44,14 @@ func (d *facts) acknowledging() []Acker {
 	})
 }
 
+// healthyAckers returns the attached ackers, except those that will have to leave the ack set for a rebuild.
+func (d ackPlanner) healthyAckers(p *NodeView) []Acker {
+	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return n.Report != nil && d.needsRebuild(p, n)
+	})
+}
+
 // attachedExcept counts the attached ackers other than id, which is about to leave.
 func (d *facts) attachedExcept(id NodeID) int { return d.countRemaining(d.attached(), id) }
 

@@ -20,7 +20,7 @@ const (
 
 // prepared reports whether a candidate could be promoted immediately.
 func (d failoverPlanner) prepared(c sealed, required requirement) bool {
-	if c.a.Running && c.logSource == nil && required.metBy(c.a.Executed) && c.a.Executed.Contains(c.a.Received) {
+	if c.nothingToApply(required) {
 		return true
 	}
 	a := okAnswer(d.v.Node(c.m.ID).lastOrder(OpPrepare).inPhase(d.s))

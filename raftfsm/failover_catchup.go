@@ -65,8 +65,8 @@ const (
 // prepare makes a candidate apply everything that it has received. Once the state is prepareReady, it returns
 // the executed set that was read afterwards.
 func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.Set, uuid string, state prepareState) {
-	if c.a.Running && c.logSource == nil && required.metBy(c.a.Executed) && c.a.Executed.Contains(c.a.Received) {
-		return c.a.Executed, c.a.ServerUUID, prepareReady // nothing to apply
+	if c.nothingToApply(required) {
+		return c.a.Executed, c.a.ServerUUID, prepareReady
 	}
 	o := d.send(d.withLogSource(c, Order{To: c.m.ID, Op: OpPrepare}))
 	switch a := okAnswer(o); {
@@ -97,18 +97,15 @@ func (d failoverPlanner) prepareError(cands []sealed) string {
 
 // logSourceFor returns the witness or replica from which the sealed member x can fetch the old primary's last
 // transactions, or nil. That source must not have purged anything that x lacks. If data loss was accepted and
-// fetching has failed, the result is nil.
+// fetching has failed or x was already prepared without it, the result is nil.
 func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed {
 	n := d.v.Node(x.m.ID)
 	if !d.hasData(x, n.Report) { // an empty member would have to replay everything, and some data may be in no binary log
 		return nil
 	}
 	o := n.lastOrder(OpPrepare).inPhase(d.s)
-	if lossy && o != nil && o.Order.Source != nil && o.Failed > 0 {
+	if lossy && (o.fetches() && o.Failed > 0 || o.preparedWithoutFetch()) {
 		return nil
-	}
-	if lossy && okAnswer(o) != nil && o.Order.Source == nil {
-		return nil // the member was already prepared without fetching the last transactions
 	}
 	var from *sealed
 	for i, w := range f {
@@ -125,6 +122,12 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 	}
 	return from
 }
+
+// fetches reports whether an OpPrepare order makes its candidate fetch transactions from another member.
+func (o *OrderView) fetches() bool { return o != nil && o.Order.Source != nil }
+
+// preparedWithoutFetch reports whether an OpPrepare order has succeeded with only what its candidate held.
+func (o *OrderView) preparedWithoutFetch() bool { return okAnswer(o) != nil && !o.fetches() }
 
 // canRelay reports whether the sealed replica w, which cannot be promoted itself, may send the old primary's last
 // transactions to x. A mysqld sends everything that its replica lacks, so w must hold no unwanted transactions.
@@ -143,7 +146,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) || d.grade(w.m.ID, UseArchive) >= lastResort {
 		return false
 	}
-	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.Order.Source != nil && o.Order.Source.Node == w.m.ID {
+	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.fetches() && o.Order.Source.Node == w.m.ID {
 		return true // x has already fetched the transactions from w
 	}
 	r := d.v.Node(w.m.ID).Report
@@ -166,6 +169,11 @@ func (d failoverPlanner) hasData(x sealed, r *Report) bool {
 	has := x.a.Position()
 	return !has.Minus(has.Only(x.a.ServerUUID)).IsEmpty() ||
 		slices.ContainsFunc(d.s.History, func(e EpochRecord) bool { return e.UUID == x.a.ServerUUID })
+}
+
+// nothingToApply reports whether the member was ready for its promotion when it was sealed.
+func (x sealed) nothingToApply(required requirement) bool {
+	return x.a.Running && x.logSource == nil && required.metBy(x.a.Executed) && x.a.Executed.Contains(x.a.Received)
 }
 
 // reachable returns the transactions that the member holds or can fetch from its logSource.

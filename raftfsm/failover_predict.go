@@ -70,10 +70,14 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	if absent := d.failover.unsealedMembers(f); len(absent) > 0 {
 		remedies = append(remedies, "bring back "+names(s, absent))
 	}
-	for _, x := range f {
-		if x.m.NoPromote && !x.m.Witness && !x.m.Follower && !x.m.Leaving && required.metBy(x.a.Position()) && d.failover.grade(x.m.ID, UsePromote) != unfit &&
-			x.a.ApplierError == "" {
-			remedies = append(remedies, "allow the promotion of "+x.m.Name+", which has every acknowledged transaction: remove no_promote from its configuration and restart its agent")
+	for i, x := range f {
+		if !x.m.NoPromote || x.m.Follower || x.a.ApplierError != "" {
+			continue
+		}
+		allowed := slices.Clone(f)
+		allowed[i].m.NoPromote = false
+		if slices.Contains(ids(d.failover.candidates(allowed, required, false)), x.m.ID) {
+			remedies = append(remedies, "allow the promotion of "+x.m.Name+", which has or can fetch every acknowledged transaction: remove no_promote from its configuration and restart its agent")
 		}
 	}
 	out.Closed, out.Why = true, strings.Join(reasons, "; ")
@@ -157,10 +161,10 @@ func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy st
 	case n.Report.Mysqld == MysqldRunning && n.Report.Replica != nil && n.Report.Replica.SQLError != "":
 		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
-	case c.logSource != nil && d.lossAllowed() && okAnswer(o) != nil && o.Order.Source == nil:
+	case c.logSource != nil && d.lossAllowed() && o.preparedWithoutFetch():
 		return "could not fetch the last transactions", "see the log of the agent on " + c.m.Name
 	case isStarting(n.Report), d.applying(n), c.logSource != nil && !c.logSource.m.Witness && d.applying(d.v.Node(c.logSource.m.ID)):
-	case o != nil && o.Order.Source != nil && c.logSource == nil: // the failed order fetched transactions that are no longer required
+	case o.fetches() && c.logSource == nil: // the failed order fetched transactions that are no longer required
 	case o != nil && o.Failed >= persistentFailures:
 		return "cannot be prepared" + lastError(o), "see the log of the agent on " + c.m.Name
 	}

@@ -35,9 +35,6 @@ var (
 	// lacksRows grades a replica that has all transactions but lacks rows of tables that are in use. It is a poor
 	// acker, because a failover could not use commits that only this replica has received.
 	lacksRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// differentRows is lacksRows for a replica whose rows differ for an unknown reason. An update that changes
-	// nothing there is missing from its binary log, so a restore from that log would lack the update.
-	differentRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
 	// shrunk grades a replica that has lost transactions and is fetching them again.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// filteredSource grades a replica of a primary that keeps some schemas out of its binary log.
@@ -105,8 +102,8 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	if gap, ok := d.gapOf(id); ok {
 		h := lacksTables[use]
-		if gap.differs() {
-			h = differentRows[use]
+		if gap.differs() && use == UseArchive {
+			h = unfit // an update that changes nothing on this replica is missing from its binary log
 		} else if gap.AffectsRows() {
 			h = lacksRows[use]
 		}
