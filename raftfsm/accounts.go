@@ -10,6 +10,11 @@ type accountPlanner struct {
 	*planner
 }
 
+// account returns the member's replication account.
+func (m Member) account() Account {
+	return Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
+}
+
 // loginRetryPeriod is how long an IO thread gets to log in again after its account was repaired.
 const loginRetryPeriod = 3 * time.Second
 
@@ -27,16 +32,17 @@ func (d accountPlanner) reconcile(p *NodeView) {
 		return slices.ContainsFunc(as, func(a Account) bool { return !slices.Contains(p.Report.Accounts, a.User) || denied[a.User] })
 	}
 	for _, m := range d.s.LogMembers() {
-		_, acker := d.s.Acker(m.ID)
-		account := Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
-		if n := d.v.Node(m.ID); d.fresh(n) && n.Report.Replica != nil {
+		acker := d.s.IsAcker(m.ID)
+		account := m.account()
+		n := d.v.Node(m.ID)
+		if d.fresh(n) && n.Report.Replica != nil {
 			r := n.Report.Replica
 			denied[account.User] = !repaired && r.IOWanted && !r.IORunning && r.ioClass() == ClassLoginDenied
 		}
-		if n := d.v.Node(m.ID); m.ID != d.s.Primary && d.fresh(n) && d.ackOrderPending(n) && d.follows(n.Report, false) {
+		if m.ID != d.s.Primary && d.fresh(n) && d.ackOrderPending(n) && d.follows(n.Report, false) {
 			d.ensure(Order{To: m.ID, Op: OpExclude}) // the replica is configured correctly; the order only gives its agent a newer token
 		}
-		if n := d.v.Node(m.ID); !acker && m.ID != d.s.Primary && d.fresh(n) && d.mayAckWithoutMysqld(n) {
+		if !acker && m.ID != d.s.Primary && d.fresh(n) && d.mayAckWithoutMysqld(n) {
 			d.ensure(Order{To: m.ID, Op: OpExclude})
 		}
 		switch {
@@ -71,11 +77,11 @@ func (d accountPlanner) unlockOnReplicas(p *NodeView) {
 	var locked []Account
 	for _, m := range d.s.LogMembers() {
 		user := m.ReplicationUser()
-		if _, acker := d.s.Acker(m.ID); !acker && m.ID != d.s.Primary && !d.cannotAcknowledge(m.ID) || slices.Contains(p.Report.Locked, user) {
+		if !d.s.IsAcker(m.ID) && m.ID != d.s.Primary && !d.cannotAcknowledge(m.ID) || slices.Contains(p.Report.Locked, user) {
 			continue // the account must stay locked, or has to be unlocked on the primary first
 		}
 		if slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool { return o.ID != d.s.Primary && d.lockedOn(p, o.ID, user) }) {
-			locked = append(locked, Account{User: user, Password: m.ReplicationPassword})
+			locked = append(locked, m.account())
 		}
 	}
 	if len(locked) > 0 {
@@ -87,7 +93,7 @@ func (d accountPlanner) unlockOnReplicas(p *NodeView) {
 // or report an unlock that the primary has already executed.
 func (d accountPlanner) lockedOn(p *NodeView, id NodeID, user string) bool {
 	n := d.v.Node(id)
-	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || !slices.Contains(n.Report.Locked, user) {
+	if !d.running(n) || !slices.Contains(n.Report.Locked, user) {
 		return false
 	}
 	if c := n.Report.Replica; c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID {
@@ -110,7 +116,7 @@ func (d accountPlanner) createOnReceiver(p *NodeView) {
 	var missing []Account
 	for _, m := range d.s.DataMembers() {
 		if m.ID != p.ID && !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
-			missing = append(missing, Account{User: m.ReplicationUser(), Password: m.ReplicationPassword})
+			missing = append(missing, m.account())
 		}
 	}
 	if len(missing) > 0 {
@@ -126,10 +132,10 @@ func (d accountPlanner) replicateMissing(p *NodeView) {
 	}
 	var lacking []Account
 	for _, m := range d.s.DataMembers() {
-		account := Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
+		account := m.account()
 		if slices.Contains(p.Report.Accounts, account.User) && slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool {
 			n := d.v.Node(o.ID)
-			return o.ID != p.ID && d.fresh(n) && n.Report.Mysqld == MysqldRunning && n.Report.Accounts != nil && !slices.Contains(n.Report.Accounts, account.User) && d.follows(n.Report, n.Report.Replica != nil && n.Report.Replica.AckWanted)
+			return o.ID != p.ID && d.running(n) && n.Report.Accounts != nil && !slices.Contains(n.Report.Accounts, account.User) && d.follows(n.Report, n.Report.Replica != nil && n.Report.Replica.AckWanted)
 		}) {
 			lacking = append(lacking, account)
 		}

@@ -39,7 +39,7 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 // acknowledge, when its report shows that it is not doing so yet.
 func (d ackPlanner) addAcker(p *NodeView) bool {
 	for _, m := range d.s.LogMembers() {
-		if _, acker := d.s.Acker(m.ID); acker || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
+		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
 			continue
 		}
 		d.commit(Command{Kind: CmdAcks, K: d.s.K, Why: m.Name + " enters the ack set",
@@ -111,7 +111,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if m, ok := d.s.Member(a.Node); ok && m.barredFromAcks() {
 		return true
 	}
-	if _, requested := d.s.RebuildRequest(a.Node); requested {
+	if d.s.RebuildRequested(a.Node) {
 		return true
 	}
 	// If an acker's agent is gone, its mysqld still acknowledges but cannot be stopped from doing so. While
@@ -119,7 +119,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if n.Detached >= d.s.Policy.AckerGone || n.Age > d.s.Policy.Lease {
 		return true
 	}
-	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.Replica == nil || d.v.PhaseAge < d.s.Policy.AckerGone {
+	if !d.running(n) || n.Report.Replica == nil || d.v.PhaseAge < d.s.Policy.AckerGone {
 		return false
 	}
 	if !d.provenErrant(p, n).IsEmpty() && !d.awaitsOtherAcker(p, a.Node) {
@@ -183,11 +183,11 @@ func (d ackPlanner) continueIntent(p *NodeView) bool {
 // restarted the IO thread with semi-sync off, or the primary's agent has locked the node's account and seen
 // the node's Binlog Dump thread end.
 func (d ackPlanner) exclude(id NodeID) bool {
-	if okAnswer(d.v.Node(id).currentOrder(OpExclude, d.s)) != nil || okAnswer(d.v.Node(d.s.Primary).currentOrder(OpLockOut, d.s)) != nil {
+	n := d.v.Node(id)
+	if okAnswer(n.currentOrder(OpExclude, d.s)) != nil || okAnswer(d.v.Node(d.s.Primary).currentOrder(OpLockOut, d.s)) != nil {
 		return true
 	}
-	n := d.v.Node(id)
-	if d.fresh(n) && n.Report.Mysqld == MysqldRunning {
+	if d.running(n) {
 		o := d.send(Order{To: id, Op: OpExclude})
 		if o == nil || o.Answer == nil || o.Answer.OK || o.Failed < maxExcludeFailures {
 			return okAnswer(o) != nil

@@ -25,7 +25,7 @@ func IsAttached(s *State, v *View, a Acker) bool {
 		return false
 	}
 	n, short := v.Node(a.Node), p.WaitingFor >= s.Policy.AcksShort
-	if n.Report != nil && n.Age <= s.Policy.DeadAfter {
+	if n.Live(s) {
 		r := n.Report.Replica
 		// If mysqld is hung, the report contains an outdated replication status.
 		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.SourceUUID == s.PrimaryUUID &&

@@ -23,13 +23,13 @@ func (d ackPlanner) awaitsOtherAcker(p *NodeView, diverged NodeID) bool {
 
 func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 	n := d.v.Node(m.ID)
-	_, acker := d.s.Acker(m.ID)
+	acker := d.s.IsAcker(m.ID)
 	// After a rebuild, a member needs time to restart, register its new server_uuid and have its data checked.
 	if o := n.lastOrder(OpSwap); !acker && okAnswer(o) != nil && o.Age < rejoinTimeout {
 		d.recheck(rejoinTimeout - o.Age)
 		return true
 	}
-	if _, leased := d.s.Rebuild(m.ID); leased || !d.fresh(n) {
+	if leased := d.s.Rebuilding(m.ID); leased || !d.fresh(n) {
 		return leased
 	}
 	notFailing := func(o *OrderView) bool { return o == nil || o.Failed == 0 }

@@ -16,8 +16,7 @@ const levelReceiverEnds = 3
 // Dismissed reports whether a node must not acknowledge, because it is not in the ack set of a settled
 // primary. The token is that of the node's last order; the result is false if the state is older than that order.
 func (s *State) Dismissed(id NodeID, token Token) bool {
-	_, acker := s.Acker(id)
-	return !acker && id != s.Primary && s.Phase == PhaseSettled && s.Request == nil && s.AuthIndex >= token.Index
+	return !s.IsAcker(id) && id != s.Primary && s.Phase == PhaseSettled && s.Request == nil && s.AuthIndex >= token.Index
 }
 
 // Strays returns the server_uuids that acknowledge according to the primary's report, and are not
@@ -48,8 +47,8 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 	}
 	uuid := strays[0]
 	d.explain("server %s acknowledges commits of %s and is not in the ack set", uuid, d.name(d.s.Primary))
-	if i := slices.IndexFunc(members, func(m Member) bool { return m.ServerUUID == uuid }); i >= 0 {
-		n, user := d.v.Node(members[i].ID), members[i].ReplicationUser()
+	if m, ok := find(members, func(m Member) bool { return m.ServerUUID == uuid }); ok {
+		n, user := d.v.Node(m.ID), m.ReplicationUser()
 		if !d.fresh(n) || n.Report.Mysqld != MysqldRunning && !slices.Contains(p.Report.Locked, user) {
 			d.ensure(Order{To: d.s.Primary, Op: OpLockOut, Account: user, UUID: uuid})
 			return

@@ -7,7 +7,7 @@ const NegligibleBacklog = 50
 // It does not if commits do not wait for the member, or if the last checkpoints show another acker that could
 // be promoted immediately.
 func (s *State) ThrottleHelps(id NodeID) bool {
-	if _, acker := s.Acker(id); !acker {
+	if !s.IsAcker(id) {
 		return false
 	}
 	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Minus(s.Checkpoint(id)).Count() }

@@ -66,7 +66,7 @@ func (d ackPlanner) explainBlockedWrites(have, k int) {
 // required acknowledgements be decreased. When a primary dies, its ackers disconnect too, and decreasing the
 // number to 0 at that moment would make a failover impossible.
 func (d *facts) holdsLease(p *NodeView) bool {
-	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge <= d.s.Policy.AcksShort/2
+	return d.running(p) && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge <= d.s.Policy.AcksShort/2
 }
 
 // stalled reports whether commits have waited longer than ack_stalled although enough ackers are attached.

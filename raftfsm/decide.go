@@ -97,7 +97,7 @@ func (d *decider) superviseSettled() {
 		}
 		return
 	}
-	if !d.fresh(p) || p.Report.Mysqld != MysqldRunning || p.Report.Token.Epoch != d.s.Epoch {
+	if !d.running(p) || p.Report.Token.Epoch != d.s.Epoch {
 		if d.s.Request != nil && p.Age > d.s.Policy.DeadAfter { // a new coordinator may have no reports yet
 			d.commit(Command{Kind: CmdRequest, Why: d.name(d.s.Primary) + " has stopped reporting"})
 		}

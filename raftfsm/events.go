@@ -132,10 +132,7 @@ func (s *State) switchoverTarget() string {
 func (s *State) ackSet() *AckSet {
 	set := &AckSet{K: s.K}
 	if s.K > 0 {
-		for _, a := range s.Ackers {
-			set.Names = append(set.Names, s.Name(a.Node))
-		}
-		slices.Sort(set.Names)
+		set.Names = s.Names(s.AckerIDs())
 	}
 	return set
 }

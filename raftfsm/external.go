@@ -164,9 +164,7 @@ func (d *decider) futureAckers(p *NodeView) []Acker {
 	var out []Acker
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		_, leased := d.s.Rebuild(m.ID)
-		_, requested := d.s.RebuildRequest(m.ID)
-		if m.ID == p.ID || m.barredFromAcks() || leased || requested || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.noData() ||
+		if m.ID == p.ID || m.barredFromAcks() || d.s.Rebuilding(m.ID) || d.s.RebuildRequested(m.ID) || !d.running(n) || n.Report.noData() ||
 			n.Report.ServerUUID == "" || n.Report.ServerUUID != m.ServerUUID || !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
 			continue
 		}
@@ -212,8 +210,7 @@ func (d *decider) chooseReceiver() NodeID {
 	current := d.s.External.Receiver
 	fit := func(m Member) bool {
 		n := d.v.Node(m.ID)
-		_, leased := d.s.Rebuild(m.ID)
-		return !m.barredFromAcks() && !leased && d.fresh(n) && n.Report.Mysqld == MysqldRunning && !n.Report.Position().IsEmpty()
+		return !m.barredFromAcks() && !d.s.Rebuilding(m.ID) && d.running(n) && !n.Report.Position().IsEmpty()
 	}
 	m, member := d.s.Member(current)
 	n := d.v.Node(current)
@@ -221,13 +218,13 @@ func (d *decider) chooseReceiver() NodeID {
 	if member && !m.barredFromAcks() && (n.Age <= d.s.Policy.DeadAfter && (n.Report == nil || n.Report.Mysqld != MysqldDown && !d.hangs(n))) {
 		// Choose another member if the current one may not be promoted, or if its IO thread has failed and
 		// another member has more transactions.
-		proven := func(o Member) bool { return m.NoPromote && !o.NoPromote }
+		promotable := func(o Member) bool { return m.NoPromote && !o.NoPromote }
 		more := func(o Member) bool {
 			r := n.Report
 			return r != nil && r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != "" &&
 				!d.v.Node(o.ID).Report.Position().Minus(d.writtenByMembers(d.v.Node(o.ID).Report.Position())).Minus(r.Position()).IsEmpty()
 		}
-		others = slices.DeleteFunc(others, func(o Member) bool { return !proven(o) && (!more(o) || o.NoPromote) })
+		others = slices.DeleteFunc(others, func(o Member) bool { return !promotable(o) && (!more(o) || o.NoPromote) })
 		if len(others) == 0 {
 			return current
 		}

@@ -25,7 +25,7 @@ func (d *facts) recheck(after time.Duration) {
 
 // fresh reports whether the node has been seen recently and may be given orders.
 func (d *facts) fresh(n *NodeView) bool {
-	return n.Report != nil && n.Age <= d.s.Policy.DeadAfter && !d.s.HandsOff(n.ID) && (n.ID != d.s.Primary || !d.primaryLost(n))
+	return n.Live(d.s) && !d.s.HandsOff(n.ID) && (n.ID != d.s.Primary || !d.primaryLost(n))
 }
 
 // running reports whether a node is fresh and its mysqld responds.

@@ -56,7 +56,7 @@ func (d failoverPlanner) closeEpoch() {
 		return
 	}
 	if !closed && !lossy {
-		d.explain("closing epoch %d (%s): sealed %s, need %s", d.s.Epoch, d.s.Why, orNobody(names(d.s, ids(f))), d.neededToClose(ids(f)))
+		d.explain("closing epoch %d (%s): sealed %s, need %s", d.s.Epoch, d.s.Why, cmp.Or(names(d.s, ids(f)), "nobody"), d.neededToClose(ids(f)))
 		d.recheck(retryStep)
 		return
 	}
@@ -77,7 +77,7 @@ func (d failoverPlanner) closeEpoch() {
 	}
 	if len(cands) == 0 {
 		d.explain("epoch %d is closed, but no member of %s may be promoted: each lacks acknowledged rows or is errant; start %s%s",
-			d.s.Epoch, names(d.s, ids(f)), orNobody(names(d.s, d.unsealedMembers(f))), d.whyUnfit(f))
+			d.s.Epoch, names(d.s, ids(f)), cmp.Or(names(d.s, d.unsealedMembers(f)), "nobody"), d.whyUnfit(f))
 		d.recheck(time.Second)
 		return
 	}
@@ -117,10 +117,10 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		return nil, nil, true
 	}
 	for _, m := range d.s.LogMembers() {
-		if _, leased := d.s.Rebuild(m.ID); leased {
+		if d.s.Rebuilding(m.ID) {
 			continue // the member is being rebuilt, so its data are incomplete
 		}
-		_, acker := d.s.Acker(m.ID)
+		acker := d.s.IsAcker(m.ID)
 		if m.ID == d.s.Primary && d.skipDeadPrimary() || d.s.cutsOver() && d.isChained(m.ID) {
 			continue
 		}
@@ -206,12 +206,7 @@ func (d failoverPlanner) neededToClose(f []NodeID) string {
 	}
 	text := d.name(d.s.Primary)
 	if short := Need(d.s.Ackers, d.s.K) - sealedAckers(d.s, f); d.s.K > 0 && short > 0 && !d.committedUnacked() {
-		var others []NodeID
-		for _, a := range d.s.Ackers {
-			if !slices.Contains(f, a.Node) {
-				others = append(others, a.Node)
-			}
-		}
+		others := slices.DeleteFunc(d.s.AckerIDs(), func(id NodeID) bool { return slices.Contains(f, id) })
 		switch {
 		case len(others) == 1:
 			text += " or " + names(d.s, others)
@@ -259,13 +254,7 @@ func (d failoverPlanner) closedFor(f []sealed) time.Duration {
 }
 
 func (d failoverPlanner) unsealedMembers(f []sealed) []NodeID {
-	var out []NodeID
-	for _, m := range d.s.DataMembers() {
-		if !slices.Contains(ids(f), m.ID) {
-			out = append(out, m.ID)
-		}
-	}
-	return out
+	return slices.DeleteFunc(memberIDs(d.s.DataMembers()), func(id NodeID) bool { return slices.Contains(ids(f), id) })
 }
 
 // lossAllowed reports whether the next epoch may start although this one is not closed. An operator must have

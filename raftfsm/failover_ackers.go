@@ -34,7 +34,7 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 // switchover. All their transactions came from the old primary or the target.
 func (d failoverPlanner) chainedAckers(f []sealed) []Acker {
 	var out []Acker
-	chain := ackerIDs(d.s.Ackers)
+	chain := d.s.AckerIDs()
 	if d.s.cutsOver() {
 		chain = d.s.Request.Chain
 	}
@@ -72,7 +72,7 @@ func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []s
 	var out, last []Acker
 	for _, m := range d.s.LogMembers() {
 		diverged := slices.ContainsFunc(f, func(x sealed) bool { return x.m.ID == m.ID && !executed.Contains(d.rowChanges(x)) })
-		if _, leased := d.s.Rebuild(m.ID); m.ID == primary || m.ServerUUID == "" || leased || m.Follower || m.Maintained() {
+		if m.ID == primary || m.ServerUUID == "" || d.s.Rebuilding(m.ID) || m.Follower || m.Maintained() {
 			continue
 		}
 		if a := (Acker{Node: m.ID, ServerUUID: m.ServerUUID}); diverged {
@@ -97,12 +97,11 @@ func (d failoverPlanner) unsealedAckers(candidate NodeID, f []sealed) []Acker {
 	}
 	var out []Acker
 	for _, m := range d.s.LogMembers() {
-		_, leased := d.s.Rebuild(m.ID)
 		uuid := m.ServerUUID
 		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != "" {
 			uuid = r.ServerUUID
 		}
-		if m.ID != candidate && (m.ID != d.s.Primary || !d.s.wasSettled()) && uuid != "" && !leased && !slices.Contains(ids(f), m.ID) {
+		if m.ID != candidate && (m.ID != d.s.Primary || !d.s.wasSettled()) && uuid != "" && !d.s.Rebuilding(m.ID) && !slices.Contains(ids(f), m.ID) {
 			out = append(out, Acker{Node: m.ID, ServerUUID: uuid})
 		}
 	}

@@ -91,7 +91,7 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 	var f []sealed
 	for _, m := range d.s.LogMembers() {
 		o := d.v.Node(m.ID).lastOrder(OpSeal).inPhase(d.s)
-		if _, leased := d.s.Rebuild(m.ID); leased {
+		if d.s.Rebuilding(m.ID) {
 			continue
 		}
 		if a := okAnswer(o); a != nil && !d.lostData(m, a) {

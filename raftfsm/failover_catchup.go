@@ -26,7 +26,7 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	var out requirement
 	byAckers := d.s.Floor
 	for _, x := range f {
-		if _, acker := d.s.Acker(x.m.ID); acker {
+		if d.s.IsAcker(x.m.ID) {
 			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))
 		}
 		if x.m.ID == d.s.Primary || d.s.Primary == "" && x.m.ID == d.s.Founder {
@@ -110,7 +110,7 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 	var from *sealed
 	for i, w := range f {
 		r := d.v.Node(w.m.ID).Report
-		if _, acker := d.s.Acker(w.m.ID); !acker || r == nil || !x.a.Position().Contains(r.Purged) || x.a.Position().Contains(d.heldOfEpoch(w)) {
+		if !d.s.IsAcker(w.m.ID) || r == nil || !x.a.Position().Contains(r.Purged) || x.a.Position().Contains(d.heldOfEpoch(w)) {
 			continue
 		}
 		if !w.m.Witness && !d.canRelay(w, x, f) {

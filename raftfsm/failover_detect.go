@@ -60,12 +60,7 @@ func diskProblem(r *Report) (Problem, bool) {
 	if r == nil {
 		return Problem{}, false
 	}
-	for _, p := range r.Problems {
-		if slices.Contains(DiskProblems, p.Code) {
-			return p, true
-		}
-	}
-	return Problem{}, false
+	return find(r.Problems, func(p Problem) bool { return slices.Contains(DiskProblems, p.Code) })
 }
 
 // diskFailure returns a reason if the primary's disk has been full, read-only or stalled for too long.
@@ -158,11 +153,5 @@ func (d *facts) closable() bool { return closedBy(d.s, d.liveAckers()) }
 
 // liveAckers returns the ackers whose agents have reported recently.
 func (d *facts) liveAckers() []NodeID {
-	var live []NodeID
-	for _, a := range d.s.Ackers {
-		if n := d.v.Node(a.Node); d.fresh(n) {
-			live = append(live, a.Node)
-		}
-	}
-	return live
+	return slices.DeleteFunc(d.s.AckerIDs(), func(id NodeID) bool { return !d.fresh(d.v.Node(id)) })
 }

@@ -97,7 +97,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 		return nil, nil, true
 	}
 	for _, m := range d.s.LogMembers() {
-		if _, leased := d.s.Rebuild(m.ID); leased || d.s.HandsOff(m.ID) {
+		if d.s.Rebuilding(m.ID) || d.s.HandsOff(m.ID) {
 			continue
 		}
 		n := d.v.Node(m.ID)
@@ -223,11 +223,10 @@ func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 // acker would help.
 func CannotSeal(s *State, v *View, a Acker) string {
 	r := v.Node(a.Node).Report
-	_, leased := s.Rebuild(a.Node)
 	switch {
 	case r == nil:
 		return ""
-	case leased:
+	case s.Rebuilding(a.Node):
 		return "is being rebuilt"
 	case HasProblem(r, coded.CodeKeptDown):
 		return "has its mysqld stopped"
@@ -260,7 +259,7 @@ func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	}
 	unfit := d.fitness(id, UsePromote)
 	switch {
-	case unfit.Code == coded.CodeSilent && (n.Report == nil || n.Age > s.Policy.DeadAfter):
+	case unfit.Code == coded.CodeSilent && !n.Live(s):
 		return refuse(coded.CodeSilent, "is silent")
 	case unfit.Code == coded.CodeSilent:
 		return refuse(coded.CodeSilent, "its mysqld is %s", n.Report.Mysqld)

@@ -12,7 +12,6 @@ import (
 func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusal) {
 	d := newDecider(s, v)
 	m, member := s.Member(to)
-	_, leased := s.Rebuild(to)
 	switch {
 	case s.Primary == "" && !(s.cutsOver() && allowLoss):
 		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "the cluster has no primary of its own"}
@@ -20,7 +19,7 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 		return Request{}, Refusal{Code: coded.CodeNoData, Text: string(to) + " is not a member with a mysqld"}
 	case to == s.Primary && to != "":
 		return Request{}, Refusal{Code: coded.CodeIsPrimary, Text: s.Name(to) + " is the primary that the failover would replace"}
-	case leased:
+	case s.Rebuilding(to):
 		return Request{}, Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	case s.Phase == PhasePromote && (!allowLoss || d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartTimeout):
 		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: s.Name(s.Primary) + " is still being promoted"}
@@ -62,7 +61,7 @@ func (d failoverPlanner) noFitSuccessor(to NodeID) (refusal Refusal) {
 func (d failoverPlanner) emptyCandidates() (empty []NodeID) {
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if _, leased := d.s.Rebuild(m.ID); leased || m.ID == d.s.Primary || !d.fresh(n) {
+		if d.s.Rebuilding(m.ID) || m.ID == d.s.Primary || !d.fresh(n) {
 			continue
 		}
 		if n.Report.Mysqld != MysqldRunning || !n.Report.Position().IsEmpty() {

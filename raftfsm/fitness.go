@@ -101,11 +101,11 @@ func (m Member) refusal(code, text string) Refusal {
 func (d *judge) checkReadable(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	// The binary logs of a member that is being rebuilt must still be archived before they are deleted.
-	if _, leased := d.s.Rebuild(m.ID); leased && use != UseArchive {
+	if d.s.Rebuilding(m.ID) && use != UseArchive {
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
 	// A member under maintenance gets no orders, but its data may still be read.
-	if n.Report == nil || n.Age > d.s.Policy.DeadAfter || n.Report.Mysqld != MysqldRunning {
+	if !n.Live(d.s) || n.Report.Mysqld != MysqldRunning {
 		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
 	}
 	if refusal, g := d.defect(m.ID, use); g >= lastResort {
@@ -132,7 +132,6 @@ func (d *judge) checkNotErrant(m Member) Refusal {
 }
 
 func (d *judge) fitToAcknowledge(m Member) Refusal {
-	_, requested := d.s.RebuildRequest(m.ID)
 	switch {
 	case m.ID == d.s.Primary:
 		return m.refusal(coded.CodeIsPrimary, "is the primary")
@@ -142,7 +141,7 @@ func (d *judge) fitToAcknowledge(m Member) Refusal {
 		return m.refusal(coded.CodeLeaving, "is being removed from the cluster")
 	case m.Follower:
 		return m.refusal(coded.CodeNoPromote, "is a follower")
-	case requested:
+	case d.s.RebuildRequested(m.ID):
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
 	if refusal := d.checkReadable(m, UseAck); refusal.Code != "" {
@@ -202,8 +201,7 @@ func (d *judge) fitToCopy(m Member, use Use) Refusal {
 
 func (d *judge) fitToDonate(m Member) Refusal {
 	n, p := d.v.Node(m.ID), d.v.Node(d.s.Primary)
-	_, requested := d.s.RebuildRequest(m.ID)
-	if _, leased := d.s.Rebuild(m.ID); requested || leased {
+	if d.s.RebuildRequested(m.ID) || d.s.Rebuilding(m.ID) {
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt itself")
 	}
 	refusal := d.fitToCopy(m, UseDonate)

@@ -187,8 +187,7 @@ func lostLogins(primary, replica *Report) string {
 
 // hasUnloggedTables reports whether the primary has found tables that exist only on some nodes.
 func (d *judge) hasUnloggedTables() bool {
-	r := d.v.Node(d.s.Primary).Report
-	return HasProblem(r, coded.CodeUnlogged)
+	return HasProblem(d.v.Node(d.s.Primary).Report, coded.CodeUnlogged)
 }
 
 // Defect returns the defect in a member's data that keeps it from being promoted, if any.

@@ -96,10 +96,7 @@ func (d *judge) gapOf(id NodeID) (Gap, bool) {
 	} else if i != nil {
 		gaps = slices.Concat(i.Gaps, gaps)
 	}
-	if i := slices.IndexFunc(gaps, func(g Gap) bool { return g.Node == id }); i >= 0 {
-		return gaps[i], true
-	}
-	return Gap{}, false
+	return find(gaps, func(g Gap) bool { return g.Node == id })
 }
 
 // describeGap returns an error code and a description of the difference. The text follows the member's name.

@@ -1,10 +1,10 @@
 package raftfsm
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 const maxHistory = 100
@@ -147,9 +147,7 @@ func (s mutation) putMember(c Command) string {
 			return "name " + m.Name + " is taken by " + string(o.ID)
 		}
 	}
-	i, ok := slices.BinarySearchFunc(s.Members, m.ID, func(m Member, id NodeID) int {
-		return strings.Compare(string(m.ID), string(id))
-	})
+	i, ok := s.memberIndex(m.ID)
 	if ok {
 		if s.Members[i] == m {
 			return "unchanged"
@@ -182,7 +180,7 @@ func (s mutation) removeMember(c Command) string {
 	if c.Node == s.Primary {
 		return "it is the primary"
 	}
-	if _, ok := s.Acker(c.Node); ok {
+	if s.IsAcker(c.Node) {
 		return "it is in the ack set"
 	}
 	s.Members = slices.DeleteFunc(s.Members, func(m Member) bool { return m.ID == c.Node })
@@ -227,7 +225,7 @@ func (s mutation) promote(index uint64, c Command) string {
 	if p, ok := s.Member(c.Primary); !ok || p.Witness {
 		return "the primary is not a data member"
 	}
-	if _, ok := s.Rebuild(c.Primary); ok {
+	if s.Rebuilding(c.Primary) {
 		return "the primary is being rebuilt"
 	}
 	if why := s.checkAcks(c.Primary, c.Ackers, c.K); why != "" {
@@ -305,13 +303,13 @@ func (s mutation) setAcks(c Command) string {
 		s.Left = append(s.Left, Left{i.Node, s.AuthIndex}) // every order to acknowledge that this node was sent is older than AuthIndex
 	}
 	for _, a := range c.Ackers {
-		if _, was := s.Acker(a.Node); !was {
+		if !s.IsAcker(a.Node) {
 			s.updateMember(a.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = 0, "" }) // the node is healthy again
 		}
 	}
 	s.Ackers, s.K, s.Intent = sortAckers(c.Ackers), c.K, nil
-	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { _, acker := s.Acker(l.Node); return acker })
-	slices.SortFunc(s.Left, func(a, b Left) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { return s.IsAcker(l.Node) })
+	slices.SortFunc(s.Left, func(a, b Left) int { return cmp.Compare(a.Node, b.Node) })
 	// Once K rises above 0, the epoch is no longer asynchronous: the acknowledged test commit (barrier) that
 	// preceded the increase proved that the ackers hold all earlier transactions.
 	s.History[len(s.History)-1].Async = c.K == 0
@@ -321,7 +319,7 @@ func (s mutation) setAcks(c Command) string {
 // checkStep rejects the removal of an acker, or an increase of K, that was not announced by an Intent (R5). Both
 // changes let a failover seal fewer ackers, so they must take effect on the primary before they are recorded.
 func (s mutation) checkStep(ackers []Acker, k int) string {
-	lost := without(s.Ackers, "")
+	lost := slices.Clone(s.Ackers)
 	for _, a := range ackers {
 		lost = slices.DeleteFunc(lost, func(o Acker) bool { return o == a })
 	}
@@ -344,7 +342,7 @@ func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 	}
 	for i, a := range ackers {
 		m, ok := s.Member(a.Node)
-		_, was := s.Acker(a.Node) // a witness may since have been configured not to keep the log
+		was := s.IsAcker(a.Node) // a witness may since have been configured not to keep the log
 		switch {
 		case slices.ContainsFunc(ackers[:i], func(o Acker) bool { return o.Node == a.Node }):
 			return "acker " + m.Name + " is named twice"
@@ -355,7 +353,7 @@ func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 		case a.ServerUUID == "":
 			return "acker " + m.Name + " has no server_uuid"
 		}
-		if _, ok := s.Rebuild(a.Node); ok {
+		if s.Rebuilding(a.Node) {
 			return "acker " + m.Name + " is being rebuilt"
 		}
 	}
@@ -372,7 +370,7 @@ func (s mutation) addCheckpoints(ps []Checkpoint) {
 			continue
 		}
 		i, ok := slices.BinarySearchFunc(s.Checkpoints, p.Node, func(c Checkpoint, id NodeID) int {
-			return strings.Compare(string(c.Node), string(id))
+			return cmp.Compare(c.Node, id)
 		})
 		if ok { // a checkpoint only grows, so that a later loss of transactions on the node can be detected
 			s.Checkpoints[i].Set = s.Checkpoints[i].Set.Union(p.Set)
@@ -389,6 +387,6 @@ func sortAckers(as []Acker) []Acker {
 		return nil
 	}
 	as = slices.Clone(as)
-	slices.SortFunc(as, func(a, b Acker) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	slices.SortFunc(as, func(a, b Acker) int { return cmp.Compare(a.Node, b.Node) })
 	return as
 }

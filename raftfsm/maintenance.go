@@ -13,38 +13,27 @@ func (m Member) Maintained() bool { return m.Maintenance != "" }
 
 // HandsOff reports whether a node under maintenance must no longer get orders.
 func (s *State) HandsOff(id NodeID) bool {
-	m, ok := s.Member(id)
-	if !ok || !m.Maintained() || id == s.Primary {
-		return false
-	}
-	_, acker := s.Acker(id)
-	return !acker
+	m, _ := s.Member(id)
+	return m.Maintained() && id != s.Primary && !s.IsAcker(id)
 }
 
 // setMaintenance begins the maintenance of a node, or ends it if c.Why is empty.
 func (s mutation) setMaintenance(c Command) string {
-	for i := range s.Members {
-		m := &s.Members[i]
-		if m.ID != c.Node {
-			continue
-		}
-		_, rebuilding := s.Rebuild(m.ID)
-		switch {
-		case m.Maintenance == c.Why && m.MaintainedUntil == c.Until:
-			return "unchanged"
-		case c.Why != "" && (m.Witness || m.ID == s.Primary || rebuilding):
-			return "it is the primary, is being rebuilt or has no mysqld"
-		}
-		m.Maintenance, m.MaintainedUntil = c.Why, c.Until
-		return ""
+	m, ok := s.Member(c.Node)
+	switch {
+	case !ok:
+		return "no such member"
+	case m.Maintenance == c.Why && m.MaintainedUntil == c.Until:
+		return "unchanged"
+	case c.Why != "" && (m.Witness || m.ID == s.Primary || s.Rebuilding(m.ID)):
+		return "it is the primary, is being rebuilt or has no mysqld"
 	}
-	return "no such member"
+	s.updateMember(c.Node, func(m *Member) { m.Maintenance, m.MaintainedUntil = c.Why, c.Until })
+	return ""
 }
 
 // RefuseMaintenance returns why a node cannot be put under maintenance, or the zero Refusal.
 func RefuseMaintenance(s *State, m Member) Refusal {
-	_, rebuilding := s.Rebuild(m.ID)
-	_, requested := s.RebuildRequest(m.ID)
 	others := 0
 	for _, o := range s.DataMembers() {
 		if o.ID != m.ID && !o.Maintained() && !o.Leaving {
@@ -58,7 +47,7 @@ func RefuseMaintenance(s *State, m Member) Refusal {
 		return Refusal{Code: coded.CodeNeeded, Text: m.Name + " is the last node with a mysqld that is not under maintenance"}
 	case m.ID == s.Primary:
 		return Refusal{Code: coded.CodeIsPrimary, Text: m.Name + " is the primary"}
-	case rebuilding || requested:
+	case s.Rebuilding(m.ID) || s.RebuildRequested(m.ID):
 		return Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	}
 	return Refusal{}

@@ -10,16 +10,14 @@ type membershipPlanner struct {
 	*planner
 }
 
-const (
-	// checkpointInterval limits how often changing GTID sets are recorded.
-	checkpointInterval = 5 * time.Second
-)
+// checkpointInterval limits how often changing GTID sets are recorded.
+const checkpointInterval = 5 * time.Second
 
 // removeLeaving removes a leaving member once nothing depends on it. A member that may still acknowledge is
 // kept, because a later primary could accept its acknowledgements without the cluster knowing.
 func (d membershipPlanner) removeLeaving() bool {
 	for _, m := range d.s.Members {
-		if _, acker := d.s.Acker(m.ID); !m.Leaving || acker || m.ID == d.s.Primary {
+		if !m.Leaving || d.s.IsAcker(m.ID) || m.ID == d.s.Primary {
 			continue
 		}
 		if m.HoldsLog() && !d.cannotAcknowledge(m.ID) {
@@ -39,7 +37,7 @@ func (d membershipPlanner) recordUUIDs() bool {
 		if r == nil || r.ServerUUID == "" || r.ServerUUID == m.ServerUUID || r.Mysqld != MysqldRunning {
 			continue
 		}
-		if _, acker := d.s.Acker(m.ID); acker {
+		if d.s.IsAcker(m.ID) {
 			continue // an acker must leave the ack set first, which it will because its old server_uuid is no longer connected
 		}
 		m.ServerUUID = r.ServerUUID
@@ -55,10 +53,10 @@ func (d membershipPlanner) recordCheckpoints() bool {
 	var ps []Checkpoint
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.CheckpointAge < checkpointInterval {
+		if !d.running(n) || n.CheckpointAge < checkpointInterval {
 			continue
 		}
-		if _, leased := d.s.Rebuild(m.ID); leased {
+		if d.s.Rebuilding(m.ID) {
 			continue
 		}
 		if more := n.Report.Executed.Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {

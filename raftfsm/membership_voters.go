@@ -46,7 +46,7 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 	var voters, ready, dead []NodeID
 	for _, r := range servers {
 		n := v.Node(r.ID)
-		live := n.Report != nil && n.Age <= s.Policy.DeadAfter
+		live := n.Live(&s)
 		switch {
 		case r.Voter:
 			voters = append(voters, r.ID)

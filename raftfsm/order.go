@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -17,15 +18,7 @@ type Token struct {
 
 // Compare returns -1, 0 or 1, comparing by epoch, then index, then step.
 func (t Token) Compare(u Token) int {
-	for _, p := range [][2]uint64{{t.Epoch, u.Epoch}, {t.Index, u.Index}, {t.Step, u.Step}} {
-		if p[0] < p[1] {
-			return -1
-		}
-		if p[0] > p[1] {
-			return 1
-		}
-	}
-	return 0
+	return cmp.Or(cmp.Compare(t.Epoch, u.Epoch), cmp.Compare(t.Index, u.Index), cmp.Compare(t.Step, u.Step))
 }
 
 func (t Token) String() string { return fmt.Sprintf("%d.%d.%d", t.Epoch, t.Index, t.Step) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -108,10 +109,7 @@ func DefaultPolicy() Policy {
 
 // rebuildCap returns MaxRebuilds, or the default for a policy that was stored before the setting existed.
 func (p *Policy) rebuildCap() int {
-	if p.MaxRebuilds == 0 {
-		return DefaultPolicy().MaxRebuilds
-	}
-	return p.MaxRebuilds
+	return cmp.Or(p.MaxRebuilds, DefaultPolicy().MaxRebuilds)
 }
 
 // PolicyField is one setting, under the name that operators use.
@@ -165,34 +163,9 @@ var PolicyFields = []PolicyField{
 		p.MaxRebuilds, err = parseInt(v, 1, 100)
 		return err
 	}},
-	{"source_tls", func(p *Policy) string {
-		if p.SourceTLS == "" {
-			return string(TLSAuto)
-		}
-		return string(p.SourceTLS)
-	}, func(p *Policy, v string) error {
-		switch t := SourceTLS(v); t {
-		case TLSAuto:
-			p.SourceTLS = ""
-		case TLSVerified, TLSAny:
-			p.SourceTLS = t
-		default:
-			return fmt.Errorf("%q is not one of %s, %s, %s", v, TLSAuto, TLSVerified, TLSAny)
-		}
-		return nil
-	}},
+	choiceField("source_tls", func(p *Policy) *SourceTLS { return &p.SourceTLS }, TLSAuto, TLSVerified, TLSAny),
 	boolField("compress_log", func(p *Policy) *bool { return &p.CompressLog }),
-	{"acks_by", func(p *Policy) string { return string(cmp.Or(p.AcksBy, AcksByMysqld)) }, func(p *Policy, v string) error {
-		switch a := AcksBy(v); a {
-		case AcksByMysqld:
-			p.AcksBy = ""
-		case AcksByAgent, AcksByAuto:
-			p.AcksBy = a
-		default:
-			return fmt.Errorf("%q is not one of %s, %s, %s", v, AcksByMysqld, AcksByAgent, AcksByAuto)
-		}
-		return nil
-	}},
+	choiceField("acks_by", func(p *Policy) *AcksBy { return &p.AcksBy }, AcksByMysqld, AcksByAgent, AcksByAuto),
 	{"max_takeover", func(p *Policy) string { return p.TakeoverLimit().String() }, func(p *Policy, v string) error {
 		if err := durationField("", func(p *Policy) *time.Duration { return &p.MaxTakeover }, time.Second, time.Hour).Set(p, v); err != nil {
 			return err
@@ -223,6 +196,21 @@ func boolField(name string, at func(*Policy) *bool) PolicyField {
 	}}
 }
 
+// choiceField returns a setting with a fixed set of values. The first is the default, and is stored as "".
+func choiceField[T ~string](name string, at func(*Policy) *T, choices ...T) PolicyField {
+	return PolicyField{name, func(p *Policy) string { return string(cmp.Or(*at(p), choices[0])) }, func(p *Policy, v string) error {
+		switch {
+		case T(v) == choices[0]:
+			*at(p) = ""
+		case slices.Contains(choices, T(v)):
+			*at(p) = T(v)
+		default:
+			return fmt.Errorf("%q is not one of %s", v, strings.Join(collect(choices, func(c T) string { return string(c) }), ", "))
+		}
+		return nil
+	}}
+}
+
 func parseInt(v string, lowest, highest int) (int, error) {
 	n, err := strconv.Atoi(v)
 	if err == nil && (n < lowest || n > highest) {
@@ -236,12 +224,12 @@ func (p Policy) With(settings ...string) (Policy, error) {
 	var errs []error
 	for _, setting := range settings {
 		name, value, ok := strings.Cut(setting, "=")
-		field := policyField(name)
+		field, known := find(PolicyFields, func(f PolicyField) bool { return f.Name == name })
 		switch {
 		case !ok:
 			errs = append(errs, fmt.Errorf("%q: want name=value", setting))
-		case field == nil:
-			errs = append(errs, fmt.Errorf("%s: no such setting; the settings are %s", name, policyNames()))
+		case !known:
+			errs = append(errs, fmt.Errorf("%s: no such setting; the settings are %s", name, strings.Join(PolicyNames(), ", ")))
 		default:
 			if err := field.Set(&p, value); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))
@@ -254,19 +242,7 @@ func (p Policy) With(settings ...string) (Policy, error) {
 	return p, errors.Join(errs...)
 }
 
-func policyField(name string) *PolicyField {
-	for i := range PolicyFields {
-		if PolicyFields[i].Name == name {
-			return &PolicyFields[i]
-		}
-	}
-	return nil
-}
-
-func policyNames() string {
-	var out []string
-	for _, f := range PolicyFields {
-		out = append(out, f.Name)
-	}
-	return strings.Join(out, ", ")
+// PolicyNames returns the names of all settings.
+func PolicyNames() []string {
+	return collect(PolicyFields, func(f PolicyField) string { return f.Name })
 }

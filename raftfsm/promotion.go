@@ -57,7 +57,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 		return mysqldDied(name, true, reportsUnacked(p.Report))
 	case d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch && d.hangs(p):
 		return mysqldHangs(name, true)
-	case opened && d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.SuperReadOnly:
+	case opened && d.running(p) && p.Report.SuperReadOnly:
 		return fenced(name)
 	case mine && !o.InFlight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
 		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}

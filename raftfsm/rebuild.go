@@ -31,7 +31,6 @@ const CopyReady = "ready"
 // DonorChoice describes how suitable a member is as a donor.
 type DonorChoice struct {
 	Node NodeID
-	Fit  bool
 	Text string
 }
 
@@ -76,7 +75,7 @@ func planRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []Donor
 		case i == 0:
 			text = "from " + c.m.Name + ": " + c.description
 		}
-		lines = append(lines, DonorChoice{c.m.ID, c.refusal.Code == "", text})
+		lines = append(lines, DonorChoice{c.m.ID, text})
 	}
 	switch {
 	case len(cands) == 0:
@@ -95,9 +94,6 @@ func planRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []Donor
 func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	m, ok := d.s.Member(req.Recipient)
 	n, p := d.v.Node(req.Recipient), d.v.Node(d.s.Primary)
-	_, requested := d.s.RebuildRequest(req.Recipient)
-	_, leased := d.s.Rebuild(req.Recipient)
-	_, acker := d.s.Acker(req.Recipient)
 	refuse := func(code, text string) Refusal { return Refusal{Code: code, Text: m.Name + " " + text} }
 	switch {
 	case !ok:
@@ -112,7 +108,7 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return refuse(coded.CodeMaintenance, "is under maintenance")
 	case req.Engine != "" && !slices.Contains(Engines, req.Engine):
 		return Refusal{Code: coded.CodeNoEngine, Text: "there is no engine " + string(req.Engine)}
-	case requested || leased:
+	case d.s.RebuildRequested(req.Recipient) || d.s.Rebuilding(req.Recipient):
 		return refuse(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.Phase != PhaseSettled:
 		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, and the cluster has none or is changing it"}
@@ -120,7 +116,7 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return Refusal{Code: coded.CodeInProgress, Text: "a " + string(d.s.Request.Kind) + " is under way"}
 	case d.s.Intent != nil:
 		return Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
-	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning:
+	case !d.running(p):
 		return Refusal{Code: coded.CodeSilent, Text: "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
 		return refuse(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
@@ -128,7 +124,7 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):
 		return refuse(coded.CodeDonorBusy, "is the source of a running rebuild or backup: wait until that has finished")
-	case acker && d.attachedExcept(m.ID) < d.s.K:
+	case d.s.IsAcker(req.Recipient) && d.attachedExcept(m.ID) < d.s.K:
 		return refuse(coded.CodeNeeded, "is needed: without it, too few replicas would acknowledge commits")
 	}
 	if refusal := checkDatadir(m, n.Report, req.Engine); refusal.Code != "" {
@@ -151,7 +147,7 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 		d.endRebuild(m.ID, fmt.Sprintf("the requested donor %s has diverged (errant transactions %s)", d.name(req.From), errant))
 		return true
 	}
-	if _, acker := d.s.Acker(m.ID); acker {
+	if d.s.IsAcker(m.ID) {
 		if d.s.K > 0 && !d.replaceable(m.ID) {
 			d.endRebuild(m.ID, "it is needed: no other member could acknowledge commits during the rebuild")
 			return true
@@ -209,7 +205,7 @@ func (d rebuildPlanner) replaceable(id NodeID) bool {
 // cannot be a donor until it has been rebuilt itself.
 func (d rebuildPlanner) errantOfDonor(donor NodeID) gtid.Set {
 	n := d.v.Node(donor)
-	if _, leased := d.s.Rebuild(donor); leased || donor == "" || donor == d.s.Primary || !d.fresh(n) || n.Report.Mysqld != MysqldRunning {
+	if d.s.Rebuilding(donor) || donor == "" || donor == d.s.Primary || !d.running(n) {
 		return gtid.Set{}
 	}
 	return d.provenErrant(d.v.Node(d.s.Primary), n)
@@ -252,8 +248,7 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 	if last := n.lastOrder(OpRebuild); last != nil && last.Order.Lease == lease.Index {
 		floor = last.Order.Keep // keep the original requirement, because a later primary may have transactions that the copy lacks
 	}
-	d.ensure(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.hasUnloggedTables() || d.s.Outdated(m.ID), Source: &Source{Node: donor.ID, Host: donor.MySQLHost,
-		Port: donor.MySQLPort, UUID: donor.ServerUUID, User: m.ReplicationUser(), Password: m.ReplicationPassword}})
+	d.ensure(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.hasUnloggedTables() || d.s.Outdated(m.ID), Source: d.sourceFor(donor, m)})
 	d.endIfOrderFailed(lease, n, OpRebuild)
 }
 

@@ -36,7 +36,7 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 	if lease.Broken {
 		what = "cannot apply transactions (" + lease.Why + ")"
 	}
-	if _, acker := d.s.Acker(m.ID); acker {
+	if d.s.IsAcker(m.ID) {
 		if d.mayBeAcknowledged(d.notAtPrimary(d.v.Node(d.s.Primary), d.v.Node(m.ID).Report.Position())) {
 			d.explainFor(m.ID, "%s, may hold the last copy of acknowledged rows, and is in the ack set: only an operator can rebuild it", what)
 			d.out.NeedsOperator = true
@@ -45,7 +45,7 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 		d.explainFor(m.ID, "%s and is in the ack set", what)
 		return false // the member must leave the ack set before it is rebuilt
 	}
-	if _, requested := d.s.RebuildRequest(m.ID); requested {
+	if d.s.RebuildRequested(m.ID) {
 		return false // handleRequest explains what the request is waiting for
 	}
 	donor, refusal := d.autoRebuildRefusal(m, what)
@@ -109,19 +109,13 @@ func (d rebuildPlanner) autoRebuildObstacle(m Member) (NodeID, obstacle) {
 	return cands[0].m.ID, obstacle{}
 }
 
-// autoRequest returns the request that corresponds to an automatic rebuild.
-func (d rebuildPlanner) autoRequest(m Member) RebuildRequest {
+// autoDonors returns the donors and options of an automatic rebuild. It uses CLONE or, if that is impossible,
+// the first tool that some donor supports.
+func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
 	req := RebuildRequest{Recipient: m.ID}
 	if m.RebuildsFailed > 0 {
 		req.Failed = d.lastRebuild(m.ID).Donor
 	}
-	return req
-}
-
-// autoDonors returns the donors and options of an automatic rebuild. It uses CLONE or, if that is impossible,
-// the first tool that some donor supports.
-func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
-	req := d.autoRequest(m)
 	byClone := d.donors(m, req)
 	if len(byClone) == 0 || byClone[0].refusal.Code == "" {
 		return byClone, Copying{}
@@ -148,7 +142,7 @@ func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(slices.DeleteFunc(slices.Clone(s.Ackers), detached)) < s.K {
 		return "commits wait for an acknowledgement", true
 	}
-	if _, leased := s.Rebuild(id); leased || !s.Outdated(id) || v.Node(id).Report == nil {
+	if s.Rebuilding(id) || !s.Outdated(id) || v.Node(id).Report == nil {
 		return "", false
 	}
 	_, o := d.rebuilds.autoRebuildObstacle(m)

@@ -63,12 +63,8 @@ func (d rebuildPlanner) backoff(m Member) (wait time.Duration, why string) {
 
 // lastRebuild returns the result of a member's last rebuild, or the zero value.
 func (d rebuildPlanner) lastRebuild(id NodeID) RebuildResult {
-	for _, r := range d.s.RebuildResults {
-		if r.Recipient == id {
-			return r
-		}
-	}
-	return RebuildResult{}
+	last, _ := find(d.s.RebuildResults, func(r RebuildResult) bool { return r.Recipient == id })
+	return last
 }
 
 // RebuildBackoff explains why the next rebuild of a member is delayed. It is empty if there is no delay.

@@ -10,7 +10,7 @@ import (
 // some data are in no binary log, the member would lack them although its GTID set equals the primary's.
 func logsAreComplete(p *Report) bool {
 	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.Unavailable != "" }) &&
-		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == coded.CodeBinlogFilter })
+		!HasProblem(p, coded.CodeBinlogFilter)
 }
 
 // replayable reports whether the primary's binary logs hold all data, with no GTID reset or import since.
@@ -33,12 +33,10 @@ func NotProvisioned(s *State, v *View, id NodeID) Refusal {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)
 	p, n := v.Node(s.Primary), v.Node(id)
-	_, requested := s.RebuildRequest(id)
-	_, leased := s.Rebuild(id)
 	switch {
-	case s.Phase != PhaseSettled || id == s.Primary || requested || leased:
+	case s.Phase != PhaseSettled || id == s.Primary || s.RebuildRequested(id) || s.Rebuilding(id):
 		return Refusal{}
-	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || !d.rebuilds.isEmpty(p, n, m):
+	case !d.running(p) || !d.running(n) || !d.rebuilds.isEmpty(p, n, m):
 		return Refusal{}
 	case d.replayable(p.Report) && p.Report.Purged.IsEmpty():
 		return Refusal{}
@@ -65,10 +63,9 @@ const minCloneSize = 128 << 20
 
 // isEmpty reports whether a running member has no data to lose and acknowledges nothing.
 func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
-	_, acker := d.s.Acker(m.ID)
 	r := n.Report
 	switch {
-	case acker || !r.noData():
+	case d.s.IsAcker(m.ID) || !r.noData():
 		return false
 	case r.Position().IsEmpty():
 		return true
@@ -88,7 +85,7 @@ func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	if !mustClone && (p.Report.DataSize < minCloneSize || m.RebuildsFailed >= maxRebuildAttempts) {
 		return false
 	}
-	if _, ok := d.s.RebuildRequest(m.ID); ok { // an operator has chosen the donor, and the request may have to wait
+	if d.s.RebuildRequested(m.ID) { // an operator has chosen the donor, and the request may have to wait
 		return mustClone
 	}
 	cands, copying := d.autoDonors(m)

@@ -2,8 +2,6 @@ package raftfsm
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	"ha/coded"
 )
@@ -90,20 +88,6 @@ func streamIncompatibility(from, to string) string {
 		return "an older server cannot open the data of a newer one"
 	}
 	return ""
-}
-
-// patchVersion returns the third number of a version.
-func patchVersion(v string) int {
-	parts := strings.SplitN(v, ".", 3)
-	if len(parts) < 3 {
-		return 0
-	}
-	digits := parts[2]
-	if i := strings.IndexFunc(digits, func(r rune) bool { return r < '0' || r > '9' }); i >= 0 {
-		digits = digits[:i]
-	}
-	n, _ := strconv.Atoi(digits)
-	return n
 }
 
 // notClonedAdvice tells the operator what to do about tables that CLONE skips.

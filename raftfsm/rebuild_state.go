@@ -1,9 +1,9 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Copying holds the options for copying a donor's data in a rebuild.
@@ -63,22 +63,24 @@ type RebuildResult struct {
 
 // Rebuild returns the rebuild in progress whose recipient is the given node.
 func (s *State) Rebuild(recipient NodeID) (Rebuild, bool) {
-	for _, r := range s.Rebuilds {
-		if r.Recipient == recipient {
-			return r, true
-		}
-	}
-	return Rebuild{}, false
+	return find(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == recipient })
 }
 
 // RebuildRequest returns the pending request to rebuild a node.
 func (s *State) RebuildRequest(recipient NodeID) (RebuildRequest, bool) {
-	for _, w := range s.RebuildRequests {
-		if w.Recipient == recipient {
-			return w, true
-		}
-	}
-	return RebuildRequest{}, false
+	return find(s.RebuildRequests, func(r RebuildRequest) bool { return r.Recipient == recipient })
+}
+
+// Rebuilding reports whether a node is the recipient of a rebuild in progress.
+func (s *State) Rebuilding(id NodeID) bool {
+	_, ok := s.Rebuild(id)
+	return ok
+}
+
+// RebuildRequested reports whether a request to rebuild a node is pending.
+func (s *State) RebuildRequested(id NodeID) bool {
+	_, ok := s.RebuildRequest(id)
+	return ok
 }
 
 // inRebuild reports whether a node is the donor or the recipient of a rebuild.
@@ -92,8 +94,6 @@ func (s mutation) requestRebuild(index uint64, c Command) string {
 	req := *c.RebuildRequest
 	m, ok := s.Member(req.Recipient)
 	donor, known := s.Member(req.From)
-	_, requested := s.RebuildRequest(req.Recipient)
-	_, leased := s.Rebuild(req.Recipient)
 	switch {
 	case !ok || m.Witness:
 		return "the recipient is not a data member"
@@ -101,12 +101,12 @@ func (s mutation) requestRebuild(index uint64, c Command) string {
 		return "the recipient is the primary"
 	case req.From != "" && (!known || donor.Witness || req.From == req.Recipient):
 		return "the donor must be another data member"
-	case requested || leased:
+	case s.RebuildRequested(req.Recipient) || s.Rebuilding(req.Recipient):
 		return "it is being rebuilt already"
 	}
 	req.Index = index
 	s.RebuildRequests = append(s.RebuildRequests, req)
-	slices.SortFunc(s.RebuildRequests, func(a, b RebuildRequest) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	slices.SortFunc(s.RebuildRequests, func(a, b RebuildRequest) int { return cmp.Compare(a.Recipient, b.Recipient) })
 	s.updateMember(req.Recipient, func(m *Member) { m.RebuildsFailed, m.FailedCode, m.RepairRebuilds = 0, "", 0 })
 	return ""
 }
@@ -124,7 +124,7 @@ func (s mutation) cancelRebuild(c Command) string {
 	}
 	s.recordResult(RebuildResult{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: max(req.Index, r.Request), Canceled: true, InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
 	failed := maxRebuildAttempts
-	if _, acker := s.Acker(c.Node); acker && s.At(2) {
+	if s.IsAcker(c.Node) && s.At(levelCodes) {
 		failed = 0 // no copy has started: the node is healthy, and may be rebuilt automatically later
 	}
 	s.updateMember(c.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = failed, "" })
@@ -146,7 +146,7 @@ func (s mutation) startRebuild(index uint64, c Command) string {
 	if r.Recipient == s.Primary || s.External != nil && r.Recipient == s.External.Receiver {
 		return "the recipient is the primary"
 	}
-	if _, ok := s.Acker(r.Recipient); ok {
+	if s.IsAcker(r.Recipient) {
 		return "the recipient is in the ack set"
 	}
 	if s.inRebuild(r.Recipient) || s.inRebuild(r.Donor) {
@@ -157,7 +157,7 @@ func (s mutation) startRebuild(index uint64, c Command) string {
 	}
 	r.Index, r.At = index, c.At
 	s.Rebuilds = append(s.Rebuilds, r)
-	slices.SortFunc(s.Rebuilds, func(a, b Rebuild) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	slices.SortFunc(s.Rebuilds, func(a, b Rebuild) int { return cmp.Compare(a.Recipient, b.Recipient) })
 	return ""
 }
 
@@ -205,7 +205,7 @@ func (s mutation) endRebuild(c Command) string {
 // recipient may no longer have those transactions.
 func (s mutation) dropRebuild(id NodeID) {
 	s.Rebuilds = slices.DeleteFunc(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == id })
-	s.Checkpoints = slices.DeleteFunc(s.Checkpoints, func(p Checkpoint) bool { return p.Node == id })
+	s.dropCheckpoint(id)
 }
 
 // recordResult records the result of a rebuild, which completes or abandons its request.
@@ -213,7 +213,7 @@ func (s mutation) recordResult(r RebuildResult) {
 	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == r.Recipient })
 	s.RebuildResults = slices.DeleteFunc(s.RebuildResults, func(o RebuildResult) bool { return o.Recipient == r.Recipient })
 	s.RebuildResults = append(s.RebuildResults, r)
-	slices.SortFunc(s.RebuildResults, func(a, b RebuildResult) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	slices.SortFunc(s.RebuildResults, func(a, b RebuildResult) int { return cmp.Compare(a.Recipient, b.Recipient) })
 }
 
 // removeRebuildsOf drops the rebuilds, rebuild requests and results that involve a removed member.
@@ -248,8 +248,7 @@ func (s *State) rebuildEventText(c Command, because string) string {
 		}
 		return text
 	}
-	switch {
-	case c.Why == "":
+	if c.Why == "" {
 		return s.Name(c.Node) + " was rebuilt"
 	}
 	return "rebuild of " + s.Name(c.Node) + " failed" + because

@@ -85,7 +85,7 @@ func (d replicationPlanner) startOrder(p, n *NodeView, m Member) Order {
 // settled primary lacks, were never acknowledged. That holds if the epoch waited for acknowledgements until
 // its end, and it and all later epochs were closed without loss.
 func (d replicationPlanner) mayTruncate(m Member) bool {
-	if _, acker := d.s.Acker(m.ID); acker || d.s.Phase != PhaseSettled || d.s.Outdated(m.ID) {
+	if d.s.IsAcker(m.ID) || d.s.Phase != PhaseSettled || d.s.Outdated(m.ID) {
 		return false
 	}
 	wasPrimary, lossy := d.lossySince(m.ServerUUID)
@@ -151,7 +151,7 @@ func (d replicationPlanner) repointAll() {
 			d.reconcileWitness(m)
 			continue
 		}
-		if _, leased := d.s.Rebuild(m.ID); leased || m.Maintained() {
+		if d.s.Rebuilding(m.ID) || m.Maintained() {
 			continue
 		}
 		n := d.v.Node(m.ID)

@@ -37,7 +37,7 @@ func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
 	var gaps gtid.Set
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.NoOps.IsEmpty() || d.sharesUUID(m.ID) {
+		if m.ID == d.s.Primary || d.s.Rebuilding(m.ID) || !d.running(n) || n.Report.NoOps.IsEmpty() || d.sharesUUID(m.ID) {
 			continue
 		}
 		noOps := n.Report.NoOps.Only(n.Report.ServerUUID)

@@ -10,7 +10,7 @@ import (
 // followPeer points a member at a replica that has the binary logs that the primary has purged. It reports
 // whether there is such a replica.
 func (d replicationPlanner) followPeer(p, n *NodeView, m Member) bool {
-	if _, acker := d.s.Acker(m.ID); acker {
+	if d.s.IsAcker(m.ID) {
 		return false
 	}
 	for _, o := range d.s.DataMembers() {
@@ -34,15 +34,11 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 	if c == nil || n.Report.Position().Contains(p.Report.Purged) {
 		return false
 	}
-	from := slices.IndexFunc(d.s.DataMembers(), func(o Member) bool {
+	o, found := find(d.s.DataMembers(), func(o Member) bool {
 		return o.ID != d.s.Primary && o.MySQLHost == c.SourceHost && o.MySQLPort == c.SourcePort
 	})
-	if from < 0 {
-		return false
-	}
-	o := d.s.DataMembers()[from]
 	switch {
-	case !d.canServe(p, n, m, o):
+	case !found || !d.canServe(p, n, m, o):
 		return false
 	case n.Report.refusedBySource() || !c.IORunning && c.Silence > peerTimeoutFactor*d.s.Policy.DeadAfter:
 		d.rebuilds.rebuildDiverged(m, "it needs transactions that the primary has purged, and "+o.Name+" cannot send them")
@@ -56,8 +52,7 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 // the primary has purged.
 func (d replicationPlanner) canServe(p, n *NodeView, m, o Member) bool {
 	l := d.v.Node(o.ID)
-	_, rebuilding := d.s.Rebuild(o.ID)
-	if o.ID == m.ID || o.ID == d.s.Primary || rebuilding || o.Leaving || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {
+	if o.ID == m.ID || o.ID == d.s.Primary || d.s.Rebuilding(o.ID) || o.Leaving || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {
 		return false
 	}
 	r, c := l.Report, l.Report.Replica

@@ -69,9 +69,8 @@ func (s mutation) setRequest(index uint64, c Command) string {
 		return "the target is the primary"
 	case s.Primary == "":
 		return "the cluster has no primary yet"
-	case r.Kind == RequestSwitchover && (s.Phase != PhaseSettled || s.Intent != nil || s.Request != nil):
-		return "another operation is in progress"
-	case s.Request != nil && !r.AllowLoss:
+	case r.Kind == RequestSwitchover && (s.Phase != PhaseSettled || s.Intent != nil || s.Request != nil),
+		s.Request != nil && !r.AllowLoss:
 		return "another operation is in progress"
 	}
 	r.Index = index

@@ -1,8 +1,8 @@
 package raftfsm
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	"ha/mysqlctl/gtid"
 )
@@ -201,23 +201,21 @@ type State struct {
 
 // Member returns the member with the given ID.
 func (s *State) Member(id NodeID) (Member, bool) {
-	i, ok := slices.BinarySearchFunc(s.Members, id, func(m Member, id NodeID) int {
-		return strings.Compare(string(m.ID), string(id))
-	})
+	i, ok := s.memberIndex(id)
 	if !ok {
 		return Member{}, false
 	}
 	return s.Members[i], true
 }
 
+// memberIndex returns the position in Members at which a member is, or would be inserted.
+func (s *State) memberIndex(id NodeID) (i int, found bool) {
+	return slices.BinarySearchFunc(s.Members, id, func(m Member, id NodeID) int { return cmp.Compare(m.ID, id) })
+}
+
 // MemberByName returns the member with the given name.
 func (s *State) MemberByName(name string) (Member, bool) {
-	for _, m := range s.Members {
-		if m.Name == name {
-			return m, true
-		}
-	}
-	return Member{}, false
+	return find(s.Members, func(m Member) bool { return m.Name == name })
 }
 
 // Name returns a member's name, or the ID itself if it is not a member.
@@ -227,6 +225,16 @@ func (s *State) Name(id NodeID) string {
 	}
 	return string(id)
 }
+
+// Names returns the sorted names of members.
+func (s *State) Names(ids []NodeID) []string {
+	out := collect(ids, s.Name)
+	slices.Sort(out)
+	return out
+}
+
+// AckerIDs returns the members of the ack set.
+func (s *State) AckerIDs() []NodeID { return collect(s.Ackers, func(a Acker) NodeID { return a.Node }) }
 
 // DataMembers returns the members that have a mysqld.
 func (s *State) DataMembers() []Member {
@@ -256,22 +264,19 @@ func (s *State) KPolicy() int {
 
 // Acker returns a node's entry in the ack set.
 func (s *State) Acker(id NodeID) (Acker, bool) {
-	for _, a := range s.Ackers {
-		if a.Node == id {
-			return a, true
-		}
-	}
-	return Acker{}, false
+	return find(s.Ackers, func(a Acker) bool { return a.Node == id })
+}
+
+// IsAcker reports whether a node is in the ack set.
+func (s *State) IsAcker(id NodeID) bool {
+	_, ok := s.Acker(id)
+	return ok
 }
 
 // Checkpoint returns the transactions that a node is known to have held.
 func (s *State) Checkpoint(id NodeID) gtid.Set {
-	for _, c := range s.Checkpoints {
-		if c.Node == id {
-			return c.Set
-		}
-	}
-	return gtid.Set{}
+	c, _ := find(s.Checkpoints, func(c Checkpoint) bool { return c.Node == id })
+	return c.Set
 }
 
 // Need returns how many ackers a failover must seal if each commit waits for k of them. Sealing that many
@@ -293,28 +298,22 @@ func (s State) Clone() State {
 	s.Events = slices.Clip(s.Events) // existing events are never modified, so they need not be copied
 	s.SharedRecords = slices.Clone(s.SharedRecords)
 	s.Gaps = slices.Clone(s.Gaps)
-	if s.Request != nil {
-		r := *s.Request
-		s.Request = &r
-	}
-	if s.External != nil {
-		o := *s.External
-		s.External = &o
-	}
-	if s.FormerExternal != nil {
-		o := *s.FormerExternal
-		s.FormerExternal = &o
-	}
-	if s.Break != nil {
-		b := *s.Break
-		b.Outdated = slices.Clone(b.Outdated)
-		s.Break = &b
-	}
-	if s.Intent != nil {
-		i := *s.Intent
-		s.Intent = &i
+	s.Request = clonePointer(s.Request)
+	s.Intent = clonePointer(s.Intent)
+	s.External = clonePointer(s.External)
+	s.FormerExternal = clonePointer(s.FormerExternal)
+	if s.Break = clonePointer(s.Break); s.Break != nil {
+		s.Break.Outdated = slices.Clone(s.Break.Outdated)
 	}
 	return s
+}
+
+func clonePointer[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	c := *p
+	return &c
 }
 
 // wasSettled reports whether the primary of this epoch is known to have accepted writes.

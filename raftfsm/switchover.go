@@ -31,7 +31,7 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
 	case s.Intent != nil:
 		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
-	case !d.fresh(v.Node(s.Primary)) || v.Node(s.Primary).Report.Mysqld != MysqldRunning:
+	case !d.running(v.Node(s.Primary)):
 		return Request{}, Refusal{Code: coded.CodeSilent, Text: "the primary " + s.Name(s.Primary) + " does not answer"}
 	}
 	if to == "" {
@@ -66,11 +66,10 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	behind := func(m Member) uint64 {
 		return d.v.Node(p.ID).Report.Executed.Minus(d.v.Node(m.ID).Report.Executed).Count() / 100
 	}
-	acks := func(m Member) bool { _, ok := d.s.Acker(m.ID); return ok }
 	receives := func(m Member) bool { return d.v.Node(m.ID).Report.Replica.IORunning }
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
-			trueFirst(acks(a), acks(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
+			trueFirst(d.s.IsAcker(a.ID), d.s.IsAcker(b.ID)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
 			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
 }

@@ -25,7 +25,7 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 			return nil, false // the primary is unreachable: continue as a failover
 		}
 	}
-	if !d.fresh(p) || p.Report.Mysqld != MysqldRunning || last != nil && !last.Order.Gentle {
+	if !d.running(p) || last != nil && !last.Order.Gentle {
 		return nil, false
 	}
 	d.send(o)
@@ -47,7 +47,7 @@ const levelAwaits = 2
 // such an answer, or nil if the target has to be sealed after all.
 func (d switchoverPlanner) impliedSeal(m Member, last *Answer) *Answer {
 	n := d.v.Node(m.ID)
-	if !d.s.At(levelAwaits) || d.s.handsBack() || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.lastOrder(OpSeal).inPhase(d.s) != nil {
+	if !d.s.At(levelAwaits) || d.s.handsBack() || !d.running(n) || n.lastOrder(OpSeal).inPhase(d.s) != nil {
 		return nil
 	}
 	c := n.Report.Replica

@@ -54,6 +54,9 @@ type NodeView struct {
 	Applying
 }
 
+// Live reports whether the node has reported, and was last seen no longer than dead_after ago.
+func (n *NodeView) Live(s *State) bool { return n.Report != nil && n.Age <= s.Policy.DeadAfter }
+
 // OrderView is an order and its outcome.
 type OrderView struct {
 	Order    Order

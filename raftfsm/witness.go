@@ -30,7 +30,7 @@ func (m Member) HoldsLog() bool { return !m.Witness || m.KeepsLog }
 // the primary lacks, it is ordered to discard its log and start a new one.
 func (d replicationPlanner) reconcileWitness(m Member) {
 	n := d.v.Node(m.ID)
-	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning {
+	if !d.running(n) {
 		return
 	}
 	a, acker := d.s.Acker(m.ID)

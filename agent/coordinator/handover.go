@@ -15,7 +15,7 @@ func hasFullRaftDisk(r *raftfsm.Report) bool {
 // OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".
 func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {
 	for _, n := range v.Nodes {
-		if n.ID == v.Self || !n.Voter || n.Report == nil || n.Age > s.Policy.DeadAfter {
+		if n.ID == v.Self || !n.Voter || !n.Live(s) {
 			continue
 		}
 		if to == "" || to == s.Primary {
@@ -47,7 +47,7 @@ func (c *Coordinator) resign(ctx context.Context) {
 	}
 	for _, n := range v.Nodes {
 		m, _ := s.Member(n.ID)
-		if n.ID != c.Self && n.Voter && !m.Leaving && n.Report != nil && n.Age <= s.Policy.DeadAfter {
+		if n.ID != c.Self && n.Voter && !m.Leaving && n.Live(&s) {
 			c.Handover(ctx, s, n.ID, "this node is leaving the cluster")
 			return
 		}

@@ -75,16 +75,15 @@ func conflictingMember(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool
 // is alive.
 func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raftfsm.View, old raftfsm.Member) (api.JoinReply, bool) {
 	n := v.Node(old.ID)
-	_, acker := s.Acker(old.ID)
 	switch {
 	case c.Answers(ctx, old):
 		return api.JoinReply{Refused: true, Code: coded.CodeNameTaken,
 			Err: "a live node at " + old.Address + " is called " + old.Name}, false
-	case n.Report != nil && n.Age <= s.Policy.DeadAfter:
+	case n.Live(&s):
 		return api.JoinReply{Err: old.Name + " at " + old.Address + " has the same name or address as this node, and was alive a moment ago"}, false
 	case v.Leading <= s.Policy.DeadAfter:
 		return api.JoinReply{Err: "the coordinator does not know yet whether " + old.Name + " at " + old.Address + " is alive"}, false
-	case old.ID == s.Primary || acker:
+	case old.ID == s.Primary || s.IsAcker(old.ID):
 		return api.JoinReply{Err: old.Name + " is down but is still the primary or in the ack set"}, false
 	}
 	if err := c.stillSeen(&s, &v, old); err != nil {

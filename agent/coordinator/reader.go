@@ -33,13 +33,12 @@ func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 // mayRead reports whether a replica is current enough to serve reads: it receives from the primary, and its lag
 // is within MaxAckerLag. The lag alone is not enough, because a replica that receives nothing shows no lag.
 func mayRead(s *raftfsm.State, n *raftfsm.NodeView) bool {
-	return n.Report != nil && n.Age <= s.Policy.DeadAfter && Reads(s, n.ID, n.Report) && n.Report.Replica.Lag <= s.Policy.MaxAckerLag
+	return n.Live(s) && Reads(s, n.ID, n.Report) && n.Report.Replica.Lag <= s.Policy.MaxAckerLag
 }
 
 // Reads reports whether a replica receives everything that the primary writes, whatever its apply lag.
 func Reads(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report) bool {
-	_, copied := s.Rebuild(id)
-	return id != s.Primary && !copied && r.Mysqld == raftfsm.MysqldRunning &&
+	return id != s.Primary && !s.Rebuilding(id) && r.Mysqld == raftfsm.MysqldRunning &&
 		status.Replicates(r.Replica) && r.Replica.Silence < s.Policy.DeadAfter &&
 		(s.PrimaryUUID == "" || r.Replica.SourceUUID == s.PrimaryUUID)
 }

@@ -55,7 +55,7 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 	name := s.Name(w.Recipient)
 	var plan []string
 	add := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
-	if _, acker := s.Acker(w.Recipient); acker {
+	if s.IsAcker(w.Recipient) {
 		add("%s leaves the ack set", name)
 	}
 	if w.InPlace {
@@ -98,8 +98,7 @@ func (c *Coordinator) CancelRebuild(ctx context.Context, in api.AskRebuild) (api
 			return nil, raftfsm.Refusal{}, err
 		}
 		b = api.RebuildBegun{Node: m.ID, Name: m.Name, Seen: s.LastEvent(), Choice: []string{}, Plan: []string{}}
-		_, requested := s.RebuildRequest(m.ID)
-		if _, leased := s.Rebuild(m.ID); !requested && !leased {
+		if !s.RebuildRequested(m.ID) && !s.Rebuilding(m.ID) {
 			b.Already, b.Text = true, m.Name+" is not being rebuilt"
 			return nil, raftfsm.Refusal{}, nil
 		}

@@ -26,10 +26,9 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 			return nil, raftfsm.Refusal{}, err
 		}
 		b.Target, b.Name = m.ID, m.Name
-		_, acker := s.Acker(m.ID)
 		silent := v.Node(m.ID).Report == nil || v.Node(m.ID).Age > s.Policy.DeadAfter
 		switch {
-		case m.Leaving && in.Gone && silent && !acker && m.HoldsLog():
+		case m.Leaving && in.Gone && silent && !s.IsAcker(m.ID) && m.HoldsLog():
 			if err := c.stillSeen(s, v, m); err != nil {
 				return nil, raftfsm.Refusal{}, err
 			}
@@ -85,7 +84,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 			continue
 		}
 		voters = append(voters, s.Name(r.ID))
-		if n := v.Node(r.ID); r.ID == c.Self || n.Report != nil && n.Age <= s.Policy.DeadAfter {
+		if n := v.Node(r.ID); r.ID == c.Self || n.Live(s) {
 			up = append(up, s.Name(r.ID))
 		}
 	}
@@ -104,7 +103,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 			attached++
 		}
 	}
-	if _, acker := s.Acker(m.ID); acker && attached < min(s.K, after.KPolicy()) {
+	if s.IsAcker(m.ID) && attached < min(s.K, after.KPolicy()) {
 		return needed("commits need acknowledgements from %s: no other replica can acknowledge now", m.Name)
 	}
 	return raftfsm.Refusal{}, nil

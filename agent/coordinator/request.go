@@ -83,7 +83,7 @@ func findRequest(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, 
 func answering(s *raftfsm.State, v *raftfsm.View, ids []raftfsm.NodeID) []string {
 	out := []string{}
 	for _, id := range ids {
-		if n := v.Node(id); n.Report != nil && n.Age <= s.Policy.DeadAfter {
+		if n := v.Node(id); n.Live(s) {
 			out = append(out, s.Name(id))
 		}
 	}

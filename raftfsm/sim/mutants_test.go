@@ -138,7 +138,7 @@ var mutants = []mutant{
 	{name: "the witness purges what a host lacks", agents: "purges-what-a-host-lacks", profile: "log"},
 	{name: "an empty member replays the log of the witness", profile: "log", changes: []change{{"failover_catchup.go", "	if !d.hasData(x, n.Report) {", "	if false {"}}},
 	{name: "the witness's position does not count", profile: "log", changes: []change{
-		{"failover_catchup.go", "		if _, acker := d.s.Acker(x.m.ID); acker {\n			byAckers", "		if _, acker := d.s.Acker(x.m.ID); acker && !x.m.Witness {\n			byAckers"}}},
+		{"failover_catchup.go", "		if d.s.IsAcker(x.m.ID) {\n			byAckers", "		if d.s.IsAcker(x.m.ID) && !x.m.Witness {\n			byAckers"}}},
 
 	// An agent that acknowledges instead of its mysqld.
 	{name: "the agent acknowledges before its sync", agents: "agent-acks-before-the-sync", profile: "acks"},
