@@ -69,6 +69,19 @@ func TestImpasseNamesAReplicaThatMayNotBePromoted(t *testing.T) {
 	}
 }
 
+func TestImpasseDoesNotAdvisePromotingAnErrantReplica(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump})
+	p.m.State.Members[2].NoPromote = true
+	c, errant := p.v.Node("c"), gtid.MustParse(uuidC+":1")
+	c.Report.Executed = c.Report.Executed.Union(errant)
+	if a := okAnswer(c.lastOrder(OpSeal)); a != nil {
+		a.Executed = a.Executed.Union(errant)
+	}
+	if impasse, blocked := FindImpasse(&p.m.State, &p.v, ""); !blocked || strings.Contains(impasse.Advice, "allow the promotion") {
+		t.Errorf("blocked: %t, %+v", blocked, impasse)
+	}
+}
+
 func TestRepairOfDifferentRowsNeedsANewBackup(t *testing.T) {
 	s := State{}
 	mutation{State: &s}.applyGaps(Command{At: 10, Gaps: []Gap{{Node: "b", Kind: GapCompared}}})
