@@ -80,7 +80,9 @@ type Coordinator struct {
 }
 
 // New returns a coordinator that is not leading yet.
-func New(c Config) *Coordinator { return &Coordinator{Config: c, kick: make(chan struct{}, 1)} }
+func New(c Config) *Coordinator {
+	return &Coordinator{Config: c, kick: make(chan struct{}, 1), asking: map[raftfsm.NodeID]bool{}}
+}
 
 // Lead coordinates until ctx ends (leadership lost, or the agent stops).
 func (c *Coordinator) Lead(ctx context.Context) {
@@ -147,7 +149,7 @@ func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	c.seen.Tick(c.Now().Sub(c.began))
 	v := c.seen.View(&s, servers)
 	for i := range v.Nodes {
-		if hasFullRaftDisk(v.Nodes[i].Report) {
+		if raftfsm.HasProblem(v.Nodes[i].Report, coded.CodeRaftDisk) {
 			v.Nodes[i].Voter = false // a node with a full disk still votes, but cannot become the coordinator
 		}
 	}
@@ -193,9 +195,6 @@ func (c *Coordinator) requestReport(ctx context.Context, s *raftfsm.State, id ra
 	defer c.mu.Unlock()
 	if !ok || c.asking[id] {
 		return
-	}
-	if c.asking == nil {
-		c.asking = map[raftfsm.NodeID]bool{}
 	}
 	c.asking[id] = true
 	c.orderWG.Go(func() {
@@ -354,7 +353,6 @@ func (c *Coordinator) verify(ctx context.Context, leads func(context.Context) er
 
 // send sends an order and records its answer in the background.
 func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
-	timeout := raftfsm.OrderTimeout(o.Op)
 	c.mu.Lock()
 	if c.seen == nil {
 		c.mu.Unlock()
@@ -367,10 +365,8 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	c.mu.Unlock()
 	c.Log.Debug("sending an order", "op", o.Op, "to", o.To, "token", o.Token.String())
 	c.reached("sending " + string(o.Op))
-	c.orderWG.Add(1)
-	go func() {
-		defer c.orderWG.Done()
-		octx, cancel := context.WithTimeout(ctx, timeout)
+	c.orderWG.Go(func() {
+		octx, cancel := context.WithTimeout(ctx, raftfsm.OrderTimeout(o.Op))
 		defer cancel()
 		began := c.Now()
 		a, err := c.Order(octx, o)
@@ -390,7 +386,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		}
 		c.mu.Unlock()
 		c.wake()
-	}()
+	})
 }
 
 // adjustVoters makes one change towards the desired Raft configuration. It returns false if none is
@@ -432,10 +428,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 		return raftfsm.Grant{}, ErrNotCoordinator
 	}
 	c.seen.Tick(c.Now().Sub(c.began))
-	news := false
-	if !r.GrantOnly {
-		news = notable(c.seen.Reported(r), r)
-	}
+	news := !r.GrantOnly && notable(c.seen.Reported(r), r)
 	c.mu.Unlock()
 	if news {
 		c.wake()

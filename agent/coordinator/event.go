@@ -13,7 +13,7 @@ const MaxEventText = 600
 
 // RecordEvent records an event that a node has reported.
 func (c *Coordinator) RecordEvent(ctx context.Context, n api.Note) (struct{}, error) {
-	if _, _, _, leading := c.Status(); !leading {
+	if _, _, leading := c.Snapshot(); !leading {
 		return struct{}{}, ErrNotCoordinator
 	}
 	_, _, err := c.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdNote, Node: n.Node, Why: n.Text[:min(len(n.Text), MaxEventText)]})

@@ -4,13 +4,8 @@ import (
 	"context"
 	"time"
 
-	"ha/coded"
 	"ha/raftfsm"
 )
-
-func hasFullRaftDisk(r *raftfsm.Report) bool {
-	return raftfsm.HasProblem(r, coded.CodeRaftDisk)
-}
 
 // OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".
 func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {

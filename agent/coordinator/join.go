@@ -28,7 +28,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	m.Follower = m.Follower && s.At(raftfsm.LevelFollower)
 	m.KeepsLog = m.KeepsLog && s.At(raftfsm.LevelKeepsLog)
 	if _, known := s.Member(m.ID); req.Was && !known {
-		return refuseRemoved(m.Name)
+		return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: m.Name + " was removed from the cluster"}
 	}
 	if old, taken := conflictingMember(&s, m); taken {
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
@@ -86,13 +86,8 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 	case old.ID == s.Primary || s.IsAcker(old.ID):
 		return api.JoinReply{Err: old.Name + " is down but is still the primary or in the ack set"}, false
 	}
-	if err := c.stillSeen(&s, &v, old); err != nil {
+	if err := checkDisconnected(&s, &v, old); err != nil {
 		return api.JoinReply{Err: err.Error()}, false // the old member's mysqld may still be acknowledging commits
 	}
 	return api.JoinReply{}, c.commit(ctx, []raftfsm.Command{{Kind: raftfsm.CmdRemoveMember, Node: old.ID, On: s.Version}})
-}
-
-// refuseRemoved rejects the join request of a node that has been removed from the cluster.
-func refuseRemoved(name string) api.JoinReply {
-	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
 }

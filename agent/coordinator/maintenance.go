@@ -11,26 +11,25 @@ import (
 // Maintain starts or ends maintenance of a node, during which an operator controls its mysqld.
 func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.Begun, error) {
 	var b api.Begun
-	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, error) {
 		b = api.Begun{Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		m, err := FindNode(s, in.Node)
 		if err != nil {
-			return nil, raftfsm.Refusal{}, err
+			return nil, err
 		}
 		b.Target, b.Name = m.ID, m.Name
 		cmd := raftfsm.Command{Kind: raftfsm.CmdMaintain, Node: m.ID}
 		if !in.On {
-			b.Already = !m.Maintained()
-			if b.Already {
-				return nil, raftfsm.Refusal{}, nil
+			if b.Already = !m.Maintained(); b.Already {
+				return nil, nil
 			}
-			return &cmd, raftfsm.Refusal{}, nil
+			return &cmd, nil
 		}
 		if no := raftfsm.RefuseMaintenance(s, m); no.Code != "" {
 			if no.Code == coded.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke {
-				return nil, raftfsm.Refusal{}, beingReplaced(m)
+				return nil, beingReplaced(m)
 			}
-			return nil, no, nil
+			return nil, refusalError(no)
 		}
 		if cmd.Why = "by " + in.By; in.Reason != "" {
 			cmd.Why += ": " + in.Reason
@@ -40,9 +39,9 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 		}
 		if m.Maintenance == cmd.Why && m.MaintainedUntil == cmd.Until {
 			b.Already = true
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
-		return &cmd, raftfsm.Refusal{}, nil
+		return &cmd, nil
 	})
 	b.Index = index
 	return b, err

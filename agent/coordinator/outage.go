@@ -188,12 +188,12 @@ func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) (time.Duration, 
 
 // timeOutage updates the outage measurement for a committed command.
 func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
-	if cmd.Kind == raftfsm.CmdPromote {
+	switch {
+	case cmd.Kind == raftfsm.CmdPromote:
 		c.mu.Lock()
+		defer c.mu.Unlock()
 		c.tracker.steps = append(c.tracker.steps, step{"the next reign is recorded", c.Now()})
-		c.mu.Unlock()
-	}
-	if cmd.Kind == raftfsm.CmdRevoke {
+	case cmd.Kind == raftfsm.CmdRevoke:
 		s, v, _ := c.Snapshot()
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -203,17 +203,14 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 			c.tracker.markAlive(now.Add(-p.Age)) // Age also counts Raft heartbeats, which are more frequent than reports
 		}
 		c.tracker.closing(&s, now)
-		return
-	}
-	if c.Changed == nil || cmd.Kind != raftfsm.CmdSettle {
-		return
-	}
-	s, now := c.FSM.State(), c.Now()
-	c.mu.Lock()
-	took, switchover, ok := c.tracker.outage(&s, now)
-	c.tracker.steps = nil // later orders are not part of the change
-	c.mu.Unlock()
-	if ok {
-		c.Changed(took, switchover)
+	case cmd.Kind == raftfsm.CmdSettle && c.Changed != nil:
+		s, now := c.FSM.State(), c.Now()
+		c.mu.Lock()
+		took, switchover, ok := c.tracker.outage(&s, now)
+		c.tracker.steps = nil // later orders are not part of the change
+		c.mu.Unlock()
+		if ok {
+			c.Changed(took, switchover)
+		}
 	}
 }

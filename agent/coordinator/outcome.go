@@ -22,12 +22,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		o.Text, o.Next = "the outcome of the request is no longer recorded", "`ha status` shows the current primary"
 		return o
 	}
-	before := "" // the primary at the time of the request
-	for _, r := range s.History {
-		if r.Epoch == s.Events[first].Epoch {
-			before = s.Name(r.Primary)
-		}
-	}
+	before := s.Name(primaryOf(s, s.Events[first].Epoch))
 	o.Events = append(o.Events, s.Events[first+1:]...)
 	lost := "" // describes the data that the promotion may have lost
 	for _, e := range o.Events {
@@ -47,14 +42,8 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		case raftfsm.CmdPromote:
 			lost = e.LossText()
 		case raftfsm.CmdSettle:
-			o.Epoch = e.Epoch
-			var now raftfsm.NodeID
-			for _, r := range s.History {
-				if r.Epoch == e.Epoch {
-					now = r.Primary
-				}
-			}
-			o.Primary = s.Name(now)
+			now := primaryOf(s, e.Epoch)
+			o.Epoch, o.Primary = e.Epoch, s.Name(now)
 			text := raftfsm.SettledText(o.Primary, o.Epoch)
 			if lost != "" {
 				text += "; " + lost
@@ -70,6 +59,16 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 	}
 	return o
+}
+
+// primaryOf returns the primary of an epoch, or "" if the history does not have that epoch.
+func primaryOf(s *raftfsm.State, epoch uint64) raftfsm.NodeID {
+	for _, r := range s.History {
+		if r.Epoch == epoch {
+			return r.Primary
+		}
+	}
+	return ""
 }
 
 // Removal returns the progress of the node removal recorded at index.

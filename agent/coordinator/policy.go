@@ -27,16 +27,16 @@ func Settings(p raftfsm.Policy) []api.Setting {
 // SetPolicy changes settings atomically.
 func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Policy, error) {
 	var out api.Policy
-	_, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	_, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, error) {
 		if s.Cluster == "" {
-			return nil, raftfsm.Refusal{}, coded.Busy("the cluster is being bootstrapped").WithHint("try again in a second")
+			return nil, coded.Busy("the cluster is being bootstrapped").WithHint("try again in a second")
 		}
 		if err := CheckSettings(in.Set); err != nil {
-			return nil, raftfsm.Refusal{}, err
+			return nil, err
 		}
 		p, err := s.Policy.With(in.Set...)
 		if err != nil {
-			return nil, raftfsm.Refusal{}, coded.Usage("%w", err)
+			return nil, coded.Usage("%w", err)
 		}
 		out = api.Policy{Settings: Settings(p)}
 		for i, was := range Settings(s.Policy) {
@@ -45,9 +45,9 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 			}
 		}
 		if len(out.Changed) == 0 {
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
-		return &raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &p}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &p}, nil
 	})
 	return out, err
 }
@@ -56,14 +56,11 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 // all errors at once.
 func CheckSettings(set []string) error {
 	var wrong []string
-	var known []string
-	for _, f := range raftfsm.PolicyFields {
-		known = append(known, f.Name)
-	}
+	known := raftfsm.PolicyNames()
 	seen := map[string]bool{}
 	for _, setting := range set {
 		name, value, ok := strings.Cut(setting, "=")
-		i := slices.IndexFunc(raftfsm.PolicyFields, func(f raftfsm.PolicyField) bool { return f.Name == name })
+		i := slices.Index(known, name)
 		switch near := config.Nearest(name, known); {
 		case !ok:
 			wrong = append(wrong, fmt.Sprintf("%q: want name=value", setting))

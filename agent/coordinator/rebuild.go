@@ -12,37 +12,37 @@ import (
 // AskRebuild records a rebuild request, or only returns its plan for a dry run.
 func (c *Coordinator) AskRebuild(ctx context.Context, in api.AskRebuild) (api.RebuildBegun, error) {
 	var b api.RebuildBegun
-	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {
 		to, err := FindNode(s, in.Node)
 		if err != nil {
-			return nil, raftfsm.Refusal{}, err
+			return nil, err
 		}
 		request := raftfsm.RebuildRequest{Recipient: to.ID, Copying: in.Copying, By: in.By}
 		if in.From != "" {
 			from, err := FindNode(s, in.From)
 			if err != nil {
-				return nil, raftfsm.Refusal{}, err
+				return nil, err
 			}
 			request.From = from.ID
 		}
 		b = api.RebuildBegun{Node: to.ID, Name: to.Name, Seen: s.LastEvent(), Choice: []string{}, Plan: []string{}}
 		if old, ok := s.RebuildRequest(to.ID); ok && in.Seen != 0 && old.Index > in.Seen && old.By == in.By {
 			b.Index = old.Index // the client is retrying a request that is already recorded
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
 		request, cands, no := raftfsm.PlanRebuild(s, v, request)
 		for _, d := range cands {
 			b.Choice = append(b.Choice, d.Text)
 		}
 		if no.Code != "" {
-			return nil, no, nil
+			return nil, refusalError(no)
 		}
 		b.Donor = s.Name(cands[0].Node)
 		b.Plan = describeRebuild(s, request, b.Donor)
 		if in.DryRun {
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
-		return &raftfsm.Command{Kind: raftfsm.CmdRebuildRequest, RebuildRequest: &request}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdRebuildRequest, RebuildRequest: &request}, nil
 	})
 	if index != 0 {
 		b.Index = index
@@ -62,7 +62,9 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 		add("mysqld on %s is stopped and its data is removed: the node has no data until the copy is complete", name)
 	}
 	where := "next to its current data, which is not touched"
-	if w.InPlace {
+	if w.InPlace && w.Engine.Streams() {
+		where = "in place of its old data"
+	} else if w.InPlace {
 		where = "by a temporary server"
 	}
 	slow := ""
@@ -72,9 +74,6 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 	by := ""
 	if w.Engine.Streams() {
 		by = " by " + string(w.Engine)
-		if where = "next to its current data, which is not touched"; w.InPlace {
-			where = "in place of its old data"
-		}
 	}
 	add("the data of %s is copied to %s%s, %s%s", donor, name, by, where, slow)
 	add("mysqld on %s is stopped, the copied data replaces its data directory, and mysqld is started with a new server_uuid", name)
@@ -92,21 +91,21 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 // CancelRebuild cancels a requested or automatic rebuild.
 func (c *Coordinator) CancelRebuild(ctx context.Context, in api.AskRebuild) (api.RebuildBegun, error) {
 	var b api.RebuildBegun
-	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, error) {
 		m, err := FindNode(s, in.Node)
 		if err != nil {
-			return nil, raftfsm.Refusal{}, err
+			return nil, err
 		}
 		b = api.RebuildBegun{Node: m.ID, Name: m.Name, Seen: s.LastEvent(), Choice: []string{}, Plan: []string{}}
 		if !s.RebuildRequested(m.ID) && !s.Rebuilding(m.ID) {
 			b.Already, b.Text = true, m.Name+" is not being rebuilt"
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
 		why := ""
 		if in.By != "" {
 			why = "by " + in.By
 		}
-		return &raftfsm.Command{Kind: raftfsm.CmdCancel, Node: m.ID, Why: why}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdCancel, Node: m.ID, Why: why}, nil
 	})
 	b.Index = index
 	return b, err

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -46,25 +47,21 @@ func (c *Coordinator) verifiedView(ctx context.Context) (raftfsm.State, raftfsm.
 
 // record commits the command that plan derives from the state. If the state has changed meanwhile and the
 // command is dropped, it plans again. plan returns a nil command if there is nothing to commit.
-func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error)) (uint64, error) {
+func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error)) (uint64, error) {
 	for try := 1; ; try++ {
 		s, v, err := c.verifiedView(ctx)
 		if err != nil {
 			return 0, err
 		}
-		cmd, no, err := plan(&s, &v)
-		switch {
-		case err != nil:
-			return 0, err
-		case no.Code != "" && (try == retryCount || !isTransient(&s, &v, no)):
-			return 0, refusal(no)
-		case no.Code != "":
-			if wait.For(ctx, retryPause) != nil {
-				return 0, refusal(no)
+		cmd, err := plan(&s, &v)
+		if no, refused := errors.AsType[refusalError](err); refused {
+			if try < retryCount && isTransient(&s, &v, raftfsm.Refusal(no)) && wait.Sleep(ctx, retryPause) {
+				continue
 			}
-			continue
-		case cmd == nil:
-			return 0, nil
+			return 0, no.withAdvice()
+		}
+		if err != nil || cmd == nil {
+			return 0, err
 		}
 		cmd.On = s.Version
 		index, dropped, err := c.Apply(ctx, *cmd)
@@ -97,8 +94,13 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	return false
 }
 
-// refusal converts a refusal to an error with an exit code and a hint.
-func refusal(no raftfsm.Refusal) error {
+// refusalError is a refusal that a plan returns to [Coordinator.record], which plans again if it is transient.
+type refusalError raftfsm.Refusal
+
+func (no refusalError) Error() string { return no.Text }
+
+// withAdvice converts the refusal to an error with an exit code and a hint.
+func (no refusalError) withAdvice() error {
 	e := coded.Refused(no.Code, "%s", no.Text)
 	switch no.Code {
 	case coded.CodeInProgress, coded.CodeNotSettled, coded.CodeDonorBusy, coded.CodeRebuilding:

@@ -15,7 +15,7 @@ import (
 // repeat the request until the removal is complete.
 func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error) {
 	var b api.Begun
-	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {
 		b = api.Begun{Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		m, err := FindNode(s, in.Node)
 		if err != nil {
@@ -23,28 +23,28 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 				b.Already, b.Text = true, in.Node+" was already removed"
 				err = nil
 			}
-			return nil, raftfsm.Refusal{}, err
+			return nil, err
 		}
 		b.Target, b.Name = m.ID, m.Name
-		silent := v.Node(m.ID).Report == nil || v.Node(m.ID).Age > s.Policy.DeadAfter
+		silent := !v.Node(m.ID).Live(s)
 		switch {
 		case m.Leaving && in.Gone && silent && !s.IsAcker(m.ID) && m.HoldsLog():
-			if err := c.stillSeen(s, v, m); err != nil {
-				return nil, raftfsm.Refusal{}, err
+			if err := checkDisconnected(s, v, m); err != nil {
+				return nil, err
 			}
-			return &raftfsm.Command{Kind: raftfsm.CmdRemoveMember, Node: m.ID, Why: "its host is gone for good"}, raftfsm.Refusal{}, nil
+			return &raftfsm.Command{Kind: raftfsm.CmdRemoveMember, Node: m.ID, Why: "its host is gone for good"}, nil
 		case m.Leaving:
 			b.Index, b.Text = s.LastEvent(), m.Name+" is already being removed"
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
-		if no, err := c.checkRemovable(s, v, m, silent && !in.Gone); no.Code != "" || err != nil {
-			return nil, no, err
+		if err := c.checkRemovable(s, v, m, silent && !in.Gone); err != nil {
+			return nil, err
 		}
 		if in.DryRun {
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
 		m.Leaving = true
-		return &raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}, nil
 	})
 	if index != 0 {
 		b.Index = index
@@ -55,30 +55,30 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 	return b, err
 }
 
-// checkRemovable returns a refusal or an error if the node cannot be removed.
-func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) (raftfsm.Refusal, error) {
-	needed := func(format string, args ...any) (raftfsm.Refusal, error) {
-		return raftfsm.Refusal{Code: coded.CodeNeeded, Text: fmt.Sprintf(format, args...)}, nil
+// checkRemovable returns an error if the node cannot be removed.
+func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) error {
+	needed := func(format string, args ...any) error {
+		return refusalError{Code: coded.CodeNeeded, Text: fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case len(s.DataMembers()) == 1 && !m.Witness:
 		return needed("%s is the last node with a mysqld", m.Name)
 	case m.ID == s.Primary && s.Phase == raftfsm.PhaseRevoke:
-		return raftfsm.Refusal{}, beingReplaced(m)
+		return beingReplaced(m)
 	case m.ID == s.Primary:
-		return raftfsm.Refusal{}, coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
+		return coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
 			WithHint("make another node the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
-		return raftfsm.Refusal{Code: coded.CodeSilent, Text: m.Name + " has not reported to the coordinator yet"}, nil
+		return refusalError{Code: coded.CodeSilent, Text: m.Name + " has not reported to the coordinator yet"}
 	case silent && m.HoldsLog():
-		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
+		return coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
 			WithHint("start the node's agent and try again; if its host is permanently gone: ha remove %s --gone", m.Name)
 	}
 	// Raft can remove a member only if a majority of the remaining voters is reachable.
 	var voters, up []string
 	for _, r := range c.Servers() {
 		if _, member := s.Member(r.ID); !member {
-			return raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another node is being removed from the Raft group"}, nil
+			return refusalError{Code: coded.CodeInProgress, Text: "another node is being removed from the Raft group"}
 		}
 		if !r.Voter || r.ID == m.ID {
 			continue
@@ -106,14 +106,13 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 	if s.IsAcker(m.ID) && attached < min(s.K, after.KPolicy()) {
 		return needed("commits need acknowledgements from %s: no other replica can acknowledge now", m.Name)
 	}
-	return raftfsm.Refusal{}, nil
+	return nil
 }
 
-// stillSeen returns an error if m's mysqld is still connected as a replica to another member.
-func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) error {
+// checkDisconnected returns an error if m's mysqld is still connected as a replica to another member.
+func checkDisconnected(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) error {
 	for _, o := range s.DataMembers() {
-		r := v.Node(o.ID).Report
-		if m.ServerUUID != "" && r != nil && v.Node(o.ID).Age <= s.Policy.DeadAfter && slices.Contains(r.Dumps, m.ServerUUID) {
+		if n := v.Node(o.ID); m.ServerUUID != "" && n.Live(s) && slices.Contains(n.Report.Dumps, m.ServerUUID) {
 			return coded.Refused(coded.CodeNeeded, "mysqld on %s is not gone: it still replicates from %s", m.Name, o.Name).
 				WithHint("stop that mysqld, or start its agent and remove %s without --gone", m.Name)
 		}

@@ -24,17 +24,17 @@ func (c *Coordinator) Failover(ctx context.Context, in api.Ask) (api.Begun, erro
 
 func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.Ask) (api.Begun, error) {
 	var b api.Begun
-	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {
 		var to raftfsm.Member
 		if in.Node != "" {
 			var err error
 			if to, err = FindNode(s, in.Node); err != nil {
-				return nil, raftfsm.Refusal{}, err
+				return nil, err
 			}
 		}
 		b = api.Begun{Target: to.ID, Name: to.Name, Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent()}
 		if b.Index = findRequest(s, kind, to, in.Seen); b.Index != 0 {
-			return nil, raftfsm.Refusal{}, nil // the client is retrying a request that is already recorded
+			return nil, nil // the client is retrying a request that is already recorded
 		}
 		var r raftfsm.Request
 		var no raftfsm.Refusal
@@ -46,9 +46,9 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 		switch {
 		case no.Code == coded.CodeAlready:
 			b.Already, b.Text, b.Plan = true, no.Text, []string{}
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		case no.Code != "":
-			return nil, no, nil
+			return nil, refusalError(no)
 		}
 		r.Timeout, r.EndBlockers = in.Timeout, in.EndBlockers
 		if r.Target != "" {
@@ -56,12 +56,12 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 		}
 		b.Plan, b.Loss = describeRequest(s, v, r)
 		if no := planImpasse(s, v, r, &b); no.Code != "" {
-			return nil, no, nil
+			return nil, refusalError(no)
 		}
 		if in.DryRun {
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
-		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, nil
 	})
 	if index != 0 {
 		b.Index = index
@@ -81,23 +81,14 @@ func findRequest(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, 
 
 // answering returns the sorted names of the nodes whose agents have reported recently.
 func answering(s *raftfsm.State, v *raftfsm.View, ids []raftfsm.NodeID) []string {
-	out := []string{}
-	for _, id := range ids {
-		if n := v.Node(id); n.Live(s) {
-			out = append(out, s.Name(id))
-		}
-	}
-	slices.Sort(out)
-	return out
+	return s.Names(slices.DeleteFunc(slices.Clone(ids), func(id raftfsm.NodeID) bool { return !v.Node(id).Live(s) }))
 }
 
 // describeRequest describes a switchover or failover for the operator: its steps, and the data that may be lost.
 func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string, loss string) {
 	add := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
-	var ackers, others []raftfsm.NodeID
-	for _, a := range s.Ackers {
-		ackers = append(ackers, a.Node)
-	}
+	ackers := s.AckerIDs()
+	var others []raftfsm.NodeID
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary {
 			others = append(others, m.ID)
@@ -108,13 +99,13 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	closing := "no other node is guaranteed to have all its commits, because replication is asynchronous"
 	if s.K > 0 {
 		closing = fmt.Sprintf("a failover needs %d of the %d acknowledging nodes (%s), and %d are reachable now",
-			need, len(ackers), strings.Join(namesOf(s, ackers), ", "), len(up))
+			need, len(ackers), strings.Join(s.Names(ackers), ", "), len(up))
 	}
 	to := s.Name(r.Target)
 	if r.Kind == raftfsm.RequestSwitchover {
 		add("%s is prepared: it catches up with %s and starts a new binary log", to, old)
 		if len(r.Chain) > 0 {
-			add("%s replicates from %s in advance, so that the new primary's first commit is acknowledged at once", strings.Join(namesOf(s, r.Chain), " and "), to)
+			add("%s replicates from %s in advance, so that the new primary's first commit is acknowledged at once", strings.Join(s.Names(r.Chain), " and "), to)
 		}
 		if r.EndBlockers {
 			add("%s is made read-only, which closes epoch %d; sessions that block this are killed", old, s.Epoch)
@@ -128,7 +119,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 		add("%s becomes the primary of epoch %d, and the others replicate from it", to, s.Epoch+1)
 		return plan, ""
 	}
-	primaryUp := len(answering(s, v, []raftfsm.NodeID{s.Primary})) > 0
+	primaryUp := v.Node(s.Primary).Live(s)
 	if primaryUp {
 		add("%s is made read-only, or killed if that takes too long, which closes epoch %d", old, s.Epoch)
 	} else {
@@ -138,7 +129,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
 		add("the reachable nodes may lack committed rows: once the old primary's lease has expired (%s), the best reachable node (%s) takes over anyway", wait, strings.Join(live, ", "))
-		silent := slices.DeleteFunc(namesOf(s, ackers), func(name string) bool { return slices.Contains(up, name) })
+		silent := slices.DeleteFunc(s.Names(ackers), func(name string) bool { return slices.Contains(up, name) })
 		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
 			loss = fmt.Sprintf("rows that %s wrote and that may have reached only %s", old, strings.Join(silent, ", "))
@@ -156,28 +147,19 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	return plan, loss
 }
 
-func namesOf(s *raftfsm.State, ids []raftfsm.NodeID) []string {
-	var out []string
-	for _, id := range ids {
-		out = append(out, s.Name(id))
-	}
-	slices.Sort(out)
-	return out
-}
-
 // RequestHandOver requests a switchover to the best replica, on behalf of a primary whose host is shutting down.
 func (c *Coordinator) RequestHandOver(ctx context.Context, req api.HandOver) (struct{}, error) {
-	_, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
+	_, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {
 		if s.Primary != req.From {
-			return nil, raftfsm.Refusal{}, nil
+			return nil, nil
 		}
 		r, no := raftfsm.PlanSwitchover(s, v, "")
 		if no.Code != "" {
-			return nil, no, nil
+			return nil, refusalError(no)
 		}
 		// The clients of a host that is shutting down lose their sessions anyway.
 		r.Timeout, r.EndBlockers = req.Timeout, true
-		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, raftfsm.Refusal{}, nil
+		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, nil
 	})
 	return struct{}{}, err
 }
