@@ -82,7 +82,6 @@ type Gossip struct {
 	list     *memberlist.Memberlist
 	keys     *memberlist.Keyring
 	tr       *transport
-	events   chan struct{}
 	conflict chan string
 
 	ctx      context.Context // ends with Stop
@@ -117,10 +116,14 @@ func Start(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: %s is not an address that peers can reach", cfg.Advertise)
 	}
 	cfg.Advertise = unmap(cfg.Advertise)
+	keyring, err := memberlist.NewKeyring(keys, keys[0])
+	if err != nil {
+		return nil, fmt.Errorf("gossip key: %w", err)
+	}
 
 	g := &Gossip{
 		cfg:        cfg,
-		events:     make(chan struct{}, 1),
+		keys:       keyring,
 		conflict:   make(chan string, 1),
 		meta:       cfg.Meta,
 		peers:      map[string]*peer{},
@@ -129,23 +132,16 @@ func Start(cfg Config) (*Gossip, error) {
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.tr = startTransport(g.ctx, cfg)
 	mc := cfg.memberlistConfig()
-	if mc.Keyring, err = memberlist.NewKeyring(keys, keys[0]); err != nil {
-		g.cancel()
-		g.tr.Shutdown()
-		return nil, fmt.Errorf("gossip key: %w", err)
-	}
-	g.keys = mc.Keyring
+	mc.Keyring = keyring
 	mc.Transport = g.tr
 	mc.Delegate = delegate{g}
 	mc.Events = delegate{g}
 	mc.Conflict = delegate{g}
-	list, err := memberlist.Create(mc)
-	if err != nil {
+	if g.list, err = memberlist.Create(mc); err != nil {
 		g.cancel()
 		g.tr.Shutdown()
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	g.list = list
 	g.wg.Go(g.rejoin)
 	return g, nil
 }
@@ -195,7 +191,6 @@ func (g *Gossip) SetMeta(m Meta) error {
 	g.mu.Unlock()
 	if !same && g.ctx.Err() == nil {
 		_ = g.list.UpdateNode(time.Millisecond) // an error only means that the update is not sent yet
-		g.changed()                             // a new cluster id changes which peers count as members of another cluster
 	}
 	return nil
 }

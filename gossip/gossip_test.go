@@ -105,11 +105,6 @@ func TestThreeFindEachOther(t *testing.T) {
 		if p.Name != "name-b" || p.Addr != seedB || p.Since.IsZero() {
 			t.Errorf("peer %+v", p)
 		}
-		select {
-		case <-a.Events():
-		default:
-			t.Error("no event")
-		}
 	})
 }
 

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-
-	"ha/internal/wait"
 )
 
 // Peer is another agent of our cluster, as far as gossip knows.
@@ -60,13 +58,6 @@ func (g *Gossip) foreign(m Meta) bool {
 	return m.Cluster != "" && g.meta.Cluster != "" && m.Cluster != g.meta.Cluster
 }
 
-// Events signals that [Gossip.Peers] or [Gossip.Foreign] may have changed. Several changes may produce only one signal.
-func (g *Gossip) Events() <-chan struct{} { return g.events }
-
-func (g *Gossip) changed() {
-	wait.Signal(g.events)
-}
-
 // Conflict delivers a message when another live agent uses this node ID, as after copying a data directory.
 func (g *Gossip) Conflict() <-chan string { return g.conflict }
 
@@ -93,7 +84,6 @@ func (g *Gossip) updatePeer(n *memberlist.Node, alive bool) {
 	g.mu.Unlock()
 
 	g.report(old, p, foreign)
-	g.changed()
 }
 
 // report logs that a peer joined, left, or belongs to another cluster.
