@@ -104,7 +104,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.NoLegacyTelemetry = true
 	// Open has already restored the snapshot and the committed entries; see replay.
 	rc.NoSnapshotRestoreOnStart = true
-	rc.Logger = newLogger(c.Logger)
+	rc.Logger = newLogger(c.Logger, slog.LevelWarn)
 	return rc
 }
 

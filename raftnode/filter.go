@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -45,7 +46,7 @@ func (n *Node) Called(addr string) { trySend(n.mismatches.callers, addr) }
 func (n *Node) ExpectJoin() { n.mismatches.joining.Store(true) }
 
 // trySend sends without blocking. It drops the value if the channel is full.
-func trySend[T any](to chan T, what T) {
+func trySend[T any](to chan<- T, what T) {
 	select {
 	case to <- what:
 	default:
@@ -58,7 +59,7 @@ func (p *transport) Consumer() <-chan raft.RPC { return p.incoming }
 // SetHeartbeatHandler sets the handler for heartbeats, which bypass [transport.Consumer].
 func (p *transport) SetHeartbeatHandler(beat func(raft.RPC)) {
 	p.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if p.accepts(p.ctx, rpc) {
+		if p.accepts(rpc) {
 			beat(rpc)
 			wait.Align() // the process is awake anyway, so run periodic work now
 		}
@@ -72,7 +73,7 @@ func (p *transport) filterRPCs() {
 		case <-p.ctx.Done():
 			return
 		case rpc := <-p.NetworkTransport.Consumer():
-			if !p.accepts(p.ctx, rpc) {
+			if !p.accepts(rpc) {
 				continue
 			}
 			select {
@@ -88,7 +89,7 @@ func (p *transport) filterRPCs() {
 // a new id, but its old id may still be a voter at that address. A peer that does not verify ids would
 // count the new node's vote as the old one's, and could win without entries that the old node had
 // acknowledged. Raft itself grants every vote while it has no configuration.
-func (p *transport) accepts(ctx context.Context, rpc raft.RPC) bool {
+func (p *transport) accepts(rpc raft.RPC) bool {
 	header, known := rpc.Command.(raft.WithRPCHeader)
 	if known {
 		if err := p.n.generation.checkPeer(string(header.GetRPCHeader().ID)); err != nil {
@@ -96,7 +97,7 @@ func (p *transport) accepts(ctx context.Context, rpc raft.RPC) bool {
 			return false
 		}
 	}
-	if p.isMember(ctx) {
+	if p.isMember(p.ctx) {
 		return true
 	}
 	switch rpc.Command.(type) {
@@ -129,12 +130,7 @@ func (p *transport) isMember(ctx context.Context) bool {
 	case <-ctx.Done():
 		return false
 	}
-	for _, s := range p.n.raft.GetConfiguration().Configuration().Servers {
-		if string(s.ID) == p.n.cfg.ID {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.n.Servers(), func(s Server) bool { return s.ID == p.n.cfg.ID })
 }
 
 // entryWait is how long [Node.Promote] waits for a member to catch up.

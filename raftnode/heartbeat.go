@@ -21,8 +21,8 @@ type heartbeatLimiter struct {
 	checkStarted chan struct{} // closed when a leadership check starts
 }
 
-func newHeartbeatLimiter(apart time.Duration) *heartbeatLimiter {
-	return &heartbeatLimiter{interval: apart, last: map[raft.ServerID]time.Time{}, checkStarted: make(chan struct{})}
+func newHeartbeatLimiter(interval time.Duration) *heartbeatLimiter {
+	return &heartbeatLimiter{interval: interval, last: map[raft.ServerID]time.Time{}, checkStarted: make(chan struct{})}
 }
 
 // wait blocks until the next heartbeat is due or needed. It returns false if stop is closed first.

@@ -58,14 +58,14 @@ func open(cfg Config, st *store) (*Node, error) {
 	if err := st.checkMarks(cfg); err != nil {
 		return nil, err
 	}
-	line, err := openGenerationStore(cfg.Dir, cfg.ID)
+	generation, err := openGenerationStore(cfg.Dir, cfg.ID)
 	if err != nil {
 		return nil, err
 	}
-	if err := st.finishRecovery(cfg, line); err != nil {
+	if err := st.finishRecovery(cfg, generation); err != nil {
 		return nil, fmt.Errorf("recover the Raft group: %w", err)
 	}
-	fsm, err := replay(st, cfg.FSM)
+	fsm, err := replay(st, cfg.FSM, st.committed)
 	if err != nil {
 		return nil, fmt.Errorf("replay the Raft log: %w", err)
 	}
@@ -82,7 +82,7 @@ func open(cfg Config, st *store) (*Node, error) {
 		cfg:        cfg,
 		store:      st,
 		marks:      newMarks(st, cfg),
-		generation: line,
+		generation: generation,
 		leadership: make(chan bool, 1),
 		notify:     make(chan bool, 8),
 		started:    make(chan struct{}),

@@ -86,7 +86,7 @@ func (s *store) finishRecovery(cfg Config, a *generationStore) error {
 
 // recoverySnapshot saves a snapshot that includes every entry of the log, even uncommitted ones, which the lost nodes may have committed.
 func (s *store) recoverySnapshot(cfg Config, f *pendingRecovery, end mark) error {
-	if _, err := replayUpTo(s, cfg.FSM, end.index); err != nil {
+	if _, err := replay(s, cfg.FSM, end.index); err != nil {
 		return err
 	}
 	if fsm, ok := cfg.FSM.(FormedFSM); ok {
@@ -143,13 +143,13 @@ func (n *Node) Stored() (Stored, error) {
 // LastSeen returns the last time that this node is known to have been in a working Raft group, or zero
 // if that is unknown. The time may come from this node's clock or from a former leader's.
 func (n *Node) LastSeen() time.Time {
-	heard := n.raft.LastContact()
-	if led := n.led.Load(); led != nil && led.After(heard) {
-		heard = *led
+	seen := n.raft.LastContact()
+	if led := n.led.Load(); led != nil && led.After(seen) {
+		seen = *led
 	}
 	var entry raft.Log
-	if last, err := n.store.log.LastIndex(); err == nil && last > 0 && n.store.log.GetLog(last, &entry) == nil && entry.AppendedAt.After(heard) {
-		heard = entry.AppendedAt
+	if last, err := n.store.log.LastIndex(); err == nil && last > 0 && n.store.log.GetLog(last, &entry) == nil && entry.AppendedAt.After(seen) {
+		seen = entry.AppendedAt
 	}
-	return heard
+	return seen
 }

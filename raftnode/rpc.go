@@ -3,6 +3,7 @@ package raftnode
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -114,12 +115,7 @@ func (p *transport) shouldRetry(id raft.ServerID, addr raft.ServerAddress, term 
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		return false
 	}
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.ID == id {
-			return s.Address == addr
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.n.Servers(), func(s Server) bool { return s.ID == string(id) && s.Addr == string(addr) })
 }
 
 func (p *transport) setLost(id raft.ServerID, lost bool) {

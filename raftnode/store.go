@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -90,7 +91,7 @@ func (s *store) init(cfg Config) error {
 	if s.log, err = raft.NewLogCache(logCache, s.disk); err != nil {
 		return err
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, newLogger(cfg.Logger))
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, newLogger(cfg.Logger, slog.LevelWarn))
 	if err != nil {
 		return err
 	}
@@ -120,13 +121,11 @@ func (s *store) close() error {
 	return s.disk.Close()
 }
 
-// replay restores the last snapshot and applies the entries recorded as committed. Raft alone would
+// replay restores the last snapshot and applies the entries up to the index upTo. Raft alone would
 // stop at the snapshot and wait for a leader, so a node whose peers are all down would have stale
 // state. Raft's RestoreCommittedLogs (v1.8.0) is unusable: it forgets the members whose configuration
 // entry it replays, and the group never elects a leader again.
-func replay(s *store, fsm raft.FSM) (*replayedFSM, error) { return replayUpTo(s, fsm, s.committed) }
-
-func replayUpTo(s *store, fsm raft.FSM, upTo uint64) (*replayedFSM, error) {
+func replay(s *store, fsm raft.FSM, upTo uint64) (*replayedFSM, error) {
 	r := &replayedFSM{FSM: fsm}
 	index, err := restoreLatest(s.snaps, fsm)
 	if err != nil {

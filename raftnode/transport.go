@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -24,8 +25,8 @@ func newTransport(n *Node) *transport {
 		Stream:          &streamLayer{Listener: n.cfg.Listener, addr: n.cfg.Addr, dial: n.cfg.Dial, replaced: n.mismatches.replaced, ctx: ctx, cancel: cancel},
 		MaxPool:         poolSize,
 		Timeout:         n.cfg.Timing.RPC,
-		MaxRPCsInFlight: 1,                            // pipelining can block a follower forever (hashicorp/raft#612)
-		Logger:          newQuietLogger(n.cfg.Logger), // Raft logs the important errors itself
+		MaxRPCsInFlight: 1,                                        // pipelining can block a follower forever (hashicorp/raft#612)
+		Logger:          newLogger(n.cfg.Logger, slog.LevelDebug), // Raft logs the important errors itself
 	}
 	p := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, incoming: make(chan raft.RPC), beats: newHeartbeatLimiter(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, matched: map[raft.ServerID]matchIndex{}}
 	go p.filterRPCs()
@@ -56,10 +57,7 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	}
 	if err := wire.CheckNode(conn, id); err != nil {
 		conn.Close()
-		select {
-		case s.replaced <- ReplacedPeer{id, addr}:
-		default: // the channel is full
-		}
+		trySend(s.replaced, ReplacedPeer{id, addr})
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
 	return conn, nil

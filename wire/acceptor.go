@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"sync"
-	"time"
 )
 
 // acceptor is a net.Listener for connections that the Server has already accepted.
@@ -100,25 +99,4 @@ func (a *acceptor) offer(ctx context.Context, c net.Conn) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// throttle limits each kind of event to one per minute.
-type throttle struct {
-	mu   sync.Mutex
-	last map[string]time.Time
-}
-
-const throttleKinds = 1024 // limits the memory that unauthenticated hosts can consume
-
-func (t *throttle) allow(kind string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if time.Since(t.last[kind]) < time.Minute {
-		return false
-	}
-	if t.last == nil || len(t.last) >= throttleKinds {
-		t.last = map[string]time.Time{}
-	}
-	t.last[kind] = time.Now()
-	return true
 }

@@ -135,9 +135,6 @@ func (i *Identity) network() Network {
 	return i.Network
 }
 
-// Name returns the name that the identity was issued for.
-func (i *Identity) Name() string { return i.name }
-
 // ServerTLS returns a TLS 1.3 configuration for a listener that speaks protos (ALPN names). Clients must
 // present a certificate signed by the cluster CA.
 func (i *Identity) ServerTLS(protos ...string) *tls.Config {

@@ -35,7 +35,7 @@ type Server struct {
 	udp        net.PacketConn
 	id         *Identity
 	log        *slog.Logger
-	rejects    throttle
+	rejects    LogThrottle
 	handshakes ConnLimiter
 	api        *acceptor
 	ctx        context.Context // canceled to abort the TLS handshakes in progress
@@ -119,19 +119,6 @@ func (s *Server) Serve(h http.Handler) error {
 	return nil
 }
 
-// Shutdown closes the port, waits for running API requests until ctx is done, then calls [Server.Close].
-func (s *Server) Shutdown(ctx context.Context) error {
-	s.tcp.Close()
-	s.mu.Lock()
-	srv := s.http
-	s.mu.Unlock()
-	var err error
-	if srv != nil {
-		err = srv.Shutdown(ctx)
-	}
-	return errors.Join(err, s.Close())
-}
-
 // Close closes the port and every connection that came in through it.
 func (s *Server) Close() error {
 	s.stop()
@@ -202,7 +189,7 @@ func (s *Server) reject(raw net.Conn, err error) {
 		io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port speaks TLS with the certificates of its cluster only.\n")
 	}
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	if s.rejects.allow(host) {
+	if s.rejects.Allow(host) {
 		s.log.Warn("connection refused", "remote", host, "err", ClassifyDialError(err))
 	}
 }

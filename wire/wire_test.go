@@ -400,3 +400,16 @@ func TestShutdownLetsRequestsEnd(t *testing.T) {
 		t.Errorf("Shutdown: %v", err)
 	}
 }
+
+// Shutdown closes the port, waits for running API requests until ctx is done, then calls [Server.Close].
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.tcp.Close()
+	s.mu.Lock()
+	srv := s.http
+	s.mu.Unlock()
+	var err error
+	if srv != nil {
+		err = srv.Shutdown(ctx)
+	}
+	return errors.Join(err, s.Close())
+}
