@@ -23,11 +23,7 @@ import (
 // writes nothing, not even a GTID. A change is logged and waits for acknowledgements like any commit,
 // and all logins block while it waits. It returns ErrReadOnly if a read-only server needs a change.
 func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, password string) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
-	privileges, grants := fl.ReplicationPrivileges()
+	privileges, grants := s.conn.flavor().ReplicationPrivileges()
 	made, err := s.ensureUser(ctx, user, password, true)
 	if err != nil {
 		return err
@@ -55,10 +51,7 @@ func (s *accountManager) grant(ctx context.Context, user string, grants []string
 // ensureUser creates the account, or resets its password if that is wrong. If the parameter ours is
 // true, it also exempts the account from resource limits and requires TLS where the server supports it.
 func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return false, err
-	}
+	fl := s.conn.flavor()
 	exists, _, err := fl.Account(ctx, s.conn.read, user)
 	if err != nil {
 		return false, err
@@ -115,10 +108,7 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 // connected (see KillDump). It takes 15 ms, even while commits wait. MySQL cannot change the lock on a
 // read-only server (ErrReadOnly, unless it is already as wanted), so unlock after OpenWrites.
 func (s *accountManager) LockAccount(ctx context.Context, user string, locked bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	exists, is, err := fl.Account(ctx, s.conn.read, user)
 	switch {
 	case err != nil:

@@ -23,11 +23,7 @@ func (s *accountManager) ReplicationAccounts(ctx context.Context) ([]string, err
 
 // replicationAccounts returns the replication accounts that match filter. On success the slice is not nil.
 func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.AccountFilter) ([]string, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
-	users, err := fl.ReplicationAccounts(ctx, s.conn.read, filter)
+	users, err := s.conn.flavor().ReplicationAccounts(ctx, s.conn.read, filter)
 	return append([]string{}, users...), err
 }
 
@@ -35,11 +31,7 @@ func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.
 // replicas, which is the only way to unlock on a read-only server. It waits for acknowledgements like
 // any commit, and returns ErrReadOnly if this server is read-only.
 func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
-	if err := s.conn.commit(ctx, fl.SetLocked(user, false)); err != nil {
+	if err := s.conn.commit(ctx, s.conn.flavor().SetLocked(user, false)); err != nil {
 		return fmt.Errorf("unlock account %s everywhere: %w", user, readOnly(err))
 	}
 	return nil
@@ -50,9 +42,5 @@ type LockedOut = flavor.LockedOut
 
 // LockedOutAccounts groups the unlocked accounts that cannot log in by their inactive plugin.
 func (s *accountManager) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
-	return fl.LockedOutAccounts(ctx, s.conn.read)
+	return s.conn.flavor().LockedOutAccounts(ctx, s.conn.read)
 }

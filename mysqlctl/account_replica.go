@@ -9,10 +9,7 @@ import (
 
 // replicaAccount returns the statements that create or repair a replication account.
 func (s *accountManager) replicaAccount(ctx context.Context, user, password string) ([]string, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
+	fl := s.conn.flavor()
 	tls, err := fl.HasTLS(ctx, s.conn.read)
 	if err != nil {
 		return nil, err
@@ -48,10 +45,7 @@ func (s *accountManager) EnsureLocalAccount(ctx context.Context, user, password 
 	if err != nil {
 		return err
 	}
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	long, err := fl.ApplyingLong(ctx, s.conn.read)
 	if err == nil && long {
 		err = errLongApply

@@ -18,7 +18,7 @@ const maxPacket = 1 << 30
 // Compression stays off where replica_max_allowed_packet was lowered: a compressed transaction is
 // a single event, and a replica cannot receive an event that is larger than that limit.
 func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil || !fl.Has(flavor.BinlogCompression) {
 		return err
 	}

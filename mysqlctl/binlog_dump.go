@@ -23,11 +23,7 @@ const (
 
 // History returns the server's gtid_executed and gtid_purged.
 func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return executed, purged, fmt.Errorf("read gtid_executed and gtid_purged: %w", err)
-	}
-	return fl.History(ctx, s.conn.read)
+	return s.conn.flavor().History(ctx, s.conn.read)
 }
 
 // Dump streams the binary logs like an asynchronous replica, skipping the transactions in the set

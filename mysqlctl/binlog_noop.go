@@ -74,11 +74,7 @@ func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	if len(gaps) == 0 {
 		return nil
 	}
-	fl, err := s.conn.flavor()
-	if err == nil {
-		err = fl.CommitEmpty(ctx, s.conn.commit, gaps)
-	}
-	if err != nil {
+	if err := s.conn.flavor().CommitEmpty(ctx, s.conn.commit, gaps); err != nil {
 		return fmt.Errorf("commit empty transactions for missing GTIDs: %w", err)
 	}
 	return nil

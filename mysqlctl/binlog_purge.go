@@ -69,11 +69,7 @@ func (s *binaryLogs) BinlogSpace() (size, free int64, err error) {
 // BinlogBefore returns the Previous_gtids of a binary log. It asks the server, because the file may
 // be encrypted.
 func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	set, found, err := fl.PreviousGTIDs(ctx, s.conn.read, name)
+	set, found, err := s.conn.flavor().PreviousGTIDs(ctx, s.conn.read, name)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: the file has no Previous_gtids event", binlog.ErrUnreadable)
 	}
@@ -88,10 +84,7 @@ func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, e
 // It returns ErrBusy if an earlier statement is stuck, so that no more pile up: a PURGE on a full
 // disk hangs and ignores KILL.
 func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return 0, err
-	}
+	fl := s.conn.flavor()
 	r, err := fl.Retention(ctx, s.conn.read, s.cfg.Account.User)
 	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
 	case err != nil:

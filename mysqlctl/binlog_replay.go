@@ -88,17 +88,11 @@ func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number)
 // is executed. It calls progress with the number of remaining transactions. It returns ErrApplier if a
 // transaction fails or the applier is idle for longer than stall. A single transaction may take hours.
 func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return fmt.Errorf("replay: %w", err)
-	}
+	fl := s.conn.flavor()
 	for _, statement := range fl.Replay(relayName(1)) {
-		if err == nil {
-			err = s.conn.exec(ctx, statement)
+		if err := s.conn.exec(ctx, statement); err != nil {
+			return fmt.Errorf("replay: %w", err)
 		}
-	}
-	if err != nil {
-		return fmt.Errorf("replay: %w", err)
 	}
 	var last gtid.Set
 	for moved := time.Now(); ; {

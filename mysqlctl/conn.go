@@ -22,8 +22,12 @@ func (s *connections) connected() (*conn.Pool, error) {
 	return s.pool, nil
 }
 
-// flavor returns the flavor of the running server.
-func (s *connections) flavor() (flavor.Flavor, error) {
+// flavor returns the flavor of the server that the agent last connected to. While there is no connection, its
+// queries and statements fail with ErrNotRunning when they are run. To test for a feature, use runningFlavor.
+func (s *connections) flavor() flavor.Flavor { return s.lastInfo().Flavor }
+
+// runningFlavor returns the flavor of the running server, or ErrNotRunning.
+func (s *connections) runningFlavor() (flavor.Flavor, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -41,7 +45,7 @@ func (s *connections) lastInfo() flavor.Info {
 
 // flavorWith returns the flavor of the running server, or ErrUnsupported if it lacks a plugin.
 func (s *connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
-	fl, err := s.flavor()
+	fl, err := s.runningFlavor()
 	if err == nil && !fl.Has(loaded) {
 		return nil, fmt.Errorf("%w: the %s plugin is not loaded", ErrUnsupported, plugin)
 	}

@@ -67,11 +67,7 @@ func (p *pendingStatements) remove(gone pendingStatement) {
 
 // stillRuns checks whether the session of a statement exists, and forgets the statement if not.
 func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
-	fl, err := s.flavor()
-	if err != nil {
-		return true, err
-	}
-	exists, err := fl.SessionExists(ctx, s.read, st.session)
+	exists, err := s.flavor().SessionExists(ctx, s.read, st.session)
 	if err != nil {
 		return true, err
 	}

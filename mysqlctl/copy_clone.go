@@ -147,9 +147,5 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 }
 
 func (s *cloner) cloneProgress(ctx context.Context) (CloneProgress, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return CloneProgress{}, err
-	}
-	return fl.CloneProgress(ctx, s.conn.read)
+	return s.conn.flavor().CloneProgress(ctx, s.conn.read)
 }

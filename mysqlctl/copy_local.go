@@ -13,8 +13,8 @@ import (
 // progress, if not nil, is called about every 200 ms. The caller must remove the files of a failed or
 // interrupted clone. A server runs one clone at a time, and MySQL cannot throttle a local one.
 func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
-	fl := s.conn.lastInfo().Flavor
-	if fl == nil || !fl.Has(flavor.CloneLoaded) {
+	fl := s.conn.flavor()
+	if !fl.Has(flavor.CloneLoaded) {
 		return fmt.Errorf("%w: the clone plugin is not loaded", ErrUnsupported)
 	}
 	p, err := s.conn.connected()
@@ -59,10 +59,7 @@ func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 // ForgetCluster drops the ha schema and the replication accounts without writing a GTID. It briefly
 // makes the server writable, so use it only on a server that clients cannot reach.
 func (s *cloner) ForgetCluster(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	users, err := fl.ReplicationAccounts(ctx, s.conn.read, flavor.AllAccounts)
 	if err != nil {
 		return fmt.Errorf("drop the ha schema and the replication accounts: %w", err)

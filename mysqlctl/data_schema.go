@@ -114,10 +114,6 @@ func (s *tableData) untouched(ctx context.Context) bool {
 	}) {
 		return false
 	}
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return false
-	}
-	others, err := fl.HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
+	others, err := s.conn.flavor().HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
 	return err == nil && !others
 }

@@ -72,11 +72,7 @@ var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "characte
 
 // Profile reads the profile of the managed server.
 func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return Profile{}, err
-	}
-	return readProfile(ctx, fl, s.conn.read)
+	return readProfile(ctx, s.conn.flavor(), s.conn.read)
 }
 
 // Profile reads the profile of the external server.

@@ -34,11 +34,7 @@ var defaultKeyrings = []string{"/var/lib/mysql-keyring/keyring", "/usr/local/mys
 
 // KeyringKeys lists the ids of the keys in the server's keyring.
 func (s *cloner) KeyringKeys(ctx context.Context) (ids []string, err error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
-	return fl.KeyringKeys(ctx, s.conn.read)
+	return s.conn.flavor().KeyringKeys(ctx, s.conn.read)
 }
 
 // Keyring holds the options and files that give a temporary mysqld the live server's encryption keys.
@@ -264,9 +260,5 @@ func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) str
 
 // ReceivingAgents counts the agents that stream this server's binary log. They store it unencrypted.
 func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return 0, err
-	}
-	return fl.ReceivingAgents(ctx, s.conn.read)
+	return s.conn.flavor().ReceivingAgents(ctx, s.conn.read)
 }

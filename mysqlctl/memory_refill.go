@@ -210,10 +210,7 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 // or that were loaded from the primary at a later position. In the second case the applier stops at that
 // position and must be started again.
 func (s *replicaRole) startApplier(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	if err := s.removeLoadFile(ctx, fl); err != nil {
 		return err
 	}

@@ -65,13 +65,9 @@ func (s *cloner) withCPUTime(ctx context.Context, session uint64, progress func(
 
 // cpuTime returns the CPU time of a session's thread and of the threads that it has started.
 func (s *cloner) cpuTime(ctx context.Context, session uint64) (time.Duration, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return 0, err
-	}
 	var sum time.Duration
 	pid := s.proc.PID()
-	threads, err := fl.OSThreads(ctx, s.conn.read, session)
+	threads, err := s.conn.flavor().OSThreads(ctx, s.conn.read, session)
 	for _, thread := range threads {
 		// A thread that has ended, or a kernel without schedstat, counts as 0.
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))

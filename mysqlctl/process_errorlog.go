@@ -26,7 +26,7 @@ var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's err
 // KeepErrorLog makes mysqld log the messages that [Server.AwaitStop] and [Server.ReleasedUnacked] need. It
 // adds log_sink_internal to log_error_services, and raises log_error_verbosity to include warnings.
 func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
 		return err
 	}

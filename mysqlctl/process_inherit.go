@@ -172,12 +172,12 @@ func afterProgram(args []string) []string {
 
 // addVariables records the variables that were changed with SET GLOBAL, so that a restart keeps them.
 func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []string, running map[string]string) error {
-	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
+	if running["performance_schema"] != "ON" || !s.conn.flavor().Has(flavor.VariableSources) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
 	// performance_schema also marks a variable as DYNAMIC after SET SESSION, so the values must be compared.
-	changed, persisted, err := s.conn.lastInfo().Flavor.ChangedVariables(ctx, s.conn.read)
+	changed, persisted, err := s.conn.flavor().ChangedVariables(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map
 	if err != nil {
 		return err
 	}
-	if now, next := s.conn.lastInfo().Flavor.Series(), installed.Series(); now != next {
+	if now, next := s.conn.flavor().Series(), installed.Series(); now != next {
 		in.lose("version", fmt.Sprintf("the server runs MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
@@ -272,10 +272,10 @@ func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
 		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
 	}
-	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
+	if running["performance_schema"] != "ON" || !s.conn.flavor().Has(flavor.VariableSources) {
 		return nil
 	}
-	volatile, err := s.conn.lastInfo().Flavor.VolatileState(ctx, s.conn.read)
+	volatile, err := s.conn.flavor().VolatileState(ctx, s.conn.read)
 	if volatile.XProtocol > 0 {
 		in.lose("mysqlx", "clients have used the X Protocol, which ha disables", "move them to the classic protocol")
 	}

@@ -73,11 +73,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the
 // running server.
 func (s *startOptions) isExtensionOption(ctx context.Context, name string) (bool, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return false, err
-	}
-	isVariable, err := fl.HasVariable(ctx, s.conn.read, name)
+	isVariable, err := s.conn.flavor().HasVariable(ctx, s.conn.read, name)
 	if err != nil {
 		return false, err
 	}

@@ -36,12 +36,8 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return fmt.Errorf("follow: %w", err)
-	}
 	// transaction_read_only also applies to replication threads, and would keep them from recording their position.
-	if err := s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
+	if err := s.conn.exec(ctx, "SET GLOBAL "+s.conn.flavor().Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	known := true
@@ -87,10 +83,7 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
 	}
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	for _, statement := range []string{fl.StopReplica(flavor.ApplierThread), fl.SetDelay(s.cfg.Delay)} {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err
@@ -192,10 +185,7 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
 func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	if err := s.changeSource(ctx, fl.CreateChannel, src); err != nil {
 		return err
 	}
@@ -210,15 +200,11 @@ func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) err
 
 // followOn starts the stopped receiver of a correctly configured channel.
 func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
 	if err := s.SetReplicaAck(ctx, ack); err != nil {
 		return err
 	}
 	if st.Replica.IOState == "No" {
-		if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+		if err := s.conn.exec(ctx, s.conn.flavor().StartReplica(flavor.ReceiverThread)); err != nil {
 			return err
 		}
 		return s.awaitReceiver(ctx, ack)
@@ -228,10 +214,7 @@ func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
 
 // repoint points an existing channel at another source.
 func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	before, err := s.SealReplica(ctx)
 	if err != nil {
 		return err

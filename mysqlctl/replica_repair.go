@@ -13,11 +13,7 @@ import (
 // WorkerError returns the specific error of a failed applier worker, which is more useful than the
 // generic error e that Status shows for the coordinator thread. It returns e if no worker has an error.
 func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaError {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return e
-	}
-	return fl.WorkerError(ctx, s.conn.read, e)
+	return s.conn.flavor().WorkerError(ctx, s.conn.read, e)
 }
 
 // removeLoadFile removes the SQL_LOAD file left by an applier that was killed while it started. The
@@ -40,10 +36,6 @@ func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) erro
 // DiscardReceived removes the channel, if any, with its unapplied transactions. The caller must know
 // that no client received OK for them.
 func (s *replicaRole) DiscardReceived(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
 	if _, err := s.SealReplica(ctx); err != nil {
 		return err
 	}
@@ -53,7 +45,7 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("discard the relay log: %w", err)
 	}
 	return nil
@@ -62,10 +54,6 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 // AddExecuted marks the transactions in set as executed, for a server that already has their rows. It
 // skips those that are executed, writes no GTID of its own, and works on a read-only server.
 func (s *replicaRole) AddExecuted(ctx context.Context, set gtid.Set) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
 	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return err
@@ -74,7 +62,7 @@ func (s *replicaRole) AddExecuted(ctx context.Context, set gtid.Set) error {
 	if missing.IsEmpty() {
 		return nil
 	}
-	if err := fl.AddExecuted(ctx, s.conn.exec, missing); err != nil {
+	if err := s.conn.flavor().AddExecuted(ctx, s.conn.exec, missing); err != nil {
 		return fmt.Errorf("add %s to the executed set: %w", missing, err)
 	}
 	return nil

@@ -26,11 +26,7 @@ const applierStopGrace = 40 * time.Millisecond
 // Position reads the GTIDs that the server has received, and then those that it has executed. The sets
 // can still grow unless the receiver and writes have been stopped: see SealReplica and Fence.
 func (s *replicaRole) Position(ctx context.Context) (Position, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return Position{}, err
-	}
-	pos, _, err := fl.Position(ctx, s.conn.read)
+	pos, _, err := s.conn.flavor().Position(ctx, s.conn.read)
 	return pos, err
 }
 
@@ -38,10 +34,7 @@ func (s *replicaRole) Position(ctx context.Context) (Position, error) {
 // is acknowledged afterwards, so the position is final. The applier keeps running. It takes 5 ms, and
 // returns ErrNotSealed if a receiver still runs.
 func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return Position{}, err
-	}
+	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.StartsReceiver); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
@@ -61,21 +54,14 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 }
 
 func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return flavor.ApplierStatus{}, err
-	}
-	return fl.ApplierStatus(ctx, s.conn.read)
+	return s.conn.flavor().ApplierStatus(ctx, s.conn.read)
 }
 
 // Drain waits until everything received before the call is executed, and returns the executed set. It
 // starts a stopped applier and does not wait for a partly received transaction. It returns ErrApplier
 // if the applier stops with an error, and takes 1 ms if there is nothing to drain.
 func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return gtid.Set{}, err
-	}
+	fl := s.conn.flavor()
 	first, err := s.Position(ctx)
 	if err != nil {
 		return gtid.Set{}, err
@@ -134,10 +120,7 @@ func (s *replicaRole) disableSemiSyncSource(ctx context.Context) error {
 // which STOP REPLICA waits a minute. It kills the threads that have such a transaction open, which rolls
 // it back; it is applied again once it is complete. The receiver must be stopped.
 func (s *replicaRole) StopApplier(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
 	}
@@ -192,10 +175,6 @@ func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 // ResetReplica removes the replication channels of a new primary after it has opened for writes, which
 // takes 30 ms. If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
 func (s *replicaRole) ResetReplica(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
 	if _, err := s.SealReplica(ctx); err != nil {
 		return err
 	}
@@ -209,7 +188,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
 	return s.files.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
@@ -220,10 +199,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 // Avoid that on the only acknowledging replica, because commits then wait for up to a second. A stopped
 // receiver stays stopped. Turning acknowledgements off succeeds even if the receiver cannot reconnect.
 func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
@@ -263,7 +239,7 @@ const lazyRelaySync = 10000
 // setAckFlag sets rpl_semi_sync_replica_enabled while the receiver is stopped. When enabling, it first
 // syncs the relay logs, so that an acknowledgement also covers everything received earlier.
 func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return err
 	}
@@ -322,10 +298,7 @@ const receiverPoll = 2 * time.Millisecond
 // receiver or connection error at once. It avoids Status, which costs ten times as much, because
 // several replicas wait here while clients wait for a new primary.
 func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	last := errors.New("the server has no replication channel")
 	for {
 		r, err := fl.Receiver(ctx, s.conn.read)

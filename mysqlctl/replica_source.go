@@ -13,11 +13,7 @@ var ErrNoGTIDs = errors.New("the source does not assign GTIDs to its transaction
 
 // Origin reads this replica's source and replication credentials from the server's own tables.
 func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return Source{}, err
-	}
-	src, autoPosition, err := fl.SavedSource(ctx, s.conn.read)
+	src, autoPosition, err := s.conn.flavor().SavedSource(ctx, s.conn.read)
 	if err != nil || autoPosition { // auto-positioning requires GTIDs
 		return src, err
 	}
@@ -49,10 +45,7 @@ func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 // Rejoin restores the channel to src with the account that it used before ha took over. The receiver
 // starts at the server's next start.
 func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
+	fl := s.conn.flavor()
 	for _, statement := range []string{fl.StopReplica(flavor.BothThreads), fl.RestoreChannel(src)} {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err

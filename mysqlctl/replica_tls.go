@@ -223,11 +223,7 @@ func (c Channel) Matches(t Trust) bool {
 
 // Channel reads the channel's state. Host is empty if there is no channel.
 func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return Channel{}, err
-	}
-	c, err := fl.Channel(ctx, s.conn.read)
+	c, err := s.conn.flavor().Channel(ctx, s.conn.read)
 	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
@@ -244,7 +240,7 @@ func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 // SetDonorCA sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
 // by the user is kept.
 func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return err
 	}

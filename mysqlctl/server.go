@@ -42,7 +42,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s := &Server{cfg: cfg, log: log}
 	s.serverProcess = &serverProcess{cfg: cfg}
 	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess}
-	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess}
+	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: flavor.Default()}}
 	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
 	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
 	s.statusMonitor = &statusMonitor{

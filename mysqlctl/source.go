@@ -23,11 +23,8 @@ const (
 // Otherwise it returns ErrNotFenced, and also ErrAbandoned if the SET could not be cancelled. Waiting
 // commits block the SET, and new writes queue behind it meanwhile.
 func (s *sourceRole) Fence(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err == nil {
-		err = s.conn.exec(ctx, fl.Fence())
-	}
-	if err != nil {
+	fl := s.conn.flavor()
+	if err := s.conn.exec(ctx, fl.Fence()); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
 	// Only sessions that appear in every poll count as waiting commits, because acknowledged commits and
@@ -54,11 +51,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 
 // FenceQueued reports whether Fence's SET super_read_only is waiting for its lock, which blocks all new writes.
 func (s *sourceRole) FenceQueued(ctx context.Context) (bool, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return false, err
-	}
-	return fl.FenceQueued(ctx, s.conn.read, s.cfg.Account.User)
+	return s.conn.flavor().FenceQueued(ctx, s.conn.read, s.cfg.Account.User)
 }
 
 // Poison prevents a running server from completing any commit, waiting or new, by requiring more
@@ -75,11 +68,7 @@ func (s *sourceRole) Poison(ctx context.Context) error {
 // OpenWrites makes the server writable for clients. It is the last step of a promotion, and does not
 // check whether that is safe.
 func (s *sourceRole) OpenWrites(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
-	return s.conn.exec(ctx, fl.OpenWrites())
+	return s.conn.exec(ctx, s.conn.flavor().OpenWrites())
 }
 
 // ConfigureSource sets how many acknowledgements a commit waits for, and verifies the result. k > 0
@@ -186,12 +175,8 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 // if that is not empty. It waits until they are gone, for up to a second. A replica that has not yet
 // requested the binary log is known only by its account. Call LockAccount first, or it will reconnect.
 func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return err
-	}
 	return s.endAll(ctx, "connections of replica "+replicaUUID, func() ([]uint64, error) {
-		return fl.DumpSessions(ctx, s.conn.read, replicaUUID, account)
+		return s.conn.flavor().DumpSessions(ctx, s.conn.read, replicaUUID, account)
 	})
 }
 

@@ -44,7 +44,7 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 		s.barriers.waiting.Add(-1)
 		return err
 	}
-	before, err := s.evidence(ctx, "")
+	before, err := s.conn.flavor().CommitEvidence(ctx, s.conn.read, "")
 	if err != nil {
 		s.barriers.waiting.Add(-1)
 		return fmt.Errorf("barrier: %w", err)
@@ -74,7 +74,7 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 		if r.err != nil {
 			return fmt.Errorf("barrier: %w", readOnly(r.err))
 		}
-		after, err := s.evidence(ctx, r.gtid)
+		after, err := s.conn.flavor().CommitEvidence(ctx, s.conn.read, r.gtid)
 		if err == nil {
 			err = proves(before, after, r.gtid)
 		}
@@ -125,14 +125,6 @@ func (s *sourceRole) barrier(c *conn.Tracker, epoch, index uint64) (gtid string,
 			return gtid, err
 		}
 	}
-}
-
-func (s *sourceRole) evidence(ctx context.Context, gtid string) (flavor.CommitEvidence, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return flavor.CommitEvidence{}, err
-	}
-	return fl.CommitEvidence(ctx, s.conn.read, gtid)
 }
 
 // proves returns ErrUnproven unless the server's state before and after a commit shows that the commit

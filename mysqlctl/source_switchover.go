@@ -29,10 +29,7 @@ func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
 // WaitExecuted waits until the server has executed the set, or ctx ends, and returns
 // what it has executed.
 func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return gtid.Set{}, err
-	}
+	fl := s.conn.flavor()
 	for {
 		executed, err := fl.Executed(ctx, s.conn.read)
 		if err != nil || executed.Contains(set) {
@@ -75,11 +72,7 @@ type Blocker = flavor.Blocker
 // for sessions queued behind it, idle open transactions, a global read lock or plain reads. The agent's
 // sessions and replication threads are omitted.
 func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
-	out, err := fl.Blockers(ctx, s.conn.read, s.cfg.Account.User)
+	out, err := s.conn.flavor().Blockers(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
 		return nil, fmt.Errorf("list blocking sessions: %w", err)
 	}

@@ -100,10 +100,7 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 // Commits are not counted if one of them reports waiting for an acknowledgement. A server that cannot be
 // queried, or is older than 8.0.22 and so has no error log table, counts as healthy.
 func (s *statusMonitor) checkDiskWait(ctx context.Context) error {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil //nolint:nilerr // a server that cannot be queried counts as healthy
-	}
+	fl := s.conn.flavor()
 	stalls, err := fl.Stalls(ctx, s.conn.read)
 	held, what := stalls.Longest, "commits have been"
 	switch {

@@ -41,7 +41,7 @@ var hazards = []struct {
 // Hazards returns problems in tables, accounts and plugins that break no guarantee yet but may later.
 // If some checks fail, it returns their errors along with the other findings.
 func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[strin
 // returns "". mysqld starts without them, and CLONE omits them without an error. A tablespace that is being
 // created or dropped may be listed too. The query takes seconds on a server with very many tables.
 func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, error) {
-	fl, err := s.conn.flavor()
+	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return "", err
 	}
@@ -169,19 +169,11 @@ func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, erro
 // UnloggedSessions describes the client sessions that have sql_log_bin=0. It reads the variables of every
 // session, which is slow, so call it only when an import that bypasses the binary log is suspected.
 func (s *statusMonitor) UnloggedSessions(ctx context.Context) ([]string, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return nil, err
-	}
-	return fl.UnloggedSessions(ctx, s.conn.read, s.cfg.Account.User)
+	return s.conn.flavor().UnloggedSessions(ctx, s.conn.read, s.cfg.Account.User)
 }
 
 // DumpLoads returns a number that grows whenever the output of mysqldump is loaded with the binary
 // log switched off.
 func (s *statusMonitor) DumpLoads(ctx context.Context) (int64, error) {
-	fl, err := s.conn.flavor()
-	if err != nil {
-		return 0, err
-	}
-	return fl.DumpLoads(ctx, s.conn.read)
+	return s.conn.flavor().DumpLoads(ctx, s.conn.read)
 }

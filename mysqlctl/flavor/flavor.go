@@ -54,6 +54,11 @@ func ForVersion(version string) (Flavor, error) {
 	return newMySQL(d), nil
 }
 
+// Default returns the flavor to assume until a server has been inspected: MySQL 8.4 without plugins.
+func Default() Flavor {
+	return newMySQL(dialect{major: 8, minor: 4, source: "source", replica: "replica"})
+}
+
 // Inspect identifies a running server and its plugins. watched names extra variables that every [Status]
 // should include, if the server has them.
 func Inspect(ctx context.Context, q Querier, watched []string) (Info, error) {

@@ -27,7 +27,7 @@ func (mysqlGTIDs) Executed(ctx context.Context, q Querier) (gtid.Set, error) {
 func (mysqlGTIDs) History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error) {
 	var texts [2]string
 	if err = q.One(ctx, []any{&texts[0], &texts[1]}, "SELECT @@global.gtid_executed, @@global.gtid_purged"); err != nil {
-		return executed, purged, fmt.Errorf("history: %w", err)
+		return executed, purged, fmt.Errorf("read gtid_executed and gtid_purged: %w", err)
 	}
 	if executed, err = gtid.Parse(texts[0]); err == nil {
 		purged, err = gtid.Parse(texts[1])
