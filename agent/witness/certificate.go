@@ -11,7 +11,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"io/fs"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -41,19 +40,15 @@ func makeCertificate(host string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
-	if err != nil {
-		return nil, err
-	}
-	is := &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: "ha witness"},
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "ha witness"},
 		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(100, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, BasicConstraintsValid: true, IsCA: true}
 	if ip := net.ParseIP(host); ip != nil {
-		is.IPAddresses = []net.IP{ip}
+		template.IPAddresses = []net.IP{ip}
 	} else {
-		is.DNSNames = []string{host}
+		template.DNSNames = []string{host}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, is, is, key.Public(), key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}

@@ -154,22 +154,15 @@ func (l *Log) purge() {
 		}
 		err = os.Remove(logstore.Name(l.cfg.Dir, numbers[i]))
 	}
-	if err == nil {
-		purged, size, err := l.purgedAndSize()
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if err == nil {
-			l.seen.purged, l.seen.size = purged, size
-		}
+	if err != nil {
+		l.cfg.Log.Warn("cannot purge the witness log", "err", err)
 		return
 	}
-	l.cfg.Log.Warn("cannot purge the witness log", "err", err)
-}
-
-// filePos is a position in the files.
-type filePos struct {
-	number int
-	off    int64
+	if purged, size, err := l.purgedAndSize(); err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.seen.purged, l.seen.size = purged, size
+	}
 }
 
 // fromOtherEpoch reports whether a transaction is left over from an earlier epoch: the current primary
@@ -179,7 +172,7 @@ func fromOtherEpoch(b *binlog.TxHeader, floor gtid.Set, primary string) bool {
 }
 
 // findStale finds where the log's leftover transactions from an earlier epoch begin.
-func (l *Log) findStale(floor gtid.Set, primary string) (at filePos, found bool, err error) {
+func (l *Log) findStale(floor gtid.Set, primary string) (at logstore.Extent, found bool, err error) {
 	has, _ := l.Position()
 	if rest := has.Minus(floor); rest.Minus(rest.Only(primary)).IsEmpty() {
 		return at, false, nil
@@ -197,7 +190,7 @@ func (l *Log) findStale(floor gtid.Set, primary string) (at filePos, found bool,
 			return nil
 		})
 		if first >= 0 {
-			at, found = filePos{numbers[i], first}, true
+			at, found = logstore.Extent{Number: numbers[i], Size: first}, true
 		}
 		if !all {
 			break
@@ -227,10 +220,10 @@ func (l *Log) TruncateStale(floor gtid.Set, primary string, confirm func() error
 }
 
 // truncate truncates the log and keeps a copy of the removed part.
-func (l *Log) truncate(at filePos) error {
+func (l *Log) truncate(at logstore.Extent) error {
 	l.rewrites++
 	_, uuid := l.Position()
-	if err := l.marks.Reset(uuid, logstore.Extent{Number: at.number, Size: at.off}); err != nil {
+	if err := l.marks.Reset(uuid, at); err != nil {
 		return err
 	}
 	quarantine, err := l.quarantineDir()
@@ -241,18 +234,18 @@ func (l *Log) truncate(at filePos) error {
 	if err != nil {
 		return err
 	}
-	name := logstore.Name(l.cfg.Dir, at.number)
+	name := logstore.Name(l.cfg.Dir, at.Number)
 	if err := fsutil.Copy(name, filepath.Join(quarantine, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
 		return err
 	}
-	for i := len(numbers) - 1; i >= 0 && numbers[i] > at.number; i-- {
+	for i := len(numbers) - 1; i >= 0 && numbers[i] > at.Number; i-- {
 		later := logstore.Name(l.cfg.Dir, numbers[i])
 		if err := os.Rename(later, filepath.Join(quarantine, filepath.Base(later))); err != nil {
 			return err
 		}
 	}
 	l.cfg.Log.Warn("moved transactions of a past epoch out of the log", "in", quarantine)
-	return errors.Join(fsutil.SyncDir(quarantine), os.Truncate(name, at.off), fsutil.SyncDir(l.cfg.Dir))
+	return errors.Join(fsutil.SyncDir(quarantine), os.Truncate(name, at.Size), fsutil.SyncDir(l.cfg.Dir))
 }
 
 // quarantineDir creates a quarantine directory for removed parts of the log.

@@ -71,9 +71,8 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 		l.cfg.Log.Debug("the witness is not receiving from its source", "err", err)
 	}
 	l.seen.err, l.seen.errno = err.Error(), 0
-	var own *mysql.MyError
-	if errors.As(err, &own) {
-		l.seen.errno = int(own.Code)
+	if server, ok := errors.AsType[*mysql.MyError](err); ok {
+		l.seen.errno = int(server.Code)
 	}
 }
 

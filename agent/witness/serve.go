@@ -2,13 +2,10 @@ package witness
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 	"net"
@@ -21,6 +18,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"github.com/go-mysql-org/go-mysql/server"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
@@ -78,12 +76,7 @@ func (l *Log) version() string {
 	if err != nil || len(numbers) == 0 {
 		return emptyVersion
 	}
-	f, err := os.Open(logstore.Name(l.cfg.Dir, numbers[len(numbers)-1]))
-	if err != nil {
-		return emptyVersion
-	}
-	defer f.Close()
-	format, err := formatOf(f)
+	format, err := binlog.ReadFormat(logstore.Name(l.cfg.Dir, numbers[len(numbers)-1]))
 	if err != nil || len(format) < at+size {
 		return emptyVersion
 	}
@@ -216,10 +209,7 @@ func (r *reader) dump(data []byte) error {
 		if err := d.sendHeartbeat(); err != nil {
 			return err
 		}
-		select {
-		case <-r.ctx.Done():
-		case <-time.After(pollEvery):
-		}
+		wait.Sleep(r.ctx, pollEvery)
 	}
 	return r.ctx.Err()
 }
@@ -275,7 +265,7 @@ func (d *dump) file(number int, name string) error {
 		if gap := before.Minus(d.held).Minus(d.has); !gap.IsEmpty() { // refuse, because the replica would not notice the missing transactions
 			return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness is damaged: it lacks "+gap.String())
 		}
-		if err := d.begin(f, filepath.Base(name)); err != nil {
+		if err := d.begin(name); err != nil {
 			return err
 		}
 		d.number = number
@@ -296,12 +286,11 @@ func (d *dump) file(number int, name string) error {
 }
 
 // begin sends the rotate event and the format description event that start a file.
-func (d *dump) begin(f *os.File, name string) error {
-	const artificial = 0x20
-	if err := d.send(d.event(replication.ROTATE_EVENT, artificial, 0, append(binary.LittleEndian.AppendUint64(nil, 4), name...))); err != nil {
+func (d *dump) begin(name string) error {
+	if err := d.send(d.builder().Rotate(filepath.Base(name))); err != nil {
 		return err
 	}
-	format, err := formatOf(f)
+	format, err := binlog.ReadFormat(name)
 	if err != nil {
 		return err
 	}
@@ -310,13 +299,13 @@ func (d *dump) begin(f *os.File, name string) error {
 	}
 	d.off = int64(len(replication.BinLogFileHeader) + len(format))
 	d.pos = uint64(d.off)
-	d.checksums = replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
+	d.checksums = binlog.BuilderFor(format).Checksums
 	return nil
 }
 
 func (d *dump) events(f *os.File, off, end int64) error {
 	for off < end {
-		size, pos, err := sizeAt(f, off)
+		size, pos, err := binlog.EventAt(f, off)
 		if err == nil {
 			err = d.sendPart(io.NewSectionReader(f, off, size), size)
 		}
@@ -329,30 +318,6 @@ func (d *dump) events(f *os.File, off, end int64) error {
 	return nil
 }
 
-// sizeAt reads an event's size and its end position in the source's log.
-func sizeAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
-	head := make([]byte, replication.EventHeaderSize)
-	if _, err := f.ReadAt(head, off); err != nil {
-		return 0, 0, err
-	}
-	size = int64(binary.LittleEndian.Uint32(head[9:]))
-	if size < replication.EventHeaderSize {
-		return 0, 0, errors.New("invalid event length")
-	}
-	return size, binary.LittleEndian.Uint32(head[13:]), nil
-}
-
-// formatOf reads a file's format description event.
-func formatOf(f io.ReaderAt) ([]byte, error) {
-	size, _, err := sizeAt(f, int64(len(replication.BinLogFileHeader)))
-	if err != nil || size > sendSize {
-		return nil, cmp.Or(err, errors.New("the first event is not a format description"))
-	}
-	e := make([]byte, size)
-	_, err = f.ReadAt(e, int64(len(replication.BinLogFileHeader)))
-	return e, err
-}
-
 // sendHeartbeat periodically sends a heartbeat. A replica stops its receiver if a heartbeat names an unknown
 // file or a position below its own, so heartbeats that could be wrong are skipped.
 func (d *dump) sendHeartbeat() error {
@@ -360,26 +325,11 @@ func (d *dump) sendHeartbeat() error {
 		return nil
 	}
 	d.beatAt = time.Now()
-	return d.send(d.event(replication.HEARTBEAT_EVENT, 0, uint32(d.pos), []byte(logstore.Name("", d.number))))
+	return d.send(d.builder().Heartbeat(logstore.Name("", d.number), uint32(d.pos)))
 }
 
-// event builds an artificial event.
-func (d *dump) event(kind replication.EventType, flags uint16, pos uint32, body []byte) []byte {
-	size := replication.EventHeaderSize + len(body)
-	if d.checksums {
-		size += checksumSize
-	}
-	e := make([]byte, replication.EventHeaderSize, size)
-	e[4] = byte(kind)
-	binary.LittleEndian.PutUint32(e[5:], d.l.servedID())
-	binary.LittleEndian.PutUint32(e[9:], uint32(size))
-	binary.LittleEndian.PutUint32(e[13:], pos)
-	binary.LittleEndian.PutUint16(e[17:], flags)
-	e = append(e, body...)
-	if d.checksums {
-		e = binary.LittleEndian.AppendUint32(e, crc32.ChecksumIEEE(e))
-	}
-	return e
+func (d *dump) builder() binlog.Builder {
+	return binlog.Builder{ServerID: d.l.servedID(), Checksums: d.checksums}
 }
 
 func (d *dump) send(event []byte) error {

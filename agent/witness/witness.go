@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -180,16 +181,10 @@ func (l *Log) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { l.verifyLoop(ctx) })
 	wg.Go(func() {
-		for tick := time.NewTicker(purgeEvery); ; {
-			select {
-			case <-ctx.Done():
-				tick.Stop()
-				return
-			case <-tick.C:
-				l.purge()
-				if err := l.marks.Sync(); err != nil {
-					l.cfg.Log.Debug("cannot save how far the agent's copy of the binary log is synced", "err", err)
-				}
+		for wait.Sleep(ctx, purgeEvery) {
+			l.purge()
+			if err := l.marks.Sync(); err != nil {
+				l.cfg.Log.Debug("cannot save how far the agent's copy of the binary log is synced", "err", err)
 			}
 		}
 	})

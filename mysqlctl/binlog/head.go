@@ -2,6 +2,8 @@ package binlog
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -57,8 +59,7 @@ func ReadHead(in io.Reader, packed bool) (Head, error) {
 
 // parseHead parses the first bytes of a binary log. begun reports whether they include the Previous_gtids event.
 func parseHead(text []byte) (h Head, begun bool, err error) {
-	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
+	r := newReader(bytes.NewReader(text), int64(len(text)))
 	if !bytes.HasPrefix(text, replication.BinLogFileHeader) {
 		return h, false, fmt.Errorf("%w: the file begins with % x and may be encrypted", ErrUnreadable, text[:min(4, len(text))])
 	}
@@ -119,4 +120,36 @@ func IsEncrypted(name string) bool {
 	magic := make([]byte, len(encryptedMagic))
 	_, err = io.ReadFull(f, magic)
 	return err == nil && bytes.Equal(magic, encryptedMagic)
+}
+
+// maxFormatSize is larger than any Format_description event.
+const maxFormatSize = 256 << 10
+
+// ReadFormat returns the Format_description event of a log.
+func ReadFormat(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, _, err := EventAt(f, magicSize)
+	if err != nil || size > maxFormatSize {
+		return nil, cmp.Or(err, errors.New("the first event is not a format description"))
+	}
+	e := make([]byte, size)
+	_, err = f.ReadAt(e, magicSize)
+	return e, err
+}
+
+// EventAt reads the size of the event at offset off, and its end position in the source's log.
+func EventAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
+	head := make([]byte, headerSize)
+	if _, err := f.ReadAt(head, off); err != nil {
+		return 0, 0, err
+	}
+	size = int64(binary.LittleEndian.Uint32(head[sizeOffset:]))
+	if size < headerSize {
+		return 0, 0, errors.New("invalid event length")
+	}
+	return size, binary.LittleEndian.Uint32(head[endOffset:]), nil
 }

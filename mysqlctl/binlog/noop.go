@@ -20,8 +20,7 @@ func ReadNoOps(ctx context.Context, name string, left gtid.Set) (noOps, earlier 
 		return noOps, left, err
 	}
 	defer f.Close()
-	r := &binlogReader{file: f, size: size, parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
+	r := newReader(f, size)
 	r.each = func(t transaction) error {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -52,23 +51,15 @@ var errEarlier = errors.New("logged before")
 
 // changesNothing reports whether a transaction is one statement that changes no row.
 func (r *binlogReader) changesNothing(t transaction) (bool, error) {
-	first, err := r.header(t.off)
-	if err != nil {
-		return false, err
-	}
-	e, err := r.header(first.end())
-	if err != nil || e.kind != replication.QUERY_EVENT || e.end() != t.end {
+	e, lone, err := r.loneStatement(t)
+	if !lone {
 		return false, err
 	}
 	if _, err := r.verify(t.off, t.end); err != nil {
 		return false, err
 	}
-	parsed, err := r.parse(e)
-	if err != nil {
-		return false, err
-	}
-	q, ok := parsed.(*replication.QueryEvent)
-	return ok && changesNoRow(string(q.Query)), nil
+	query, err := r.query(e)
+	return changesNoRow(query), err
 }
 
 // emptiedSuffix is the comment at the end of the TRUNCATE that mysqld logs when it first opens a MEMORY
@@ -132,12 +123,8 @@ func (r *binlogReader) fillsGap(t transaction) (bool, error) {
 		if e, err = r.header(e.end()); err != nil || e.kind != replication.QUERY_EVENT {
 			return false, err
 		}
-		parsed, err := r.parse(e)
-		if err != nil {
+		if query, err := r.query(e); query != want {
 			return false, err
-		}
-		if q, ok := parsed.(*replication.QueryEvent); !ok || string(q.Query) != want {
-			return false, nil
 		}
 	}
 	return e.end() == t.end, err

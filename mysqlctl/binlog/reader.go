@@ -20,12 +20,15 @@ import (
 )
 
 const (
-	headerSize   = replication.EventHeaderSize
-	checksumSize = replication.BinlogChecksumLength
-	sizeOffset   = 9  // offset of the event size in an event header
-	flagsOffset  = 17 // offset of the flags in an event header
-	inUse        = 1  // header flag: the file is open, or was when mysqld died
-	windowSize   = 1 << 20
+	headerSize     = replication.EventHeaderSize
+	checksumSize   = replication.BinlogChecksumLength
+	magicSize      = 4  // length of the magic number at the start of a file
+	serverIDOffset = 5  // offset of the server ID in an event header
+	sizeOffset     = 9  // offset of the event size in an event header
+	endOffset      = 13 // offset of the end position in an event header
+	flagsOffset    = 17 // offset of the flags in an event header
+	inUse          = 1  // header flag: the file is open, or was when mysqld died
+	windowSize     = 1 << 20
 	// verifyTail is how many bytes at the end of a file have their checksums verified. Earlier data
 	// are trusted because mysqld went on writing after them.
 	verifyTail = 16 << 20
@@ -68,6 +71,13 @@ type transaction struct {
 	at       time.Time // the original commit time
 }
 
+// newReader returns a reader of the first size bytes of a log. It verifies the checksums of the events that it parses.
+func newReader(file io.ReaderAt, size int64) *binlogReader {
+	r := &binlogReader{file: file, size: size, parser: replication.NewBinlogParser()}
+	r.parser.SetVerifyChecksum(true)
+	return r
+}
+
 // openFile opens an existing file and returns its size.
 func openFile(name string, flag int) (*os.File, int64, error) {
 	f, err := os.OpenFile(name, flag, 0)
@@ -93,8 +103,7 @@ func readBinlog(name string) (set gtid.Set, begun bool, err error) {
 }
 
 func readEvents(file io.ReaderAt, size int64) (set gtid.Set, begun bool, err error) {
-	r := &binlogReader{file: file, size: size, parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
+	r := newReader(file, size)
 	if err := r.walk(); err != nil {
 		return set, false, err
 	}
@@ -137,7 +146,7 @@ func (r *binlogReader) header(off int64) (event, error) {
 	if err != nil {
 		return event{}, err
 	}
-	e := event{kind: replication.EventType(h[4]), off: off, size: int64(binary.LittleEndian.Uint32(h[9:]))}
+	e := event{kind: replication.EventType(h[4]), off: off, size: int64(binary.LittleEndian.Uint32(h[sizeOffset:]))}
 	if e.size == 0 && r.onlyZeros(off+sizeOffset) {
 		return e, errTorn
 	}
@@ -151,7 +160,7 @@ func (r *binlogReader) header(off int64) (event, error) {
 }
 
 func (r *binlogReader) walk() error {
-	magic, err := r.at(0, 4)
+	magic, err := r.at(0, magicSize)
 	if errors.Is(err, errTorn) {
 		return nil
 	}
@@ -380,6 +389,24 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 		return nil, fmt.Errorf("%w: event at %d: %w", ErrUnreadable, e.off, err)
 	}
 	return parsed, nil
+}
+
+// query returns the statement of a Query event, or "" if the library skips the event.
+func (r *binlogReader) query(e event) (string, error) {
+	parsed, err := r.parse(e)
+	if q, ok := parsed.(*replication.QueryEvent); ok {
+		return string(q.Query), nil
+	}
+	return "", err
+}
+
+// loneStatement returns the event after a transaction's GTID event. lone reports whether it is a Query
+// event and ends the transaction, as with DDL.
+func (r *binlogReader) loneStatement(t transaction) (e event, lone bool, err error) {
+	if e, err = r.header(t.off); err == nil {
+		e, err = r.header(e.end())
+	}
+	return e, err == nil && e.kind == replication.QUERY_EVENT && e.end() == t.end, err
 }
 
 // gtidCollector builds a GTID set. It is optimized for consecutive numbers.

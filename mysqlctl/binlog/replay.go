@@ -2,12 +2,11 @@ package binlog
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -79,8 +78,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 		return found, filled, false, false, err
 	}
 	defer in.Close()
-	r := &binlogReader{file: in, size: fileSize, parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
+	r := newReader(in, fileSize)
 	var set, fills gtidCollector
 	begun := map[string]bool{} // the UUIDs of servers for which a non-empty transaction has been seen
 	end := int64(0)            // the end offset of the last transaction to replay
@@ -146,29 +144,9 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 // begins with an empty or nontransactional transaction. The check stops at a Rotate event, so it leaves alone
 // all logs before this one.
 func WriteEnd(last, name string) error {
-	in, _, err := openFile(last, os.O_RDONLY)
+	format, err := ReadFormat(last)
 	if err != nil {
 		return err
 	}
-	defer in.Close()
-	const magic, header, checksum = 4, replication.EventHeaderSize, replication.BinlogChecksumLength
-	text := make([]byte, magic+header)
-	if _, err := io.ReadFull(in, text); err != nil {
-		return err
-	}
-	le := binary.LittleEndian
-	text = append(text, make([]byte, le.Uint32(text[magic+9:])-header)...)
-	if _, err := io.ReadFull(in, text[magic+header:]); err != nil {
-		return err
-	}
-	rotate := append(le.AppendUint64(make([]byte, header), magic), "end.000001"...)
-	rotate[4] = byte(replication.ROTATE_EVENT)
-	copy(rotate[5:9], text[magic+5:]) // the server_id
-	le.PutUint16(rotate[17:], replication.LOG_EVENT_ARTIFICIAL_F)
-	le.PutUint32(rotate[9:], uint32(len(rotate)))
-	if text[len(text)-checksum-1] == byte(replication.BINLOG_CHECKSUM_ALG_CRC32) {
-		le.PutUint32(rotate[9:], uint32(len(rotate)+checksum))
-		rotate = le.AppendUint32(rotate, crc32.ChecksumIEEE(rotate))
-	}
-	return os.WriteFile(name, append(text, rotate...), 0o640)
+	return os.WriteFile(name, slices.Concat(replication.BinLogFileHeader, format, BuilderFor(format).Rotate("end.000001")), 0o640)
 }

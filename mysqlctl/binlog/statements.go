@@ -1,6 +1,7 @@
 package binlog
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"os"
@@ -23,16 +24,9 @@ func ReadStatements(ctx context.Context, file string, each func(schema, query st
 	}
 	r := &binlogReader{file: f, size: info.Size(), parser: replication.NewBinlogParser()}
 	r.each = func(t transaction) error {
-		first, err := r.header(t.off)
-		if err != nil {
-			return err
-		}
-		e, err := r.header(first.end())
-		if err != nil {
-			return err
-		}
-		if e.kind != replication.QUERY_EVENT || e.end() != t.end { // not DDL
-			return ctx.Err()
+		e, lone, err := r.loneStatement(t)
+		if !lone {
+			return cmp.Or(err, ctx.Err())
 		}
 		header, err := r.at(e.off, headerSize)
 		if err != nil {

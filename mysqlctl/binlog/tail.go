@@ -47,8 +47,7 @@ func ReadTail(ctx context.Context, name string, keep gtid.Set, inMemory func(sch
 }
 
 func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
-	r := &binlogReader{file: file, size: size, parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
+	r := newReader(file, size)
 	t := Tail{Size: size}
 	var lacking gtidCollector
 	r.each = func(trx transaction) error {
@@ -190,8 +189,8 @@ func hasXID(vars []byte) bool {
 			ok = text(0) // the user name; the host name follows
 			ok = ok && text(0)
 		case dbNames:
-			if ok = len(vars) > 0; !ok {
-				break
+			if len(vars) == 0 {
+				return false
 			}
 			n := int(vars[0])
 			ok = skip(1)
@@ -312,12 +311,8 @@ func (r *binlogReader) changesMemory(trx transaction, inMemory func(schema, tabl
 			}
 			tables++
 		case replication.QUERY_EVENT:
-			parsed, err := r.parse(e)
-			if err != nil {
+			if query, err := r.query(e); query != "BEGIN" && query != "COMMIT" {
 				return false, err
-			}
-			if q, ok := parsed.(*replication.QueryEvent); !ok || string(q.Query) != "BEGIN" && string(q.Query) != "COMMIT" {
-				return false, nil
 			}
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"time"
@@ -53,23 +52,8 @@ func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 
 // previousGTIDs builds a Previous_gtids event for offset off.
 func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
-	body := before.Binary()
-	size := headerSize + len(body)
-	sum := hasChecksums(format)
-	if sum {
-		size += checksumSize
-	}
-	e := make([]byte, headerSize, size)
-	copy(e, format[:headerSize]) // timestamp and server ID
-	e[4] = byte(replication.PREVIOUS_GTIDS_EVENT)
-	binary.LittleEndian.PutUint32(e[sizeOffset:], uint32(size))
-	binary.LittleEndian.PutUint32(e[sizeOffset+4:], uint32(off)+uint32(size))
-	binary.LittleEndian.PutUint16(e[flagsOffset:], replication.LOG_EVENT_IGNORABLE_F)
-	e = append(e, body...)
-	if sum {
-		e = binary.LittleEndian.AppendUint32(e, crc32.ChecksumIEEE(e))
-	}
-	return e
+	b, body, timestamp := BuilderFor(format), before.Binary(), binary.LittleEndian.Uint32(format)
+	return b.event(timestamp, replication.PREVIOUS_GTIDS_EVENT, uint32(off)+b.size(body), replication.LOG_EVENT_IGNORABLE_F, body)
 }
 
 // hasChecksums reports whether a Format_description event declares that events have checksums. The byte
@@ -85,27 +69,19 @@ func Open(name string) (l *Writer, cut int64, err error) { return OpenSynced(nam
 // OpenSynced is like Open, for a log that is known to have been synced up to the offset synced. A defect
 // before that offset cannot come from an interrupted write, so it returns ErrUnreadable instead of truncating.
 func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
-	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	f, size, err := openFile(name, os.O_RDWR)
 	if err != nil {
 		return nil, 0, err
 	}
-	if l, cut, err = openLog(f, synced); err == nil {
-		return l, cut, nil
-	}
-	return nil, 0, errors.Join(err, f.Close())
-}
-
-func openLog(f *os.File, synced int64) (*Writer, int64, error) {
-	st, err := f.Stat()
-	if err != nil {
-		return nil, 0, err
-	}
-	r := newLogReader(f, st.Size())
+	r := newLogReader(f, size)
 	if err := r.verifyAll(context.Background(), synced); err != nil {
-		return nil, 0, err
+		return nil, 0, errors.Join(err, f.Close())
 	}
-	l := &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
-	return l, st.Size() - l.end, l.truncate()
+	l = &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
+	if err := l.truncate(); err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return l, size - l.end, nil
 }
 
 // Verify checks that the first size bytes of a log, or all if size is negative, are complete
@@ -147,14 +123,14 @@ func ReadTransactions(name string, each func(b TxHeader, off, end int64) error) 
 
 // logReader reads a file that a Writer wrote, in which only transactions follow the Previous_gtids event.
 type logReader struct {
-	binlogReader
+	*binlogReader
 	end       int64     // offset after the last complete transaction
 	committed time.Time // commit time of the last complete transaction
 }
 
 func newLogReader(file io.ReaderAt, size int64) *logReader {
-	r := &logReader{binlogReader: binlogReader{file: file, size: size, parser: replication.NewBinlogParser(), skim: true}}
-	r.parser.SetVerifyChecksum(true)
+	r := &logReader{binlogReader: newReader(file, size)}
+	r.skim = true
 	return r
 }
 
