@@ -9,7 +9,7 @@
 // results. A flavor that lacks a capability reports that through [Server.Has] or [ErrUnsupported].
 //
 // A few functions are needed where the flavor is not known, and so cover all flavors:
-// [SessionSetup], [Classify] and [EffectOf].
+// [SessionSetup], [Classify], [EffectOf] and those that return a [Cause].
 package flavor
 
 import (

@@ -51,3 +51,41 @@ func TestClassifyErrorsAgreesWithLegacyDecoder(t *testing.T) {
 		}
 	}
 }
+
+// Package flavor spells the classes itself, so each of its patterns is compared with the constant in raftfsm.
+func TestEveryCauseIsAnErrorClass(t *testing.T) {
+	for text, want := range map[string]raftfsm.ErrorClass{
+		"unknown option '--a'": raftfsm.ClassUnknownOption, "ambiguous option": raftfsm.ClassBadOption,
+		"Could not open required defaults file: /a": raftfsm.ClassNoDefaultsFile, "no space left": raftfsm.ClassDiskFull,
+		"MY-010259": raftfsm.ClassDataInUse, "MY-010262": raftfsm.ClassPortInUse, "MY-010267": raftfsm.ClassSocket,
+		"errno 13": raftfsm.ClassPermission, "errno 2": raftfsm.ClassNoFile, "MY-012956": raftfsm.ClassMemory,
+		"MY-013171": raftfsm.ClassDataVersion, "keyring": raftfsm.ClassKeyring, "cannot open shared object": raftfsm.ClassNoLibrary,
+		"deadline exceeded": raftfsm.ClassTimeout, "something else": raftfsm.ClassOther,
+	} {
+		e := raftfsm.StartError{Text: text}
+		if classifyErrors(&raftfsm.Report{StartError: &e}); e.Class != want {
+			t.Errorf("start error %q: %s, want %s", text, e.Class, want)
+		}
+	}
+	for text, want := range map[string]raftfsm.ErrorClass{
+		"1236 purged": raftfsm.ClassPurged, "more GTIDs than the source": raftfsm.ClassAheadOfSource, "1862": raftfsm.ClassPasswordExpired,
+		"3118": raftfsm.ClassAccountLocked, "1040": raftfsm.ClassTooManyConnections, "2061": raftfsm.ClassTLS,
+		"1045": raftfsm.ClassLoginDenied, "1129": raftfsm.ClassHostBlocked, "1153": raftfsm.ClassPacketSize,
+		"errno 28": raftfsm.ClassDiskFull, "errno 2": raftfsm.ClassNoFile, "equal server ids": raftfsm.ClassDuplicateID,
+		"13114": raftfsm.ClassRefused,
+	} {
+		c := raftfsm.ReplicaReport{IOError: text}
+		if classifyErrors(&raftfsm.Report{Replica: &c}); c.IODetail != want {
+			t.Errorf("receiver error %q: %s, want %s", text, c.IODetail, want)
+		}
+	}
+	for text, want := range map[string]raftfsm.ErrorClass{
+		"1032": raftfsm.ClassDataDiffer, "1677": raftfsm.ClassDefinitionDiffers, "1114": raftfsm.ClassDiskFull,
+		"1205": raftfsm.ClassLockWait, "1273": raftfsm.ClassNoFeature,
+	} {
+		c := raftfsm.ReplicaReport{SQLError: text}
+		if classifyErrors(&raftfsm.Report{Replica: &c}); c.SQLClass != want {
+			t.Errorf("applier error %q: %s, want %s", text, c.SQLClass, want)
+		}
+	}
+}
