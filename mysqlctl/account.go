@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"fmt"
-	"io"
-	"log"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -82,12 +80,9 @@ func (s *accountManager) ensureUser(ctx context.Context, user, password string, 
 // login reports whether the password is correct. MySQL reports an account as locked only after a
 // correct password. TLS is used for accounts that require it; the socket itself is safe.
 func (s *accountManager) login(ctx context.Context, user, password string) (bool, error) {
-	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, user, password
+	cfg := conn.NewConfig("unix", s.cfg.Socket, user, password)
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true}
 	cfg.AllowFallbackToPlaintext = true
-	cfg.Timeout = conn.ConnectTimeout
-	cfg.Logger = log.New(io.Discard, "", 0)
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return false, err

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -48,27 +47,22 @@ func ownerFile(index string) string            { return index + ".ha" }
 func quarantinedIndex(index, id string) string { return index + ".of-" + id }
 
 // inDir resolves a path relative to the data directory.
-func (s *dataFiles) inDir(name string) string {
-	if filepath.IsAbs(name) {
-		return name
-	}
-	return filepath.Join(s.cfg.DataDir, name)
-}
+func (s *dataFiles) inDir(name string) string { return absIn(s.cfg.DataDir, name) }
 
 // wantedBinary returns where my.cnf and Options put the binary log, by MySQL's rules. The default is
 // DATADIR/binlog, even for versions that have no binary log by default.
-func (s *dataFiles) wantedBinary(theirs map[string]string) logLocation {
-	name, named := theirs["log_bin"]
+func (s *dataFiles) wantedBinary(userOpts map[string]string) logLocation {
+	name, named := userOpts["log_bin"]
 	if !named {
 		name = "binlog"
 	}
-	return s.namedLog("log_bin", cmp.Or(strings.TrimSpace(name), hostName()+"-bin"), theirs["log_bin_index"])
+	return s.namedLog("log_bin", cmp.Or(strings.TrimSpace(name), hostName()+"-bin"), userOpts["log_bin_index"])
 }
 
 // wantedRelay returns where my.cnf and Options put the relay log.
-func (s *dataFiles) wantedRelay(theirs map[string]string) logLocation {
-	name, named := theirs["relay_log"]
-	index, indexed := theirs["relay_log_index"]
+func (s *dataFiles) wantedRelay(userOpts map[string]string) logLocation {
+	name, named := userOpts["relay_log"]
+	index, indexed := userOpts["relay_log_index"]
 	if !named && !indexed {
 		name = s.relayLogName()
 	}
@@ -140,8 +134,8 @@ func (s *dataFiles) indexOf(p logLocation, id string) string {
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
 	}
-	if aside := quarantinedIndex(index, id); p.Take != takesLog || fsutil.Exists(aside) {
-		return aside
+	if quarantined := quarantinedIndex(index, id); p.Take != takesLog || fsutil.Exists(quarantined) {
+		return quarantined
 	}
 	return index
 }
@@ -193,14 +187,14 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 			return err
 		}
 	}
-	aside := quarantinedIndex(index, id)
-	if !fsutil.Exists(aside) {
+	quarantined := quarantinedIndex(index, id)
+	if !fsutil.Exists(quarantined) {
 		return nil
 	}
 	if fsutil.Exists(index) {
-		return fmt.Errorf("%w: the log has two index files, %s and %s; move one of them away", ErrLogLocation, index, aside)
+		return fmt.Errorf("%w: the log has two index files, %s and %s; move one of them away", ErrLogLocation, index, quarantined)
 	}
-	return errors.Join(os.Rename(aside, index), fsutil.SyncDir(filepath.Dir(index)))
+	return errors.Join(os.Rename(quarantined, index), fsutil.SyncDir(filepath.Dir(index)))
 }
 
 // quarantineIndex renames the log index of the data directory with this ID, so that mysqld no longer
@@ -253,7 +247,7 @@ func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done b
 		if !slices.Contains(gone, name) && !(numbered && logNumber.MatchString(number)) {
 			continue
 		}
-		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := removeIfExists(name); err != nil {
 			return false, err
 		}
 		if pause != nil && !slices.Contains(gone, name) && !pause() {
@@ -303,5 +297,5 @@ func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
 // hasACL reports whether dir has a POSIX ACL.
 func hasACL(dir string) bool {
 	n, err := unix.Getxattr(dir, "system.posix_acl_access", nil)
-	return err == nil && n > 0 && !errors.Is(err, syscall.ENODATA)
+	return err == nil && n > 0
 }

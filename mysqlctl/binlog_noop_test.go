@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"ha/mysqlctl"
-	"ha/mysqlctl/conn"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -19,7 +17,7 @@ func TestNoOpTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, n := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	db, err := conn.OpenDB("root@unix(" + n.Config.Socket + ")/?multiStatements=true")
+	db, err := mysqltest.OpenDB("root@unix(" + n.Config.Socket + ")/?multiStatements=true")
 	must(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	made := func(statement string) gtid.Set {
@@ -63,7 +61,7 @@ func TestNoOpTransactions(t *testing.T) {
 		"SET gtid_next = '" + other + ":5'; BEGIN; COMMIT; SET gtid_next = 'AUTOMATIC'", // an operator skips a transaction of another server
 		"SET gtid_next = 'AUTOMATIC:tagged'; FLUSH STATUS; SET gtid_next = 'AUTOMATIC'", // the primary may not write that
 		"SET gtid_next = '" + other + ":6'; FLUSH STATUS; SET gtid_next = 'AUTOMATIC'"} {
-		if strings.Contains(s, ":tagged") && !mysqlctl.AtLeast(n.Version(), 8, 3, 0) {
+		if strings.Contains(s, ":tagged") && !mysqltest.AtLeast(n.Version(), 8, 3, 0) {
 			continue
 		}
 		set := made(s)

@@ -152,14 +152,9 @@ func (s *dataFiles) logFiles(index string) ([]string, error) {
 	}
 	var files []string
 	for line := range strings.Lines(string(text)) {
-		name := strings.TrimSpace(line)
-		if name == "" {
-			continue
+		if name := strings.TrimSpace(line); name != "" {
+			files = append(files, s.inDir(name))
 		}
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(s.cfg.DataDir, name)
-		}
-		files = append(files, name)
 	}
 	return files, nil
 }

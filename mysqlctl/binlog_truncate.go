@@ -159,11 +159,11 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 		return Truncation{}, err
 	}
 	defer f.Close()
-	aside := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
-	if err := s.saveTail(f, t, aside); err != nil {
+	saved := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
+	if err := s.saveTail(f, t, saved); err != nil {
 		return Truncation{}, fmt.Errorf("save the removed transactions: %w", err)
 	}
-	if err := os.Remove(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeIfExists(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil {
 		return Truncation{}, err
 	}
 	if err := fsutil.SyncDir(s.cfg.DataDir); err != nil {
@@ -178,15 +178,15 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	s.orphanMu.Lock()
 	s.orphanSchemas = t.Databases
 	s.orphanMu.Unlock()
-	cut := Truncation{Removed: t.Lacking, Transactions: t.Transactions, Torn: t.Torn, File: name, Bytes: t.Size - t.Offset, Copy: aside}
-	s.log.Warn("binary log truncated", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
-	pruneCopies(aside)
+	cut := Truncation{Removed: t.Lacking, Transactions: t.Transactions, Torn: t.Torn, File: name, Bytes: t.Size - t.Offset, Copy: saved}
+	s.log.Warn("binary log truncated", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", saved)
+	pruneCopies(saved)
 	return cut, nil
 }
 
 // saveTail copies a binary log's header and the bytes that will be truncated to a separate file.
-func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
-	part := aside + ".new"
+func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, saved string) error {
+	part := saved + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -199,13 +199,13 @@ func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
 		err = s.cfg.chown(part)
 	}
 	if err == nil {
-		err = os.Rename(part, aside)
+		err = os.Rename(part, saved)
 	}
 	if err != nil {
 		_ = os.Remove(part)
 		return err
 	}
-	return fsutil.SyncDir(filepath.Dir(aside))
+	return fsutil.SyncDir(filepath.Dir(saved))
 }
 
 // pruneCopies deletes old files of truncated transactions. It keeps cutCopies files, including the file last.

@@ -2,7 +2,6 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"slices"
 	"strconv"
@@ -43,41 +42,21 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 
 // clientPorts maps client ports to session IDs. A port that two hosts use maps to 0.
 func (s *connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
-	var from map[int]uint64
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		from = make(map[int]uint64)
-		columns, err := rows.Columns()
+	const idColumn, hostColumn = 0, 2
+	sessions, err := s.textRows(ctx, "SHOW PROCESSLIST")
+	from := make(map[int]uint64)
+	for _, v := range sessions {
+		host := v[hostColumn]
+		port, err := strconv.Atoi(host[strings.LastIndex(host, ":")+1:])
 		if err != nil {
-			return err
+			continue
 		}
-		var id uint64
-		var host sql.NullString
-		dest := make([]any, len(columns))
-		for i, name := range columns {
-			switch name {
-			case "Id":
-				dest[i] = &id
-			case "Host":
-				dest[i] = &host
-			default:
-				dest[i] = new(sql.RawBytes)
-			}
+		id, _ := strconv.ParseUint(v[idColumn], 10, 64)
+		if _, twice := from[port]; twice {
+			id = 0
 		}
-		for rows.Next() {
-			if err := rows.Scan(dest...); err != nil {
-				return err
-			}
-			port, err := strconv.Atoi(host.String[strings.LastIndex(host.String, ":")+1:])
-			if err != nil {
-				continue
-			}
-			if _, twice := from[port]; twice {
-				id = 0
-			}
-			from[port] = id
-		}
-		return nil
-	}, "SHOW PROCESSLIST")
+		from[port] = id
+	}
 	return from, err
 }
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"ha/mysqlctl"
-	"ha/mysqlctl/conn"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -57,7 +56,7 @@ func TestHostileSettings(t *testing.T) {
 	must(t, n.OpenWrites(ctx))
 	must(t, n.EnsureSchema(ctx, "test"))
 	must(t, n.Barrier(ctx, 7, 8))
-	root, err := conn.OpenDB("root@unix(" + n.Config.Socket + ")/")
+	root, err := mysqltest.OpenDB("root@unix(" + n.Config.Socket + ")/")
 	must(t, err)
 	defer root.Close()
 	n.Root = root // whose sessions have to read what is there

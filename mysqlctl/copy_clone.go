@@ -3,6 +3,9 @@ package mysqlctl
 import (
 	"context"
 	"fmt"
+	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"ha/internal/wait"
@@ -66,20 +69,25 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	}
 	begun, end := s.cancelAfterFirstData(ctx)
 	defer end()
-	progress = s.withCPUTime(ctx, c.ID, progress)
-	done := make(chan error, 1)
-	go func() {
-		keep, err := s.conn.execOn(begun, c, cloneGrace, clone)
-		p.Put(c, keep)
-		done <- err
-	}()
-	if err := s.watchClone(ctx, done, progress); err != nil {
+	if err := s.runClone(ctx, begun, c, clone, progress); err != nil {
 		if cause := cloneFailures[fl.ClassifyClone(err)]; cause != nil {
 			err = fmt.Errorf("%w: %w", cause, err)
 		}
 		return fmt.Errorf("clone from %s:%d: %w", src.Host, src.Port, conn.OrDeadline(ctx, err))
 	}
 	return nil
+}
+
+// runClone runs a CLONE statement on the session c, reports its progress, and returns c to its pool. The
+// statement is killed when the context running ends.
+func (s *cloner) runClone(ctx, running context.Context, c *conn.Session, statement string, progress func(CloneProgress)) error {
+	done := make(chan error, 1)
+	go func() {
+		keep, err := s.conn.execOn(running, c, cloneGrace, statement)
+		c.Pool.Put(c, keep)
+		done <- err
+	}()
+	return s.watchClone(ctx, done, s.withCPUTime(ctx, c.ID, progress))
 }
 
 // cloneFailures maps the classes of clone failure that may be temporary to this package's errors.
@@ -148,4 +156,42 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 
 func (s *cloner) cloneProgress(ctx context.Context) (CloneProgress, error) {
 	return s.conn.flavor().CloneProgress(ctx, s.conn.read)
+}
+
+// withCPUTime wraps progress to add the CPU time of the clone's threads.
+func (s *cloner) withCPUTime(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
+	if progress == nil {
+		return nil
+	}
+	var done, before time.Duration
+	return func(p CloneProgress) {
+		limited, cancel := context.WithTimeout(ctx, cloneQueryTimeout)
+		defer cancel()
+		now, err := s.cpuTime(limited, session)
+		switch {
+		case err != nil:
+		case now >= before+workStep:
+			done += now - before
+			before = now
+		case now < before: // some of the threads have ended
+			before = now
+		}
+		p.Work = done
+		progress(p)
+	}
+}
+
+// cpuTime returns the CPU time of a session's thread and of the threads that it has started.
+func (s *cloner) cpuTime(ctx context.Context, session uint64) (time.Duration, error) {
+	var sum time.Duration
+	pid := s.proc.PID()
+	threads, err := s.conn.flavor().OSThreads(ctx, s.conn.read, session)
+	for _, thread := range threads {
+		// A thread that has ended, or a kernel without schedstat, counts as 0.
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))
+		ran, _, _ := strings.Cut(string(text), " ")
+		ns, _ := strconv.ParseInt(ran, 10, 64)
+		sum += time.Duration(ns)
+	}
+	return sum, err
 }

@@ -25,14 +25,7 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	if err != nil {
 		return err
 	}
-	progress = s.withCPUTime(ctx, c.ID, progress)
-	done := make(chan error, 1)
-	go func() {
-		keep, err := s.conn.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))
-		p.Put(c, keep)
-		done <- err
-	}()
-	if err := s.watchClone(ctx, done, progress); err != nil {
+	if err := s.runClone(ctx, ctx, c, fl.CloneLocal(dataDir), progress); err != nil {
 		return fmt.Errorf("clone to %s: %w", dataDir, err)
 	}
 	return nil

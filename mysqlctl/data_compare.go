@@ -41,7 +41,7 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 
 // Reader opens a new session on the external server for comparing table data. The account needs [ComparePrivileges].
 func (f *Foreign) Reader(ctx context.Context) (*compare.Reader, error) {
-	db := f.db
+	db := f.db // OpenWrites may replace f.db
 	c, err := db.Conn(ctx)
 	if err != nil {
 		return nil, err

@@ -46,32 +46,23 @@ func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
 	if err != nil {
 		return err
 	}
+	const createSchema = "CREATE DATABASE IF NOT EXISTS ha"
+	var statements []string
 	if id == "" && (s.startedUntouched.Load() || s.untouched(ctx)) {
-		for _, statement := range []string{
-			"CREATE DATABASE IF NOT EXISTS ha",
-			"CREATE TABLE IF NOT EXISTS ha." + wholeTable + " (id INT UNSIGNED NOT NULL PRIMARY KEY) ENGINE=InnoDB COMMENT='all data came through the binary log'",
-		} {
-			if err := s.conn.commit(ctx, statement); err != nil {
-				return readOnly(err)
-			}
-		}
+		statements = append(statements, createSchema,
+			"CREATE TABLE IF NOT EXISTS ha."+wholeTable+" (id INT UNSIGNED NOT NULL PRIMARY KEY) ENGINE=InnoDB COMMENT='all data came through the binary log'")
 	}
-	if tables == 0 { // create ha.event_state first: ha.barrier without it indicates an older release (see eventNotes.legacy)
-		for _, statement := range []string{"CREATE DATABASE IF NOT EXISTS ha", createEventState} {
-			if err := s.conn.commit(ctx, statement); err != nil {
-				return readOnly(err)
-			}
-		}
+	if tables == 0 { // create ha.event_state first: ha.barrier without it indicates an older release (see eventRecords.legacy)
+		statements = append(statements, createSchema, createEventState)
 	}
 	if tables < 2 {
-		for _, statement := range []string{
-			"CREATE DATABASE IF NOT EXISTS ha",
+		statements = append(statements, createSchema,
 			"CREATE TABLE IF NOT EXISTS ha.barrier (id INT UNSIGNED NOT NULL PRIMARY KEY, epoch BIGINT UNSIGNED NOT NULL, token BIGINT UNSIGNED NOT NULL, ts TIMESTAMP(6) NOT NULL) ENGINE=InnoDB",
-			"CREATE TABLE IF NOT EXISTS ha.cluster (id VARCHAR(64) NOT NULL PRIMARY KEY) ENGINE=InnoDB",
-		} {
-			if err := s.conn.commit(ctx, statement); err != nil {
-				return readOnly(err)
-			}
+			"CREATE TABLE IF NOT EXISTS ha.cluster (id VARCHAR(64) NOT NULL PRIMARY KEY) ENGINE=InnoDB")
+	}
+	for _, statement := range statements {
+		if err := s.conn.commit(ctx, statement); err != nil {
+			return readOnly(err)
 		}
 	}
 	if id == "" {

@@ -7,13 +7,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"net"
 	"strconv"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
 
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
@@ -40,12 +36,10 @@ const closeWait = 1 // seconds
 
 // ConnectForeign logs in to src, a server that ha does not manage.
 func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
-	c := mysql.NewConfig()
-	c.Net, c.Addr, c.User, c.Passwd = "tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password
+	c := conn.NewConfig("tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password)
 	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server's own replicas do not verify its certificate either
 	c.AllowFallbackToPlaintext = src.NoTLS
-	c.Timeout, c.InterpolateParams = conn.ConnectTimeout, true
-	c.Logger = log.New(io.Discard, "", 0)
+	c.InterpolateParams = true
 	connector, err := conn.NewConnector(c, false)
 	if err != nil {
 		return nil, err
@@ -82,6 +76,16 @@ func (f *Foreign) read(ctx context.Context, scan func(*sql.Rows) error, query st
 func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error {
 	_, err := f.conn.ExecContext(ctx, statement, args...)
 	return err
+}
+
+// execAll runs statements in order, up to the first that fails.
+func (f *Foreign) execAll(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if err := f.exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // LockCutover takes a named lock on the external server until this session ends, so that only one
@@ -158,22 +162,12 @@ func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	if err := f.flavor.DisableAcks(ctx, f.read, f.exec); err != nil {
 		return err
 	}
-	for _, statement := range []string{f.flavor.CreateChannel(src, nil), f.flavor.StartReplica(flavor.BothThreads)} {
-		if err := f.exec(ctx, statement); err != nil {
-			return err
-		}
-	}
-	return nil
+	return f.execAll(ctx, f.flavor.CreateChannel(src, nil), f.flavor.StartReplica(flavor.BothThreads))
 }
 
 // Leave stops replication and removes the channel.
 func (f *Foreign) Leave(ctx context.Context) error {
-	for _, statement := range []string{f.flavor.StopReplica(flavor.BothThreads), f.flavor.ResetReplica()} {
-		if err := f.exec(ctx, statement); err != nil {
-			return err
-		}
-	}
-	return nil
+	return f.execAll(ctx, f.flavor.StopReplica(flavor.BothThreads), f.flavor.ResetReplica())
 }
 
 // Await waits until the server has executed set, ctx ends, or the applier stops with an error.
@@ -188,15 +182,15 @@ func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 			continue
 		}
 		checked = time.Now()
-		why, stands := f.replicationError(context.WithoutCancel(ctx))
-		if ended || stands {
+		why, stopped := f.replicationError(context.WithoutCancel(ctx))
+		if ended || stopped {
 			return fmt.Errorf("the server lacks %s: %w %s", set.Minus(has), cmp.Or(ctx.Err(), ErrApplier), why)
 		}
 	}
 }
 
 // replicationError returns the last replication error and whether replication has stopped.
-func (f *Foreign) replicationError(ctx context.Context) (why string, stands bool) {
+func (f *Foreign) replicationError(ctx context.Context) (why string, stopped bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return f.flavor.ReplicationError(ctx, f.read)

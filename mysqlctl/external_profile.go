@@ -20,12 +20,8 @@ func (f *Foreign) textRows(ctx context.Context, query string) (all [][]string, e
 }
 
 func (f *Foreign) commitAs(ctx context.Context, charset, collation, statement string) error {
-	_, err := f.conn.ExecContext(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation)
-	if err == nil {
-		_, err = f.conn.ExecContext(ctx, statement)
-	}
-	_, reset := f.conn.ExecContext(ctx, "SET character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci")
-	return errors.Join(err, reset)
+	err := f.execAll(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation, statement)
+	return errors.Join(err, f.exec(ctx, "SET character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci"))
 }
 
 // MissingPrivileges returns those of the given static privileges that the session does not have

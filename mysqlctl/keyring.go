@@ -186,7 +186,7 @@ func privateDir(dir string) error {
 // replaceOwned replaces the file at path and gives it to the directory's owner. It does not follow a
 // symbolic link, because mysqld's user could have created one there.
 func replaceOwned(path string, text []byte) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeIfExists(path); err != nil {
 		return err
 	}
 	err := binlog.WriteFile(path, os.O_EXCL, func(out io.Writer) error {

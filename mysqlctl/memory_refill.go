@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,24 +50,21 @@ func (t MemoryTable) quoted() string {
 // refillFile is the file in the data directory that lists the MEMORY tables that the applier must ignore.
 const refillFile = "ha.refill"
 
-// refillNote is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
-type refillNote struct {
+// refillRecord is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
+type refillRecord struct {
 	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
 	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
 	Tables []MemoryTable `json:"tables"`
 	Why    string        `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
 }
 
-func (n refillNote) names() string {
+func (n refillRecord) names() string {
 	var names []string
 	for _, t := range n.Tables {
 		names = append(names, t.Schema+"."+t.Name)
 	}
 	return strings.Join(names, ", ")
 }
-
-// CodeNotRefilled is the code for MEMORY tables that are still empty after a restart.
-const CodeNotRefilled = coded.CodeNotRefilled
 
 // MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
 func (s *dataFiles) MemoryTables() ([]MemoryTable, error) {
@@ -119,14 +115,14 @@ func (s *dataFiles) recordRefill(r *Refill) error {
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
 	}
-	n := refillNote{At: r.At, Why: r.Why}
+	n := refillRecord{At: r.At, Why: r.Why}
 	for _, t := range r.Tables {
 		n.Tables = append(n.Tables, MemoryTable{Schema: t.Schema, Name: t.Name})
 	}
 	return s.writeRefill(n)
 }
 
-func (s *dataFiles) writeRefill(n refillNote) error {
+func (s *dataFiles) writeRefill(n refillRecord) error {
 	text, err := json.Marshal(n)
 	if err != nil {
 		return err
@@ -135,12 +131,7 @@ func (s *dataFiles) writeRefill(n refillNote) error {
 	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // mysqld's user may read the file, which contains no secret
 }
 
-func (s *dataFiles) forgetRefill() error {
-	if err := os.Remove(filepath.Join(s.cfg.DataDir, refillFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func (s *dataFiles) forgetRefill() error { return removeIfExists(s.inDir(refillFile)) }
 
 // checkRefill verifies the row counts of the MEMORY tables that the init file loaded. If a statement
 // fails, mysqld skips the rest of the init file and starts anyway.
@@ -170,8 +161,8 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 }
 
 // refilled reads refillFile, and reports whether it lists MEMORY tables that the applier must ignore.
-func (s *dataFiles) refilled() (refillNote, bool) {
-	var n refillNote
+func (s *dataFiles) refilled() (refillRecord, bool) {
+	var n refillRecord
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
 	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Tables) == 0 {
 		return n, false
@@ -274,7 +265,7 @@ func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 	if r == nil || !ok || n.Why == "" {
 		return nil
 	}
-	return []Problem{{CodeNotRefilled, "a restart emptied MEMORY tables, which are not replicated until they are refilled from the primary: " +
+	return []Problem{{coded.CodeNotRefilled, "a restart emptied MEMORY tables, which are not replicated until they are refilled from the primary: " +
 		n.names() + " (" + n.Why + ")"}}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -153,7 +154,7 @@ func TestRefill(t *testing.T) {
 	p.Exec("UPDATE app.m SET n = 0", "INSERT INTO app.t (v) VALUES ('last')")
 	mysqltest.CaughtUp(t, p, r)
 	st := r.MustStatus()
-	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != mysqlctl.CodeNotRefilled || r.UnfilledReason() != "nobody answers" {
+	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != coded.CodeNotRefilled || r.UnfilledReason() != "nobody answers" {
 		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.UnfilledReason())
 	}
 

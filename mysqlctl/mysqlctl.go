@@ -134,8 +134,3 @@ type Position = flavor.Position
 
 // Source is the address and account of the server that a replica or a clone gets its data from.
 type Source = flavor.Source
-
-// AtLeast reports whether a server's version is the given MySQL version or a later one.
-func AtLeast(version string, major, minor, patch int) bool {
-	return flavor.AtLeast(version, major, minor, patch)
-}

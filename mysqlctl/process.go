@@ -94,19 +94,7 @@ func (s *serverProcess) Exited() <-chan struct{} {
 // its port still accepts connections, and the channel from Exited stays open.
 func (s *serverProcess) CoreDumping() bool {
 	pid := s.PID()
-	if pid == 0 {
-		return false
-	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return false
-	}
-	for line := range strings.Lines(string(status)) {
-		if value, ok := strings.CutPrefix(line, "CoreDumping:"); ok {
-			return strings.TrimSpace(value) == "1"
-		}
-	}
-	return false
+	return pid != 0 && process.CoreDumping(pid)
 }
 
 // Kill sends SIGKILL to mysqld, if it runs, and waits until it is gone. This is the only way to end a

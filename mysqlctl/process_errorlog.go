@@ -36,8 +36,8 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 	if err := s.conn.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
 		return err
 	}
-	if theirs, err := os.Stat(path); err == nil {
-		if ours, err := os.Stat(s.cfg.LogFile); err == nil && !os.SameFile(theirs, ours) {
+	if actual, err := os.Stat(path); err == nil {
+		if expected, err := os.Stat(s.cfg.LogFile); err == nil && !os.SameFile(actual, expected) {
 			return fmt.Errorf("%w: log_error is %s, not %s", ErrErrorLog, path, s.cfg.LogFile)
 		}
 	}

@@ -48,12 +48,12 @@ var (
 	notInherited = regexp.MustCompile(`^(no_defaults|defaults_.*|daemonize|console|gdb|basedir|plugin_dir|upgrade|initialize.*|skip_networking|skip_grant_tables|` +
 		`innodb_force_recovery|mysqlx.*|(character_set|collation)_(client|connection|results|database)|sql_big_selects|rbr_exec_mode|` +
 		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list)$`)
-	// placements are the options for the log paths and server_id. ha sets them itself, based on their configured values.
-	placements = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
+	// logAndIDOptions are the options for the log paths and server_id. ha sets them itself, based on their configured values.
+	logAndIDOptions = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
 )
 
 func inheritable(name string) bool {
-	return slices.Contains(placements, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
+	return slices.Contains(logAndIDOptions, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
 }
 
 // Inheritance returns the settings that a server opened by Inspect has in addition to its Config. args
@@ -80,7 +80,7 @@ func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []str
 	if _, named := options(append(inheritedArgs(in.Options), own...))["event_scheduler"]; !named && c.DefaultsFile == "" && running["event_scheduler"] == "ON" {
 		in.keep("--event-scheduler=ON", own, false) // without a my.cnf, ha would turn the event scheduler off
 	}
-	if err := in.addRest(ctx, s, running, env); err != nil {
+	if err := in.addOtherLosses(ctx, s, running, env); err != nil {
 		return in, err
 	}
 	discarded := func(name string) bool {
@@ -257,8 +257,8 @@ func sameSetting(a, b string) bool {
 	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
-// addRest records what a restart would lose regardless of options, such as the version or the port.
-func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
+// addOtherLosses records what a restart would lose regardless of options, such as the version or the port.
+func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
 		return err

@@ -52,7 +52,7 @@ func TestInitializeWithSemiSyncOptions(t *testing.T) {
 	c := mysqltest.Config(t, dir)
 	c.DefaultsFile = filepath.Join(dir, "my.cnf")
 	side := "slave"
-	if mysqlctl.AtLeast(mysqltest.Version(t, c.Mysqld), 9, 0, 0) {
+	if mysqltest.AtLeast(mysqltest.Version(t, c.Mysqld), 9, 0, 0) {
 		side = "replica"
 	}
 	must(t, os.WriteFile(c.DefaultsFile, fmt.Appendf(nil, "[mysqld]\nrpl_semi_sync_%s_enabled=1\nlower_case_table_names=1\nskip-name-resolve\n", side), 0o600))

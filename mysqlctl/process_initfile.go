@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"ha/mysqlctl/flavor"
@@ -16,7 +15,7 @@ func initFileOf(socket string) string { return socket + ".init" }
 // the agent's account without a GTID. The statements of the user's init_file come next, because mysqld
 // accepts only one init file. The last ones load the rows of MEMORY tables.
 func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
-	theirs, err := s.configuredInitFile(ctx)
+	userStatements, err := s.configuredInitFile(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -31,7 +30,7 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 		return "", err
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
-	_, err = f.WriteString(strings.Join(statements, ";\n") + ";\n" + s.inheritedStatements() + theirs + refillStatements(fill))
+	_, err = f.WriteString(strings.Join(statements, ";\n") + ";\n" + s.inheritedStatements() + userStatements + refillStatements(fill))
 	return file, err
 }
 
@@ -44,10 +43,7 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	if err != nil || name == "" {
 		return "", err
 	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(s.cfg.DataDir, name)
-	}
-	text, err := os.ReadFile(name)
+	text, err := os.ReadFile(s.files.inDir(name))
 	if err != nil {
 		s.log.Warn("cannot read the server's init_file; skipping it", "err", err)
 		return "", nil

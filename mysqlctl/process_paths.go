@@ -2,7 +2,10 @@ package mysqlctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -57,20 +60,17 @@ func ConfiguredPaths(ctx context.Context, c Config) (socket, pidFile, logFile st
 }
 
 func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFile string) {
-	place := func(name, ending string) string {
+	resolve := func(name, extension string) string {
 		path := all[name]
 		if path == "" || path == "stderr" {
 			return ""
 		}
 		if filepath.Ext(path) == "" { // mysqld also adds the default extension to a name that has none
-			path += ending
+			path += extension
 		}
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(dataDir, path)
-		}
-		return filepath.Clean(path)
+		return filepath.Clean(absIn(dataDir, path))
 	}
-	return place("socket", ""), place("pid_file", ""), place("log_error", ".err")
+	return resolve("socket", ""), resolve("pid_file", ""), resolve("log_error", ".err")
 }
 
 // PackagedPaths returns the default socket, PID file and error log of a distribution's MySQL package.
@@ -116,6 +116,22 @@ func options(args []string) map[string]string {
 		out[strings.TrimPrefix(strings.ReplaceAll(name, "-", "_"), "loose_")] = value
 	}
 	return out
+}
+
+// absIn returns path if it is absolute, and otherwise resolves it relative to dir.
+func absIn(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
+}
+
+// removeIfExists removes a file. A missing file is not an error.
+func removeIfExists(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // resolveLinks resolves symbolic links, or returns path unchanged if that fails.

@@ -52,15 +52,15 @@ func (s *Server) Initialize(ctx context.Context) error {
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		said := process.LastErrorsSince(s.cfg.LogFile, logEnd)
-		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
-			said = process.LastErrors(bytes.NewReader(out))
+		logged := process.LastErrorsSince(s.cfg.LogFile, logEnd)
+		if logged == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
+			logged = process.LastErrors(bytes.NewReader(out))
 		}
 		left, _ := datadir.Contents(s.cfg.DataDir)
 		for _, name := range left {
 			_ = os.RemoveAll(filepath.Join(s.cfg.DataDir, name))
 		}
-		return fmt.Errorf("initialise %s: %w: %s", s.cfg.DataDir, errors.Join(ctx.Err(), err), said)
+		return fmt.Errorf("initialise %s: %w: %s", s.cfg.DataDir, errors.Join(ctx.Err(), err), logged)
 	}
 	return s.beginSettings(ctx)
 }
@@ -86,11 +86,11 @@ func (s *Server) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return err
 	}
-	w, err := s.settings(theirs)
+	w, err := s.settings(userOpts)
 	if err == nil {
 		err = s.commitSettings(w)
 	}
@@ -110,7 +110,7 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	runRepairs(s.repairsBeforeStart(fl, w))
 	args := s.startArgs(fl, initFile, w)
-	s.logOverridden(theirs, args)
+	s.logOverridden(userOpts, args)
 	logEnd := fileSize(s.cfg.LogFile)
 	proc, err := s.spawn(args)
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 		case <-proc.Exited:
 			_ = os.Remove(initFileOf(s.cfg.Socket))
 			if other := s.findRunning(); other != 0 {
-				return cameFirst(other) // the new mysqld exited because another mysqld holds the file locks
+				return lockedByOther(other) // the new mysqld exited because another mysqld holds the file locks
 			}
 			return ErrExited
 		default:
@@ -186,7 +186,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 			if other := process.ReadPIDFile(s.cfg.PidFile); other != proc.PID && other > 0 && process.IsServer(other, s.cfg.DataDir) {
 				// Another mysqld started at the same time and holds the file locks. Kill the one started here, which
 				// is waiting for the locks and would take over when the other exits.
-				return errors.Join(cameFirst(other), s.Kill(ctx))
+				return errors.Join(lockedByOther(other), s.Kill(ctx))
 			}
 			return s.saveBase(ctx)
 		}
@@ -202,7 +202,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 	}
 }
 
-func cameFirst(pid int) error {
+func lockedByOther(pid int) error {
 	return fmt.Errorf("%w: process %d came first and has locked the data directory", ErrRunning, pid)
 }
 

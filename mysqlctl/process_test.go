@@ -87,7 +87,7 @@ func TestStartIsReadOnly(t *testing.T) {
 	// The other persisted variables apply.
 	const by = `"Metadata": {"Timestamp": 1797746739264522, "User": "root", "Host": "localhost"}}`
 	format := `"Version": 2, "mysql_dynamic_parse_early_variables"`
-	if !mysqlctl.AtLeast(n.Version(), 8, 0, 29) {
+	if !mysqltest.AtLeast(n.Version(), 8, 0, 29) {
 		format = `"Version": 1, "mysql_server"`
 	}
 	must(t, os.WriteFile(filepath.Join(n.Config.DataDir, "mysqld-auto.cnf"),

@@ -3,7 +3,6 @@ package mysqlctl
 import (
 	"bytes"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -78,17 +77,12 @@ func (s *startOptions) isExtensionOption(ctx context.Context, name string) (bool
 		return false, err
 	}
 	known := isVariable && strings.Contains(name, ".") // the variables of components have a dot
-	err = s.conn.read(ctx, func(rows *sql.Rows) error {
-		for rows.Next() {
-			var plugin, status string
-			if err := rows.Scan(&plugin, &status); err != nil {
-				return err
-			}
-			// A disabled plugin accepts its options but registers no variables.
-			known = known || name == plugin || strings.HasPrefix(name, plugin+"_") && (isVariable || status != "ACTIVE")
-		}
-		return nil
-	}, "SELECT LOWER(PLUGIN_NAME), PLUGIN_STATUS FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL")
+	plugins, err := s.conn.textRows(ctx, "SELECT LOWER(PLUGIN_NAME), PLUGIN_STATUS FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL")
+	for _, v := range plugins {
+		plugin, status := v[0], v[1]
+		// A disabled plugin accepts its options but registers no variables.
+		known = known || name == plugin || strings.HasPrefix(name, plugin+"_") && (isVariable || status != "ACTIVE")
+	}
 	return known, err
 }
 

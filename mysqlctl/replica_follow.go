@@ -185,17 +185,13 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
 func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
-	fl := s.conn.flavor()
-	if err := s.changeSource(ctx, fl.CreateChannel, src); err != nil {
+	if err := s.changeSource(ctx, s.conn.flavor().CreateChannel, src); err != nil {
 		return err
 	}
 	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
-	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
-		return err
-	}
-	return s.awaitReceiver(ctx, ack)
+	return s.startReceiver(ctx, ack)
 }
 
 // followOn starts the stopped receiver of a correctly configured channel.
@@ -204,17 +200,13 @@ func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
 		return err
 	}
 	if st.Replica.IOState == "No" {
-		if err := s.conn.exec(ctx, s.conn.flavor().StartReplica(flavor.ReceiverThread)); err != nil {
-			return err
-		}
-		return s.awaitReceiver(ctx, ack)
+		return s.startReceiver(ctx, ack)
 	}
 	return nil
 }
 
 // repoint points an existing channel at another source.
 func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
-	fl := s.conn.flavor()
 	before, err := s.SealReplica(ctx)
 	if err != nil {
 		return err
@@ -225,7 +217,7 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
-	if err := s.changeSource(ctx, fl.RepointChannel, src); err != nil {
+	if err := s.changeSource(ctx, s.conn.flavor().RepointChannel, src); err != nil {
 		return err
 	}
 	after, err := s.Position(ctx)
@@ -236,7 +228,12 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 		// The applier stopped just before the change, so mysqld discarded the relay log. This replica must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
-	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+	return s.startReceiver(ctx, ack)
+}
+
+// startReceiver starts the receiver, and waits until it is connected and acknowledges according to ack.
+func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
+	if err := s.conn.exec(ctx, s.conn.flavor().StartReplica(flavor.ReceiverThread)); err != nil {
 		return err
 	}
 	return s.awaitReceiver(ctx, ack)

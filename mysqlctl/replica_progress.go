@@ -20,7 +20,7 @@ const (
 // position, and progress within a single event only in the kernel's byte count for the connection.
 type progress struct {
 	mu         sync.Mutex
-	place      string    // the receiver's position at the last Status
+	position   string    // the receiver's position at the last Status
 	read       time.Time // when the position was read; zero if it never was
 	heartbeats string
 	moved      time.Time // when the position or the heartbeat count was last seen to change; zero if never
@@ -36,8 +36,8 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	// The previous Status may be seconds old. If a transaction has arrived since then, use the arrival
 	// time that the server reports instead of the current time.
 	explained := seen.Complete && seen.Age >= 0 && seen.Age <= now.Sub(p.read)
-	r.HeartbeatAge = p.age(seen.Arrival, seen.Position != p.place && !explained, now)
-	p.place, p.read = seen.Position, now
+	r.HeartbeatAge = p.age(seen.Arrival, seen.Position != p.position && !explained, now)
+	p.position, p.read = seen.Position, now
 	p.mu.Unlock()
 
 	p.eventMu.Lock()
@@ -61,10 +61,10 @@ func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Dura
 // largeEvent follows an event that is still arriving. mysqld shows nothing of an event until it has
 // received and synced all of it, and a compressed transaction of any size is one event.
 type largeEvent struct {
-	gtid  string
-	bytes uint64    // the connection's byte count at the last check
-	came  uint64    // how much the byte count has grown since the first check
-	at    time.Time // when the byte count last grew
+	gtid   string
+	bytes  uint64    // the connection's byte count at the last check
+	growth uint64    // how much the byte count has grown since the first check
+	at     time.Time // when the byte count last grew
 }
 
 // observe lowers r.HeartbeatAge while the bytes of a large event are still arriving. The parameter
@@ -76,16 +76,16 @@ func (a *largeEvent) observe(r *ReplicaStatus, writing bool, now time.Time, rece
 	}
 	bytes := received(r.SourceHost, r.SourcePort)
 	if a.gtid != r.QueueingGTID {
-		a.gtid, a.bytes, a.came, a.at = r.QueueingGTID, bytes, 0, now.Add(-r.HeartbeatAge)
+		a.gtid, a.bytes, a.growth, a.at = r.QueueingGTID, bytes, 0, now.Add(-r.HeartbeatAge)
 		return
 	}
 	if bytes > a.bytes {
-		a.came += bytes - a.bytes
+		a.growth += bytes - a.bytes
 		a.at = now
 	}
 	a.bytes = bytes
 	age := now.Sub(a.at)
-	if writing && age < time.Duration(float64(a.came)/slowestDisk*float64(time.Second)) {
+	if writing && age < time.Duration(float64(a.growth)/slowestDisk*float64(time.Second)) {
 		age = 0
 	}
 	r.HeartbeatAge = min(r.HeartbeatAge, age)

@@ -9,8 +9,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,9 +35,7 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 		return Certificates{}, err
 	}
 	var c Certificates
-	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password
-	cfg.Timeout, cfg.Logger = conn.ConnectTimeout, log.New(io.Discard, "", 0)
+	cfg := conn.NewConfig("unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password)
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true, //nolint:gosec // only reads the certificate, over the local socket
 		VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
 			c.Chain = encodePEM(raw...)
@@ -58,10 +54,7 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 		_ = session.Close()
 	}
 	if ca != "" {
-		if !filepath.IsAbs(ca) {
-			ca = filepath.Join(dir, ca)
-		}
-		text, err := os.ReadFile(ca)
+		text, err := os.ReadFile(absIn(dir, ca))
 		if err != nil {
 			return c, fmt.Errorf("ssl_ca: %w", err)
 		}

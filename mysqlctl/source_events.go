@@ -161,7 +161,7 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 	if err != nil || len(events) == 0 {
 		return nil, nil, err
 	}
-	notes, err := s.readEventNotes(ctx)
+	records, err := s.readEventRecords(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -173,7 +173,7 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 			st.Enabled, st.Unknown = x.Enabled, false
 		} else if st.Unknown && e.done { // a one-time event that is past its time stays disabled; MySQL does not log that it has run
 			st.Unknown = false
-		} else if enabled, known := notes.stateOf(e); st.Unknown && known {
+		} else if enabled, known := records.stateOf(e); st.Unknown && known {
 			st.Enabled, st.Unknown = enabled, false
 		} else if st.Unknown {
 			open = append(open, e)
@@ -187,8 +187,8 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 	for i, e := range events {
 		if enabled, known := logged[e.eventName]; known {
 			states[i].Enabled, states[i].Unknown = enabled, false
-		} else if states[i].Unknown && (notes.legacy || notes.off[e.eventName]) {
-			states[i].Enabled, states[i].Unknown = !notes.off[e.eventName], false
+		} else if states[i].Unknown && (records.legacy || records.off[e.eventName]) {
+			states[i].Enabled, states[i].Unknown = !records.off[e.eventName], false
 		}
 	}
 	return events, states, nil
@@ -244,10 +244,7 @@ func (s *eventScheduler) expectedEventsPath() string {
 // stored state is invalid once the event is altered.
 func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) error {
 	if len(source) == 0 {
-		if err := os.Remove(s.expectedEventsPath()); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return removeIfExists(s.expectedEventsPath())
 	}
 	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil {

@@ -17,15 +17,15 @@ const (
 	createEventOff   = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
 )
 
-type eventNote struct {
+type eventRecord struct {
 	enabled bool
 	altered int64
 	settled bool // see scheduledEvent
 }
 
-// eventNotes is the content of the tables ha.event_state and ha.event_off.
-type eventNotes struct {
-	states           map[eventName]eventNote
+// eventRecords is the content of the tables ha.event_state and ha.event_off.
+type eventRecords struct {
+	states           map[eventName]eventRecord
 	off              map[eventName]bool
 	hasState, hasOff bool // whether ha.event_state and ha.event_off exist
 	// legacy means that the previous primary's agent is of an earlier release. For such an
@@ -35,17 +35,17 @@ type eventNotes struct {
 
 // stateOf returns the recorded state of a scheduled event, if the record has the event's LAST_ALTERED. A
 // newer record comes from a change made with sql_log_bin=0, and is trusted only if it says disabled.
-func (n eventNotes) stateOf(e scheduledEvent) (enabled, known bool) {
-	note, ok := n.states[e.eventName]
-	if note.enabled {
-		return !n.off[e.eventName], note.altered == e.altered
+func (n eventRecords) stateOf(e scheduledEvent) (enabled, known bool) {
+	record, ok := n.states[e.eventName]
+	if record.enabled {
+		return !n.off[e.eventName], record.altered == e.altered
 	}
 	// Unless the record is settled, the event may have been enabled again in the same second.
-	return false, ok && (note.altered > e.altered || note.altered == e.altered && note.settled)
+	return false, ok && (record.altered > e.altered || record.altered == e.altered && record.settled)
 }
 
-func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error) {
-	n := eventNotes{states: make(map[eventName]eventNote), off: make(map[eventName]bool)}
+func (s *eventScheduler) readEventRecords(ctx context.Context) (eventRecords, error) {
+	n := eventRecords{states: make(map[eventName]eventRecord), off: make(map[eventName]bool)}
 	tables, err := s.conn.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
 	if err != nil {
 		return n, err
@@ -71,7 +71,7 @@ func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error)
 		}
 		for _, v := range rows {
 			altered, _ := strconv.ParseInt(v[3], 10, 64)
-			n.states[eventName{v[0], v[1]}] = eventNote{v[2] == "1", altered, v[4] == "1"}
+			n.states[eventName{v[0], v[1]}] = eventRecord{v[2] == "1", altered, v[4] == "1"}
 		}
 	}
 	return n, nil
@@ -80,7 +80,7 @@ func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error)
 // RecordEvents records the state of each event on the writable primary, for the next primary. It
 // writes nothing if the recorded states are up to date. Its commits wait for acknowledgements.
 func (s *eventScheduler) RecordEvents(ctx context.Context) error {
-	notes, err := s.readEventNotes(ctx)
+	records, err := s.readEventRecords(ctx)
 	if err != nil {
 		return fmt.Errorf("record the states of scheduled events: %w", err)
 	}
@@ -91,13 +91,13 @@ func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 	for _, e := range events {
 		// MySQL disables a finished event without logging that. A replica that was cloned
 		// from this server still has it enabled, and would run it again when promoted.
-		if e.done && e.status == "DISABLED" && !notes.off[e.eventName] {
+		if e.done && e.status == "DISABLED" && !records.off[e.eventName] {
 			if err := setEvent(ctx, s.conn, e, false); err != nil {
 				s.log.Warn("a finished event could not be disabled on the replicas", "err", err)
 			}
 		}
 	}
-	for _, statement := range notes.update(events) {
+	for _, statement := range records.update(events) {
 		if err := s.conn.commit(ctx, statement); err != nil {
 			return fmt.Errorf("record the states of scheduled events: %w", readOnly(err))
 		}
@@ -107,7 +107,7 @@ func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 
 // update returns the statements that bring ha.event_state and ha.event_off up to date. It leaves the rows
 // of replicated events unchanged until RestoreEvents has handled those events.
-func (n eventNotes) update(events []scheduledEvent) (statements []string) {
+func (n eventRecords) update(events []scheduledEvent) (statements []string) {
 	values := func(e eventName) string { return flavor.Quote(e.db) + ", " + flavor.Quote(e.name) }
 	where := func(e eventName) string {
 		return " WHERE db = " + flavor.Quote(e.db) + " AND name = " + flavor.Quote(e.name)
@@ -121,7 +121,7 @@ func (n eventNotes) update(events []scheduledEvent) (statements []string) {
 		if e.replicaSide() {
 			continue
 		}
-		now := eventNote{e.state().Enabled, e.altered, e.settled}
+		now := eventRecord{e.state().Enabled, e.altered, e.settled}
 		switch off := n.off[e.eventName]; {
 		case now.enabled && off:
 			statements = append(statements, "DELETE FROM ha.event_off"+where(e.eventName))

@@ -13,7 +13,7 @@ import (
 // Servers that have the semi-sync plugins of the former names, installed or in their
 // my.cnf, wait for acknowledgements as others do.
 func TestOldSemisync(t *testing.T) {
-	if v := mysqltest.Version(t, mysqltest.Mysqld(t)); !mysqlctl.AtLeast(v, 8, 0, 26) || mysqlctl.AtLeast(v, 9, 0, 0) {
+	if v := mysqltest.Version(t, mysqltest.Mysqld(t)); !mysqltest.AtLeast(v, 8, 0, 26) || mysqltest.AtLeast(v, 9, 0, 0) {
 		t.Skip("MySQL " + v + " has the plugins under one name only")
 	}
 	cnf := filepath.Join(t.TempDir(), "my.cnf")

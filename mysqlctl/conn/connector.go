@@ -2,9 +2,10 @@ package conn
 
 import (
 	"context"
-	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"io"
+	"log"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -30,6 +31,16 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	return conn, nil
 }
 
+// NewConfig returns the driver's configuration for a login over the network "unix" or "tcp".
+func NewConfig(network, address, user, password string) *mysql.Config {
+	cfg := mysql.NewConfig()
+	cfg.Net, cfg.Addr = network, address
+	cfg.User, cfg.Passwd = user, password
+	cfg.Timeout = ConnectTimeout
+	cfg.Logger = log.New(io.Discard, "", 0) // otherwise the driver logs each closed connection to stderr
+	return cfg
+}
+
 // NewConnector returns a connector that applies [flavor.SessionSetup]. agent is true for the agent's account.
 func NewConnector(cfg *mysql.Config, agent bool) (driver.Connector, error) {
 	c, err := mysql.NewConnector(cfg)
@@ -37,17 +48,4 @@ func NewConnector(cfg *mysql.Config, agent bool) (driver.Connector, error) {
 		return nil, err
 	}
 	return connector{c, flavor.SessionSetup(agent)}, nil
-}
-
-// OpenDB is like sql.Open for an ordinary account, but its sessions apply [flavor.SessionSetup].
-func OpenDB(dsn string) (*sql.DB, error) {
-	cfg, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		return nil, err
-	}
-	c, err := NewConnector(cfg, false)
-	if err != nil {
-		return nil, err
-	}
-	return sql.OpenDB(c), nil
 }

@@ -5,14 +5,10 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"io"
-	"log"
 	"maps"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
 
 	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
@@ -75,14 +71,10 @@ type Pool struct {
 
 // NewPool returns a pool without sessions. proc is nil if the process is not known.
 func NewPool(proc *process.Process, socket, user, password string) (*Pool, error) {
-	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr = "unix", socket
+	cfg := NewConfig("unix", socket, user, password)
 	cfg.DBName = flavor.HomeSchema
-	cfg.User, cfg.Passwd = user, password
-	cfg.Timeout = ConnectTimeout
 	cfg.MultiStatements = true
 	cfg.InterpolateParams = true
-	cfg.Logger = log.New(io.Discard, "", 0) // otherwise the driver logs each closed connection to stderr
 	conn, err := NewConnector(cfg, true)
 	if err != nil {
 		return nil, err
@@ -208,20 +200,18 @@ func (p *Pool) Put(c *Session, keep bool) {
 }
 
 // Warm opens sessions in advance, until the pool has n idle sessions.
-func (p *Pool) Warm(ctx context.Context, n int) error {
-	var held []*Session
-	var err error
+func (p *Pool) Warm(ctx context.Context, n int) error { return warm(ctx, n, p.Get, p.Put) }
+
+// warm holds n sessions at once, or as many as it can get, and then returns them all.
+func warm[S any](ctx context.Context, n int, get func(context.Context) (S, error), put func(s S, keep bool)) error {
 	for range n {
-		var c *Session
-		if c, err = p.Get(ctx); err != nil {
-			break
+		s, err := get(ctx)
+		if err != nil {
+			return err
 		}
-		held = append(held, c)
+		defer put(s, true)
 	}
-	for _, c := range held {
-		p.Put(c, true)
-	}
-	return err
+	return nil
 }
 
 // CloseFree closes the idle sessions.

@@ -122,17 +122,5 @@ func (p *Pool) closeTracker(t *Tracker) {
 
 // WarmTrackers opens Tracker sessions in advance, until the pool has n idle ones.
 func (p *Pool) WarmTrackers(ctx context.Context, n int) error {
-	var held []*Tracker
-	var err error
-	for range n {
-		var t *Tracker
-		if t, err = p.GetTracker(ctx); err != nil {
-			break
-		}
-		held = append(held, t)
-	}
-	for _, t := range held {
-		p.PutTracker(t, true)
-	}
-	return err
+	return warm(ctx, n, p.GetTracker, p.PutTracker)
 }

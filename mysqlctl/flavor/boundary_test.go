@@ -22,11 +22,6 @@ var flavorSQL = regexp.MustCompile(`performance_schema\.\w|/\*!\d|(?i:@@global\.
 // errorConstant matches a number of three or more digits, or a name such as errLocked.
 var errorConstant = regexp.MustCompile(`^(\d{3,}|err?[A-Z]\w*)$`)
 
-// allowedLeaks are the exceptions, as "file: finding".
-var allowedLeaks = []string{
-	"mysqlctl.go: version comparison", // mysqlctl.AtLeast, which only tests call
-}
-
 // leaks returns the parts of a file that depend on the server's flavor.
 func leaks(file *ast.File) map[token.Pos]string {
 	found := make(map[token.Pos]string)
@@ -70,9 +65,7 @@ func TestNothingLeaksOutOfThisPackage(t *testing.T) {
 		}
 		files++
 		for pos, what := range leaks(file) {
-			if !slices.Contains(allowedLeaks, entry.Name()+": "+what) {
-				t.Errorf("%s: %s outside package flavor", fset.Position(pos), what)
-			}
+			t.Errorf("%s: %s outside package flavor", fset.Position(pos), what)
 		}
 		return nil
 	})

@@ -54,13 +54,6 @@ func (d dialect) atLeast(major, minor, patch int) bool {
 	return d.patch >= patch
 }
 
-// AtLeast reports whether version is a MySQL version no older than the given one. It is for tests:
-// product code asks [Server.Has].
-func AtLeast(version string, major, minor, patch int) bool {
-	d, err := dialectOf(version)
-	return err == nil && d.atLeast(major, minor, patch)
-}
-
 // replicaWord returns the keyword that this version uses in statements: REPLICA or SLAVE.
 func (d dialect) replicaWord() string {
 	if d.atLeast(8, 0, 22) {

@@ -3,6 +3,7 @@ package flavor
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -45,27 +46,19 @@ var columnOf = regexp.MustCompile(`^Column (\d+)( \(counting [^)]* 1\))? of tabl
 
 func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) ReplicaError {
 	found := e
-	err := q(ctx, func(rows *sql.Rows) error {
-		found = e
-		for rows.Next() {
-			if err := rows.Scan(&found.Number, &found.Text); err != nil {
-				return err
-			}
-		}
-		return rows.Err()
-	}, `SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker
+	err := q.One(ctx, []any{&found.Number, &found.Text}, `SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker
  WHERE LAST_ERROR_NUMBER <> 0 AND LAST_ERROR_MESSAGE <> '' ORDER BY LAST_ERROR_TIMESTAMP DESC LIMIT 1`)
-	if err != nil {
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return e
 	}
 	found.Text = atTransaction.ReplaceAllString(found.Text, "")
 	if m := columnOf.FindStringSubmatch(found.Text); m != nil {
-		place, _ := strconv.Atoi(m[1])
+		position, _ := strconv.Atoi(m[1])
 		if m[2] == "" {
-			place++
+			position++
 		}
 		var name string
-		err := q.One(ctx, []any{&name}, "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ORDINAL_POSITION = ?", m[3], m[4], place)
+		err := q.One(ctx, []any{&name}, "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ORDINAL_POSITION = ?", m[3], m[4], position)
 		if err == nil {
 			found.Text = strings.Replace(found.Text, m[0], fmt.Sprintf("Column %s of table '%s.%s'", name, m[3], m[4]), 1)
 		}

@@ -69,7 +69,10 @@ func (q Querier) Text(ctx context.Context, query string) (all [][]string, err er
 }
 
 // ScanText calls f with each row as strings. A NULL is passed as "\x00".
-func ScanText(rows *sql.Rows, f func([]string)) error {
+func ScanText(rows *sql.Rows, f func([]string)) error { return scanText(rows, "\x00", f) }
+
+// scanText is like ScanText, and passes null for a NULL.
+func scanText(rows *sql.Rows, null string, f func([]string)) error {
 	columns, err := rows.Columns()
 	if err != nil {
 		return err
@@ -85,7 +88,7 @@ func ScanText(rows *sql.Rows, f func([]string)) error {
 		v := make([]string, len(values))
 		for i := range values {
 			if v[i] = values[i].String; !values[i].Valid {
-				v[i] = "\x00"
+				v[i] = null
 			}
 		}
 		f(v)
@@ -110,25 +113,16 @@ func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, erro
 			for i, name := range columns {
 				columns[i] = modernWords.Replace(name)
 			}
-			values := make([]sql.NullString, len(columns))
-			dest := make([]any, len(columns))
-			for i := range values {
-				dest[i] = &values[i]
-			}
-			for rows.Next() {
-				if err := rows.Scan(dest...); err != nil {
-					return err
-				}
+			err = scanText(rows, "", func(values []string) {
 				r := make(Row, len(columns))
 				for i, name := range columns {
-					r[name] = values[i].String
+					r[name] = values[i]
 				}
-				kind := r["kind"]
-				kind = cmp.Or(kind, "replica")
+				kind := cmp.Or(r["kind"], "replica")
 				sets[kind] = append(sets[kind], r)
-			}
-			if !rows.NextResultSet() {
-				return rows.Err()
+			})
+			if err != nil || !rows.NextResultSet() {
+				return cmp.Or(err, rows.Err())
 			}
 		}
 	}, query)

@@ -15,6 +15,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 )
 
 // Ctx returns a context that ends with the test, or after d.
@@ -260,4 +261,17 @@ func must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// OpenDB is like sql.Open for an ordinary account, but its sessions are set up like the agent's.
+func OpenDB(dsn string) (*sql.DB, error) {
+	cfg, err := mysql.ParseDSN(dsn)
+	if err != nil {
+		return nil, err
+	}
+	c, err := conn.NewConnector(cfg, false)
+	if err != nil {
+		return nil, err
+	}
+	return sql.OpenDB(c), nil
 }

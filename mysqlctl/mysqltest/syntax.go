@@ -1,9 +1,11 @@
 package mysqltest
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 )
 
 // words maps current SQL terms to older ones, most recently renamed first. GTID tags need 8.3, and the
@@ -24,10 +26,17 @@ var words = []struct {
 // ForVersion translates a statement from current syntax for a server of the given version.
 func ForVersion(version, statement string) string {
 	for _, w := range words {
-		if mysqlctl.AtLeast(version, w.major, w.minor, w.patch) {
+		if AtLeast(version, w.major, w.minor, w.patch) {
 			break
 		}
 		statement = w.old.Replace(statement)
 	}
 	return statement
+}
+
+// AtLeast reports whether a server's version is the given MySQL version or a later one.
+func AtLeast(version string, major, minor, patch int) bool {
+	have := make([]int, 3)
+	_, err := fmt.Sscanf(flavor.VersionNumber(version), "%d.%d.%d", &have[0], &have[1], &have[2])
+	return err == nil && slices.Compare(have, []int{major, minor, patch}) >= 0
 }

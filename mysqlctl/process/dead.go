@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -72,11 +73,9 @@ func (p *Process) thread(nth int) int {
 
 // threads returns all thread IDs in start order.
 func (p *Process) threads() (ids []int) {
-	found, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.PID))
+	found, _ := procfs.AllThreads(p.PID)
 	for _, t := range found {
-		if id, err := strconv.Atoi(t.Name()); err == nil {
-			ids = append(ids, id)
-		}
+		ids = append(ids, t.PID)
 	}
 	return inStartOrder(p.PID, ids)
 }
@@ -95,28 +94,31 @@ func inStartOrder(pid int, ids []int) []int {
 
 // isDead reports whether a process has exited, has been killed, or is freeing its memory.
 func isDead(pid int) bool {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	status, err := readStatus(pid)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH)
 	}
-	memory := false
+	_, hasMemory := status["VmSize"]
+	exited := strings.HasPrefix(status["State"], "Z") || strings.HasPrefix(status["State"], "X")
+	pending, err := strconv.ParseUint(status["SigPnd"], 16, 64)
+	return exited || !hasMemory || err == nil && pending>>(unix.SIGKILL-1)&1 == 1
+}
+
+// CoreDumping reports whether a process has crashed and is still writing its core dump.
+func CoreDumping(pid int) bool {
+	status, _ := readStatus(pid)
+	return status["CoreDumping"] == "1"
+}
+
+// readStatus returns the fields of /proc/PID/status. Package procfs omits those that are needed here.
+func readStatus(pid int) (map[string]string, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	status := make(map[string]string)
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(line, ":")
-		value = strings.TrimSpace(value)
-		switch name {
-		case "State":
-			if strings.HasPrefix(value, "Z") || strings.HasPrefix(value, "X") {
-				return true
-			}
-		case "VmSize":
-			memory = true
-		case "SigPnd":
-			if pending, err := strconv.ParseUint(value, 16, 64); err == nil && pending>>(unix.SIGKILL-1)&1 == 1 {
-				return true
-			}
-		}
+		status[name] = strings.TrimSpace(value)
 	}
-	return !memory
+	return status, err
 }
 
 // CheckDead closes the channel Dead if the process has been killed, even if it has not finished exiting.

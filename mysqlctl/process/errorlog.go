@@ -1,6 +1,7 @@
 package process
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
@@ -159,10 +160,7 @@ func (l *errorLog) read() []byte {
 	}
 	text, _ := io.ReadAll(io.LimitReader(l.f, 2*logTail))
 	text = append(l.half, text...)
-	end := len(text)
-	for end > 0 && text[end-1] != '\n' {
-		end--
-	}
+	end := bytes.LastIndexByte(text, '\n') + 1
 	l.half = append([]byte(nil), text[end:]...)
 	return text[:end]
 }

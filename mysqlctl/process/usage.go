@@ -1,12 +1,9 @@
 package process
 
 import (
-	"bytes"
-	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 const (
@@ -26,18 +23,15 @@ type Usage struct {
 // ReadUsage returns the resource usage of a process. Values that cannot be read are 0.
 func ReadUsage(pid int) Usage {
 	var w Usage
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(f) > 12 {
-		user, _ := strconv.ParseInt(f[11], 10, 64)
-		system, _ := strconv.ParseInt(f[12], 10, 64)
-		w.CPU = time.Duration(user+system) * time.Second / userHZ
+	proc, err := procfs.NewProc(pid)
+	if err != nil {
+		return w
 	}
-	io, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	for line := range strings.Lines(string(io)) {
-		if name, value, _ := strings.Cut(strings.TrimSpace(line), ": "); name == "read_bytes" || name == "write_bytes" {
-			n, _ := strconv.ParseInt(value, 10, 64)
-			w.Bytes += n
-		}
+	if stat, err := proc.Stat(); err == nil {
+		w.CPU = time.Duration(stat.UTime+stat.STime) * time.Second / userHZ
+	}
+	if io, err := proc.IO(); err == nil {
+		w.Bytes = int64(io.ReadBytes + io.WriteBytes)
 	}
 	return w
 }
