@@ -5,6 +5,7 @@ import (
 	"crypto/sha1" //nolint:gosec // servers before 8.0 store passwords as SHA-1 hashes
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -132,4 +133,17 @@ func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
 	first := sha1.Sum([]byte(password)) //nolint:gosec // required by mysql_native_password
 	second := sha1.Sum(first[:])        //nolint:gosec // required by mysql_native_password
 	return flavor.Login{User: user, Hash: "*" + strings.ToUpper(hex.EncodeToString(second[:]))}
+}
+
+// RequireTLS sets whether the replication accounts require TLS. It alters only accounts that differ.
+func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
+	want, others := "NONE", flavor.AccountsWithTLS
+	if on {
+		want, others = "SSL", flavor.AccountsWithoutTLS
+	}
+	users, err := s.replicationAccounts(ctx, others)
+	for _, user := range users {
+		err = errors.Join(err, s.conn.commit(ctx, "ALTER USER "+flavor.Quote(user)+"@'%' REQUIRE "+want))
+	}
+	return err
 }

@@ -257,8 +257,3 @@ func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) str
 	}
 	return ""
 }
-
-// ReceivingAgents counts the agents that stream this server's binary log. They store it unencrypted.
-func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
-	return s.conn.flavor().ReceivingAgents(ctx, s.conn.read)
-}

@@ -247,16 +247,3 @@ func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
 	}
 	return s.conn.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
 }
-
-// RequireTLS sets whether the replication accounts require TLS. It alters only accounts that differ.
-func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
-	want, others := "NONE", flavor.AccountsWithTLS
-	if on {
-		want, others = "SSL", flavor.AccountsWithoutTLS
-	}
-	users, err := s.replicationAccounts(ctx, others)
-	for _, user := range users {
-		err = errors.Join(err, s.conn.commit(ctx, "ALTER USER "+flavor.Quote(user)+"@'%' REQUIRE "+want))
-	}
-	return err
-}

@@ -216,3 +216,8 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	}
 	return ids, conn.OrDeadline(ctx, err)
 }
+
+// ReceivingAgents counts the agents that stream this server's binary log. They store it unencrypted.
+func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
+	return s.conn.flavor().ReceivingAgents(ctx, s.conn.read)
+}

@@ -41,28 +41,6 @@ func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set,
 	}
 }
 
-// flushMinFree is the free space required to rotate a replica's binary log. It leaves room for what the
-// applier writes meanwhile.
-const flushMinFree = 16 << 20
-
-// FlushBinlog rotates the binary log on a replica, so that replicas that attach later find their
-// position at once instead of scanning a long file. It refuses where the statement could hang and
-// ignore KILL: if commits may wait for acknowledgements (ErrWaitingCommits) or the disk is nearly full
-// (ErrDiskFull).
-func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
-	st, err := s.monitor.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if st.Source.On || st.Source.Enabled {
-		return fmt.Errorf("flush binary log: %w", ErrWaitingCommits)
-	}
-	if _, free, err := s.BinlogSpace(); err == nil && free < flushMinFree {
-		return fmt.Errorf("flush binary log: %w", ErrDiskFull)
-	}
-	return s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
-}
-
 // Blocker is a session that keeps the server from becoming read-only.
 type Blocker = flavor.Blocker
 
