@@ -103,7 +103,7 @@ func rebuild(c *cli.Context) error {
 	if c.Bool("detach") {
 		return printResult(c, begun, fmt.Sprintf("the rebuild of %s from %s has begun; %s\n", begun.Name, begun.Donor, followHint(begun.Name)))
 	}
-	return watchRebuild(c, client, string(begun.Node), begun.Name, begun.Index)
+	return watchRebuild(c, client, begun.Name, rebuildWatch{node: string(begun.Node), request: begun.Index, known: begun.Index})
 }
 
 func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
@@ -153,15 +153,25 @@ func followHint(name string) string {
 	return fmt.Sprintf("`ha rebuild status --node %s --follow` shows its progress, `ha rebuild cancel --node %s` cancels it", name, name)
 }
 
+// rebuildWatch selects the rebuild to wait for.
+type rebuildWatch struct {
+	node    string
+	request uint64 // the index of the rebuild's request; 0 for an automatic rebuild
+	known   uint64 // the index of an event that an agent has if it knows of the rebuild
+	// successors continues with a later rebuild of the node if one replaces this one. That happens
+	// when a rebuilt node needs another rebuild before it acknowledges commits.
+	successors bool
+}
+
 // watchRebuild shows a rebuild's progress until it ends.
-func watchRebuild(c *cli.Context, client *api.Client, node string, name string, index uint64) error {
+func watchRebuild(c *cli.Context, client *api.Client, name string, w rebuildWatch) error {
 	ctx, cancel := c.Context, context.CancelFunc(func() {})
 	if wait := c.Duration("wait"); wait > 0 {
 		ctx, cancel = context.WithTimeout(ctx, wait)
 	}
 	defer cancel()
 	view := newCopyView(c.App.ErrWriter)
-	end, err := awaitRebuild(ctx, client, node, index, view)
+	end, err := w.await(ctx, client, view)
 	view.end()
 	switch {
 	case c.Context.Err() != nil:
@@ -183,26 +193,29 @@ func watchRebuild(c *cli.Context, client *api.Client, node string, name string, 
 	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state; see its agent's log for details.", name, end.Holds)
 }
 
-// awaitRebuild polls until the rebuild is done.
-func awaitRebuild(ctx context.Context, client *api.Client, node string, index uint64, view copyView) (api.RebuildStatus, error) {
+// await polls until the rebuild is done.
+func (w rebuildWatch) await(ctx context.Context, client *api.Client, view copyView) (api.RebuildStatus, error) {
 	began := time.Now()
 	for {
 		var all api.Rebuilds
 		actx, cancel := context.WithTimeout(ctx, pollTimeout)
 		_, err := client.Get(actx, api.PathRebuild, &all)
 		cancel()
-		st, found := rebuildOf(all, node)
+		st, found := rebuildOf(all, w.node)
+		if found && w.successors && st.Request != w.request && all.LastSeen >= w.known {
+			w.request, w.known, began = st.Request, all.LastSeen, time.Now()
+		}
 		switch {
 		case ctx.Err() != nil:
 			return st, ctx.Err()
 		case err != nil:
 			view.setMessage("no agent answers; the rebuild continues")
-		case found && st.Request == index:
+		case found && st.Request == w.request:
 			if st.Done {
 				return st, nil
 			}
 			view.show(st)
-		case all.LastSeen < index && time.Since(began) < propagationTimeout:
+		case all.LastSeen < w.known && time.Since(began) < propagationTimeout:
 			view.setMessage("waiting for an agent to learn of the rebuild")
 		default:
 			return st, coded.Timeout("the outcome of the rebuild is no longer recorded: another rebuild has replaced it, or the node was removed").WithHint("`ha events` shows what happened.")
@@ -235,7 +248,7 @@ func rebuildStatus(c *cli.Context) error {
 			}
 			st, found := rebuildOf(all, name)
 			if c.Bool("follow") && found && !st.Done {
-				return watchRebuild(c, client, string(st.Node), st.Name, st.Request)
+				return watchRebuild(c, client, st.Name, rebuildWatch{node: string(st.Node), request: st.Request, known: all.LastSeen, successors: true})
 			}
 			if all.Rebuilds = []api.RebuildStatus{}; found {
 				all.Rebuilds = append(all.Rebuilds, st)

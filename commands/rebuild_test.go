@@ -107,3 +107,29 @@ func TestRebuildInterrupted(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, out.String())
 	}
 }
+
+// A finished rebuild is shown as running while its node does not acknowledge. If the node is then
+// rebuilt again, --follow continues with the new rebuild. It ignores an agent that is behind.
+func TestRebuildFollowContinuesWithNextRebuild(t *testing.T) {
+	isolateEnv(t)
+	replies := []struct {
+		lastEvent uint64
+		st        api.RebuildStatus
+	}{
+		{10, api.RebuildStatus{Request: 9, Donor: "n1", Phase: api.PhaseFollowing}},
+		{12, api.RebuildStatus{Donor: "n2", Phase: api.PhaseCopying}},
+		{11, api.RebuildStatus{Request: 9, Donor: "n1", Done: true, OK: true}},
+		{13, api.RebuildStatus{Donor: "n2", Done: true, OK: true}},
+	}
+	var polls atomic.Int32
+	addr := serve(t, "", func(w http.ResponseWriter, _ *http.Request) {
+		r := replies[min(int(polls.Add(1)), len(replies))-1]
+		r.st.Node, r.st.Name = "c", "n3"
+		api.WriteJSON(w, api.Rebuilds{Rebuilds: []api.RebuildStatus{r.st}, LastSeen: r.lastEvent})
+	})
+	var out bytes.Buffer
+	code := run(t.Context(), []string{"ha", "rebuild", "status", "--follow", "--node", "n3", "--addr", addr}, &out, &out)
+	if code != coded.ExitOK || !strings.Contains(out.String(), "n3 was rebuilt from n2") {
+		t.Errorf("exit code %d: %s", code, out.String())
+	}
+}
