@@ -194,7 +194,7 @@ func sandboxAdd(c *cli.Context, s *sandbox.Sandbox) error {
 		return err
 	}
 	p := newProgress(c.App.ErrWriter)
-	_, err = s.AwaitHealthy(ctx, p.update)
+	err = s.AwaitAdded(ctx, n, p.update)
 	p.done()
 	if err == nil {
 		fmt.Fprintf(c.App.ErrWriter, "%s has joined and acknowledges commits after %.1f s\n", n.Name, time.Since(began).Seconds())

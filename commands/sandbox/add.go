@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 
+	"ha/api"
 	"ha/coded"
 )
 
@@ -35,6 +37,20 @@ func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 	}
 	_, err = s.startAgent(n)
 	return n, err
+}
+
+// AwaitAdded is like [Sandbox.AwaitHealthy] after [Sandbox.Add], but does not wait for nodes that
+// were removed from the cluster. Such nodes keep their files, and so remain part of the sandbox.
+func (s *Sandbox) AwaitAdded(ctx context.Context, added Node, progress func(string)) error {
+	nodes := s.Nodes
+	if st, err := s.Status(ctx); err == nil && st.Coordinator != "" {
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+			member := slices.ContainsFunc(st.Nodes, func(m api.NodeStatus) bool { return m.Name == n.Name && !m.Leaving })
+			return !member && n != added
+		})
+	}
+	_, err := s.await(ctx, nodes, progress)
+	return err
 }
 
 // next returns the name and addresses for a new node, which follow those of the sandbox's last node.

@@ -281,6 +281,11 @@ func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 // AwaitHealthy waits until all nodes run, the cluster is healthy and every
 // replica acknowledges. It fails at once if an agent has exited.
 func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.Status, error) {
+	return s.await(ctx, s.Nodes, progress)
+}
+
+// await is [Sandbox.AwaitHealthy] for a cluster that consists of the given nodes.
+func (s *Sandbox) await(ctx context.Context, nodes []Node, progress func(string)) (api.Status, error) {
 	if progress == nil {
 		progress = func(string) {}
 	}
@@ -295,14 +300,14 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 				last = err.Error()
 			}
 		default:
-			if last = s.missing(st); last == "" {
+			if last = missing(nodes, st); last == "" {
 				return st, nil
 			}
 		}
 		if ctx.Err() == nil {
 			progress("waiting: " + last)
 		}
-		if err := s.checkExited(s.Nodes...); err != nil {
+		if err := s.checkExited(nodes...); err != nil {
 			return st, err
 		}
 		if !wait.Sleep(ctx, pollEvery) {
@@ -324,19 +329,19 @@ func (s *Sandbox) PIDs(node, kind string) []int {
 	return out
 }
 
-// missing describes what the sandbox still lacks to be healthy, or returns "".
-func (s *Sandbox) missing(st api.Status) string {
+// missing describes what a cluster of the given nodes still lacks to be healthy, or returns "".
+func missing(nodes []Node, st api.Status) string {
 	voters := 0
 	for _, n := range st.Nodes {
 		if n.Raft == "leader" || n.Raft == "voter" {
 			voters++
 		}
 	}
-	want := min(len(s.Nodes), 5)
+	want := min(len(nodes), 5)
 	want -= (want + 1) % 2 // the cluster keeps an odd number of voters
 	var silent, waits []string
 	data := 0
-	for _, n := range s.Nodes {
+	for _, n := range nodes {
 		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == n.Name })
 		if i < 0 || st.Nodes[i].Agent != "up" {
 			silent = append(silent, n.Name)

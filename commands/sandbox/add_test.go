@@ -1,0 +1,91 @@
+package sandbox
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/wire"
+)
+
+// startFakeAgent starts a process with the command line of a node's agent, until the test ends.
+func startFakeAgent(t *testing.T, s *Sandbox, name string) {
+	t.Helper()
+	cmd := exec.Command("/bin/sh", "agent", "--config", s.configFile(name))
+	cmd.Dir = t.TempDir()
+	if err := os.WriteFile(filepath.Join(cmd.Dir, "agent"), []byte("echo\nread line\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		stdin.Close()
+		_ = cmd.Wait()
+	})
+	if _, err := stdout.Read(make([]byte, 1)); err != nil { // now its command line is in /proc
+		t.Fatal(err)
+	}
+}
+
+// n3 was removed and its agent stopped. The wait ends once n4 has joined, and not before.
+func TestAwaitAddedIgnoresRemovedNode(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	s := &Sandbox{Dir: t.TempDir(), Nodes: []Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}}}
+	var members []api.NodeStatus
+	for _, name := range []string{"n1", "n2", "n4"} {
+		startFakeAgent(t, s, name)
+		members = append(members, api.NodeStatus{Name: name, Agent: "up", Raft: "voter", Acker: true, Attached: true})
+	}
+	id, err := wire.NewIdentity(wire.DeriveKeys(""), "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv, err := wire.Listen(t.Context(), "127.0.0.1:0", id, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer srv.Close()
+	var joined atomic.Bool
+	go srv.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		st := api.Status{Health: api.HealthOK, Primary: "n1", Coordinator: "n1", Nodes: members[:2]}
+		if joined.Load() {
+			st.Nodes = members
+		}
+		api.WriteJSON(w, st)
+	}))
+	if err := os.WriteFile(s.ClientConfig(), fmt.Appendf(nil, "join = [%q]\n", srv.Addr()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var messages []string
+	err = s.AwaitAdded(ctx, s.Nodes[3], func(message string) {
+		messages = append(messages, message)
+		joined.Store(true)
+	})
+	if got := strings.Join(messages, "; "); err != nil || got != "waiting: for n4 to join" {
+		t.Errorf("progress %q, error %v", got, err)
+	}
+}
