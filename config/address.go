@@ -40,7 +40,8 @@ func (c *Config) setAddressDefaults() {
 		a.Timeout, a.CheckEvery = inSeconds(a.Timeout), inSeconds(a.CheckEvery)
 		setDefault(&a.Timeout, 5*time.Second)
 		setDefault(&a.CheckEvery, 10*time.Second)
-		setDefault(&a.Retries, new(2))
+		retries := 2
+		setDefault(&a.Retries, &retries)
 	}
 }
 

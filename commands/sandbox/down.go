@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	_ "github.com/go-sql-driver/mysql" // the driver
@@ -128,55 +127,4 @@ const sessionDefaults = "&autocommit=1&transaction_read_only=0&max_execution_tim
 // password in the sandbox.
 func (s *Sandbox) root(node string) (*sql.DB, error) {
 	return sql.Open("mysql", fmt.Sprintf("root@unix(%s)/?timeout=2s", s.socket(node))+sessionDefaults)
-}
-
-// createAccount creates the application's account and schema on the primary, unless they exist.
-func (s *Sandbox) createAccount(ctx context.Context, primary string) error {
-	db, err := s.root(primary)
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	var n int
-	who := "'" + AppUser + "'@'%'"
-	err = db.QueryRowContext(ctx, "SELECT (SELECT COUNT(*) FROM mysql.user WHERE user=? AND host='%')"+
-		" + (SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name=?)"+
-		" + (SELECT COUNT(*) FROM mysql.db WHERE user=? AND host='%' AND db=?)",
-		AppUser, AppSchema, AppUser, AppSchema).Scan(&n)
-	if err == nil && n == 3 {
-		return nil
-	}
-	for _, stmt := range []string{
-		"CREATE DATABASE IF NOT EXISTS " + AppSchema,
-		"CREATE USER IF NOT EXISTS " + who + " IDENTIFIED BY '" + AppPassword + "'",
-		"GRANT ALL ON " + AppSchema + ".* TO " + who,
-	} {
-		if err == nil {
-			_, err = db.ExecContext(ctx, stmt)
-		}
-	}
-	if err != nil {
-		return coded.Failed("create the account %s on %s: %w", AppUser, primary, err).
-			WithHint("Try again: ha sandbox up --dir %s", s.Dir)
-	}
-	return nil
-}
-
-// Connect returns instructions for using the sandbox.
-func (s *Sandbox) Connect(primary string) string {
-	var b strings.Builder
-	n, err := s.Node(primary)
-	if err != nil {
-		n = s.Nodes[0]
-	}
-	host, port, _ := strings.Cut(n.MySQL, ":")
-	fmt.Fprintf(&b, "write:   mysql -h %s -P %s -u %s -p%s %s\n", host, port, AppUser, AppPassword, AppSchema)
-	fmt.Fprintf(&b, "root:    mysql -u root -S %s\n", s.socket(n.Name))
-	fmt.Fprintf(&b, "status:  ha status --addr %s\n", s.Nodes[0].Agent)
-	fmt.Fprintf(&b, "break:   ha sandbox kill %s mysqld\n", n.Name)
-	fmt.Fprintf(&b, "end:     ha sandbox down\n")
-	fmt.Fprintf(&b, "files:   %s (clients use client.toml there; found through %s)\n", s.Dir, filepath.Dir(s.registration()))
-	return b.String()
 }

@@ -10,17 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/api"
 	"ha/coded"
-	"ha/config"
-	"ha/internal/wait"
 )
 
 const (
@@ -257,223 +252,53 @@ func portFree(addr string, udp bool) error {
 	return coded.Failed("cannot listen at %s: %w", addr, err).WithHint("Use other addresses: --base-address 127.0.2.0")
 }
 
-// startAgent starts a node's agent unless it is running. The agent runs in its own session
-// and outlives this process.
-func (s *Sandbox) startAgent(n Node) (started bool, err error) {
-	if len(s.find(n.Name, "agent")) > 0 {
-		return false, nil
-	}
-	log, err := os.OpenFile(s.AgentLog(n.Name), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+// createAccount creates the application's account and schema on the primary, unless they exist.
+func (s *Sandbox) createAccount(ctx context.Context, primary string) error {
+	db, err := s.root(primary)
 	if err != nil {
-		return false, coded.Failed("start %s: %w", n.Name, err)
+		return err
 	}
-	defer log.Close()
-	cmd := exec.Command(s.Binary, "agent", "--config", s.configFile(n.Name))
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.NodeDir(n.Name), log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return false, coded.Failed("start %s: %w", n.Name, err)
+	defer db.Close()
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	var n int
+	who := "'" + AppUser + "'@'%'"
+	err = db.QueryRowContext(ctx, "SELECT (SELECT COUNT(*) FROM mysql.user WHERE user=? AND host='%')"+
+		" + (SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name=?)"+
+		" + (SELECT COUNT(*) FROM mysql.db WHERE user=? AND host='%' AND db=?)",
+		AppUser, AppSchema, AppUser, AppSchema).Scan(&n)
+	if err == nil && n == 3 {
+		return nil
 	}
-	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the agent's log
-	return true, nil
-}
-
-// AwaitHealthy waits until all nodes run, the cluster is healthy and every
-// replica acknowledges. It fails at once if an agent has exited.
-func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.Status, error) {
-	return s.await(ctx, s.Nodes, progress)
-}
-
-// await is [Sandbox.AwaitHealthy] for a cluster that consists of the given nodes.
-func (s *Sandbox) await(ctx context.Context, nodes []Node, progress func(string)) (api.Status, error) {
-	if progress == nil {
-		progress = func(string) {}
-	}
-	last := "no agent answers"
-	for {
-		st, err := s.Status(ctx)
-		switch {
-		case ctx.Err() != nil:
-		case err != nil:
-			last = "no agent answers"
-			if code := coded.ExitCode(err); code != coded.ExitUnreachable {
-				last = err.Error()
-			}
-		default:
-			if last = missing(nodes, st); last == "" {
-				return st, nil
-			}
-		}
-		if ctx.Err() == nil {
-			progress("waiting: " + last)
-		}
-		if err := s.checkExited(nodes...); err != nil {
-			return st, err
-		}
-		if !wait.Sleep(ctx, pollEvery) {
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return st, coded.Timeout("the sandbox did not become healthy in time: %s", last).
-					WithHint("The agents keep trying; check with ha sandbox status --dir %s; logs: %s", s.Dir, s.AgentLog("n*"))
-			}
-			return st, ctx.Err()
+	for _, stmt := range []string{
+		"CREATE DATABASE IF NOT EXISTS " + AppSchema,
+		"CREATE USER IF NOT EXISTS " + who + " IDENTIFIED BY '" + AppPassword + "'",
+		"GRANT ALL ON " + AppSchema + ".* TO " + who,
+	} {
+		if err == nil {
+			_, err = db.ExecContext(ctx, stmt)
 		}
 	}
-}
-
-// PIDs returns the ids of a node's processes of a kind: "agent" or "mysqld".
-func (s *Sandbox) PIDs(node, kind string) []int {
-	var out []int
-	for _, p := range s.find(node, kind) {
-		out = append(out, p.pid)
-	}
-	return out
-}
-
-// missing describes what a cluster of the given nodes still lacks to be healthy, or returns "".
-func missing(nodes []Node, st api.Status) string {
-	voters := 0
-	for _, n := range st.Nodes {
-		if n.Raft == "leader" || n.Raft == "voter" {
-			voters++
-		}
-	}
-	want := min(len(nodes), 5)
-	want -= (want + 1) % 2 // the cluster keeps an odd number of voters
-	var silent, waits []string
-	data := 0
-	for _, n := range nodes {
-		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == n.Name })
-		if i < 0 || st.Nodes[i].Agent != "up" {
-			silent = append(silent, n.Name)
-			continue
-		}
-		if st.Nodes[i].Role == config.RoleFollower || st.Nodes[i].Maintenance != "" {
-			continue
-		}
-		if !n.Witness {
-			data++
-		}
-		if ns := st.Nodes[i]; (!n.Witness || n.KeepsLog) && n.Name != st.Primary && !(ns.Acker && ns.Attached) {
-			waits = append(waits, waitsFor(ns, st.Issues))
-		}
-	}
-	switch {
-	case len(silent) > 0:
-		return "for " + strings.Join(silent, " ") + " to join"
-	case st.Primary == "" || st.Health == api.HealthNoPrimary || st.Health == api.HealthNoQuorum:
-		return "for a primary"
-	case len(waits) > 0:
-		return fmt.Sprintf("primary %s, %d of %d replicas acknowledge; %s", st.Primary, data-1-len(waits), data-1, strings.Join(waits, ", "))
-	case voters < want:
-		return fmt.Sprintf("for agents to become Raft voters, %d of %d", voters, want)
-	case st.Health != api.HealthOK && len(st.Issues) > 0:
-		return st.Issues[0].Text
-	case st.Health != api.HealthOK:
-		return "health is " + string(st.Health)
-	}
-	return ""
-}
-
-// waitsFor describes the state of a replica that does not acknowledge.
-func waitsFor(n api.NodeStatus, issues []api.Issue) string {
-	text := n.Name
-	if n.LagSeconds != nil && *n.LagSeconds >= 1 {
-		text += fmt.Sprintf(" is %.0f s behind", *n.LagSeconds)
-	}
-	if n.Doing != "" {
-		text += ": " + n.Doing
-	}
-	for _, i := range issues {
-		if i.Node == n.Name {
-			text += ": " + i.Text
-		}
-	}
-	return text
-}
-
-// checkExited returns an error if the agent of one of the nodes has exited. The error quotes the
-// end of that agent's log.
-func (s *Sandbox) checkExited(nodes ...Node) error {
-	for _, n := range nodes {
-		if len(s.find(n.Name, "agent")) > 0 {
-			continue
-		}
-		text, _ := os.ReadFile(s.AgentLog(n.Name))
-		return coded.Failed("the agent of %s has exited; its log ends with:\n%s", n.Name, exitReason(text)).
-			WithHint("Its log: %s", s.AgentLog(n.Name))
+	if err != nil {
+		return coded.Failed("create the account %s on %s: %w", AppUser, primary, err).
+			WithHint("Try again: ha sandbox up --dir %s", s.Dir)
 	}
 	return nil
 }
 
-// Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If
-// mysqld cannot start until a majority of agents is up, Start says so in note and returns no error.
-func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
-	n, err := s.Node(name)
+// Connect returns instructions for using the sandbox.
+func (s *Sandbox) Connect(primary string) string {
+	var b strings.Builder
+	n, err := s.Node(primary)
 	if err != nil {
-		return "", err
+		n = s.Nodes[0]
 	}
-	release, err := s.lock()
-	if err != nil {
-		return "", err
-	}
-	defer release()
-	started, err := s.startAgent(n)
-	if err != nil {
-		return "", err
-	}
-	if !started && (n.Witness || len(s.find(name, "mysqld")) > 0) {
-		return name + " is already running", nil
-	}
-	for began := time.Now(); ; {
-		// A newly started process briefly has no command line.
-		if len(s.find(name, "agent")) == 0 && time.Since(began) > startGrace {
-			return "", s.checkExited(n)
-		}
-		st, err := s.Status(ctx)
-		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == name })
-		switch {
-		case err != nil || i < 0 || st.Nodes[i].Agent != "up":
-		case n.Witness || st.Nodes[i].Mysqld == "running" && len(s.find(name, "mysqld")) > 0:
-			return name + " runs", nil
-		case st.Health == api.HealthNoQuorum:
-			return "the agent of " + name + " runs; its mysqld waits for a majority of agents", nil
-		}
-		if !wait.Sleep(ctx, pollEvery) {
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return "", coded.Timeout("%s did not start in time", name).
-					WithHint("The node's agent keeps trying; check with ha sandbox status; log: %s", s.AgentLog(name))
-			}
-			return "", ctx.Err()
-		}
-	}
-}
-
-// Targets of [Sandbox.Kill].
-const (
-	KillMysqld = "mysqld"
-	KillAgent  = "agent"
-	KillHost   = "host" // both the agent and mysqld
-)
-
-// Kill sends SIGKILL to a node's mysqld, its agent or both, waits for the processes to exit, and
-// returns their number. If only mysqld is killed, the agent restarts it.
-func (s *Sandbox) Kill(name, what string) (int, error) {
-	n, err := s.Node(name)
-	if err != nil {
-		return 0, err
-	}
-	var procs []proc
-	switch what {
-	case KillMysqld, KillAgent:
-		procs = s.find(name, what)
-	case KillHost:
-		// Kill the agent first, so that it cannot react to the death of its mysqld.
-		procs = append(s.find(name, "agent"), s.find(name, "mysqld")...)
-	default:
-		return 0, coded.Usage("cannot kill %q", what).WithHint("What can be killed: mysqld, agent, host (both).")
-	}
-	if n.Witness && what == KillMysqld {
-		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill its agent.")
-	}
-	return len(procs), s.terminate(procs, unix.SIGKILL, 10*time.Second)
+	host, port, _ := strings.Cut(n.MySQL, ":")
+	fmt.Fprintf(&b, "write:   mysql -h %s -P %s -u %s -p%s %s\n", host, port, AppUser, AppPassword, AppSchema)
+	fmt.Fprintf(&b, "root:    mysql -u root -S %s\n", s.socket(n.Name))
+	fmt.Fprintf(&b, "status:  ha status --addr %s\n", s.Nodes[0].Agent)
+	fmt.Fprintf(&b, "break:   ha sandbox kill %s mysqld\n", n.Name)
+	fmt.Fprintf(&b, "end:     ha sandbox down\n")
+	fmt.Fprintf(&b, "files:   %s (clients use client.toml there; found through %s)\n", s.Dir, filepath.Dir(s.registration()))
+	return b.String()
 }

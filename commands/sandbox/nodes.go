@@ -1,0 +1,172 @@
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+)
+
+// Add creates a node with an empty mysqld and returns once its agent has been started.
+// The agent then joins the cluster and copies the data from another node.
+func (s *Sandbox) Add(ctx context.Context) (Node, error) {
+	release, err := s.lock()
+	if err != nil {
+		return Node{}, err
+	}
+	defer release()
+	n, err := s.next()
+	if err != nil {
+		return Node{}, err
+	}
+	for addr, udp := range map[string]bool{n.Agent: true, n.MySQL: false} {
+		if err := portFree(addr, udp); err != nil {
+			return Node{}, err
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return Node{}, err
+	}
+	s.Nodes = append(s.Nodes, n)
+	if err := s.writeFiles(); err != nil {
+		return Node{}, coded.Failed("write the sandbox's files: %w", err)
+	}
+	_, err = s.startAgent(n)
+	return n, err
+}
+
+// AwaitAdded is like [Sandbox.AwaitHealthy] after [Sandbox.Add], but does not wait for nodes that
+// were removed from the cluster. Such nodes keep their files, and so remain part of the sandbox.
+func (s *Sandbox) AwaitAdded(ctx context.Context, added Node, progress func(string)) error {
+	nodes := s.Nodes
+	if st, err := s.Status(ctx); err == nil && st.Coordinator != "" {
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+			member := slices.ContainsFunc(st.Nodes, func(m api.NodeStatus) bool { return m.Name == n.Name && !m.Leaving })
+			return !member && n != added
+		})
+	}
+	_, err := s.await(ctx, nodes, progress)
+	return err
+}
+
+// next returns the name and addresses for a new node, which follow those of the sandbox's last node.
+func (s *Sandbox) next() (Node, error) {
+	if len(s.Nodes) >= maxNodes {
+		return Node{}, coded.Usage("%d nodes are too many for one machine", len(s.Nodes)+1).WithHint("At most %d, witnesses included.", maxNodes)
+	}
+	last, err := netip.ParseAddrPort(s.Nodes[len(s.Nodes)-1].Agent)
+	if err != nil {
+		return Node{}, err
+	}
+	ip := last.Addr().Next()
+	n := Node{Name: "n" + strconv.Itoa(len(s.Nodes)+1), Agent: netip.AddrPortFrom(ip, uint16(s.Port)).String(), MySQL: netip.AddrPortFrom(ip, uint16(s.MySQLPort)).String()} //nolint:gosec // ports
+	if _, err := os.Stat(s.NodeDir(n.Name)); err == nil {
+		return Node{}, coded.Failed("%s already exists", s.NodeDir(n.Name)).WithHint("Check its contents, then remove it.")
+	}
+	return n, nil
+}
+
+// startAgent starts a node's agent unless it is running. The agent runs in its own session
+// and outlives this process.
+func (s *Sandbox) startAgent(n Node) (started bool, err error) {
+	if len(s.find(n.Name, "agent")) > 0 {
+		return false, nil
+	}
+	log, err := os.OpenFile(s.AgentLog(n.Name), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return false, coded.Failed("start %s: %w", n.Name, err)
+	}
+	defer log.Close()
+	cmd := exec.Command(s.Binary, "agent", "--config", s.configFile(n.Name))
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.NodeDir(n.Name), log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return false, coded.Failed("start %s: %w", n.Name, err)
+	}
+	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the agent's log
+	return true, nil
+}
+
+// Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If
+// mysqld cannot start until a majority of agents is up, Start says so in note and returns no error.
+func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
+	n, err := s.Node(name)
+	if err != nil {
+		return "", err
+	}
+	release, err := s.lock()
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	started, err := s.startAgent(n)
+	if err != nil {
+		return "", err
+	}
+	if !started && (n.Witness || len(s.find(name, "mysqld")) > 0) {
+		return name + " is already running", nil
+	}
+	for began := time.Now(); ; {
+		// A newly started process briefly has no command line.
+		if len(s.find(name, "agent")) == 0 && time.Since(began) > startGrace {
+			return "", s.checkExited(n)
+		}
+		st, err := s.Status(ctx)
+		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == name })
+		switch {
+		case err != nil || i < 0 || st.Nodes[i].Agent != "up":
+		case n.Witness || st.Nodes[i].Mysqld == "running" && len(s.find(name, "mysqld")) > 0:
+			return name + " runs", nil
+		case st.Health == api.HealthNoQuorum:
+			return "the agent of " + name + " runs; its mysqld waits for a majority of agents", nil
+		}
+		if !wait.Sleep(ctx, pollEvery) {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return "", coded.Timeout("%s did not start in time", name).
+					WithHint("The node's agent keeps trying; check with ha sandbox status; log: %s", s.AgentLog(name))
+			}
+			return "", ctx.Err()
+		}
+	}
+}
+
+// Targets of [Sandbox.Kill].
+const (
+	KillMysqld = "mysqld"
+	KillAgent  = "agent"
+	KillHost   = "host" // both the agent and mysqld
+)
+
+// Kill sends SIGKILL to a node's mysqld, its agent or both, waits for the processes to exit, and
+// returns their number. If only mysqld is killed, the agent restarts it.
+func (s *Sandbox) Kill(name, what string) (int, error) {
+	n, err := s.Node(name)
+	if err != nil {
+		return 0, err
+	}
+	var procs []proc
+	switch what {
+	case KillMysqld, KillAgent:
+		procs = s.find(name, what)
+	case KillHost:
+		// Kill the agent first, so that it cannot react to the death of its mysqld.
+		procs = append(s.find(name, "agent"), s.find(name, "mysqld")...)
+	default:
+		return 0, coded.Usage("cannot kill %q", what).WithHint("What can be killed: mysqld, agent, host (both).")
+	}
+	if n.Witness && what == KillMysqld {
+		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill its agent.")
+	}
+	return len(procs), s.terminate(procs, unix.SIGKILL, 10*time.Second)
+}
