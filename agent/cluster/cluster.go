@@ -4,6 +4,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -88,10 +89,7 @@ func (cn *Conn) Watch() (raftfsm.State, <-chan struct{}) { return cn.FSM.Watch()
 func (cn *Conn) Gossip() *gossip.Gossip { return cn.gossip.Load() }
 
 // ClusterID returns the cluster's ID, or "" before this node has joined one.
-func (cn *Conn) ClusterID() string {
-	s := cn.State()
-	return s.Cluster
-}
+func (cn *Conn) ClusterID() string { return cn.State().Cluster }
 
 // Leader returns the Raft leader's ID and its agent's address. Both are empty if none is known.
 func (cn *Conn) Leader() (id, addr string) {
@@ -130,8 +128,7 @@ func (cn *Conn) RaftServers() []raftfsm.RaftServer {
 func (cn *Conn) Peers() []string {
 	var out []string
 	seen := map[string]bool{cn.Config.Advertise: true}
-	s := cn.State()
-	for _, m := range s.Members {
+	for _, m := range cn.State().Members {
 		if !seen[m.Address] {
 			seen[m.Address] = true
 			out = append(out, m.Address)
@@ -147,13 +144,7 @@ func (cn *Conn) Peers() []string {
 
 // Seeds returns the configured join addresses without this agent's own.
 func (cn *Conn) Seeds() []string {
-	var out []string
-	for _, s := range cn.Config.Join {
-		if s != cn.Config.Advertise && s != cn.Config.Listen {
-			out = append(out, s)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(cn.Config.Join), func(addr string) bool { return addr == cn.Config.Advertise || addr == cn.Config.Listen })
 }
 
 // AwaitMembership waits until this node's copy of the state lists it as a member.

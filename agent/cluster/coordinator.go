@@ -39,14 +39,12 @@ func (cn *Conn) coordinate(ctx context.Context) {
 			}
 			lctx, cancel := context.WithCancel(ctx)
 			stop = cancel
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
+			wg.Go(func() {
 				for lctx.Err() == nil && cn.Raft.IsLeader() {
 					cn.Coordinator.Lead(lctx)
 					_ = wait.For(lctx, 100*time.Millisecond) // Lead failed although this node is still the Raft leader, so pause and retry
 				}
-			}()
+			})
 		}
 	}
 }
@@ -69,18 +67,14 @@ func (cn *Conn) changeVoters(ctx context.Context, ch raftfsm.VoterChange, s raft
 
 // responds reports whether an agent with the member's ID responds at the member's address.
 func (cn *Conn) responds(ctx context.Context, m raftfsm.Member) bool {
-	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-	defer cancel()
-	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)
+	p, err := rpc.CallWithin[api.Ping](ctx, rpc.StatusTimeout, cn.HTTP, m.Address, api.PathPing, nil)
 	return err == nil && p.Node == m.ID
 }
 
 // duplicateAgent returns the address of a second running agent with member m's node ID, or "". Such an agent
 // means that a data_dir was copied. now is the address that the first agent has just announced.
 func (cn *Conn) duplicateAgent(ctx context.Context, m raftfsm.Member, now string) string {
-	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-	defer cancel()
-	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)
+	p, err := rpc.CallWithin[api.Ping](ctx, rpc.StatusTimeout, cn.HTTP, m.Address, api.PathPing, nil)
 	if err != nil || p.Node != m.ID || p.Address == now {
 		return ""
 	}
@@ -114,12 +108,17 @@ func (cn *Conn) RequestHandOver(ctx context.Context) error {
 
 // LeaveLeadership tries to transfer Raft leadership to another node, so that stopping this agent causes no election.
 func (cn *Conn) LeaveLeadership(ctx context.Context) {
+	cn.transferLeadership(ctx, "this host is being stopped")
+}
+
+// transferLeadership makes another voter the Raft leader, if this node leads and a suitable voter exists.
+func (cn *Conn) transferLeadership(ctx context.Context, reason string) {
 	if !cn.Raft.IsLeader() {
 		return
 	}
 	if s, v, _, leading := cn.Coordinator.Status(); leading {
 		if to := coordinator.OtherVoter(&s, &v); to != "" {
-			cn.Coordinator.Handover(ctx, s, to, "this host is being stopped")
+			cn.Coordinator.Handover(ctx, s, to, reason)
 		}
 	}
 }

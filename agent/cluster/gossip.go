@@ -18,7 +18,8 @@ func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Co
 		return nil, coded.Failed("advertise address %s: %w", cn.Config.Advertise, err)
 	}
 	cn.macs = macs
-	g, err := gossip.Start(gossip.Config{Meta: cn.meta(), Advertise: unmapped(addr.AddrPort()), Packets: cn.wire.Packets(), Streams: cn.wire.Gossip(),
+	advertise := netip.AddrPortFrom(addr.AddrPort().Addr().Unmap(), addr.AddrPort().Port())
+	g, err := gossip.Start(gossip.Config{Meta: cn.meta(), Advertise: advertise, Packets: cn.wire.Packets(), Streams: cn.wire.Gossip(),
 		Dial: dial, Key: key, Seeds: cn.Peers, Logger: cn.Log})
 	if err != nil {
 		return nil, coded.Failed("gossip: %w", err)
@@ -58,7 +59,3 @@ func (cn *Conn) RunGossip(ctx context.Context) {
 
 // metaInterval is the interval between checks for changed MAC addresses.
 const metaInterval = 10 * time.Second
-
-func unmapped(ap netip.AddrPort) netip.AddrPort {
-	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
-}

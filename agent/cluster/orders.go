@@ -43,15 +43,12 @@ func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer,
 // SendReport sends a report to the coordinator, which may be this agent.
 func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant, error) {
 	r.Level = raftfsm.LevelCurrent
-	id, addr := cn.Raft.Leader()
+	id, addr := cn.Leader()
 	switch {
 	case id == "":
 		return raftfsm.Grant{}, coordinator.ErrNotCoordinator
 	case id == string(cn.ID):
 		return cn.Coordinator.Report(ctx, r)
-	}
-	if now, ok := cn.addressOf(id); ok {
-		addr = now
 	}
 	// Use the HTTP/1.1 client: it needs a third of the CPU time of HTTP/2, and a node sends five reports a second.
 	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
@@ -66,9 +63,7 @@ func (cn *Conn) requestReport(ctx context.Context, m raftfsm.Member) {
 		_, _ = cn.handleReportRequest(ctx, struct{}{})
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	if _, err := rpc.Call[struct{}](ctx, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+	if _, err := rpc.CallWithin[struct{}](ctx, reportTimeout, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
 		cn.Log.Debug("cannot request a report", "name", m.Name, "err", err)
 	}
 }

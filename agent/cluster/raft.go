@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/coordinator"
 	"ha/coded"
 	"ha/coded/codes"
 	"ha/internal/wait"
@@ -19,22 +18,18 @@ import (
 
 // RaftError explains to an operator why Raft cannot start or continue.
 func RaftError(err error) error {
-	if errors.Is(err, raftnode.ErrDisk) {
-		e := coded.Failed("%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
-		e.Word = coded.CodeRaftDisk
-		return e
-	}
-	if errors.Is(err, raftnode.ErrOldStore) {
+	switch {
+	case errors.Is(err, raftnode.ErrDisk):
+		return coded.Coded(coded.CodeRaftDisk, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
+	case errors.Is(err, raftnode.ErrOldStore):
 		return coded.Refused(coded.CodeOldStore, "%w: using it could elect a coordinator that lacks committed entries", err).
 			WithHint("move everything except MySQL's data out of the agent's data_dir, and start the agent with --join: the host rejoins as a new node under its old name")
-	}
-	if errors.Is(err, raftnode.ErrDamaged) {
+	case errors.Is(err, raftnode.ErrDamaged):
 		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
-	}
-	if errors.Is(err, raftnode.ErrGivenUp) {
-		return givenUpError(err)
-	}
-	if errors.Is(err, state.ErrTooNew) {
+	case errors.Is(err, raftnode.ErrGivenUp):
+		return coded.Refused(coded.CodeLeftBehind, "%w: if this agent ran, it and the other excluded agents could elect a second primary", err).
+			WithHint("%s", RemovedHint)
+	case errors.Is(err, state.ErrTooNew):
 		return coded.Refused(coded.CodeOldRelease, "%w; mysqld is left as it is", err).
 			WithHint("install the release that the other agents have, and start this agent again")
 	}
@@ -57,8 +52,8 @@ func (cn *Conn) raftMarks() []raftnode.MarkFile {
 // DataDirError explains why a file in the agent's data directory, which also holds the Raft store, cannot
 // be opened.
 func DataDirError(what string, err error) error {
-	for _, sick := range []error{syscall.EROFS, syscall.EIO, syscall.ENOSPC, syscall.EDQUOT} {
-		if errors.Is(err, sick) {
+	for _, diskErr := range []error{syscall.EROFS, syscall.EIO, syscall.ENOSPC, syscall.EDQUOT} {
+		if errors.Is(err, diskErr) {
 			return RaftError(fmt.Errorf("%w: %s: %w", raftnode.ErrDisk, what, err))
 		}
 	}
@@ -78,21 +73,8 @@ func (cn *Conn) Problems() []raftfsm.Problem {
 // primary's lease until it has to write to the Raft log.
 func (cn *Conn) leaveFullDisk(ctx context.Context) {
 	for wait.Idle(ctx, time.Second) == nil {
-		if cn.Raft.DiskFull() == nil || !cn.Raft.IsLeader() {
-			continue
-		}
-		s, v, _, leading := cn.Coordinator.Status()
-		if !leading {
-			continue
-		}
-		if to := coordinator.OtherVoter(&s, &v); to != "" {
-			cn.Coordinator.Handover(ctx, s, to, "the disk that holds this node's Raft store is full")
+		if cn.Raft.DiskFull() != nil {
+			cn.transferLeadership(ctx, "the disk that holds this node's Raft store is full")
 		}
 	}
-}
-
-// givenUpError explains [raftnode.ErrGivenUp] to an operator.
-func givenUpError(err error) error {
-	return coded.Refused(coded.CodeLeftBehind, "%w: if this agent ran, it and the other excluded agents could elect a second primary", err).
-		WithHint("%s", RemovedHint)
 }

@@ -86,7 +86,8 @@ func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error)
 }
 
 // serveOperation serves a request that only the coordinator handles. It forwards a request at most once,
-// because two agents may each believe that the other is the coordinator.
+// because two agents may each believe that the other is the coordinator. The result is in the replicated
+// state, so every agent can report it, even after the coordinator has changed.
 func serveOperation[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if wire.PeerName(r.TLS) != clientName {
@@ -117,9 +118,7 @@ func serveQuery[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url
 		}
 		doing := "no coordinator is elected"
 		if id, addr := cn.Leader(); id != "" && id != string(cn.ID) && wire.PeerName(r.TLS) == clientName {
-			ctx, cancel := context.WithTimeout(r.Context(), rpc.StatusTimeout)
-			out, err := rpc.Call[Out](ctx, cn.HTTP, addr, r.URL.RequestURI(), nil)
-			cancel()
+			out, err := rpc.CallWithin[Out](r.Context(), rpc.StatusTimeout, cn.HTTP, addr, r.URL.RequestURI(), nil)
 			var refused *coded.Error
 			if err == nil || errors.As(err, &refused) {
 				rpc.Reply(w, out, err)
@@ -143,9 +142,7 @@ func (cn *Conn) rebuilds(w http.ResponseWriter, r *http.Request) {
 	}
 	doing := "no coordinator is elected"
 	if id, addr := cn.Leader(); id != "" && id != string(cn.ID) && wire.PeerName(r.TLS) == clientName {
-		ctx, cancel := context.WithTimeout(r.Context(), rpc.StatusTimeout)
-		out, err := rpc.Call[api.Rebuilds](ctx, cn.HTTP, addr, api.PathRebuild, nil)
-		cancel()
+		out, err := rpc.CallWithin[api.Rebuilds](r.Context(), rpc.StatusTimeout, cn.HTTP, addr, api.PathRebuild, nil)
 		if err == nil {
 			rpc.Reply(w, out, nil)
 			return

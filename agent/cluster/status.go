@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"ha/agent/rpc"
@@ -22,10 +21,7 @@ func (cn *Conn) Status(ctx context.Context) api.Status {
 		cn.AwaitLeader(ctx)
 	}
 	if id, addr := cn.Leader(); id != "" && id != string(cn.ID) {
-		cctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-		st, err := rpc.Call[api.Status](cctx, cn.HTTP, addr, api.PathCoordinator, nil)
-		cancel()
-		if err == nil {
+		if st, err := rpc.CallWithin[api.Status](ctx, rpc.StatusTimeout, cn.HTTP, addr, api.PathCoordinator, nil); err == nil {
 			return st
 		}
 	}
@@ -35,13 +31,10 @@ func (cn *Conn) Status(ctx context.Context) api.Status {
 // Self returns what this agent knows without asking others. It contains no secrets.
 func (cn *Conn) Self(context.Context) (api.Self, error) {
 	leader, _ := cn.Raft.Leader()
-	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State())}
+	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State()), Raft: cn.apiServers()}
 	if n := cn.Node(); n != nil {
 		r := n.Report()
 		self.Report = &r
-	}
-	for _, srv := range cn.RaftServers() {
-		self.Raft = append(self.Raft, api.RaftServer{ID: srv.ID, Voter: srv.Voter})
 	}
 	return self, nil
 }
@@ -60,11 +53,10 @@ func withoutSecrets(s raftfsm.State) raftfsm.State {
 }
 
 // CoordinatorStatus returns the cluster's status if this agent is the coordinator. A new coordinator first
-// waits up to [ReportGrace] for the other agents' reports.
+// waits briefly for the other agents' reports.
 func (cn *Conn) CoordinatorStatus(ctx context.Context) (api.Status, bool) {
 	s, v, doing, leading := cn.Coordinator.Status()
-	unreported := func(n raftfsm.NodeView) bool { return n.Report == nil }
-	for leading && v.Leading < ReportGrace && slices.ContainsFunc(v.Nodes, unreported) && wait.For(ctx, 20*time.Millisecond) == nil {
+	for leading && AwaitsReports(&v) && wait.For(ctx, 20*time.Millisecond) == nil {
 		s, v, doing, leading = cn.Coordinator.Status()
 	}
 	if !leading {
@@ -73,9 +65,14 @@ func (cn *Conn) CoordinatorStatus(ctx context.Context) (api.Status, bool) {
 	return cn.StatusOf(s, v, doing), true
 }
 
+// AwaitsReports reports whether the coordinator is so new that some agents have not had time to report.
+func AwaitsReports(v *raftfsm.View) bool {
+	return v.Leading < ReportGrace && slices.ContainsFunc(v.Nodes, func(n raftfsm.NodeView) bool { return n.Report == nil })
+}
+
 // StatusOf builds the cluster's status from the coordinator's view.
 func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Status {
-	in := status.Input{Now: time.Now(), Self: cn.ID, Leader: cn.ID, Quorum: true, State: s, View: &v, Doing: doing, Raft: raftOf(cn.RaftServers()),
+	in := status.Input{Now: time.Now(), Self: cn.ID, Leader: cn.ID, Quorum: true, State: s, View: &v, Doing: doing, Raft: cn.apiServers(),
 		Reports: map[raftfsm.NodeID]status.Seen{}}
 	for _, n := range v.Nodes {
 		if n.Report != nil {
@@ -85,10 +82,10 @@ func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Stat
 	return status.Build(in)
 }
 
-func raftOf(servers []raftfsm.RaftServer) []api.RaftServer {
-	var out []api.RaftServer
-	for _, s := range servers {
-		out = append(out, api.RaftServer{ID: s.ID, Voter: s.Voter})
+// apiServers returns the Raft configuration in the form that the API uses.
+func (cn *Conn) apiServers() (out []api.RaftServer) {
+	for _, s := range cn.RaftServers() {
+		out = append(out, api.RaftServer(s))
 	}
 	return out
 }
@@ -96,29 +93,20 @@ func raftOf(servers []raftfsm.RaftServer) []api.RaftServer {
 // gather builds the status without a coordinator. It asks every reachable agent, and uses the newest copy of
 // the replicated state that any of them has.
 func (cn *Conn) gather(ctx context.Context) api.Status {
-	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-	defer cancel()
 	own, _ := cn.Self(ctx)
-	selves := []api.Self{own}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, addr := range cn.Peers() {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			s, err := rpc.Call[api.Self](ctx, cn.HTTP, addr, api.PathSelf, nil)
-			if err != nil || s.State.Cluster != "" && own.State.Cluster != "" && s.State.Cluster != own.State.Cluster {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			selves = append(selves, s)
-		}()
-	}
-	wg.Wait()
+	others := rpc.FanOut(cn.Peers(), func(addr string) *api.Self {
+		s, err := rpc.CallWithin[api.Self](ctx, rpc.StatusTimeout, cn.HTTP, addr, api.PathSelf, nil)
+		if err != nil || s.State.Cluster != "" && own.State.Cluster != "" && s.State.Cluster != own.State.Cluster {
+			return nil
+		}
+		return &s
+	})
 	in := status.Input{Now: time.Now(), Self: cn.ID, State: own.State, Raft: own.Raft, Reports: map[raftfsm.NodeID]status.Seen{}}
 	reached := map[raftfsm.NodeID]bool{}
-	for _, s := range selves {
+	for _, s := range append([]*api.Self{&own}, others...) {
+		if s == nil {
+			continue
+		}
 		reached[s.Node] = true
 		if s.Report != nil {
 			in.Reports[s.Node] = status.Seen{Report: s.Report}

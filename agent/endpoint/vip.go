@@ -119,7 +119,7 @@ func OpenVIP(env *component.Env, clock lease.Clock, gossip func() *gossip.Gossip
 		c.Boottime = clock.Boottime
 	}
 	m, err := vip.Open(c)
-	if e := (*coded.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*coded.Error](err); ok {
 		named := *e
 		named.Msg = "virtual IP"
 		return nil, &named
@@ -175,15 +175,7 @@ func (svc *VIP) isAlone() bool {
 // isMemberMAC reports whether mac belongs to another agent that is alive or left less than an hour ago.
 func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
 	g := svc.gossip()
-	if g == nil {
-		return false
-	}
-	for _, p := range g.Peers() {
-		if slices.Contains(strings.Fields(p.MACs), mac.String()) {
-			return true
-		}
-	}
-	return false
+	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return slices.Contains(strings.Fields(p.MACs), mac.String()) })
 }
 
 // vipProbeTimeout is how long to wait for a virtual IP to stop answering before concluding that another host

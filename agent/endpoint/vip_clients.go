@@ -45,33 +45,17 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 				was, ok := sent[known{m.ID, v.Addr}]
 				return m.ID == svc.ID || ok && maps.EqualFunc(was, now, slices.Equal[[]uint16])
 			})
-			for _, m := range svc.sendConnected(ctx, behind, api.Connected{VIP: v.Addr, Port: port, Clients: now}) {
-				sent[known{m, v.Addr}] = now
+			delivered := rpc.FanOut(behind, func(m raftfsm.Member) bool {
+				_, err := rpc.CallWithin[struct{}](ctx, connectedEvery, svc.HTTP, m.Address, api.PathConnected, api.Connected{VIP: v.Addr, Port: port, Clients: now})
+				return err == nil || errors.Is(err, rpc.ErrNotFound) // an earlier release lacks the route
+			})
+			for i, m := range behind {
+				if delivered[i] {
+					sent[known{m.ID, v.Addr}] = now
+				}
 			}
 		}
 	}
-}
-
-// sendConnected sends the client list c to the members, and returns the members to which it need not be sent again.
-func (svc *VIP) sendConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (delivered []raftfsm.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, connectedEvery)
-	defer cancel()
-	done := make(chan raftfsm.NodeID)
-	for _, m := range members {
-		go func() {
-			_, err := rpc.Call[struct{}](ctx, svc.HTTP, m.Address, api.PathConnected, c)
-			if err != nil && !errors.Is(err, rpc.ErrNotFound) { // an earlier release lacks the route
-				m.ID = ""
-			}
-			done <- m.ID
-		}()
-	}
-	for range members {
-		if id := <-done; id != "" {
-			delivered = append(delivered, id)
-		}
-	}
-	return delivered
 }
 
 // receiveConnected stores the list of clients that another agent has sent for a virtual IP.
@@ -81,9 +65,6 @@ func (svc *VIP) receiveConnected(_ context.Context, c api.Connected) (struct{}, 
 	}
 	return struct{}{}, nil
 }
-
-// codeNotServed means that mysqld refuses connections to the virtual IP.
-const codeNotServed = coded.CodeVIPNotServed
 
 // servedEvery is the interval for checking that mysqld listens on the virtual IPs.
 const servedEvery = 10 * time.Second
@@ -96,7 +77,7 @@ func (svc *VIP) watchServed(ctx context.Context) {
 		if on := host.Listeners("/proc/net/tcp", "/proc/net/tcp6"); len(on[svc.Config.MySQL.Port]) > 0 {
 			for _, v := range svc.Config.VIPAddresses() {
 				if !host.Accepts(on[svc.Config.MySQL.Port], v.Addr) {
-					bad = append(bad, raftfsm.Problem{Code: codeNotServed, Text: fmt.Sprintf(
+					bad = append(bad, raftfsm.Problem{Code: coded.CodeVIPNotServed, Text: fmt.Sprintf(
 						"mysqld does not listen on the virtual IP %s because it was started before the address was configured: restart mysqld", v.Addr)})
 				}
 			}

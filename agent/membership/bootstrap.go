@@ -20,6 +20,7 @@ import (
 	"ha/backup"
 	"ha/coded"
 	"ha/config/host"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -28,10 +29,10 @@ import (
 // bootstrapCluster creates a new cluster with this node as its only member.
 func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
-		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data", svc.Config.MySQL.DataDir, orUnknown(id)).
+		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data", svc.Config.MySQL.DataDir, cmp.Or(id, "(ID unknown until mysqld runs)")).
 			WithHint("start this agent with --join and the address of an agent of that cluster")
 	}
-	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.Config.Found && !restored(svc.Config.MySQL.DataDir) {
+	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.bootstrapRequested() {
 		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that do not belong to an ha cluster", svc.Config.MySQL.DataDir, strings.Join(s, ", ")).
 			WithHint("use --found to bootstrap a cluster on these data, or --join to join one")
 	}
@@ -63,28 +64,16 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	return nil
 }
 
-func orUnknown(s string) string {
-	if s == "" {
-		return "(ID unknown until mysqld runs)"
-	}
-	return s
-}
-
 // restored reports whether `ha restore` prepared the data for a new cluster.
-func restored(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, backup.RestoredFile))
-	return err == nil
-}
+func restored(dir string) bool { return fsutil.Exists(filepath.Join(dir, backup.RestoredFile)) }
 
 // An agent without --join bootstraps a cluster unless it already belongs to one. A host whose disks were wiped
 // no longer knows its cluster, but the cluster contacts the host within a second. The host records that contact
 // and never bootstraps automatically afterwards.
 
-const (
-	// bootstrapDelay is how long an agent waits to be contacted by an existing cluster before it bootstraps a
-	// new one. A Raft leader makes contact immediately, and an agent without a leader does so after leaderlessAfter.
-	bootstrapDelay = 1500 * time.Millisecond
-)
+// bootstrapDelay is how long an agent waits to be contacted by an existing cluster before it bootstraps a
+// new one. A Raft leader makes contact immediately, and an agent without a leader does so after leaderlessAfter.
+const bootstrapDelay = 1500 * time.Millisecond
 
 // bootstrapUnlessMember creates a cluster, unless this host turns out to belong to one.
 func (svc *Service) bootstrapUnlessMember(ctx context.Context) error {
@@ -119,7 +108,7 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	id, named := host.ClusterOfData(dir)
 	hasData := !named && len(host.UserSchemas(dir)) > 0
 	switch {
-	case hasData && !svc.Config.Found && !restored(dir):
+	case hasData && !svc.bootstrapRequested():
 		return false, nil // bootstrapCluster refuses these data
 	case hasData && svc.Config.Found, !named && !restored(dir) && mayBeReplica(dir, svc.Config.Found):
 		if err := svc.checkExistingData(ctx); err != nil {
@@ -150,7 +139,7 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 
 // joinBack saves the addresses of known agents, and then joins their cluster.
 func (svc *Service) joinBack(ctx context.Context, known ...string) error {
-	if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), known); err != nil {
+	if err := svc.writePeers(known); err != nil {
 		return cluster.DataDirError("save the members' addresses", err)
 	}
 	svc.candidate.Store(nil)
@@ -170,9 +159,7 @@ func (svc *Service) awaitContact(ctx context.Context) (addr string, p api.Ping, 
 		case <-ctx.Done():
 			return "", p, ctx.Err()
 		}
-		pctx, cancel := context.WithTimeout(ctx, seedTimeout)
-		p, err = rpc.Call[api.Ping](pctx, svc.HTTP, addr, api.PathPing, nil)
-		cancel()
+		p, err = rpc.CallWithin[api.Ping](ctx, seedTimeout, svc.HTTP, addr, api.PathPing, nil)
 		if err == nil && p.Cluster != "" && p.Node != svc.ID {
 			return addr, p, nil
 		}

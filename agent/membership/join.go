@@ -29,14 +29,13 @@ const (
 
 // member returns this node's member record, without the fields that the cluster's oldest agents do not support.
 func (svc *Service) member() raftfsm.Member {
-	c := svc.Config
+	c, s := svc.Config, svc.Cluster.State()
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
 		Zone: c.Zone, Priority: c.Priority, NoPromote: c.NoPromote || !c.Witness && host.Unverified(svc.Config)}
 	if c.Role == config.RoleFollower {
-		s := svc.Cluster.State()
 		m.NoPromote, m.Follower = true, s.At(raftfsm.LevelFollower)
 	}
-	m.KeepsLog = svc.keepsLog()
+	m.KeepsLog = c.Acknowledge && s.At(raftfsm.LevelKeepsLog)
 	if !c.Witness || c.Acknowledge {
 		m.MySQLHost, m.MySQLPort = c.MySQL.Host, c.MySQL.Port
 		m.ReplicationPassword = host.RandomHex(16)
@@ -44,12 +43,12 @@ func (svc *Service) member() raftfsm.Member {
 	return m
 }
 
-// requestedMember returns the member record for a join request. The coordinator drops any fields that the
-// cluster does not support yet.
-func (svc *Service) requestedMember() raftfsm.Member {
+// joinRequest returns this node's request to be a member of the given cluster, or of any if that is "". The
+// coordinator drops any fields that the cluster does not support yet.
+func (svc *Service) joinRequest(cluster string) api.JoinRequest {
 	m := svc.member()
 	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
-	return m
+	return api.JoinRequest{Member: m, Cluster: cluster, Version: svc.Version, Level: raftfsm.LevelCurrent}
 }
 
 // join sends join requests to the known agents and the configured join addresses, until a coordinator accepts
@@ -60,7 +59,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	if err := svc.markUnverified(); err != nil {
 		return coded.Failed("cannot mark the existing data as unverified: %w", err)
 	}
-	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: dataOf, Version: svc.Version}
+	req := svc.joinRequest(dataOf)
 	if named && dataOf == "" {
 		svc.Log.Warn("MySQL's data directory belongs to a cluster whose ID is unknown until mysqld runs", "dir", svc.Config.MySQL.DataDir)
 	}
@@ -99,10 +98,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 
 // askToJoin sends a join request to one agent. done is true if the join succeeded or failed permanently.
 func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
-	req.Level = raftfsm.LevelCurrent
-	sctx, cancel := context.WithTimeout(ctx, seedTimeout)
-	defer cancel()
-	r, err := rpc.Call[api.JoinReply](sctx, svc.HTTP, seed, api.PathJoin, req)
+	r, err := rpc.CallWithin[api.JoinReply](ctx, seedTimeout, svc.HTTP, seed, api.PathJoin, req)
 	switch {
 	case errors.Is(err, wire.ErrWrongSecret):
 		return true, wrongSecret(seed)
@@ -175,7 +171,7 @@ func (svc *Service) resume(ctx context.Context) error {
 			return err
 		}
 		switch answered, err := svc.Announce(ctx); {
-		case isRemovedError(err):
+		case coded.Word(err) == coded.CodeRemoved:
 			svc.conn.MarkRemoved()
 			return nil
 		case err != nil:
@@ -198,9 +194,7 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 	ours := false
 	for _, entry := range svc.conn.Seeds() {
 		for _, seed := range resolveAll(ctx, []string{entry}) {
-			sctx, cancel := context.WithTimeout(ctx, seedTimeout)
-			p, err := rpc.Call[api.Ping](sctx, svc.HTTP, seed, api.PathPing, nil)
-			cancel()
+			p, err := rpc.CallWithin[api.Ping](ctx, seedTimeout, svc.HTTP, seed, api.PathPing, nil)
 			member := func(m raftfsm.Member) bool {
 				return m.ID != svc.ID && slices.Contains([]string{entry, seed, p.Address}, m.Address)
 			}
@@ -225,15 +219,14 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 // Announce sends this node's current configuration to the cluster. It may send it through any member, because
 // after a change of address the Raft leader cannot reach this node.
 func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
-	own := svc.Cluster.ClusterID()
-	// A node that knows its cluster's ID must have been a member before.
-	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelCurrent, Was: own != ""}
+	req := svc.joinRequest(svc.Cluster.ClusterID())
+	req.Was = req.Cluster != "" // a node that knows its cluster's ID must have been a member before
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil
 	}
 	for _, addr := range svc.conn.Peers() {
 		done, err := svc.askToJoin(ctx, addr, req)
-		if e := new(coded.Error); errors.As(err, &e) && e.Word == coded.CodeOtherCluster {
+		if coded.Word(err) == coded.CodeOtherCluster {
 			continue // checkSeeds decides whether this host's join addresses are wrong
 		}
 		if done {
@@ -247,12 +240,6 @@ func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 func (svc *Service) upToDate(s raftfsm.State) bool {
 	m, ok := s.Member(svc.ID)
 	return ok && m == svc.member().WithRecorded(m)
-}
-
-// keepsLog reports whether this witness is configured to store the binary log, and the cluster supports that.
-func (svc *Service) keepsLog() bool {
-	s := svc.Cluster.State()
-	return svc.Config.Acknowledge && s.At(raftfsm.LevelKeepsLog)
 }
 
 // markUnverified records that this node joins with data from outside the cluster, if it does. Its rows may

@@ -4,7 +4,6 @@ package membership
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -90,11 +89,7 @@ func (svc *Service) Join(ctx context.Context, fresh bool, background func(func()
 
 // Status returns the cluster's status, with a warning if this node was removed.
 func (svc *Service) Status(ctx context.Context) (api.Status, error) {
-	return svc.withRemovedIssue(ctx, svc.conn.Status(ctx)), nil
-}
-
-// withRemovedIssue adds a warning to st if this node was removed.
-func (svc *Service) withRemovedIssue(ctx context.Context, st api.Status) api.Status {
+	st := svc.conn.Status(ctx)
 	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(svc.ID) })
 	if _, member := svc.conn.FSM.Member(svc.ID); member && !known && !svc.Cluster.Removed() {
 		ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
@@ -105,21 +100,15 @@ func (svc *Service) withRemovedIssue(ctx context.Context, st api.Status) api.Sta
 		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coded.CodeRemoved, Severity: api.Warning, Node: svc.Config.Name,
 			Text: svc.Config.Name + ", whose agent reports this status, was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
 	}
-	return st
+	return st, nil
 }
 
 // askRemoved asks the cluster whether this node was removed. The local copy of the state may not show the
 // removal if this node was starting or unreachable at the time.
 func (svc *Service) askRemoved(ctx context.Context) {
-	if _, err := svc.Announce(ctx); isRemovedError(err) {
+	if _, err := svc.Announce(ctx); coded.Word(err) == coded.CodeRemoved {
 		svc.conn.MarkRemoved()
 	}
-}
-
-// isRemovedError reports whether a join was refused because the node was removed.
-func isRemovedError(err error) bool {
-	var e *coded.Error
-	return errors.As(err, &e) && e.Word == coded.CodeRemoved
 }
 
 // savePeers writes the members' addresses whenever they change.
@@ -132,7 +121,7 @@ func (svc *Service) savePeers(ctx context.Context) {
 			now = append(now, m.Address)
 		}
 		if !slices.Equal(last, now) {
-			if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), now); err != nil {
+			if err := svc.writePeers(now); err != nil {
 				svc.Log.Warn("cannot save the members' addresses", "err", err)
 			}
 			last = now
@@ -146,12 +135,12 @@ func (svc *Service) savePeers(ctx context.Context) {
 	}
 }
 
-func writePeers(path string, addrs []string) error {
+func (svc *Service) writePeers(addrs []string) error {
 	b, err := json.Marshal(addrs)
 	if err != nil {
 		return err
 	}
-	return fsutil.Replace(path, b, 0o600)
+	return fsutil.Replace(filepath.Join(svc.Config.DataDir, locate.PeersFile), b, 0o600)
 }
 
 // announceInterval is the interval between checks that the cluster knows this node's configuration.

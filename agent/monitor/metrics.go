@@ -31,8 +31,7 @@ func (svc *Service) metricsInput() metrics.Input {
 // clusterMetrics returns nil unless this agent is the coordinator and the others have had time to report.
 func (svc *Service) clusterMetrics() *metrics.Cluster {
 	s, v, doing, leading := svc.conn.Coordinator.Status()
-	unreported := func(n raftfsm.NodeView) bool { return n.Report == nil }
-	if !leading || v.Leading < cluster.ReportGrace && slices.ContainsFunc(v.Nodes, unreported) {
+	if !leading || cluster.AwaitsReports(&v) {
 		return nil
 	}
 	c := &metrics.Cluster{Status: svc.conn.StatusOf(s, v, doing), Copies: len(s.Rebuilds), Failed: map[string]int{}}

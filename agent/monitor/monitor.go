@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/coordinator"
@@ -74,26 +72,20 @@ func (svc *Service) Run(ctx context.Context) error {
 	var handOvers handOverWatch
 	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: svc.cachedNode(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { handOvers.run(ctx, svc.Cluster.Watch); return nil })
-	for _, serve := range []struct {
-		key, addr string
-		do        func(context.Context, net.Listener) error
-	}{{"http.listen", h.Listen, s.Serve}, {"http.agent_check", h.AgentCheck, s.ServeChecks}} {
-		if serve.addr == "" {
-			continue
-		}
-		group.Go(func() error { svc.serveAt(ctx, serve.key, serve.addr, serve.do); return nil })
-	}
-	return group.Wait()
+	component.RunAll(ctx,
+		func(ctx context.Context) { handOvers.run(ctx, svc.Cluster.Watch) },
+		func(ctx context.Context) { svc.serveAt(ctx, "http.listen", h.Listen, s.Serve) },
+		func(ctx context.Context) { svc.serveAt(ctx, "http.agent_check", h.AgentCheck, s.ServeChecks) },
+	)
+	return nil
 }
 
 // listenRetry is the retry interval for a listen address that is in use or not yet assigned.
 const listenRetry = 5 * time.Second
 
-// serveAt serves an address until ctx ends. Errors never stop the agent.
+// serveAt serves an address until ctx ends, unless it is empty. Errors never stop the agent.
 func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(context.Context, net.Listener) error) {
-	for lastErr := ""; ctx.Err() == nil; {
+	for lastErr := ""; addr != "" && ctx.Err() == nil; {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 		if err == nil {
 			svc.webProblems.Delete(key)

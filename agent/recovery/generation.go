@@ -60,12 +60,10 @@ func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 	if own == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-	defer cancel()
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
 		wg.Go(func() {
-			s, err := rpc.Call[api.Survivor](ctx, svc.HTTP, addr, api.PathSurvivor, api.AskSurvivor{})
+			s, err := rpc.CallWithin[api.Survivor](ctx, rpc.StatusTimeout, svc.HTTP, addr, api.PathSurvivor, api.AskSurvivor{})
 			if err != nil || s.Cluster != own {
 				return
 			}

@@ -76,22 +76,21 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 	if busy := svc.conn.Raft.Promise(string(svc.ID)); busy != "" {
 		return recovering(r.state.Name(raftfsm.NodeID(busy)))
 	}
-	above, busy := r.here.Stored.Index, ""
+	above := r.here.Stored.Index
 	for _, s := range r.up {
 		if s.Node != svc.ID {
-			m, _ := r.member(s.Node)
+			m := r.members[slices.IndexFunc(r.members, func(m raftfsm.Member) bool { return m.ID == s.Node })]
 			now, err := rpc.Call[api.Survivor](ctx, svc.HTTP, m.Address, api.PathSurvivor, api.AskSurvivor{By: svc.ID})
 			if err != nil {
 				svc.conn.Raft.ReleasePromise(string(svc.ID))
 				return coded.Busy("%s no longer answers: %w", m.Name, err).WithHint("run `ha recover` again")
 			}
-			busy = now.Busy
 			_ = svc.conn.Raft.Learn(now.Lineage) // an earlier recovery may not have reached this host
+			if now.Busy != "" {
+				svc.conn.Raft.ReleasePromise(string(svc.ID))
+				return recovering(now.Busy)
+			}
 			s = now
-		}
-		if busy != "" {
-			svc.conn.Raft.ReleasePromise(string(svc.ID))
-			return recovering(busy)
 		}
 		above = max(above, s.Stored.Index)
 		if s.Report != nil {
@@ -102,7 +101,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 	for _, m := range r.lost {
 		lost = append(lost, raftnode.GivenUp{ID: string(m.ID), Name: m.Name})
 	}
-	f := state.Formation{At: time.Now().UnixMilli(), Text: "the majority was lost: " + r.names(r.lost) + " given up on " + svc.Config.Name}
+	f := state.Formation{At: time.Now().UnixMilli(), Text: "the majority was lost: " + names(r.lost) + " given up on " + svc.Config.Name}
 	if later := r.laterEpoch(); later != nil {
 		f.Epoch, f.Primary = later.epoch, later.primary
 	}
@@ -115,7 +114,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 		svc.conn.Raft.ReleasePromise(string(svc.ID))
 		return coded.Failed("nothing was changed: %w", err)
 	}
-	svc.Log.Warn("the cluster continues without the lost hosts", "recovery", l, "lost", r.names(r.lost))
+	svc.Log.Warn("the cluster continues without the lost hosts", "recovery", l, "lost", names(r.lost))
 	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // an agent that misses this request learns of the recovery through gossip
 	time.AfterFunc(restartDelay, func() { svc.stop(ErrRestart) })
 	return nil

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"ha/agent/cluster"
@@ -47,9 +46,8 @@ func (svc *Service) survey(ctx context.Context) *survey {
 		}
 	}
 	r.here, _ = svc.survivor(ctx, api.AskSurvivor{})
-	answers := r.ask(ctx, r.members, api.AskSurvivor{})
-	for _, m := range r.members {
-		switch got := answers[m.ID]; {
+	for i, got := range r.ask(ctx, r.members, api.AskSurvivor{}) {
+		switch m := r.members[i]; {
 		case m.ID == svc.ID:
 			r.up = append(r.up, r.here)
 		case errors.Is(got.err, rpc.ErrNotFound):
@@ -80,26 +78,15 @@ type survivorReply struct {
 	err error
 }
 
-// ask sends a request to other agents concurrently.
-func (r *survey) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSurvivor) map[raftfsm.NodeID]survivorReply {
-	out := map[raftfsm.NodeID]survivorReply{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, m := range whom {
-		if m.ID == r.svc.ID {
-			continue
+// ask sends a request to the members concurrently, and returns their replies in the same order. It skips this
+// agent, whose reply is empty.
+func (r *survey) ask(ctx context.Context, members []raftfsm.Member, req api.AskSurvivor) []survivorReply {
+	return rpc.FanOut(members, func(m raftfsm.Member) (reply survivorReply) {
+		if m.ID != r.svc.ID {
+			reply.Survivor, reply.err = rpc.CallWithin[api.Survivor](ctx, probeTimeout+gossipGrace+rpc.StatusTimeout, r.svc.HTTP, m.Address, api.PathSurvivor, req)
 		}
-		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, probeTimeout+gossipGrace+rpc.StatusTimeout)
-			defer cancel()
-			s, err := rpc.Call[api.Survivor](ctx, r.svc.HTTP, m.Address, api.PathSurvivor, what)
-			mu.Lock()
-			defer mu.Unlock()
-			out[m.ID] = survivorReply{s, err}
-		})
-	}
-	wg.Wait()
-	return out
+		return reply
+	})
 }
 
 const (
@@ -112,18 +99,11 @@ const (
 // probeHosts checks the hosts of members whose agents do not answer, and describes any sign that a host is still running.
 func (svc *Service) probeHosts(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
 	out := map[raftfsm.NodeID]string{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, m := range members {
-		wg.Go(func() {
-			if what := svc.probeHost(ctx, m); what != "" {
-				mu.Lock()
-				defer mu.Unlock()
-				out[m.ID] = what
-			}
-		})
+	for i, sign := range rpc.FanOut(members, func(m raftfsm.Member) string { return svc.probeHost(ctx, m) }) {
+		if sign != "" {
+			out[members[i].ID] = sign
+		}
 	}
-	wg.Wait()
 	return out
 }
 
@@ -152,9 +132,7 @@ func (svc *Service) gossips(id raftfsm.NodeID) bool {
 func (svc *Service) probePorts(ctx context.Context, m raftfsm.Member) string {
 	mysqld, at := make(chan bool, 1), mysqlAt(m) // probe mysqld concurrently, because each probe of a dead host waits for a timeout
 	go func() { mysqld <- at != "" && svc.accepts(ctx, at) }()
-	pctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
-	defer cancel()
-	switch p, err := rpc.Call[api.Ping](pctx, svc.HTTP, m.Address, api.PathPing, nil); {
+	switch p, err := rpc.CallWithin[api.Ping](ctx, rpc.StatusTimeout, svc.HTTP, m.Address, api.PathPing, nil); {
 	case err == nil && p.Node == m.ID:
 		return "its agent answers, as seen"
 	case err == nil:
@@ -190,14 +168,6 @@ func (svc *Service) accepts(ctx context.Context, addr string) bool {
 	return true
 }
 
-func (r *survey) member(id raftfsm.NodeID) (raftfsm.Member, bool) {
-	i := slices.IndexFunc(r.members, func(m raftfsm.Member) bool { return m.ID == id })
-	if i < 0 {
-		return raftfsm.Member{}, false
-	}
-	return r.members[i], true
-}
-
 func (r *survey) survivors() []raftfsm.Member {
 	return slices.DeleteFunc(slices.Clone(r.members), func(m raftfsm.Member) bool { return !r.isUp(m.ID) })
 }
@@ -206,7 +176,7 @@ func (r *survey) isUp(id raftfsm.NodeID) bool {
 	return slices.ContainsFunc(r.up, func(s api.Survivor) bool { return s.Node == id })
 }
 
-func (*survey) names(members []raftfsm.Member) string {
+func names(members []raftfsm.Member) string {
 	var out []string
 	for _, m := range members {
 		out = append(out, m.Name)
@@ -276,8 +246,7 @@ func compareLogs(a, b raftnode.Stored) int {
 func (r *survey) checkConfirmed(lost []string) *coded.Error {
 	for _, name := range lost {
 		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, name)
-		var own *coded.Error
-		if errors.As(err, &own) {
+		if own, ok := errors.AsType[*coded.Error](err); ok {
 			return own
 		}
 		if !slices.ContainsFunc(r.lost, func(l raftfsm.Member) bool { return l.ID == m.ID }) {
@@ -291,7 +260,7 @@ func (r *survey) checkConfirmed(lost []string) *coded.Error {
 		}
 	}
 	if len(missing) > 0 {
-		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", r.names(missing)).
+		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", names(missing)).
 			WithHint("make sure that every lost host is powered off and stays off, then name each one with --lost NODE")
 	}
 	return nil
@@ -350,7 +319,7 @@ func (r *survey) canClose() bool {
 
 func (r *survey) document() api.Recovery {
 	s, last := &r.state, r.lastEpoch()
-	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose(), Survivors: []string{}, Lost: []api.LostHost{}, Plan: []string{}, Loss: []string{}}
+	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose(), Survivors: []string{}, Lost: []api.LostHost{}}
 	if last.primary != "" {
 		doc.Primary = s.Name(last.primary)
 	}
@@ -381,7 +350,7 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	if others := slices.DeleteFunc(slices.Clone(doc.Survivors), func(name string) bool { return name == r.svc.Config.Name }); len(others) > 0 {
 		forms = r.svc.Config.Name + " continues together with " + strings.Join(others, ", ")
 	}
-	plan := []string{forms, "the lost hosts (" + r.names(r.lost) + ") are permanently removed from the cluster"}
+	plan := []string{forms, "the lost hosts (" + names(r.lost) + ") are permanently removed from the cluster"}
 	switch {
 	case doc.Primary == "":
 		return plan

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"ha/agent/coordinator"
@@ -20,9 +21,6 @@ import (
 
 // StatusTimeout limits a request to another agent while this agent collects the cluster's status.
 const StatusTimeout = time.Second
-
-// Any agent accepts an operator's request and forwards it to the coordinator, which records it. The result
-// is in the replicated state, so every agent can report it, even after the coordinator has changed.
 
 // CoordinatorTimeout limits one request to the coordinator.
 const CoordinatorTimeout = 10 * time.Second
@@ -68,20 +66,17 @@ func FromNode[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context
 
 // Reply writes doc as JSON, or err if that is not nil.
 func Reply(w http.ResponseWriter, doc any, err error) {
-	if err != nil {
-		code := http.StatusInternalServerError
-		var own *coded.Error
-		if errors.As(err, &own) {
-			api.WriteError(w, err)
-			return
-		}
-		if errors.Is(err, coordinator.ErrNotCoordinator) {
-			code = http.StatusMisdirectedRequest
-		}
-		http.Error(w, err.Error(), code)
-		return
+	var own *coded.Error
+	switch {
+	case err == nil:
+		api.WriteJSON(w, doc)
+	case errors.As(err, &own):
+		api.WriteError(w, err)
+	case errors.Is(err, coordinator.ErrNotCoordinator):
+		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
+	default:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
-	api.WriteJSON(w, doc)
 }
 
 // ErrNotFound means that the other agent's release does not know the route.
@@ -125,4 +120,22 @@ func Call[Out any](ctx context.Context, client *http.Client, addr, path string, 
 		return out, fmt.Errorf("read the reply of %s: %w", addr, err)
 	}
 	return out, nil
+}
+
+// CallWithin is like [Call], with a timeout.
+func CallWithin[Out any](ctx context.Context, timeout time.Duration, client *http.Client, addr, path string, in any) (Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return Call[Out](ctx, client, addr, path, in)
+}
+
+// FanOut calls ask for all targets concurrently, and returns the results in the order of the targets.
+func FanOut[T, Result any](targets []T, ask func(T) Result) []Result {
+	results := make([]Result, len(targets))
+	var wg sync.WaitGroup
+	for i, target := range targets {
+		wg.Go(func() { results[i] = ask(target) })
+	}
+	wg.Wait()
+	return results
 }
