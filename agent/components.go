@@ -31,9 +31,7 @@ type earlyComponents struct {
 	recovery *recovery.Service
 	secrets  *secrets.Service
 	monitor  *monitor.Service
-	cutover  *cutover.Service
 	comparer *integrity.Comparer
-	notify   component.Component
 }
 
 // buildEarly creates the components that start before the node has joined. They are notified of role changes
@@ -45,13 +43,13 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.recovery = recovery.New(env, conn, a.sys.network, a.stopWith)
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
-	e.cutover = cutover.New(env, conn)
 	e.comparer = integrity.NewComparer(env)
-	e.notify = notify.NewService(env, conn)
 	e.all = configured(
 		vip,
 		endpoint.NewHooks(env),
-		conn, e.members, e.recovery, e.secrets, e.monitor, e.cutover, e.comparer, e.notify,
+		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
+		cutover.New(env, conn),
+		notify.NewService(env, conn),
 		restart.NewService(env, conn),
 		transfer.NewMemoryDonor(env),
 		localdb.NewDoctor(env, e.members.Status),
@@ -59,30 +57,19 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 }
 
 // build lists the components of a node that has joined. To add a feature, add a line here.
-//
-// The components' problems are reported in the order of this list. A component from buildEarly may be
-// listed to give its problems a position; it is not started again.
 func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 	env, e := a.env, &a.early
 	archive := binlogs.NewArchive(env, db.admin)
 	return configured(
-		a.conn,
 		archive,
 		binlogs.NewPurger(env, db.admin, archive),
-		e.secrets,
 		db.certs,
 		db.witnessLog,
-		e.notify,
 		endpoint.NewAddresses(env),
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
-		e.recovery,
-		e.members,
 		component.Loop(e.members.RunAsMember),
-		e.vip,
-		e.monitor,
-		e.cutover,
 		transfer.New(env, s),
 		integrity.NewService(e.comparer, db.admin, e.members.Announce), // must come after transfer, because it adds to transfer's list of copy methods
 	)
@@ -91,10 +78,6 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 // configured drops the nil entries, which stand for features that are turned off.
 func configured(all ...component.Component) []component.Component {
 	return slices.DeleteFunc(all, func(c component.Component) bool { return c == nil })
-}
-
-func without(all, omit []component.Component) []component.Component {
-	return slices.DeleteFunc(slices.Clone(all), func(c component.Component) bool { return slices.Contains(omit, c) })
 }
 
 // only returns the components that implement the optional interface T.

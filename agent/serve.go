@@ -52,9 +52,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listed := a.build(s, db)
-	late := without(listed, a.early.all)
-	connect(&c, slices.Concat(a.early.all, late), slices.Concat(listed, without(a.early.all, listed)))
+	late := a.build(s, db)
+	connect(&c, slices.Concat(a.early.all, late))
 	n, err := node.New(c)
 	if err != nil {
 		return coded.Failed("node: %w", err)
@@ -75,9 +74,9 @@ func (a *Agent) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect adds the components' callbacks to the node's configuration. Both lists contain every component: all
-// is in the order in which they are called, and reporting is in the order in which their problems are reported.
-func connect(c *node.Config, all, reporting []component.Component) {
+// connect adds the components' callbacks to the node's configuration. They are called, and their problems are
+// reported, in the order of the list.
+func connect(c *node.Config, all []component.Component) {
 	for _, configurer := range only[component.NodeConfigurer](all) {
 		configurer.ConfigureNode(c)
 	}
@@ -93,7 +92,7 @@ func connect(c *node.Config, all, reporting []component.Component) {
 		}
 	}
 	c.Problems = func() (out []raftfsm.Problem) {
-		for _, r := range reporting {
+		for _, r := range all {
 			out = append(out, r.Problems()...)
 		}
 		return out
