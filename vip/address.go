@@ -55,11 +55,3 @@ func problem(code, hint, format string, args ...any) *coded.Error {
 	}
 	return e
 }
-
-// codeOf returns the error code of err, or coded.CodeVIPFailed if it has none.
-func codeOf(err error) string {
-	if code := coded.Word(err); code != "" {
-		return code
-	}
-	return coded.CodeVIPFailed
-}

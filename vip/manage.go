@@ -2,6 +2,7 @@ package vip
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -16,7 +17,7 @@ const (
 	// reconcileEvery is how often the host's addresses are checked.
 	reconcileEvery = time.Second
 	// handover is how long a virtual IP can stay on its previous host after that host's lease has ended,
-	// because the kernel counts lifetimes in whole seconds and removes addresses late (S4 in docs/SAFETY.md).
+	// because the kernel counts lifetimes in whole seconds and removes addresses late (S4 in docs/design/safety.md).
 	handover = 1500 * time.Millisecond
 	// removeEarly is how long before the kernel would expire a virtual IP the agent removes the address
 	// itself, so that it can reset the connections first.
@@ -76,7 +77,7 @@ func (a *address) status() Status {
 	case a.conflict != nil:
 		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is not a member of the cluster", a.conflict, a.Addr)
 	case a.failed != nil:
-		s.Code, s.Problem = codeOf(a.failed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
+		s.Code, s.Problem = cmp.Or(coded.Word(a.failed), coded.CodeVIPFailed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}
 	return s
 }

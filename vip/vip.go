@@ -154,7 +154,7 @@ func (m *Manager) Close() {
 func (m *Manager) MACs() []net.HardwareAddr {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return append([]net.HardwareAddr(nil), m.macs...)
+	return slices.Clone(m.macs)
 }
 
 // Hold makes this host hold the virtual IPs of a role until a time on the boottime clock. The time is
@@ -164,7 +164,7 @@ func (m *Manager) Hold(role Role, until time.Duration) {
 	m.mu.Lock()
 	m.orders[role] = order{hold, until, true}
 	m.mu.Unlock()
-	m.wakeUp()
+	wait.Signal(m.wake)
 }
 
 // Drop removes the virtual IPs of a role from this host. It waits at most a few milliseconds for the
@@ -175,12 +175,10 @@ func (m *Manager) Drop(role Role) {
 	m.orders[role] = order{want: drop}
 	m.waiters = append(m.waiters, done)
 	m.mu.Unlock()
-	m.wakeUp()
-	t := time.NewTimer(dropWait)
-	defer t.Stop()
+	wait.Signal(m.wake)
 	select {
 	case <-done:
-	case <-t.C:
+	case <-time.After(dropWait):
 	}
 }
 
@@ -193,10 +191,6 @@ func (m *Manager) Yield(role Role) {
 		m.orders[role] = order{want: yield, until: min(o.until, m.cfg.Boottime()+yieldTimeout)}
 	}
 	m.mu.Unlock()
-	m.wakeUp()
-}
-
-func (m *Manager) wakeUp() {
 	wait.Signal(m.wake)
 }
 
@@ -204,7 +198,7 @@ func (m *Manager) wakeUp() {
 func (m *Manager) Status() []Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return append([]Status(nil), m.statuses...)
+	return slices.Clone(m.statuses)
 }
 
 // Run maintains the addresses until ctx ends, and then leaves them in place: see [Manager.Close].

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 const lease = 5 * time.Second
@@ -98,7 +99,7 @@ func TestReconcile(t *testing.T) {
 	if s := m.Status(); !s[0].Held || s[1].Held {
 		t.Errorf("what an earlier run left is not seen: %+v", s)
 	}
-	m.wakeUp()
+	wait.Signal(m.wake)
 	if len(find(t, h.here, vip4)) != 1 {
 		t.Error("taken off before it was known whether this host has the role")
 	}

@@ -7,24 +7,11 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"time"
 
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
 )
-
-// Address is an address that the operator's commands move.
-type Address struct {
-	Name    string
-	Command []string // the command that points the address at this node
-	Check   []string // a command that exits with 0 if the address points to this node; if empty, Command's exit status is trusted
-	Release []string // removes the address from this node; optional
-	// Required keeps the server closed for writes until the address points to this node.
-	Required bool
-	Timeout  time.Duration // for each command
-	Retries  int           // immediate retries before a promotion fails or a problem is reported
-	Every    time.Duration // interval between checks
-}
 
 // Event is the reason for running a command.
 type Event string
@@ -38,9 +25,9 @@ const (
 
 // Config configures a [Mover].
 type Config struct {
-	Addresses []Address
+	Addresses []config.Address // with their defaults set
 	// Env returns the additional environment variables for a command.
-	Env func(a *Address, e Event, epoch uint64) []string
+	Env func(name string, e Event, epoch uint64) []string
 	// State is the file that records which addresses point to this node, across agent restarts.
 	State string
 	// Record adds an event to the cluster's history. Changed is called when the result of [Mover.Problems] changes.
@@ -87,8 +74,8 @@ func (m *Mover) Run(ctx context.Context) error {
 // true. Take is idempotent and does not block; the returned function waits for the required addresses.
 func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context) error) {
 	var waits []func(context.Context) error
-	for _, k := range m.workers {
-		if wait := k.take(epoch, held); k.Required {
+	for _, w := range m.workers {
+		if wait := w.take(epoch, held); w.Required {
 			waits = append(waits, wait)
 		}
 	}
@@ -104,16 +91,16 @@ func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context
 
 // Leave records that this node is not the primary. It is idempotent and does not block.
 func (m *Mover) Leave() {
-	for _, k := range m.workers {
-		k.leave()
+	for _, w := range m.workers {
+		w.leave()
 	}
 }
 
 // Problems reports the addresses that should point to this node but do not.
 func (m *Mover) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
-	for _, k := range m.workers {
-		if text := k.problem(); text != "" {
+	for _, w := range m.workers {
+		if text := w.problem(); text != "" {
 			out = append(out, raftfsm.Problem{Code: coded.CodeAddressNotMoved, Text: text})
 		}
 	}

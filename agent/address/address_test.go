@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/config"
 )
 
 // fixture is a Mover whose commands are shell scripts in a temporary directory.
@@ -27,22 +28,25 @@ type fixture struct {
 	recorded []string
 }
 
-func begin(t *testing.T, dir string, as ...Address) *fixture {
+func begin(t *testing.T, dir string, as ...config.Address) *fixture {
 	t.Helper()
 	b := &fixture{T: t, dir: dir}
 	b.held.Store(true)
 	for i := range as {
 		as[i].Name = fmt.Sprint("a", i)
+		if as[i].Retries == nil {
+			as[i].Retries = new(0)
+		}
 		if as[i].Timeout == 0 {
 			as[i].Timeout = 10 * time.Second
 		}
-		if as[i].Every == 0 {
-			as[i].Every = 20 * time.Millisecond
+		if as[i].CheckEvery == 0 {
+			as[i].CheckEvery = 20 * time.Millisecond
 		}
 	}
 	b.Mover = New(Config{Addresses: as, State: filepath.Join(dir, "addresses.json"), Changed: func() {},
-		Env: func(a *Address, e Event, epoch uint64) []string {
-			return []string{"DIR=" + dir, fmt.Sprintf("SAYS=%s %s %d", e, a.Name, epoch)}
+		Env: func(name string, e Event, epoch uint64) []string {
+			return []string{"DIR=" + dir, fmt.Sprintf("CALL=%s %s %d", e, name, epoch)}
 		},
 		Record: func(s string) {
 			b.mu.Lock()
@@ -61,7 +65,7 @@ func begin(t *testing.T, dir string, as ...Address) *fixture {
 func sh(script string) []string { return []string{"/bin/sh", "-c", script} }
 
 // logCall is a script that logs the event that it runs for.
-const logCall = `echo "$SAYS" >>$DIR/log`
+const logCall = `echo "$CALL" >>$DIR/log`
 
 func (b *fixture) take(epoch uint64) func(context.Context) error { return b.Take(epoch, b.held.Load) }
 
@@ -96,7 +100,7 @@ func (b *fixture) there(name string) bool {
 // An address is moved once per epoch and released afterwards, even across agent restarts.
 func TestTakeAndLeave(t *testing.T) {
 	dir := t.TempDir()
-	a := Address{Command: sh(logCall), Release: sh(logCall)}
+	a := config.Address{Command: sh(logCall), Release: sh(logCall)}
 	b := begin(t, dir, a)
 	b.Leave() // the node was never the primary
 	b.take(3)
@@ -123,7 +127,7 @@ func TestTakeAndLeave(t *testing.T) {
 
 // A release never runs after the move for the next epoch.
 func TestReleaseEndsBeforeNextEpoch(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30; " + logCall)})
+	b := begin(t, t.TempDir(), config.Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30; " + logCall)})
 	b.take(1)
 	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	began := time.Now()
@@ -138,7 +142,7 @@ func TestReleaseEndsBeforeNextEpoch(t *testing.T) {
 
 // An epoch may resume after a release has begun, when a failed promotion is ordered again.
 func TestInterruptedRelease(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30")})
+	b := begin(t, t.TempDir(), config.Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30")})
 	b.take(1)
 	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	b.Leave()
@@ -150,11 +154,11 @@ func TestInterruptedRelease(t *testing.T) {
 // An agent that restarts with a different command runs the new command.
 func TestChangedCommandRunsAfterRestart(t *testing.T) {
 	dir := t.TempDir()
-	b := begin(t, dir, Address{Command: sh(logCall)})
+	b := begin(t, dir, config.Address{Command: sh(logCall)})
 	b.take(1)
 	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	b.stop()
-	b = begin(t, dir, Address{Command: sh(logCall + "; echo other >>$DIR/log")})
+	b = begin(t, dir, config.Address{Command: sh(logCall + "; echo other >>$DIR/log")})
 	b.take(1)
 	b.logged("promote a0 1, promote a0 1, other")
 }
@@ -162,7 +166,7 @@ func TestChangedCommandRunsAfterRestart(t *testing.T) {
 // Only a required address delays opening for writes.
 func TestRequired(t *testing.T) {
 	slow := sh("until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)
-	b := begin(t, t.TempDir(), Address{Command: slow}, Address{Command: sh(logCall), Required: true})
+	b := begin(t, t.TempDir(), config.Address{Command: slow}, config.Address{Command: sh(logCall), Required: true})
 	if err := b.take(1)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +175,7 @@ func TestRequired(t *testing.T) {
 	}
 	b.stop()
 
-	b = begin(t, t.TempDir(), Address{Command: slow, Required: true})
+	b = begin(t, t.TempDir(), config.Address{Command: slow, Required: true})
 	wait := b.take(1)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -190,7 +194,7 @@ func TestRequired(t *testing.T) {
 // A failed command is retried: at once, then with backoff, and whenever the order is repeated.
 // A problem is reported meanwhile.
 func TestFailedCommandIsRetried(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(logCall + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: 1})
+	b := begin(t, t.TempDir(), config.Address{Command: sh(logCall + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: new(1)})
 	err := b.take(7)(t.Context())
 	if coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
 		t.Errorf("%v, %s", err, b.log())
@@ -213,7 +217,7 @@ func TestFailedCommandIsRetried(t *testing.T) {
 
 // The check detects a move that had no effect, and an address that was moved away later.
 func TestCheck(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("[ -e $DIR/here ]"), Required: true})
+	b := begin(t, t.TempDir(), config.Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("[ -e $DIR/here ]"), Required: true})
 	if err := b.take(1)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +230,7 @@ func TestCheck(t *testing.T) {
 	}
 	b.stop()
 
-	b = begin(t, t.TempDir(), Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 300 * time.Millisecond})
+	b = begin(t, t.TempDir(), config.Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 300 * time.Millisecond})
 	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check reports that the address does not point to this node") || !strings.Contains(err.Error(), "elsewhere") {
 		t.Errorf("%v", err)
 	}
@@ -234,7 +238,7 @@ func TestCheck(t *testing.T) {
 
 // An address that is repeatedly moved away does not flood the cluster's events.
 func TestEventsAreLimited(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("rm $DIR/here"), Every: time.Millisecond})
+	b := begin(t, t.TempDir(), config.Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("rm $DIR/here"), CheckEvery: time.Millisecond})
 	b.take(1)
 	b.eventually("moved often", func() bool { return strings.Count(b.log(), "promote") > 2*maxEvents })
 	b.stop()
@@ -247,7 +251,7 @@ func TestEventsAreLimited(t *testing.T) {
 
 // Without the lease no command starts, and a running one is killed.
 func TestWithoutLease(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)})
+	b := begin(t, t.TempDir(), config.Address{Command: sh("touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)})
 	b.held.Store(false)
 	b.take(1)
 	b.held.Store(true)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"ha/config"
 	"ha/internal/fsutil"
 )
 
@@ -51,7 +52,7 @@ func readState(path string, log *slog.Logger) *state {
 }
 
 // has reports whether the address was moved here in epoch by the configured command.
-func (s *state) has(a *Address, epoch uint64) bool {
+func (s *state) has(a *config.Address, epoch uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.taken[a.Name]
@@ -66,17 +67,17 @@ func (s *state) of(name string) (epoch uint64, was bool) {
 	return t.Epoch, was
 }
 
-func (s *state) set(a *Address, epoch uint64, here bool) {
+func (s *state) set(a *config.Address, epoch uint64, here bool) {
 	s.change(func() { s.taken[a.Name] = taken{epoch, here, hashOf(a.Command)} })
 }
 
 func (s *state) drop(name string) { s.change(func() { delete(s.taken, name) }) }
 
-// change calls the function how under the lock and saves the state. If saving fails, a restarted agent may repeat commands.
-func (s *state) change(how func()) {
+// change calls apply under the lock and saves the state. If saving fails, a restarted agent may repeat commands.
+func (s *state) change(apply func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	how()
+	apply()
 	text, err := json.Marshal(s.taken)
 	if err == nil {
 		err = fsutil.Replace(s.path, text, 0o600)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"ha/agent/hook"
 	"ha/coded"
+	"ha/config"
 	"ha/internal/wait"
 )
 
@@ -23,8 +23,6 @@ const (
 	heldEvery = 250 * time.Millisecond
 	// maxEvents limits the events that one address records per epoch, because the cluster keeps only a few hundred.
 	maxEvents = 10
-	// maxOutput is how many bytes of a command's output a problem includes.
-	maxOutput = 300
 )
 
 var (
@@ -34,7 +32,7 @@ var (
 
 // worker manages one address, one job at a time.
 type worker struct {
-	Address
+	config.Address
 	m *Mover
 
 	mu     sync.Mutex
@@ -49,16 +47,16 @@ type worker struct {
 	changed chan struct{} // closed and replaced whenever the status changes
 }
 
-// next cancels the current job, and starts the new job once the current one has ended. The caller holds k.mu.
-func (k *worker) next(job func(context.Context)) {
-	before, end := k.done, k.cancel
-	ctx, cancel := context.WithCancel(k.m.ctx)
+// next cancels the current job, and starts the new job once the current one has ended. The caller holds w.mu.
+func (w *worker) next(job func(context.Context)) {
+	before, end := w.done, w.cancel
+	ctx, cancel := context.WithCancel(w.m.ctx)
 	done := make(chan struct{})
-	k.done, k.cancel = done, cancel
+	w.done, w.cancel = done, cancel
 	if end != nil {
 		end()
 	}
-	k.m.startJob(func() {
+	w.m.startJob(func() {
 		defer close(done)
 		defer cancel()
 		if before != nil {
@@ -68,37 +66,37 @@ func (k *worker) next(job func(context.Context)) {
 	})
 }
 
-func (k *worker) take(epoch uint64, held func() bool) func(context.Context) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.epoch != epoch {
-		k.epoch, k.here, k.rounds, k.text = epoch, false, 0, ""
+func (w *worker) take(epoch uint64, held func() bool) func(context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.epoch != epoch {
+		w.epoch, w.here, w.rounds, w.text = epoch, false, 0, ""
 		wake := make(chan struct{}, 1)
-		k.wake = wake
-		k.next(func(ctx context.Context) { k.maintain(ctx, epoch, held, wake) })
+		w.wake = wake
+		w.next(func(ctx context.Context) { w.maintain(ctx, epoch, held, wake) })
 	} else {
-		wait.Signal(k.wake)
+		wait.Signal(w.wake)
 	}
-	before := k.rounds
-	return func(ctx context.Context) error { return k.await(ctx, before) }
+	before := w.rounds
+	return func(ctx context.Context) error { return w.await(ctx, before) }
 }
 
-func (k *worker) leave() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.done != nil && k.epoch == 0 { // already released
+func (w *worker) leave() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.done != nil && w.epoch == 0 { // already released
 		return
 	}
-	k.epoch, k.here, k.text = 0, false, ""
-	k.next(k.release)
+	w.epoch, w.here, w.text = 0, false, ""
+	w.next(w.release)
 }
 
 // await waits until the address points to this node, or until another attempt to move it has failed.
-func (k *worker) await(ctx context.Context, before int) error {
+func (w *worker) await(ctx context.Context, before int) error {
 	for {
-		k.mu.Lock()
-		here, rounds, text, changed := k.here, k.rounds, k.text, k.changed
-		k.mu.Unlock()
+		w.mu.Lock()
+		here, rounds, text, changed := w.here, w.rounds, w.text, w.changed
+		w.mu.Unlock()
 		switch {
 		case here:
 			return nil
@@ -108,42 +106,42 @@ func (k *worker) await(ctx context.Context, before int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return coded.Refused(coded.CodeAddressNotMoved, "required address %s does not point to this node yet: %w", k.Name, context.Cause(ctx))
+			return coded.Refused(coded.CodeAddressNotMoved, "required address %s does not point to this node yet: %w", w.Name, context.Cause(ctx))
 		}
 	}
 }
 
 // setStatus records the address's status for waiters and reports.
-func (k *worker) setStatus(epoch uint64, here bool, text string) {
-	k.mu.Lock()
-	if k.epoch != epoch { // the status is from an earlier job
-		k.mu.Unlock()
+func (w *worker) setStatus(epoch uint64, here bool, text string) {
+	w.mu.Lock()
+	if w.epoch != epoch { // the status is from an earlier job
+		w.mu.Unlock()
 		return
 	}
-	differs := (k.text == "") != (text == "")
-	k.here, k.text = here, text
+	differs := (w.text == "") != (text == "")
+	w.here, w.text = here, text
 	if text != "" {
-		k.rounds++
+		w.rounds++
 	}
-	close(k.changed)
-	k.changed = make(chan struct{})
-	k.mu.Unlock()
+	close(w.changed)
+	w.changed = make(chan struct{})
+	w.mu.Unlock()
 	if differs {
-		k.m.cfg.Changed()
+		w.m.cfg.Changed()
 	}
 }
 
-func (k *worker) problem() string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.text
+func (w *worker) problem() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.text
 }
 
 // maintain keeps the address pointing at this node until ctx ends.
-func (k *worker) maintain(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
-	here := k.m.state.has(&k.Address, epoch) // true if the agent moved the address before it restarted
+func (w *worker) maintain(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
+	here := w.m.state.has(&w.Address, epoch) // true if the agent moved the address before it restarted
 	if here {
-		k.setStatus(epoch, true, "")
+		w.setStatus(epoch, true, "")
 	}
 	recorded := 0
 	record := func(text string) {
@@ -151,100 +149,104 @@ func (k *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 			text += "; further events are only in this agent's log"
 		}
 		if recorded <= maxEvents {
-			k.m.cfg.Record(text)
+			w.m.cfg.Record(text)
 		}
 	}
 	for fails := 0; ctx.Err() == nil; {
 		if !held() {
-			sleep(ctx, heldEvery, nil)
+			wait.Sleep(ctx, heldEvery)
 			continue
 		}
 		if here {
-			if len(k.Check) == 0 {
+			if len(w.Check) == 0 {
 				<-ctx.Done()
 				return
 			}
-			if err := k.run(ctx, Check, k.Check, epoch, held); err == nil {
-				sleep(ctx, k.Every, nil)
+			if err := w.run(ctx, Check, w.Check, epoch, held); err == nil {
+				wait.Sleep(ctx, w.CheckEvery)
 				continue
 			} else if ctx.Err() != nil || errors.Is(err, errNotHeld) {
 				continue
 			} else {
-				k.m.cfg.Log.Warn("address no longer points to this node; moving it back", "address", k.Name, "check", err)
+				w.m.cfg.Log.Warn("address no longer points to this node; moving it back", "address", w.Name, "check", err)
 			}
 			here = false
 		}
 		began := time.Now()
-		err := k.move(ctx, epoch, held)
+		err := w.move(ctx, epoch, held)
 		switch took := time.Since(began).Round(time.Millisecond); {
 		case ctx.Err() != nil || errors.Is(err, errNotHeld):
 		case err == nil:
 			here, fails = true, 0
-			k.m.state.set(&k.Address, epoch, true)
-			k.setStatus(epoch, true, "")
-			record(fmt.Sprintf("address %s was moved to this node in %s", k.Name, took))
-			sleep(ctx, k.Every, nil)
+			w.m.state.set(&w.Address, epoch, true)
+			w.setStatus(epoch, true, "")
+			record(fmt.Sprintf("address %s was moved to this node in %s", w.Name, took))
+			wait.Sleep(ctx, w.CheckEvery)
 		default:
-			if fails++; fails <= k.Retries {
-				sleep(ctx, retryPause, nil)
+			if fails++; fails <= *w.Retries {
+				wait.Sleep(ctx, retryPause)
 				continue
 			}
-			text := fmt.Sprintf("address %s was not moved to this node: %s", k.Name, err)
-			if k.problem() == "" {
-				k.m.cfg.Log.Warn("cannot move address to this node", "address", k.Name, "err", err)
+			text := fmt.Sprintf("address %s was not moved to this node: %s", w.Name, err)
+			if w.problem() == "" {
+				w.m.cfg.Log.Warn("cannot move address to this node", "address", w.Name, "err", err)
 				record(text)
 			}
-			k.setStatus(epoch, false, text)
-			sleep(ctx, min(minBackoff<<min(fails-k.Retries-1, 10), maxBackoff), wake)
+			w.setStatus(epoch, false, text)
+			select {
+			case <-time.After(wait.Backoff(fails-*w.Retries, minBackoff, maxBackoff)):
+			case <-wake:
+			case <-ctx.Done():
+			}
 		}
 	}
 }
 
 // move runs the command, then repeats the check until it succeeds.
-func (k *worker) move(ctx context.Context, epoch uint64, held func() bool) error {
-	k.m.state.set(&k.Address, epoch, false)
-	if err := k.run(ctx, Promote, k.Command, epoch, held); err != nil || len(k.Check) == 0 {
+func (w *worker) move(ctx context.Context, epoch uint64, held func() bool) error {
+	w.m.state.set(&w.Address, epoch, false)
+	if err := w.run(ctx, Promote, w.Command, epoch, held); err != nil || len(w.Check) == 0 {
 		return err
 	}
 	for began := time.Now(); ; {
-		err := k.run(ctx, Check, k.Check, epoch, held)
+		err := w.run(ctx, Check, w.Check, epoch, held)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errNotHeld) {
 			return err
 		}
-		if time.Since(began) >= k.Timeout {
+		if time.Since(began) >= w.Timeout {
 			return fmt.Errorf("%w: %w", errCheckFailed, err)
 		}
-		sleep(ctx, retryPause, nil)
+		wait.Sleep(ctx, retryPause)
 	}
 }
 
 // release removes the address from this node, if it was moved here.
-func (k *worker) release(ctx context.Context) {
-	epoch, was := k.m.state.of(k.Name)
+func (w *worker) release(ctx context.Context) {
+	epoch, was := w.m.state.of(w.Name)
 	if !was {
 		return
 	}
-	k.m.state.set(&k.Address, epoch, false) // even an interrupted command may remove the address
-	for try := 0; len(k.Release) > 0; try++ {
-		err := k.run(ctx, Demote, k.Release, epoch, nil)
+	w.m.state.set(&w.Address, epoch, false) // even an interrupted command may remove the address
+	for try := 0; len(w.Release) > 0; try++ {
+		err := w.run(ctx, Demote, w.Release, epoch, nil)
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
 			break
 		}
-		if try >= k.Retries { // the next primary moves the address anyway
-			k.m.cfg.Log.Warn("cannot release address", "address", k.Name, "err", err)
-			k.m.cfg.Record(fmt.Sprintf("address %s was not released from this node: %s", k.Name, err))
+		if try >= *w.Retries { // the next primary moves the address anyway
+			w.m.cfg.Log.Warn("cannot release address", "address", w.Name, "err", err)
+			w.m.cfg.Record(fmt.Sprintf("address %s was not released from this node: %s", w.Name, err))
 			break
 		}
-		sleep(ctx, retryPause, nil)
+		wait.Sleep(ctx, retryPause)
 	}
-	k.m.state.drop(k.Name)
+	w.m.state.drop(w.Name)
 }
 
 // run runs a command, and kills it as soon as held reports that this node may no longer be the primary.
-func (k *worker) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
+func (w *worker) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
 	if held != nil {
 		if !held() {
 			return errNotHeld
@@ -253,36 +255,20 @@ func (k *worker) run(ctx context.Context, e Event, argv []string, epoch uint64, 
 		ctx, end = context.WithCancelCause(ctx)
 		defer end(nil)
 		go func() {
-			for sleep(ctx, heldEvery, nil) {
+			for wait.Sleep(ctx, heldEvery) {
 				if !held() {
 					end(errNotHeld)
 				}
 			}
 		}()
 	}
-	r := hook.Once(ctx, argv, k.m.cfg.Env(&k.Address, e, epoch), k.Timeout)
+	r := hook.Exec(ctx, argv, w.m.cfg.Env(w.Name, e, epoch), w.Timeout)
 	if errors.Is(context.Cause(ctx), errNotHeld) {
 		return errNotHeld
 	}
-	k.m.cfg.Log.Debug("address command ended", "address", k.Name, "event", e, "took", r.Took, "err", r.Err, "output", r.Output)
+	w.m.cfg.Log.Debug("address command ended", "address", w.Name, "event", e, "took", r.Took, "err", r.Err, "output", r.Output)
 	if r.Err == nil {
 		return nil
 	}
-	if out := strings.Join(strings.Fields(r.Output), " "); out != "" {
-		return fmt.Errorf("%w: %s", r.Err, strings.ToValidUTF8(out[max(0, len(out)-maxOutput):], ""))
-	}
-	return r.Err
-}
-
-// sleep waits for d or a signal on wake. It returns false if ctx ended.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-wake:
-	case <-ctx.Done():
-		return false
-	}
-	return true
+	return fmt.Errorf("%w%s", r.Err, r.Excerpt())
 }

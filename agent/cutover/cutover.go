@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/rpc"
 	"ha/api"
@@ -24,33 +25,27 @@ import (
 	"ha/verify"
 )
 
-// Coordinator records the steps of a cutover.
-type Coordinator interface {
-	RecordCutover(ctx context.Context, at api.CutoverAt) error
-	RecordHandBack(ctx context.Context, confirm bool) error
-}
-
 // Service runs one cutover at a time. A cutover that has begun continues even if its client goes away.
 type Service struct {
 	*component.Env
-	conn Coordinator
+	conn *cluster.Conn
 	// sourceClosed is true while the external source stays read-only.
 	sourceClosed atomic.Bool
 
-	mu    sync.Mutex
-	jobID string
-	ended chan struct{}
-	now   api.Cutover
-	err   error
-	asked atomic.Int64 // time of the client's last request, in Unix milliseconds
-	check atomic.Value // string that describes the check in progress
+	mu     sync.Mutex
+	jobID  string
+	ended  chan struct{}
+	result api.Cutover
+	err    error
+	asked  atomic.Int64 // time of the client's last request, in Unix milliseconds
+	check  atomic.Value // string that describes the check in progress
 }
 
 // recordPause is the interval between attempts to record a cutover.
 const recordPause = 300 * time.Millisecond
 
 // New returns the service.
-func New(env *component.Env, conn Coordinator) *Service { return &Service{Env: env, conn: conn} }
+func New(env *component.Env, conn *cluster.Conn) *Service { return &Service{Env: env, conn: conn} }
 
 // Run watches the external source. When the agent stops, Run waits briefly for a running cutover, but
 // does not interrupt it.
@@ -120,8 +115,8 @@ func (svc *Service) handleRequest(ctx context.Context, ask api.AskCutover) (api.
 		ended := make(chan struct{})
 		svc.jobID, svc.ended = ask.ID, ended
 		go func() {
-			svc.now, svc.err = svc.cutover(context.Background(), ask)
-			svc.now.Done = true
+			svc.result, svc.err = svc.cutover(context.Background(), ask)
+			svc.result.Done = true
 			close(ended)
 		}()
 	}
@@ -131,7 +126,7 @@ func (svc *Service) handleRequest(ctx context.Context, ask api.AskCutover) (api.
 	defer cancel()
 	select {
 	case <-ended:
-		return svc.now, svc.err
+		return svc.result, svc.err
 	case <-ctx.Done():
 		if check, _ := svc.check.Load().(string); check != "" {
 			return api.Cutover{Doing: check, Preparing: true}, nil
@@ -204,18 +199,18 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	began := time.Now()
 	durable, err := f.CloseWrites(ctx)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET super_read_only, or use an account that may set it, and try again")
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET super_read_only, or use an account that may set it, and try again")
 	}
 	last, err := svc.awaitLastTransaction(ctx, f, ask.Timeout)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
 	}
 	events, err := f.EventStates(ctx)
 	if err == nil {
 		err = check.own.ExpectEvents(ctx, events)
 	}
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
 	}
 	if !durable {
 		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": otherwise it will accept writes after a restart")
@@ -255,9 +250,9 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	return svc.mayCutOver(&s, ask.Off)
 }
 
-// openAgain makes the source writable again after a failed cutover, and returns the error for the operator. It
+// reopenSource makes the source writable again after a failed cutover, and returns the error for the operator. It
 // first confirms that the cluster still replicates from the source, because a node may have taken over the writes.
-func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
+func (svc *Service) reopenSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
 		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address()))
 	}
@@ -308,11 +303,7 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 // mayClose locks the source against concurrent cutovers. It fails if this node has transactions that the source
 // lacks, or if the source is itself a replica.
 func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
-	n := svc.Node()
-	if n == nil {
-		return coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
-	}
-	r := n.Report()
+	r := svc.LastReport()
 	if err := f.LockCutover(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
 	}
@@ -370,8 +361,7 @@ func (svc *Service) awaitLastTransaction(ctx context.Context, f *mysqlctl.Foreig
 	if err != nil {
 		return last, err
 	}
-	md := svc.Node().Mysqld
-	_, err = md.WaitExecuted(ctx, last)
+	_, err = svc.Node().Mysqld.WaitExecuted(ctx, last)
 	return last, err
 }
 
@@ -382,8 +372,7 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, 
 		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
 	}
 	began := time.Now()
-	md := svc.Node().Mysqld
-	executed, err := md.Drain(ctx)
+	executed, err := svc.Node().Mysqld.Drain(ctx)
 	if err != nil {
 		return done, coded.Refused(coded.CodeNotReady, "%s cannot apply its relay log: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
 	}
@@ -399,7 +388,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 		if err == nil {
 			break
 		}
-		if e := (*coded.Error)(nil); off && errors.As(err, &e) && e.Word == coded.CodeBehind {
+		if e, ok := errors.AsType[*coded.Error](err); ok && off && e.Word == coded.CodeBehind {
 			return done, err
 		}
 		if time.Now().After(until) || wait.For(ctx, recordPause) != nil {
@@ -425,10 +414,6 @@ func (svc *Service) serves(s *raftfsm.State) bool {
 	if s.Primary != svc.ID {
 		return s.Phase == raftfsm.PhaseSettled
 	}
-	n := svc.Node()
-	if n == nil {
-		return false
-	}
-	r := n.Report()
+	r := svc.LastReport()
 	return r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly && !r.ReadOnly
 }

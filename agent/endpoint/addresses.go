@@ -33,21 +33,16 @@ func NewAddresses(env *component.Env) component.Component {
 	if len(svc.Config.Addresses) == 0 {
 		return nil
 	}
-	var all []address.Address
-	for _, x := range svc.Config.Addresses {
-		all = append(all, address.Address{Name: x.Name, Command: x.Command, Check: x.Check, Release: x.Release,
-			Required: x.Required, Timeout: x.Timeout, Retries: *x.Retries, Every: x.CheckEvery})
-	}
-	svc.mover = address.New(address.Config{Addresses: all, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, addressState),
+	svc.mover = address.New(address.Config{Addresses: svc.Config.Addresses, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, addressState),
 		Record: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
 	return svc
 }
 
 // addressEnv returns the environment variables for an address command: those of a hook, plus the address's name.
-func (svc *addresses) addressEnv(x *address.Address, e address.Event, epoch uint64) []string {
+func (svc *addresses) addressEnv(name string, e address.Event, epoch uint64) []string {
 	role := hook.Promote
 	if e == address.Demote {
 		role = hook.Demote
 	}
-	return append(hookEnv(svc.Env, hook.Event{Kind: role, Epoch: epoch}), "HA_EVENT="+string(e), "HA_ADDRESS="+x.Name)
+	return append(hookEnv(svc.Env, hook.Event{Kind: role, Epoch: epoch}), "HA_EVENT="+string(e), "HA_ADDRESS="+name)
 }

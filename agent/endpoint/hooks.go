@@ -42,28 +42,25 @@ func NewHooks(env *component.Env) component.Component {
 }
 
 // hookEnv returns the environment variables for a hook. docs/reference/configuration.md describes them.
-func hookEnv(svc *component.Env, e hook.Event) []string {
+func hookEnv(env *component.Env, e hook.Event) []string {
 	role := "replica"
 	if e.Kind == hook.Promote {
 		role = "primary"
 	}
 	var vips []string
-	for _, v := range svc.Config.VIPAddresses() {
+	for _, v := range env.Config.VIPAddresses() {
 		if v.Role == vip.Primary {
 			vips = append(vips, v.Addr.String())
 		}
 	}
-	m := svc.Config.MySQL
+	m := env.Config.MySQL
 	return []string{
 		"HA_EVENT=" + string(e.Kind), "HA_ROLE=" + role, "HA_EPOCH=" + strconv.FormatUint(e.Epoch, 10),
-		"HA_NODE=" + svc.Config.Name, "HA_NODE_ID=" + string(svc.ID), "HA_CLUSTER=" + svc.Cluster.ClusterID(),
+		"HA_NODE=" + env.Config.Name, "HA_NODE_ID=" + string(env.ID), "HA_CLUSTER=" + env.Cluster.ClusterID(),
 		"HA_VIP=" + strings.Join(vips, " "),
 		"HA_MYSQL_HOST=" + m.Host, "HA_MYSQL_PORT=" + strconv.Itoa(m.Port), "HA_MYSQL_SOCKET=" + m.Socket,
 	}
 }
-
-// maxEventOutput is how many bytes of a hook's output an event includes; the log has more.
-const maxEventOutput = 300
 
 func (svc *hooks) hookEnded(r hook.Result) {
 	took := r.Took.Round(time.Millisecond)
@@ -74,8 +71,5 @@ func (svc *hooks) hookEnded(r hook.Result) {
 	} else {
 		svc.Log.Info("hook ended", "hook", r.Kind, "epoch", r.Epoch, "took", took, "output", r.Output)
 	}
-	if out := strings.Join(strings.Fields(r.Output), " "); out != "" {
-		text += ": " + strings.ToValidUTF8(out[max(0, len(out)-maxEventOutput):], "")
-	}
-	svc.Cluster.Record(text)
+	svc.Cluster.Record(text + r.Excerpt())
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,8 @@ const (
 	maxQueue = 16
 	// maxOutput is how many trailing bytes of a command's output are kept.
 	maxOutput = 4096
+	// maxExcerpt is how many bytes of the output an event or a problem includes; the log has more.
+	maxExcerpt = 300
 )
 
 // Event is one change of this node's role.
@@ -46,6 +49,15 @@ type Result struct {
 	Took   time.Duration
 	Output string // the end of stdout and stderr, interleaved
 	Err    error  // nil if the exit status was 0
+}
+
+// Excerpt returns the end of the output on one line, after ": ", or "" if there was no output.
+func (r Result) Excerpt() string {
+	out := strings.Join(strings.Fields(r.Output), " ")
+	if out == "" {
+		return ""
+	}
+	return ": " + strings.ToValidUTF8(out[max(0, len(out)-maxExcerpt):], "")
 }
 
 // Config configures a [Runner].
@@ -84,27 +96,25 @@ func New(cfg Config) *Runner {
 
 // Opened records that this node is the primary of epoch. It is idempotent and does not block.
 func (r *Runner) Opened(epoch uint64) {
-	r.enqueue(func(last Event) (Event, bool) {
-		known := last.Kind == Promote && last.Epoch == epoch && last.Ended
-		return Event{Kind: Promote, Epoch: epoch, Ended: true}, !known
-	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.enqueue(Promote, epoch)
 }
 
 // Closed records that this node is not the primary. It does not block.
 func (r *Runner) Closed() {
-	r.enqueue(func(last Event) (Event, bool) {
-		known := last.Kind == "" || last.Kind == Demote && last.Ended
-		return Event{Kind: Demote, Epoch: last.Epoch, Ended: true}, !known
-	})
-}
-
-// enqueue queues the event that next returns, unless it is a repetition. A queued event is marked as ended in
-// memory, so a hook is repeated only if the agent restarted before the hook finished.
-func (r *Runner) enqueue(next func(last Event) (Event, bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e, isNew := next(r.last)
-	if !isNew {
+	if r.last.Kind != "" {
+		r.enqueue(Demote, r.last.Epoch)
+	}
+}
+
+// enqueue queues an event, unless it is a repetition. A queued event is marked as ended in memory, so a hook is
+// repeated only if the agent restarted before the hook finished. The caller holds r.mu.
+func (r *Runner) enqueue(kind Kind, epoch uint64) {
+	e := Event{Kind: kind, Epoch: epoch, Ended: true}
+	if e == r.last {
 		return
 	}
 	r.last = e
@@ -146,27 +156,28 @@ func (r *Runner) do(ctx context.Context, e Event) {
 	e.Ended = false
 	r.save(e)
 	if argv := r.cfg.Commands[e.Kind]; len(argv) > 0 {
-		res := r.run(ctx, e, argv)
+		res := Exec(ctx, argv, r.cfg.Env(e), r.cfg.Timeout)
 		if ctx.Err() != nil {
 			return
 		}
-		res.Ended = true
+		res.Event = Event{Kind: e.Kind, Epoch: e.Epoch, Ended: true}
 		r.cfg.Ended(res)
 	}
 	e.Ended = true
 	r.save(e)
 }
 
-// run runs one command and kills it after the timeout.
-func (r *Runner) run(ctx context.Context, e Event, argv []string) Result {
-	limited, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+// Exec runs one command in its own process group, with env added to the agent's environment. It kills the
+// command after the timeout.
+func Exec(ctx context.Context, argv, env []string, timeout time.Duration) Result {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	began := time.Now()
-	output, err := program.Run(limited, argv, r.cfg.Env(e), nil, maxOutput)
+	output, err := program.Run(limited, argv, env, nil, maxOutput)
 	if limited.Err() != nil && ctx.Err() == nil && err != nil {
-		err = fmt.Errorf("killed after the timeout of %s", r.cfg.Timeout)
+		err = fmt.Errorf("killed after the timeout of %s", timeout)
 	}
-	return Result{Event: e, Took: time.Since(began), Output: output, Err: err}
+	return Result{Took: time.Since(began), Output: output, Err: err}
 }
 
 // save writes the event to the state file. If that fails, a restarted agent may repeat the hook.

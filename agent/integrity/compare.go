@@ -45,13 +45,9 @@ func (cp *Comparer) Routes(mux *http.ServeMux) {
 // handler serves a comparison and records its result in w, unless w is nil.
 func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 	return verify.Notes(func(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) {
-		record := func(api.VerifyResult) {}
+		var c Comparison
 		if w != nil {
-			c := w.BeginComparison()
-			record = func(result api.VerifyResult) {
-				s := cp.Cluster.State()
-				recordComparison(c, &s, q, result)
-			}
+			c = w.BeginComparison()
 		}
 		result, err := cp.compareData(ctx, q, send)
 		if err != nil {
@@ -59,7 +55,10 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 			send(api.VerifyNote{Error: &e})
 			return
 		}
-		record(result)
+		if w != nil {
+			s := cp.Cluster.State()
+			recordComparison(c, &s, q, result)
+		}
 		send(api.VerifyNote{Result: &result})
 	})
 }

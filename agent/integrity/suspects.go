@@ -18,12 +18,8 @@ const (
 	tablesEvery = 2 * time.Minute
 	// dumpsEvery is how often the primary checks whether a mysqldump file was loaded.
 	dumpsEvery = 10 * time.Second
-	// tablesAgain is the interval between comparisons while tables differ. It is short, so that a repair is noticed soon.
-	tablesAgain = 5 * time.Second
-	// rowsAgain is the delay after a comparison of rows has failed to run, and rowsAgainLater is the delay
-	// after a comparison has found a difference.
-	rowsAgain      = 20 * time.Second
-	rowsAgainLater = 5 * time.Minute
+	// recheckEvery is the interval between comparisons while tables differ. It is short, so that a repair is noticed soon.
+	recheckEvery = 5 * time.Second
 )
 
 // ErrBehind is returned by Config.CompareTables for a member that has not caught up in time.
@@ -50,14 +46,14 @@ func (w *Watcher) compareTablesLoop(ctx context.Context) {
 		s, changed := w.cfg.State()
 		w.dropStaleFindings(&s)
 		if w.adoptGaps(&s) {
-			timer.Reset(tablesAgain)
+			timer.Reset(recheckEvery)
 		}
 		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && r.Index != checked && s.Primary == w.cfg.Self {
 			if w.checkTarget(ctx, &s) {
 				checked = r.Index
 			}
 			if len(w.Differences()) > 0 {
-				timer.Reset(tablesAgain)
+				timer.Reset(recheckEvery)
 			}
 			continue
 		}
@@ -71,7 +67,7 @@ func (w *Watcher) compareTablesLoop(ctx context.Context) {
 		case <-timer.C:
 			pause := tablesEvery
 			if !w.compareAll(ctx, &s) || len(w.Differences()) > 0 {
-				pause = tablesAgain
+				pause = recheckEvery
 			}
 			timer.Reset(wait.About(pause))
 		}
@@ -255,8 +251,8 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 
 // compareRowsLoop compares this primary's rows with those of members that may differ after a mysqldump file was loaded.
 func (w *Watcher) compareRowsLoop(ctx context.Context) {
-	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
-		pause = tablesAgain
+	for pause := recheckEvery; wait.Idle(ctx, pause) == nil; {
+		pause = recheckEvery
 		for _, x := range w.findings().Suspects {
 			if x.Kind != raftfsm.GapCompared {
 				pause = max(pause, w.compareRows(ctx, x))
@@ -271,7 +267,7 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	sessions, err := w.cfg.Server.UnloggedSessions(limited)
 	cancel()
 	if err != nil || len(sessions) > 0 {
-		return tablesAgain
+		return recheckEvery
 	}
 	s, _ := w.cfg.State()
 	m, _ := s.Member(x.Node)
@@ -279,13 +275,13 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	differs, err := w.cfg.CompareRows(ctx, m)
 	if err != nil {
 		w.cfg.Log.Info("cannot compare data after a dump was loaded", "member", m.Name, "err", err)
-		return rowsAgain
+		return retryAfterError
 	}
 	if differs != "" {
 		w.changeSuspect(x, func(x *suspect) {
 			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + differs
 		})
-		return rowsAgainLater
+		return retryAfterDifference
 	}
 	if !w.loadedSince(loads) {
 		w.dropSuspects(func(o suspect) bool { return o == x })

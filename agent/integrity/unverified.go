@@ -52,13 +52,9 @@ func (svc *service) verifyLoop(ctx context.Context) {
 // Only if the data are equal may the replica acknowledge commits and delete the data that a rebuild replaced.
 func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
-	n := svc.Node()
-	if n == nil {
-		return verifyEvery
-	}
 	state := svc.Cluster.State()
 	s := state.WithReceiverAsPrimary()
-	r, doubted := n.Report(), host.Unverified(svc.Config)
+	r, doubted := svc.LastReport(), host.Unverified(svc.Config)
 	p, ok := s.Member(s.Primary)
 	switch {
 	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // this node is the primary, so its data are correct by definition

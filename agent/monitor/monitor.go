@@ -70,7 +70,7 @@ func (svc *Service) Run(ctx context.Context) error {
 		return status.Complete(&state, st), err
 	}
 	var handOvers handOverWatch
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: svc.cachedNode(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Node: svc.cachedNode(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
 	component.RunAll(ctx,
 		func(ctx context.Context) { handOvers.run(ctx, svc.Cluster.Watch) },

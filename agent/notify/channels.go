@@ -22,12 +22,12 @@ func Channels(n *config.Notify) []Channel {
 }
 
 // Try sends a test message through one channel.
-func Try(ctx context.Context, w Channel, n *config.Notify, by string) error {
+func Try(ctx context.Context, ch Channel, n *config.Notify, by string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	now := time.Now().UTC()
 	m := Message{ID: "test-" + strconv.FormatInt(now.UnixMilli(), 36), Event: Test, Severity: api.Info, Node: by,
 		What: "the agent of " + by + " can send notifications", Since: now, Name: n.Name, By: by}
 	m.Text = m.sentence()
-	return w.Send(ctx, m)
+	return ch.Send(ctx, m)
 }

@@ -3,6 +3,8 @@ package notify
 import (
 	"errors"
 	"time"
+
+	"ha/internal/wait"
 )
 
 // Delivery is the state machine that delivers messages through one channel, in order. It does no I/O.
@@ -15,7 +17,7 @@ type Delivery struct {
 	// ClaimTimeout is how long another agent's claim on a message is respected.
 	ClaimTimeout time.Duration
 
-	born    int64     // creation time of the Outbox, which identifies it
+	created int64     // creation time of the Outbox, which identifies it
 	arrived uint64    // number of the last message delivered or dropped, which the Outbox may not show yet
 	at      uint64    // number of the message that was last attempted
 	tries   int       // number of attempts to send the current message
@@ -51,46 +53,46 @@ type answerError struct {
 }
 
 // Next returns the next step. active is true if this agent is responsible for sending.
-func (c *Delivery) Next(now time.Time, b *Outbox, active bool) (Step, QueuedMessage) {
-	if c.born != b.Born {
-		*c = Delivery{Channel: c.Channel, Self: c.Self, ClaimTimeout: c.ClaimTimeout, born: b.Born}
+func (d *Delivery) Next(now time.Time, b *Outbox, active bool) (Step, QueuedMessage) {
+	if d.created != b.Created {
+		*d = Delivery{Channel: d.Channel, Self: d.Self, ClaimTimeout: d.ClaimTimeout, created: b.Created}
 	}
-	l, ok := b.next(c.Channel)
-	switch p := b.Channels[c.Channel]; {
+	msg, ok := b.next(d.Channel)
+	switch p := b.Channels[d.Channel]; {
 	case !ok:
-		c.other = Progress{}
-		return StepWait, l
-	case l.Number <= c.arrived:
-		return StepFinish, l
-	case !active || now.Before(c.until):
-		c.other = Progress{}
-		return StepWait, l
-	case p.Taken != l.Number:
-		return StepClaim, l
-	case p.By == c.Self:
-		return StepSend, l
-	case p != c.other:
-		c.other, c.since = p, now
-		return StepWait, l
-	case now.Sub(c.since) < c.ClaimTimeout:
-		return StepWait, l
+		d.other = Progress{}
+		return StepWait, msg
+	case msg.Number <= d.arrived:
+		return StepFinish, msg
+	case !active || now.Before(d.until):
+		d.other = Progress{}
+		return StepWait, msg
+	case p.Taken != msg.Number:
+		return StepClaim, msg
+	case p.By == d.Self:
+		return StepSend, msg
+	case p != d.other:
+		d.other, d.since = p, now
+		return StepWait, msg
+	case now.Sub(d.since) < d.ClaimTimeout:
+		return StepWait, msg
 	}
-	return StepClaim, l
+	return StepClaim, msg
 }
 
 // Ended records the result of an attempt and reports whether the message was dropped.
-func (c *Delivery) Ended(now time.Time, l QueuedMessage, err error) (givenUp bool) {
-	if c.at != l.Number {
-		c.at, c.tries = l.Number, 0
+func (d *Delivery) Ended(now time.Time, msg QueuedMessage, err error) (dropped bool) {
+	if d.at != msg.Number {
+		d.at, d.tries = msg.Number, 0
 	}
-	c.tries++
+	d.tries++
 	var answer answerError
 	errors.As(err, &answer)
-	givenUp = err != nil && (now.Sub(time.UnixMilli(l.Made)) > maxMessageAge || answer.refused && c.tries >= maxRejections)
-	if err == nil || givenUp {
-		c.arrived, c.until = l.Number, now.Add(sendInterval)
-		return givenUp
+	dropped = err != nil && (now.Sub(time.UnixMilli(msg.Queued)) > maxMessageAge || answer.refused && d.tries >= maxRejections)
+	if err == nil || dropped {
+		d.arrived, d.until = msg.Number, now.Add(sendInterval)
+		return dropped
 	}
-	c.until = now.Add(min(max(sendInterval<<min(c.tries-1, 10), answer.after), maxBackoff))
+	d.until = now.Add(min(max(wait.Backoff(d.tries, sendInterval, maxBackoff), answer.after), maxBackoff))
 	return false
 }

@@ -20,7 +20,7 @@ func (b *Outbox) queueChanges(now time.Time, s *raftfsm.State, from api.Severity
 		if e.Index <= b.Event || e.Kind != raftfsm.CmdSettle {
 			continue
 		}
-		if m, ok := change(s, i); ok && rank(m.Severity) >= rank(from) && now.Sub(m.Since) < quietPeriod {
+		if m, ok := changeMessage(s, i); ok && rank(m.Severity) >= rank(from) && now.Sub(m.Since) < quietPeriod {
 			if !b.allows(now) {
 				return
 			}
@@ -30,13 +30,13 @@ func (b *Outbox) queueChanges(now time.Time, s *raftfsm.State, from api.Severity
 	}
 }
 
-// change returns the notification for s.Events[at], if that event completed a change of primary.
-func change(s *raftfsm.State, at int) (Message, bool) {
+// changeMessage returns the notification for s.Events[at], if that event completed a change of primary.
+func changeMessage(s *raftfsm.State, at int) (Message, bool) {
 	e := &s.Events[at]
 	if e.Kind != raftfsm.CmdSettle || e.Epoch < 2 {
 		return Message{}, false
 	}
-	h := before(s, at)
+	h := eventsBefore(s, at)
 	if h.closed == nil {
 		return Message{}, false
 	}
@@ -55,7 +55,7 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 		m.What = m.Primary + " is the primary, replacing " + m.Former
 	}
 	if e.Outage > 0 {
-		m.What += "; writes were unavailable for " + lasted(time.Duration(e.Outage)*time.Millisecond)
+		m.What += "; writes were unavailable for " + durationText(time.Duration(e.Outage)*time.Millisecond)
 	}
 	if why := h.closed.Decoded().Reason; why != "" {
 		m.What += "; " + why
@@ -74,7 +74,7 @@ type history struct {
 	loss   string
 }
 
-func before(s *raftfsm.State, at int) (h history) {
+func eventsBefore(s *raftfsm.State, at int) (h history) {
 	over := false // true once the loop reaches the end of an earlier request, which is unrelated to this promotion
 	for i := at - 1; i >= 0; i-- {
 		switch o := &s.Events[i]; {

@@ -4,6 +4,7 @@ package notify
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -80,7 +81,7 @@ func (m *Message) sentence() string {
 	case Appeared:
 		fmt.Fprintf(&b, "%s: ", m.Severity)
 	case Gone:
-		fmt.Fprintf(&b, "resolved after %s: ", lasted(m.Until.Sub(m.Since)))
+		fmt.Fprintf(&b, "resolved after %s: ", durationText(m.Until.Sub(m.Since)))
 	default:
 		fmt.Fprintf(&b, "%s: ", m.Event)
 	}
@@ -94,7 +95,7 @@ func (m *Message) sentence() string {
 	return b.String()
 }
 
-func lasted(d time.Duration) string {
+func durationText(d time.Duration) string {
 	if d < time.Second {
 		return fmt.Sprintf("%d ms", d.Milliseconds())
 	}
@@ -110,28 +111,19 @@ func lasted(d time.Duration) string {
 
 // env returns the message as environment variables.
 func (m *Message) env() []string {
-	out := []string{
-		"HA_ID=" + m.ID, "HA_EVENT=" + string(m.Event), "HA_CODE=" + m.Code, "HA_SEVERITY=" + string(m.Severity),
-		"HA_NODE=" + m.Node, "HA_TEXT=" + m.Text, "HA_WHAT=" + m.What, "HA_NEXT=" + m.Next, "HA_SINCE=" + m.Since.Format(time.RFC3339),
-		"HA_PRIMARY=" + m.Primary, "HA_FORMER_PRIMARY=" + m.Former, "HA_OUTAGE_MS=" + strconv.FormatInt(m.Outage, 10),
-		"HA_CLUSTER=" + m.Cluster, "HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By, "HA_HEALTH=" + string(m.Health), "HA_OUTLOOK=" + m.Outlook,
-	}
 	until := ""
 	if m.Until != nil {
 		until = m.Until.Format(time.RFC3339)
 	}
-	return append(out, "HA_UNTIL="+until)
+	return []string{
+		"HA_ID=" + m.ID, "HA_EVENT=" + string(m.Event), "HA_CODE=" + m.Code, "HA_SEVERITY=" + string(m.Severity),
+		"HA_NODE=" + m.Node, "HA_TEXT=" + m.Text, "HA_WHAT=" + m.What, "HA_NEXT=" + m.Next, "HA_SINCE=" + m.Since.Format(time.RFC3339),
+		"HA_PRIMARY=" + m.Primary, "HA_FORMER_PRIMARY=" + m.Former, "HA_OUTAGE_MS=" + strconv.FormatInt(m.Outage, 10),
+		"HA_CLUSTER=" + m.Cluster, "HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By, "HA_HEALTH=" + string(m.Health), "HA_OUTLOOK=" + m.Outlook, "HA_UNTIL=" + until,
+	}
 }
 
 // rank returns a number that is higher for a more severe issue, and 0 for an empty severity.
 func rank(s api.Severity) int {
-	switch s {
-	case api.Critical:
-		return 3
-	case api.Warning:
-		return 2
-	case api.Info:
-		return 1
-	}
-	return 0
+	return 1 + slices.Index([]api.Severity{api.Info, api.Warning, api.Critical}, s)
 }

@@ -28,7 +28,7 @@ func TestSentence(t *testing.T) {
 		}
 	}
 	for d, want := range map[time.Duration]string{234 * time.Millisecond: "234 ms", 1234 * time.Millisecond: "1.2 s", 75 * time.Second: "1m15s", 26*time.Hour + 29*time.Second: "26h00m"} {
-		if got := lasted(d); got != want {
+		if got := durationText(d); got != want {
 			t.Errorf("%s: %q", d, got)
 		}
 	}

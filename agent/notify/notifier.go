@@ -64,13 +64,13 @@ type Config struct {
 // Notifier sends notifications without blocking the rest of the agent.
 type Notifier struct {
 	Config
-	names   []string // the names of the channels
-	mu      sync.Mutex
-	trouble map[origin]trouble
+	names    []string // the names of the channels
+	mu       sync.Mutex
+	failures map[origin]failure
 }
 
-// trouble is the most recent error in sending or saving notifications.
-type trouble struct {
+// failure is the most recent error in sending or saving notifications.
+type failure struct {
 	text string
 	at   time.Time
 }
@@ -83,11 +83,11 @@ type origin struct {
 
 // New returns a Notifier. Call [Notifier.Run] to start it.
 func New(c Config) *Notifier {
-	t := &Notifier{Config: c, trouble: map[origin]trouble{}}
-	for _, w := range c.Channels {
-		t.names = append(t.names, w.Name())
+	n := &Notifier{Config: c, failures: map[origin]failure{}}
+	for _, ch := range c.Channels {
+		n.names = append(n.names, ch.Name())
 	}
-	return t
+	return n
 }
 
 const (
@@ -101,64 +101,62 @@ const (
 )
 
 // Run sends notifications until ctx ends.
-func (t *Notifier) Run(ctx context.Context) {
+func (n *Notifier) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, d := range t.Sources {
-		wg.Go(func() { t.watch(ctx, d) })
+	for _, src := range n.Sources {
+		wg.Go(func() { n.watch(ctx, src) })
 	}
-	for _, w := range t.Channels {
-		wg.Go(func() { t.deliver(ctx, w) })
+	for _, ch := range n.Channels {
+		wg.Go(func() { n.deliver(ctx, ch) })
 	}
 	wg.Wait()
 }
 
 // watch polls for issues and queues messages.
-func (t *Notifier) watch(ctx context.Context, d *Source) {
-	w := Watch{After: t.After, From: t.From}
+func (n *Notifier) watch(ctx context.Context, src *Source) {
+	w := Watch{After: n.After, From: n.From}
 	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, pollEvery) {
-		seen, active := d.Poll(ctx)
-		d.last.Store(&Snapshot{Health: seen.Health, Outlook: seen.Outlook})
-		if d.active.Store(active); !active {
-			w = Watch{After: t.After, From: t.From}
+		seen, active := src.Poll(ctx)
+		src.last.Store(&Snapshot{Health: seen.Health, Outlook: seen.Outlook})
+		if src.active.Store(active); !active {
+			w = Watch{After: n.After, From: n.From}
 			failed = 0
-			t.clearErrors(d)
+			n.clearErrors(src)
 			continue
 		}
-		now, b := time.Now(), d.Store.Read()
+		now, b := time.Now(), src.Store.Read()
 		w.Poll(now, seen.Issues, &b)
-		limited, cancel := context.WithTimeout(ctx, storeTimeout)
-		err := d.Store.Change(limited, func(b *Outbox) { t.queue(now, b, &w, seen) })
-		cancel()
+		err := src.update(ctx, func(b *Outbox) { n.queue(now, b, &w, seen) })
 		if failed++; err == nil {
 			failed = 0
-			t.setError(origin{source: d}, "")
+			n.setError(origin{source: src}, "")
 		} else if failed > toleratedFailures {
-			t.setError(origin{source: d}, "cannot save the notification state: "+err.Error())
+			n.setError(origin{source: src}, "cannot save the notification state: "+err.Error())
 		}
 	}
 }
 
 // queue queues the messages that are due.
-func (t *Notifier) queue(now time.Time, b *Outbox, w *Watch, seen Snapshot) {
-	b.open(now, t.names)
+func (n *Notifier) queue(now time.Time, b *Outbox, w *Watch, seen Snapshot) {
+	b.open(now, n.names)
 	if seen.State != nil {
-		b.queueChanges(now, seen.State, t.From)
+		b.queueChanges(now, seen.State, n.From)
 	}
-	b.By = t.Self
+	b.By = n.Self
 	b.forget(now)
 	w.Queue(now, b, seen.Primary)
 }
 
 // deliver delivers messages through one channel.
-func (t *Notifier) deliver(ctx context.Context, w Channel) {
-	deliveries := make([]*Delivery, len(t.Sources))
+func (n *Notifier) deliver(ctx context.Context, ch Channel) {
+	deliveries := make([]*Delivery, len(n.Sources))
 	for i := range deliveries {
-		deliveries[i] = &Delivery{Channel: w.Name(), Self: t.Self, ClaimTimeout: t.Timeout + claimGrace}
+		deliveries[i] = &Delivery{Channel: ch.Name(), Self: n.Self, ClaimTimeout: n.Timeout + claimGrace}
 	}
 	for ctx.Err() == nil {
 		again := false
-		for i, d := range t.Sources {
-			again = t.step(ctx, w, d, deliveries[i]) || again
+		for i, src := range n.Sources {
+			again = n.step(ctx, ch, src, deliveries[i]) || again
 		}
 		if !again {
 			_ = wait.For(ctx, deliverEvery)
@@ -166,94 +164,94 @@ func (t *Notifier) deliver(ctx context.Context, w Channel) {
 	}
 }
 
-// step performs the next step of c and reports whether it made progress.
-func (t *Notifier) step(ctx context.Context, w Channel, d *Source, c *Delivery) bool {
-	b, active := d.Store.Read(), d.active.Load()
-	what, l := c.Next(time.Now(), &b, active)
+// step performs the next step of d and reports whether it made progress.
+func (n *Notifier) step(ctx context.Context, ch Channel, src *Source, d *Delivery) bool {
+	b, active := src.Store.Read(), src.active.Load()
+	what, msg := d.Next(time.Now(), &b, active)
 	switch what {
 	case StepWait:
 		return false
 	case StepFinish:
-		return t.update(ctx, d, func(b *Outbox) { b.finish(c.Channel, c.arrived) }) == nil
+		return src.update(ctx, func(b *Outbox) { b.finish(d.Channel, d.arrived) }) == nil
 	case StepClaim:
-		if lost := l.Number - b.Channels[c.Channel].Done - 1; lost > 0 {
-			t.Log.Error("notification queue full; oldest messages dropped", "way", c.Channel, "lost", lost)
+		if lost := msg.Number - b.Channels[d.Channel].Done - 1; lost > 0 {
+			n.Log.Error("notification queue full; oldest messages dropped", "way", d.Channel, "lost", lost)
 		}
 		mine := false
-		if t.update(ctx, d, func(now *Outbox) { mine = now.claim(c.Channel, l.Number, c.Self, b.Channels[c.Channel]) }) != nil || !mine {
+		if src.update(ctx, func(now *Outbox) { mine = now.claim(d.Channel, msg.Number, d.Self, b.Channels[d.Channel]) }) != nil || !mine {
 			return false
 		}
 	case StepSend:
 	}
-	m := l.Message
-	if last := d.last.Load(); last != nil {
+	m := msg.Message
+	if last := src.last.Load(); last != nil {
 		m.Health, m.Outlook = last.Health, last.Outlook
 	}
-	err := t.send(ctx, w, b.id(l.Number), m)
+	err := n.send(ctx, ch, b.id(msg.Number), m)
 	if ctx.Err() != nil { // the agent is stopping; the next responsible agent sends the message, possibly as a duplicate
 		return false
 	}
-	givenUp := c.Ended(time.Now(), l, err)
-	t.report(origin{d, c.Channel}, l, c.tries, err, givenUp)
+	dropped := d.Ended(time.Now(), msg, err)
+	n.report(origin{src, d.Channel}, msg, d.tries, err, dropped)
 	return true
 }
 
-func (t *Notifier) update(ctx context.Context, d *Source, change func(*Outbox)) error {
+func (src *Source) update(ctx context.Context, change func(*Outbox)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return d.Store.Change(ctx, change)
+	return src.Store.Change(ctx, change)
 }
 
-func (t *Notifier) send(ctx context.Context, w Channel, id string, m Message) error {
-	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+func (n *Notifier) send(ctx context.Context, ch Channel, id string, m Message) error {
+	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
-	m.ID, m.Cluster, m.Name, m.By = id, t.Cluster(), t.Name, t.By
+	m.ID, m.Cluster, m.Name, m.By = id, n.Cluster(), n.Name, n.By
 	m.Text = m.sentence()
-	return w.Send(ctx, m)
+	return ch.Send(ctx, m)
 }
 
 // report logs the result of a delivery attempt.
-func (t *Notifier) report(at origin, l QueuedMessage, tries int, err error, givenUp bool) {
-	about := []any{"way", at.channel, "event", l.Event, "code", l.Code, "node", l.Node}
+func (n *Notifier) report(at origin, msg QueuedMessage, tries int, err error, dropped bool) {
+	about := []any{"way", at.channel, "event", msg.Event, "code", msg.Code, "node", msg.Node}
 	switch {
 	case err == nil:
-		t.Log.Info("notification sent", append(about, "what", l.What)...)
-		t.setError(at, "")
+		n.Log.Info("notification sent", append(about, "what", msg.What)...)
+		n.setError(at, "")
 		return
-	case givenUp:
-		t.Log.Error("notification dropped", append(about, "what", l.What, "err", err)...)
+	case dropped:
+		n.Log.Error("notification dropped", append(about, "what", msg.What, "err", err)...)
 	case tries == 1:
-		t.Log.Warn("cannot send notification", append(about, "err", err)...)
+		n.Log.Warn("cannot send notification", append(about, "err", err)...)
 	}
-	if tries > toleratedFailures || givenUp {
-		t.setError(at, "notify."+at.channel+": "+err.Error())
+	if tries > toleratedFailures || dropped {
+		n.setError(at, "notify."+at.channel+": "+err.Error())
 	}
 }
 
-func (t *Notifier) setError(at origin, text string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.trouble[at] = (trouble{text, time.Now()}); text == "" {
-		delete(t.trouble, at)
+func (n *Notifier) setError(at origin, text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.failures[at] = (failure{text, time.Now()}); text == "" {
+		delete(n.failures, at)
 	}
 }
 
 // clearErrors clears the errors of a Source that another agent is now responsible for.
-func (t *Notifier) clearErrors(d *Source) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.trouble, func(at origin, _ trouble) bool { return at.source == d })
+func (n *Notifier) clearErrors(src *Source) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.failures, func(at origin, _ failure) bool { return at.source == src })
 }
 
-// Trouble returns the current delivery errors. If there is only one channel, its error expires after an hour,
+// Failures returns the current delivery errors. If there is only one channel, its error expires after an hour,
 // because the channel may have recovered and have nothing to send for weeks. With several channels errors do
 // not expire, because the working channel would then wrongly announce that the problem is resolved.
-func (t *Notifier) Trouble() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (n *Notifier) Failures() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	var out []string
-	for _, x := range t.trouble {
-		if len(t.Channels) > 1 || time.Since(x.at) < maxMessageAge {
+	for _, x := range n.failures {
+		if len(n.Channels) > 1 || time.Since(x.at) < maxMessageAge {
 			out = append(out, x.text)
 		}
 	}

@@ -76,9 +76,9 @@ func (o *fixture) notifier(name string, own Store) *Notifier {
 		defer o.mu.Unlock()
 		return Snapshot{Issues: o.issues, Primary: "n1"}, o.active == name
 	}
-	desks := []*Source{{Store: o, Poll: look}}
+	sources := []*Source{{Store: o, Poll: look}}
 	if own != nil {
-		desks = append(desks, &Source{Store: own, Poll: func(context.Context) (Snapshot, bool) {
+		sources = append(sources, &Source{Store: own, Poll: func(context.Context) (Snapshot, bool) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			if o.closed {
@@ -88,7 +88,7 @@ func (o *fixture) notifier(name string, own Store) *Notifier {
 		}})
 	}
 	return New(Config{Self: "id of " + name, By: name, Cluster: func() string { return "x" }, From: api.Warning, After: after, Timeout: 10 * time.Second,
-		Channels: []Channel{fakeChannel{o, name}}, Sources: desks, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
+		Channels: []Channel{fakeChannel{o, name}}, Sources: sources, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
 }
 
 // set changes the fixture and lets time pass.
@@ -131,13 +131,13 @@ func TestNotifierHandover(t *testing.T) {
 		o.expect("it is over", "b gone HA-LAG")
 
 		o.set(time.Minute, func() { o.issues, o.phone = down, errors.New("nobody answers") })
-		if got := b.Trouble(); len(got) != 1 || got[0] != "notify.phone: nobody answers" || len(a.Trouble()) > 0 {
-			t.Errorf("%q, %q", got, a.Trouble())
+		if got := b.Failures(); len(got) != 1 || got[0] != "notify.phone: nobody answers" || len(a.Failures()) > 0 {
+			t.Errorf("%q, %q", got, a.Failures())
 		}
 		o.set(time.Minute, func() { o.active, o.phone = "a", nil })
 		o.expect("it is told when the phone works, by who coordinates", "a appeared HA-NODE-DOWN")
-		if len(a.Trouble())+len(b.Trouble()) > 0 {
-			t.Errorf("%q, %q", a.Trouble(), b.Trouble())
+		if len(a.Failures())+len(b.Failures()) > 0 {
+			t.Errorf("%q, %q", a.Failures(), b.Failures())
 		}
 
 		// Another notifier takes over while a message is being sent.
@@ -147,7 +147,7 @@ func TestNotifierHandover(t *testing.T) {
 
 		o.set(time.Minute, func() { o.closed, o.issues = true, lag })
 		o.expect("what cannot save the notification state is not told")
-		if got := b.Trouble(); len(got) != 1 || !strings.Contains(got[0], "cannot save the notification state: no coordinator") {
+		if got := b.Failures(); len(got) != 1 || !strings.Contains(got[0], "cannot save the notification state: no coordinator") {
 			t.Errorf("%q", got)
 		}
 		o.set(time.Minute, func() { o.closed = false })
@@ -169,8 +169,8 @@ func TestErrorExpires(t *testing.T) {
 			after   time.Duration
 			trouble int
 		}{{30 * time.Minute, 1}, {time.Hour, 1}, {time.Hour, 0}} {
-			if o.set(at.after, func() {}); len(a.Trouble()) != at.trouble {
-				t.Errorf("%s later: %q", at.after, a.Trouble())
+			if o.set(at.after, func() {}); len(a.Failures()) != at.trouble {
+				t.Errorf("%s later: %q", at.after, a.Failures())
 			}
 		}
 		if b := o.Read(); len(b.Waiting) > 0 {

@@ -13,8 +13,8 @@ import (
 // Outbox records reported issues and queued messages. The agents of a cluster share one Outbox, so that a
 // new coordinator continues where the previous one stopped.
 type Outbox struct {
-	Born int64  `json:"born,omitempty"` // creation time in Unix milliseconds; identifies the Outbox
-	Last uint64 `json:"last,omitempty"` // number of the last message
+	Created int64  `json:"born,omitempty"` // creation time in Unix milliseconds; identifies the Outbox
+	Last    uint64 `json:"last,omitempty"` // number of the last message
 	// Event is the index of the last cluster event processed.
 	Event uint64 `json:"event,omitempty"`
 	By    string `json:"by,omitempty"` // ID of the agent responsible for sending
@@ -38,7 +38,7 @@ type Reported struct {
 // QueuedMessage is a message with its position in the queue.
 type QueuedMessage struct {
 	Number uint64 `json:"number"`
-	Made   int64  `json:"made"` // Unix milliseconds
+	Queued int64  `json:"made"` // Unix milliseconds
 	Message
 }
 
@@ -89,26 +89,26 @@ func (b *Outbox) String() string {
 
 // reported returns the record of an issue, and whether it exists.
 func (b *Outbox) reported(k key) (Reported, bool) {
-	i := slices.IndexFunc(b.Reported, func(t Reported) bool { return t.Code == k.code && t.Node == k.node })
+	i := slices.IndexFunc(b.Reported, func(r Reported) bool { return r.Code == k.code && r.Node == k.node })
 	if i < 0 {
 		return Reported{Code: k.code, Node: k.node}, false
 	}
 	return b.Reported[i], true
 }
 
-func (b *Outbox) put(t Reported) {
-	i := slices.IndexFunc(b.Reported, func(o Reported) bool { return t.Code == o.Code && t.Node == o.Node })
+func (b *Outbox) put(r Reported) {
+	i := slices.IndexFunc(b.Reported, func(o Reported) bool { return r.Code == o.Code && r.Node == o.Node })
 	if i < 0 {
-		b.Reported = append(b.Reported, t)
+		b.Reported = append(b.Reported, r)
 		return
 	}
-	b.Reported[i] = t
+	b.Reported[i] = r
 }
 
 // forget removes issues that were resolved more than an hour ago.
 func (b *Outbox) forget(now time.Time) {
-	b.Reported = slices.DeleteFunc(b.Reported, func(t Reported) bool {
-		return t.Severity == "" && now.Sub(time.UnixMilli(t.Since)) > quietPeriod
+	b.Reported = slices.DeleteFunc(b.Reported, func(r Reported) bool {
+		return r.Severity == "" && now.Sub(time.UnixMilli(r.Since)) > quietPeriod
 	})
 }
 
@@ -134,26 +134,26 @@ func (b *Outbox) add(now time.Time, m Message) {
 
 // open registers the configured channels. A new channel starts with the next message.
 func (b *Outbox) open(now time.Time, channels []string) {
-	if b.Born == 0 {
-		b.Born = now.UnixMilli()
+	if b.Created == 0 {
+		b.Created = now.UnixMilli()
 	}
 	next := map[string]Progress{}
-	for _, w := range channels {
-		p, known := b.Channels[w]
+	for _, ch := range channels {
+		p, known := b.Channels[ch]
 		if !known {
 			p.Done = b.Last
 		}
-		next[w] = p
+		next[ch] = p
 	}
 	b.Channels = next
-	b.tidy()
+	b.dropFinished()
 }
 
-// tidy removes messages that every channel has finished with.
-func (b *Outbox) tidy() {
-	b.Waiting = slices.DeleteFunc(b.Waiting, func(l QueuedMessage) bool {
+// dropFinished removes messages that every channel has finished with.
+func (b *Outbox) dropFinished() {
+	b.Waiting = slices.DeleteFunc(b.Waiting, func(msg QueuedMessage) bool {
 		for _, p := range b.Channels {
-			if p.Done < l.Number {
+			if p.Done < msg.Number {
 				return false
 			}
 		}
@@ -164,9 +164,9 @@ func (b *Outbox) tidy() {
 // next returns the first message still to be sent through a channel.
 func (b *Outbox) next(channel string) (QueuedMessage, bool) {
 	p, known := b.Channels[channel]
-	for _, l := range b.Waiting {
-		if known && l.Number > p.Done {
-			return l, true
+	for _, msg := range b.Waiting {
+		if known && msg.Number > p.Done {
+			return msg, true
 		}
 	}
 	return QueuedMessage{}, false
@@ -186,11 +186,11 @@ func (b *Outbox) claim(channel string, number uint64, by string, was Progress) b
 func (b *Outbox) finish(channel string, number uint64) {
 	if p, known := b.Channels[channel]; known && p.Done < number {
 		b.Channels[channel] = Progress{Done: number}
-		b.tidy()
+		b.dropFinished()
 	}
 }
 
 // id returns the unique ID of a message.
 func (b *Outbox) id(number uint64) string {
-	return strconv.FormatInt(b.Born, 36) + "-" + strconv.FormatUint(number, 10)
+	return strconv.FormatInt(b.Created, 36) + "-" + strconv.FormatUint(number, 10)
 }

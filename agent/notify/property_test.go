@@ -28,13 +28,13 @@ type world struct {
 
 // sender is an agent, with the message that it is sending.
 type sender struct {
-	id      string
-	cut     bool // cannot reach the Outbox
-	watch   Watch
-	courier Delivery
-	sending *QueuedMessage
-	of      string // id of the message being sent
-	until   time.Time
+	id       string
+	cut      bool // cannot reach the Outbox
+	watch    Watch
+	delivery Delivery
+	sending  *QueuedMessage
+	of       string // id of the message being sent
+	until    time.Time
 }
 
 const (
@@ -45,7 +45,7 @@ const (
 
 func (w *world) start(i int) {
 	id := fmt.Sprint("a", i)
-	w.agents[i] = &sender{id: id, watch: Watch{After: after, From: api.Warning}, courier: Delivery{Channel: "way", Self: id, ClaimTimeout: patience}}
+	w.agents[i] = &sender{id: id, watch: Watch{After: after, From: api.Warning}, delivery: Delivery{Channel: "way", Self: id, ClaimTimeout: patience}}
 }
 
 func (w *world) change(a *sender, f func(*Outbox)) bool {
@@ -89,16 +89,16 @@ func (w *world) step(i int) {
 		} else {
 			w.arrive(a)
 		}
-		a.courier.Ended(w.now, *a.sending, err)
+		a.delivery.Ended(w.now, *a.sending, err)
 		a.sending = nil
 	}
 	b := ParseOutbox(w.text)
-	what, l := a.courier.Next(w.now, &b, mine)
+	what, l := a.delivery.Next(w.now, &b, mine)
 	switch what {
 	case StepWait:
 		return
 	case StepFinish:
-		if !w.change(a, func(b *Outbox) { b.finish("way", a.courier.arrived) }) {
+		if !w.change(a, func(b *Outbox) { b.finish("way", a.delivery.arrived) }) {
 			w.excuse[b.id(l.Number)] = true
 		}
 		return
@@ -128,9 +128,9 @@ func (w *world) chaos() {
 				w.arrive(a)
 			}
 		}
-		if a.courier.arrived > 0 {
+		if a.delivery.arrived > 0 {
 			b := ParseOutbox(w.text)
-			w.excuse[b.id(a.courier.arrived)] = true
+			w.excuse[b.id(a.delivery.arrived)] = true
 		}
 		w.start(i)
 	case 4:

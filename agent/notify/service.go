@@ -5,22 +5,16 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
 )
 
-// StatusSource supplies the cluster's status.
-type StatusSource interface {
-	Leader() (id, addr string)
-	Status(ctx context.Context) api.Status
-	CoordinatorStatus(ctx context.Context) (st api.Status, leading bool)
-}
-
 type service struct {
 	*component.Env
-	conn     StatusSource
+	conn     *cluster.Conn
 	notifier *Notifier
 }
 
@@ -38,7 +32,7 @@ const (
 
 // NewService returns the component that sends notifications, or nil if none are configured. The coordinator
 // sends the cluster's notifications. If it cannot, each agent sends a notification about that.
-func NewService(env *component.Env, conn StatusSource) component.Component {
+func NewService(env *component.Env, conn *cluster.Conn) component.Component {
 	svc := &service{Env: env, conn: conn}
 	n := &svc.Config.Notify
 	if !n.Enabled() {
@@ -91,7 +85,7 @@ func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 
 // Problems reports why notifications are not delivered.
 func (svc *service) Problems() (out []raftfsm.Problem) {
-	for _, text := range svc.notifier.Trouble() {
+	for _, text := range svc.notifier.Failures() {
 		out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "notifications are failing: " + text})
 	}
 	return out

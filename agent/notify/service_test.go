@@ -26,19 +26,19 @@ func TestSharedStore(t *testing.T) {
 	policy := raftfsm.DefaultPolicy()
 	apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 1})
 	path := filepath.Join(t.TempDir(), notifyShared)
-	shelf := &sharedStore{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
-	if err := shelf.Change(t.Context(), func(b *Outbox) { b.By = "own" }); err != nil {
+	store := &sharedStore{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
+	if err := store.Change(t.Context(), func(b *Outbox) { b.By = "own" }); err != nil {
 		t.Fatal(err)
 	}
-	if by := shelf.Read().By; by != "own" {
+	if by := store.Read().By; by != "own" {
 		t.Errorf("at level 1: %q", by)
 	}
 	apply(raftfsm.Command{Kind: raftfsm.CmdLevel, Level: raftfsm.LevelCurrent, On: 1})
-	if by := shelf.Read().By; by != "own" {
+	if by := store.Read().By; by != "own" {
 		t.Errorf("before there is a page: %q", by)
 	}
 	apply(raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &raftfsm.SharedRecord{Key: recordKey, Text: Changed("", func(b *Outbox) { b.By = "all" })}})
-	if by := shelf.Read().By; by != "all" {
+	if by := store.Read().By; by != "all" {
 		t.Errorf("with a page: %q", by)
 	}
 	if again := OpenFile(path, slog.New(slog.DiscardHandler)).Read().By; again != "own" {

@@ -49,9 +49,9 @@ func (w *Watch) Poll(now time.Time, issues []api.Issue, b *Outbox) {
 		w.seen = map[key]*observation{}
 	}
 	there := merged(issues)
-	for _, t := range b.Reported {
-		if k := (key{t.Code, t.Node}); t.Severity != "" && w.seen[k] == nil {
-			w.seen[k] = &observation{Issue: api.Issue{Code: t.Code, Node: t.Node, Text: t.What}, since: now}
+	for _, r := range b.Reported {
+		if k := (key{r.Code, r.Node}); r.Severity != "" && w.seen[k] == nil {
+			w.seen[k] = &observation{Issue: api.Issue{Code: r.Code, Node: r.Node, Text: r.What}, since: now}
 		}
 	}
 	for k := range there {
@@ -61,9 +61,9 @@ func (w *Watch) Poll(now time.Time, issues []api.Issue, b *Outbox) {
 	}
 	for k, s := range w.seen {
 		is, here := there[k]
-		t, _ := b.reported(k)
-		s.update(is, here && rank(is.Severity) >= rank(w.From), rank(t.Severity), now, step, w.After)
-		if s.rank == 0 && s.worse == 0 && t.Severity == "" {
+		r, _ := b.reported(k)
+		s.update(is, here && rank(is.Severity) >= rank(w.From), rank(r.Severity), now, step, w.After)
+		if s.rank == 0 && s.worse == 0 && r.Severity == "" {
 			delete(w.seen, k)
 		}
 	}
@@ -120,8 +120,8 @@ func merged(issues []api.Issue) map[key]api.Issue {
 func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
 	var due []*observation
 	for k, s := range w.seen {
-		t, _ := b.reported(k)
-		if s.rank > rank(t.Severity) && s.worse >= w.After || t.Severity != "" && s.rank == 0 && s.gone >= resolveDelay(w.After, t.Times) {
+		r, _ := b.reported(k)
+		if s.rank > rank(r.Severity) && s.worse >= w.After || r.Severity != "" && s.rank == 0 && s.gone >= resolveDelay(w.After, r.Times) {
 			due = append(due, s)
 		}
 	}
@@ -140,27 +140,27 @@ func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
 
 // queue queues a message for the issue. It returns false if the Outbox already tracks too many issues.
 func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
-	t, known := b.reported(key{s.Code, s.Node})
+	r, known := b.reported(key{s.Code, s.Node})
 	m := Message{Code: s.Code, Node: s.Node, Primary: primary}
 	switch {
 	case s.rank == 0:
-		since, until := time.UnixMilli(t.Since).UTC(), now.Add(-s.gone).UTC()
+		since, until := time.UnixMilli(r.Since).UTC(), now.Add(-s.gone).UTC()
 		if until.Before(since) {
 			until = now.UTC()
 		}
-		m.Event, m.Severity, m.What, m.Since, m.Until = Gone, t.Severity, t.What, since, &until
-		t.Severity, t.Since, t.What = "", until.UnixMilli(), ""
+		m.Event, m.Severity, m.What, m.Since, m.Until = Gone, r.Severity, r.What, since, &until
+		r.Severity, r.Since, r.What = "", until.UnixMilli(), ""
 	case !known && len(b.Reported) >= maxReported:
 		return false
 	default:
 		m.Event, m.Severity, m.What, m.Next, m.Since = Appeared, s.Severity, s.Text, s.Next, s.since.UTC()
-		if t.Severity == "" {
-			t.Since = s.since.UnixMilli()
-			t.Times++
+		if r.Severity == "" {
+			r.Since = s.since.UnixMilli()
+			r.Times++
 		}
-		t.Severity, t.What = s.Severity, oneLine(s.Text, maxNext)
+		r.Severity, r.What = s.Severity, oneLine(s.Text, maxNext)
 	}
-	b.put(t)
+	b.put(r)
 	b.add(now, m)
 	return true
 }

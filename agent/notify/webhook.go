@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -70,15 +71,12 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "ha")
-	for name, values := range headers {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, headers)
 	where := to.Scheme + "://" + to.Host
 	resp, err := w.client.Do(req)
 	if err != nil {
-		var of *url.Error // contains the whole URL, which is secret
-		if errors.As(err, &of) {
-			err = of.Err
+		if withURL, ok := errors.AsType[*url.Error](err); ok { // it contains the whole URL, which is secret
+			err = withURL.Err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = errors.New("no answer in time (notify.timeout)")

@@ -55,12 +55,12 @@ func (s *Server) answer(asked string) string {
 	words := strings.FieldsFunc(strings.TrimSpace(asked), func(r rune) bool { return r == ' ' || r == '=' })
 	what, limit := "primary", ""
 	if len(words) > 0 {
-		what, limit = words[0], words[len(words)-1]
+		what = words[0]
 	}
-	if len(words) < 2 {
-		limit = ""
+	if len(words) > 1 {
+		limit = words[len(words)-1]
 	}
-	lag, err := Lag(limit)
+	lag, err := ParseLag(limit)
 	good, known := checks[what]
 	if !known {
 		err = fmt.Errorf("unknown check %q: use primary, replica or ready", what)
@@ -68,7 +68,7 @@ func (s *Server) answer(asked string) string {
 	switch {
 	case err != nil:
 		return "down #" + err.Error()
-	case good(s.cfg.Look(), lag):
+	case good(s.cfg.Node(), lag):
 		return "up"
 	}
 	return "down #not " + what // HAProxy splits the reply at spaces, so a space must follow "down"

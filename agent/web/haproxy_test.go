@@ -40,7 +40,7 @@ func startProxied(t *testing.T, name, host string, n Node, secure *tls.Config) *
 	ctx, stop := context.WithCancel(t.Context())
 	p := &proxied{stopAgent: stop}
 	p.node.Store(&n)
-	s := New(Config{TLS: secure, Look: func() Node { return *p.node.Load() }, Log: slog.New(slog.DiscardHandler), Metrics: http.NotFoundHandler()})
+	s := New(Config{TLS: secure, Node: func() Node { return *p.node.Load() }, Log: slog.New(slog.DiscardHandler), Metrics: http.NotFoundHandler()})
 	web, checks, server := listen("8802"), listen("8803"), listen("3306")
 	go func() { _ = s.Serve(ctx, web) }()
 	go func() { _ = s.ServeChecks(ctx, checks) }()

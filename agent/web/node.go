@@ -72,8 +72,8 @@ var checks = map[string]func(n Node, lag time.Duration) bool{
 // Healthy reports whether mysqld responds, or the node has no mysqld.
 func (n Node) Healthy() bool { return n.Running || n.Role == RoleWitness }
 
-// Lag parses a duration such as 5s or 500ms, or a number of seconds.
-func Lag(text string) (time.Duration, error) {
+// ParseLag parses a duration such as 5s or 500ms, or a number of seconds.
+func ParseLag(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}

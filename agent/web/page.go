@@ -3,8 +3,6 @@ package web
 import (
 	"embed"
 	"net/http"
-
-	"github.com/klauspost/compress/gzhttp"
 )
 
 // page holds the static files of the status page.
@@ -30,6 +28,3 @@ func pageFile(name string) http.HandlerFunc {
 		http.ServeFileFS(w, r, page, "page/"+name)
 	}
 }
-
-// compressed wraps a handler to compress responses for clients that accept it.
-func compressed(next http.Handler) http.Handler { return gzhttp.GzipHandler(next) }

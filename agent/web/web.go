@@ -20,6 +20,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klauspost/compress/gzhttp"
+
 	"ha/api"
 	"ha/wire"
 )
@@ -41,8 +43,8 @@ type Config struct {
 	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that adding a certificate does
 	// not break health checks. Over plain HTTP, the token is accepted only from this host.
 	TLS *tls.Config
-	// Look returns this node's state from memory, without blocking.
-	Look func() Node
+	// Node returns this node's state from memory, without blocking.
+	Node func() Node
 	// Status returns the cluster's status. It may block briefly.
 	Status func(ctx context.Context) (api.Status, error)
 	Events func() api.Events
@@ -96,8 +98,8 @@ func (s *Server) Handler() http.Handler {
 		mux.HandleFunc("/"+what, s.health(good))
 	}
 	mux.HandleFunc("/health", s.health(func(n Node, _ time.Duration) bool { return n.Healthy() }))
-	mux.Handle("GET /v1/status", compressed(s.serveJSON(s.currentStatus)))
-	mux.Handle("GET /v1/events", compressed(s.serveJSON(func(http.Header, *http.Request) (any, error) {
+	mux.Handle("GET /v1/status", gzhttp.GzipHandler(s.serveJSON(s.currentStatus)))
+	mux.Handle("GET /v1/events", gzhttp.GzipHandler(s.serveJSON(func(http.Header, *http.Request) (any, error) {
 		all := s.cfg.Events()
 		all.Events = slices.Clone(all.Events)
 		for i, e := range all.Events {
@@ -106,9 +108,9 @@ func (s *Server) Handler() http.Handler {
 		return all, nil
 	})))
 	mux.HandleFunc("GET /metrics", s.requireToken(s.cfg.Metrics.ServeHTTP))
-	mux.Handle("GET /{$}", compressed(s.requireToken(pageFile("index.html"))))
+	mux.Handle("GET /{$}", gzhttp.GzipHandler(s.requireToken(pageFile("index.html"))))
 	for _, name := range pageParts {
-		mux.Handle("GET /page/"+name, compressed(s.requireToken(pageFile(name))))
+		mux.Handle("GET /page/"+name, gzhttp.GzipHandler(s.requireToken(pageFile(name))))
 	}
 	return mux
 }
@@ -124,12 +126,12 @@ func (s *Server) health(good func(Node, time.Duration) bool) http.HandlerFunc {
 			http.Error(w, "only GET, HEAD and OPTIONS", http.StatusMethodNotAllowed)
 			return
 		}
-		lag, err := Lag(r.URL.Query().Get("lag"))
+		lag, err := ParseLag(r.URL.Query().Get("lag"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		n := s.cfg.Look()
+		n := s.cfg.Node()
 		code := http.StatusServiceUnavailable
 		if good(n, lag) {
 			code = http.StatusOK

@@ -49,7 +49,7 @@ func (a *agent) start() {
 	}
 	a.addr = l.Addr().String()
 	h := web.New(web.Config{Token: token, Log: slog.New(slog.DiscardHandler), Metrics: http.NotFoundHandler(),
-		Look:   func() web.Node { return web.Node{} },
+		Node:   func() web.Node { return web.Node{} },
 		Status: func(context.Context) (api.Status, error) { return *a.status.Load(), nil },
 		Events: func() api.Events { return api.Events{Events: *a.events.Load(), Source: "n2"} }}).Handler()
 	if a.wrap != nil {
