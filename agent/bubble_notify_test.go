@@ -62,15 +62,15 @@ func (l *inbox) after(d time.Duration) (out []notify.Message) {
 
 func (l *inbox) expect(what string, got []notify.Message, want ...string) {
 	l.t.Helper()
-	var told []string
+	var delivered []string
 	for _, m := range got {
-		told = append(told, strings.TrimSpace(fmt.Sprintf("%s %s %s", m.Event, m.Code, m.Node)))
+		delivered = append(delivered, strings.TrimSpace(fmt.Sprintf("%s %s %s", m.Event, m.Code, m.Node)))
 		l.t.Logf("%v: %s: %s", l.now(), m.By, m.Text)
 	}
-	slices.Sort(told)
+	slices.Sort(delivered)
 	slices.Sort(want)
-	if !slices.Equal(told, want) {
-		l.t.Errorf("%s: told %q, want %q", what, told, want)
+	if !slices.Equal(delivered, want) {
+		l.t.Errorf("%s: delivered %q, want %q", what, delivered, want)
 	}
 }
 

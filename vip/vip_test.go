@@ -227,7 +227,7 @@ func TestHolder(t *testing.T) {
 // A non-member that has the address is reported. A successor takes the address anyway,
 // unless no member can have held it before.
 func TestDuplicate(t *testing.T) {
-	for name, c := range map[string]struct{ member, first bool }{"stranger": {}, "member": {member: true}, "first": {first: true}} {
+	for name, c := range map[string]struct{ member, first bool }{"outsider": {}, "member": {member: true}, "first": {first: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := twoHosts(t)
@@ -285,10 +285,10 @@ func TestYield(t *testing.T) {
 	hold()
 	m.Yield(Primary)
 	m.Drop(Reader) // waits for a pass
-	stranger := net.HardwareAddr{2, 0, 0, 0, 0, 0x98}
+	outsider := net.HardwareAddr{2, 0, 0, 0, 0, 0x98}
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		s := h.listen(t, vip)
-		must(t, s.send(announcement(stranger, vip)[0]))
+		must(t, s.send(announcement(outsider, vip)[0]))
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 			if !held() {
 				t.Fatal("gone before anybody else has it")

@@ -90,7 +90,7 @@ func TestFailingChannel(t *testing.T) {
 	b := outboxWith(3)
 	b.finish("other", 3)
 	if l, ok := b.next("other"); ok {
-		t.Errorf("%+v is told again", l)
+		t.Errorf("%+v is delivered again", l)
 	}
 	if l, _ := b.next("way"); l.Number != 1 {
 		t.Errorf("%+v comes first", l)

@@ -10,16 +10,16 @@ import (
 	"ha/raftfsm"
 )
 
-// cluster is a three-node cluster that applies one command per second.
-type cluster struct {
+// testCluster is a three-node cluster that applies one command per second.
+type testCluster struct {
 	*testing.T
 	raftfsm.Machine
 	index uint64
 }
 
-func (c *cluster) now() time.Time { return begin.Add(time.Duration(c.index) * time.Second) }
+func (c *testCluster) now() time.Time { return begin.Add(time.Duration(c.index) * time.Second) }
 
-func (c *cluster) apply(cmd raftfsm.Command) {
+func (c *testCluster) apply(cmd raftfsm.Command) {
 	c.Helper()
 	c.index++
 	cmd.On, cmd.At = c.State.Version, c.now().UnixMilli()
@@ -28,8 +28,8 @@ func (c *cluster) apply(cmd raftfsm.Command) {
 	}
 }
 
-func newCluster(t *testing.T, level int) *cluster {
-	c := &cluster{T: t}
+func newCluster(t *testing.T, level int) *testCluster {
+	c := &testCluster{T: t}
 	policy := raftfsm.DefaultPolicy()
 	c.apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: level})
 	for _, id := range []string{"1", "2", "3"} {
@@ -40,7 +40,7 @@ func newCluster(t *testing.T, level int) *cluster {
 }
 
 // becomes changes the primary, the first time after an attempt that did not succeed.
-func (c *cluster) becomes(id raftfsm.NodeID, why string, loss bool) {
+func (c *testCluster) becomes(id raftfsm.NodeID, why string, loss bool) {
 	c.Helper()
 	for try := range 2 {
 		c.apply(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: c.State.Epoch, Why: why})

@@ -17,15 +17,15 @@ import (
 
 // fixture has notifiers that share an Outbox; one of them is responsible for sending.
 type fixture struct {
-	t      *testing.T
-	mu     sync.Mutex
-	text   string
-	issues []api.Issue
-	active string
-	closed bool // the Outbox is unreachable
-	phone  error
-	told   []string
-	slow   time.Duration
+	t         *testing.T
+	mu        sync.Mutex
+	text      string
+	issues    []api.Issue
+	active    string
+	closed    bool // the Outbox is unreachable
+	phone     error
+	delivered []string
+	slow      time.Duration
 }
 
 func (o *fixture) Read() Outbox {
@@ -65,7 +65,7 @@ func (p fakeChannel) Send(ctx context.Context, m Message) error {
 	if err == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.told = append(p.told, strings.Join([]string{p.name, string(m.Event), m.Code}, " "))
+		p.delivered = append(p.delivered, strings.Join([]string{p.name, string(m.Event), m.Code}, " "))
 	}
 	return err
 }
@@ -104,10 +104,10 @@ func (o *fixture) expect(what string, want ...string) {
 	o.t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !slices.Equal(o.told, want) {
-		o.t.Errorf("%s: told %q, want %q", what, o.told, want)
+	if !slices.Equal(o.delivered, want) {
+		o.t.Errorf("%s: delivered %q, want %q", what, o.delivered, want)
 	}
-	o.told = nil
+	o.delivered = nil
 }
 
 // The notifier that takes over continues where the previous one stopped.
@@ -135,7 +135,7 @@ func TestNotifierHandover(t *testing.T) {
 			t.Errorf("%q, %q", got, a.Failures())
 		}
 		o.set(time.Minute, func() { o.active, o.phone = "a", nil })
-		o.expect("it is told when the phone works, by who coordinates", "a appeared HA-NODE-DOWN")
+		o.expect("it is delivered when the phone works, by who coordinates", "a appeared HA-NODE-DOWN")
 		if len(a.Failures())+len(b.Failures()) > 0 {
 			t.Errorf("%q, %q", a.Failures(), b.Failures())
 		}
@@ -146,7 +146,7 @@ func TestNotifierHandover(t *testing.T) {
 		o.expect("whoever has begun ends it", "a gone HA-NODE-DOWN")
 
 		o.set(time.Minute, func() { o.closed, o.issues = true, lag })
-		o.expect("what cannot save the notification state is not told")
+		o.expect("what cannot save the notification state is not delivered")
 		if got := b.Failures(); len(got) != 1 || !strings.Contains(got[0], "cannot save the notification state: no coordinator") {
 			t.Errorf("%q", got)
 		}

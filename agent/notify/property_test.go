@@ -15,15 +15,15 @@ import (
 
 // world has agents that share an Outbox, at most one of which may send, and a recipient.
 type world struct {
-	t      *rapid.T
-	now    time.Time
-	text   string // the encoded Outbox
-	active int
-	agents []*sender
-	issues map[string]api.Severity // current issues, by code
-	told   []QueuedMessage         // in order of arrival
-	count  map[string]int          // by id
-	excuse map[string]bool         // ids that may come twice
+	t         *rapid.T
+	now       time.Time
+	text      string // the encoded Outbox
+	active    int
+	agents    []*sender
+	issues    map[string]api.Severity // current issues, by code
+	delivered []QueuedMessage         // in order of arrival
+	count     map[string]int          // by id
+	excuse    map[string]bool         // ids that may come twice
 }
 
 // sender is an agent, with the message that it is sending.
@@ -56,7 +56,7 @@ func (w *world) change(a *sender, f func(*Outbox)) bool {
 }
 
 func (w *world) arrive(a *sender) {
-	w.told = append(w.told, *a.sending)
+	w.delivered = append(w.delivered, *a.sending)
 	w.count[a.of]++
 }
 
@@ -179,7 +179,7 @@ func TestEachIssueIsReportedOnce(t *testing.T) {
 
 func (w *world) check() {
 	var story []string
-	for _, l := range w.told {
+	for _, l := range w.delivered {
 		story = append(story, fmt.Sprintf("%d %s %s %s", l.Number, l.Event, l.Code, l.Severity))
 	}
 	fail := func(format string, args ...any) {
@@ -188,15 +188,15 @@ func (w *world) check() {
 	}
 	for id, n := range w.count {
 		if n > 1 && !w.excuse[id] {
-			fail("%s was told %d times", id, n)
+			fail("%s was delivered %d times", id, n)
 		}
 	}
-	if !slices.IsSortedFunc(w.told, func(x, y QueuedMessage) int { return int(x.Number) - int(y.Number) }) {
+	if !slices.IsSortedFunc(w.delivered, func(x, y QueuedMessage) int { return int(x.Number) - int(y.Number) }) {
 		fail("not in order")
 	}
 	known := map[string]api.Severity{}
-	for i, l := range w.told {
-		if i > 0 && w.told[i-1].Number == l.Number {
+	for i, l := range w.delivered {
+		if i > 0 && w.delivered[i-1].Number == l.Number {
 			continue // a duplicate
 		}
 		was := known[l.Code]

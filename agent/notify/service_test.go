@@ -7,14 +7,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	agentcluster "ha/agent/cluster"
+	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/raftfsm"
 )
 
 // Each agent uses its own Outbox until all of them support shared records.
 func TestSharedStore(t *testing.T) {
-	conn := agentcluster.New(&component.Env{})
+	conn := cluster.New(&component.Env{})
 	index := uint64(0)
 	apply := func(c raftfsm.Command) {
 		t.Helper()

@@ -115,9 +115,9 @@ func merged(issues []api.Issue) map[key]api.Issue {
 	return out
 }
 
-// Queue queues the messages that are due, most severe first, and reports whether it queued any. Messages that
-// exceed the rate limit are left for a later call.
-func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
+// Queue queues the messages that are due, most severe first. Messages that exceed the rate limit are left
+// for a later call.
+func (w *Watch) Queue(now time.Time, b *Outbox, primary string) {
 	var due []*observation
 	for k, s := range w.seen {
 		r, _ := b.reported(k)
@@ -128,18 +128,16 @@ func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
 	slices.SortFunc(due, func(x, y *observation) int {
 		return cmp.Or(cmp.Compare(y.rank, x.rank), cmp.Compare(x.Code, y.Code), cmp.Compare(x.Node, y.Node))
 	})
-	queued := false
 	for _, s := range due {
 		if !b.allows(now) {
 			break
 		}
-		queued = s.queue(now, b, primary) || queued
+		s.queue(now, b, primary)
 	}
-	return queued
 }
 
-// queue queues a message for the issue. It returns false if the Outbox already tracks too many issues.
-func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
+// queue queues a message for the issue, unless the Outbox already tracks too many issues.
+func (s *observation) queue(now time.Time, b *Outbox, primary string) {
 	r, known := b.reported(key{s.Code, s.Node})
 	m := Message{Code: s.Code, Node: s.Node, Primary: primary}
 	switch {
@@ -151,7 +149,7 @@ func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
 		m.Event, m.Severity, m.What, m.Since, m.Until = Gone, r.Severity, r.What, since, &until
 		r.Severity, r.Since, r.What = "", until.UnixMilli(), ""
 	case !known && len(b.Reported) >= maxReported:
-		return false
+		return
 	default:
 		m.Event, m.Severity, m.What, m.Next, m.Since = Appeared, s.Severity, s.Text, s.Next, s.since.UTC()
 		if r.Severity == "" {
@@ -162,7 +160,6 @@ func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
 	}
 	b.put(r)
 	b.add(now, m)
-	return true
 }
 
 // resolveDelay returns how long an issue must be absent to count as resolved. It grows with each recurrence to damp flapping.

@@ -30,7 +30,7 @@ func issuesOf(text string) (out []api.Issue) {
 }
 
 // play polls every second and returns the notifications as "SECOND EVENT CODE NODE SEVERITY".
-func play(w *Watch, stretches []stretch) (told []string) {
+func play(w *Watch, stretches []stretch) (delivered []string) {
 	now, b := begin, Outbox{}
 	b.open(now, []string{"way"})
 	for _, s := range stretches {
@@ -40,14 +40,14 @@ func play(w *Watch, stretches []stretch) (told []string) {
 			w.Queue(now, &b, "n1")
 			for _, l := range b.Waiting {
 				if l.Number > was {
-					told = append(told, strings.Join(strings.Fields(fmt.Sprintf("%.0f %s %s %s %s", now.Sub(begin).Seconds(), l.Event, l.Code, l.Node, l.Severity)), " "))
+					delivered = append(delivered, strings.Join(strings.Fields(fmt.Sprintf("%.0f %s %s %s %s", now.Sub(begin).Seconds(), l.Event, l.Code, l.Node, l.Severity)), " "))
 				}
 			}
 			b.finish("way", b.Last)
 			b.forget(now)
 		}
 	}
-	return told
+	return delivered
 }
 
 func TestWatch(t *testing.T) {
@@ -80,7 +80,7 @@ func TestWatch(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := play(&Watch{After: after, From: c.from}, c.what); !slices.Equal(got, c.want) {
-				t.Errorf("told %q, want %q", got, c.want)
+				t.Errorf("delivered %q, want %q", got, c.want)
 			}
 		})
 	}
@@ -92,13 +92,13 @@ func TestFlapping(t *testing.T) {
 	for range 60 {
 		what = append(what, stretch{30 * time.Second, "HA-LAG:n2:warning"}, stretch{30 * time.Second, ""})
 	}
-	told := play(&Watch{After: after, From: api.Info}, what)
-	if n := len(told); n < 2 || n > 6 {
-		t.Errorf("told %d times in an hour: %q", n, told)
+	delivered := play(&Watch{After: after, From: api.Info}, what)
+	if n := len(delivered); n < 2 || n > 6 {
+		t.Errorf("delivered %d times in an hour: %q", n, delivered)
 	}
 	all := play(&Watch{After: after, From: api.Info}, append(what, stretch{2 * time.Hour, ""}, stretch{15 * time.Second, "HA-LAG:n2:warning"}, stretch{15 * time.Second, ""}))
-	if n := len(all); n != len(told)+3 || all[n-2] != "10810 appeared HA-LAG n2 warning" || all[n-1] != "10825 gone HA-LAG n2 warning" {
-		t.Errorf("after a rest: %q", all[len(told):])
+	if n := len(all); n != len(delivered)+3 || all[n-2] != "10810 appeared HA-LAG n2 warning" || all[n-1] != "10825 gone HA-LAG n2 warning" {
+		t.Errorf("after a rest: %q", all[len(delivered):])
 	}
 }
 
@@ -108,19 +108,19 @@ func TestRateLimit(t *testing.T) {
 	for i := range 50 {
 		all = append(all, fmt.Sprintf("HA-NODE-DOWN:n%d:warning", i))
 	}
-	told := play(&Watch{After: after, From: api.Info}, []stretch{{30 * time.Second, strings.Join(all, " ")}, {30 * time.Minute, strings.Join(all[:40], " ")}})
+	delivered := play(&Watch{After: after, From: api.Info}, []stretch{{30 * time.Second, strings.Join(all, " ")}, {30 * time.Minute, strings.Join(all[:40], " ")}})
 	first := 0
-	for _, m := range told {
+	for _, m := range delivered {
 		if strings.HasPrefix(m, "10 ") {
 			first++
 		}
 	}
-	if first != burst || len(told) > 60 || len(told) < 40 {
-		t.Errorf("%d at once, %d in all", first, len(told))
+	if first != burst || len(delivered) > 60 || len(delivered) < 40 {
+		t.Errorf("%d at once, %d in all", first, len(delivered))
 	}
 	for _, name := range all[:40] {
-		if node := strings.Split(name, ":")[1]; !strings.Contains(strings.Join(told, "\n")+" ", " appeared HA-NODE-DOWN "+node+" ") {
-			t.Errorf("%s was not told: %q", node, told)
+		if node := strings.Split(name, ":")[1]; !strings.Contains(strings.Join(delivered, "\n")+" ", " appeared HA-NODE-DOWN "+node+" ") {
+			t.Errorf("%s was not delivered: %q", node, delivered)
 		}
 	}
 }
@@ -131,8 +131,8 @@ func TestWatchAfterStall(t *testing.T) {
 	b.open(begin, []string{"way"})
 	for _, at := range []time.Duration{0, time.Second, time.Hour} {
 		w.Poll(begin.Add(at), issuesOf("HA-LAG:n2:warning"), &b)
-		if w.Queue(begin.Add(at), &b, "n1") {
-			t.Errorf("told after %s", at)
+		if w.Queue(begin.Add(at), &b, "n1"); b.Last > 0 {
+			t.Errorf("delivered after %s", at)
 		}
 	}
 }
