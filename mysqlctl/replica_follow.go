@@ -42,7 +42,7 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	}
 	known := true
 	if st.Replica != nil && follows(st.Replica, src) { // a channel to a different source is reconfigured anyway, so its TLS settings need no check
-		if known, err = s.verifies(ctx); err != nil {
+		if known, err = s.verifies(ctx, src.Trust); err != nil {
 			return fmt.Errorf("follow: %w", err)
 		}
 	}
@@ -170,14 +170,14 @@ func follows(r *ReplicaStatus, src Source) bool {
 	return r.SourceHost == src.Host && r.SourcePort == src.Port && r.User == src.User && !denied
 }
 
-// changeSource points the channel at src, with the TLS verification that WithTrust stored in ctx.
+// changeSource points the channel at src, with the TLS verification that src.Trust asks for.
 func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
 	var verify *flavor.TLS
-	if t, ok := trustOf(ctx); ok {
-		if err := s.SaveTrust(t); err != nil {
+	if src.Trust != nil {
+		if err := s.SaveTrust(*src.Trust); err != nil {
 			return err
 		}
-		settings := t.settings()
+		settings := channelTLS(*src.Trust)
 		verify = &settings
 	}
 	return s.conn.execUninterrupted(ctx, statement(src, verify))

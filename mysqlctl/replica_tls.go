@@ -85,16 +85,7 @@ func decodePEM(text string) []*x509.Certificate {
 }
 
 // Trust holds the TLS settings with which a replica or a clone verifies its source's certificate.
-type Trust struct {
-	// CA holds the signing certificates in PEM, up to the root. If empty, any source with TLS is accepted.
-	CA string
-	// Named means that the source's certificate contains its address, which is then verified.
-	Named bool
-	// Plain means that the source does not support TLS.
-	Plain bool
-	// Source is an ID of the source that is stable across certificate changes and valid in a file name.
-	Source string
-}
+type Trust = flavor.Trust
 
 // minRSA is the smallest RSA key size, in bits, that OpenSSL accepts by default on Debian and other distributions.
 const minRSA = 2048
@@ -134,23 +125,11 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	return Trust{CA: encodePEM(signers...), Named: chain[0].VerifyHostname(host) == nil}, nil
 }
 
-type trustKey struct{}
-
-// WithTrust makes [Server.Follow] verify its source. Otherwise Follow uses TLS without verification.
-func WithTrust(ctx context.Context, t Trust) context.Context {
-	return context.WithValue(ctx, trustKey{}, t)
-}
-
-func trustOf(ctx context.Context) (Trust, bool) {
-	t, ok := ctx.Value(trustKey{}).(Trust)
-	return t, ok
-}
-
 // caPrefix is the name prefix of the files in the data directory that hold the CA certificates of sources.
 const caPrefix = "ha.ca-"
 
-// file returns the name of the file that holds the source's CA certificates, or "" if there are none.
-func (t Trust) file() string {
+// caFile returns the name of the file that holds the source's CA certificates, or "" if there are none.
+func caFile(t Trust) string {
 	if t.CA == "" {
 		return ""
 	}
@@ -163,7 +142,7 @@ func (s *replicaRole) SaveTrust(t Trust) error {
 	if t.CA == "" {
 		return nil
 	}
-	path := filepath.Join(s.cfg.DataDir, t.file())
+	path := filepath.Join(s.cfg.DataDir, caFile(t))
 	if have, err := os.ReadFile(path); err == nil && string(have) == t.CA {
 		return nil
 	}
@@ -184,14 +163,14 @@ func (s *replicaRole) SaveTrust(t Trust) error {
 // SavedTrust returns the CA that SaveTrust last wrote for a source. CA is empty if there is none.
 func (s *replicaRole) SavedTrust(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
-	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, t.file()))
+	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, caFile(t)))
 	t.CA = string(text)
 	return t
 }
 
-// settings returns the TLS settings of a channel that verifies its source by t.
-func (t Trust) settings() flavor.TLS {
-	return flavor.TLS{Enabled: !t.Plain, CAFile: t.file(), VerifyName: t.Named}
+// channelTLS returns the TLS settings of a channel that verifies its source by t.
+func channelTLS(t Trust) flavor.TLS {
+	return flavor.TLS{Enabled: !t.Plain, CAFile: caFile(t), VerifyName: t.Named}
 }
 
 // Channel is the connection and TLS state of a replication channel.
@@ -211,7 +190,7 @@ func (c Channel) VerificationFailed() bool {
 
 // Matches reports whether the channel's TLS settings match t.
 func (c Channel) Matches(t Trust) bool {
-	return c.tls == t.settings()
+	return c.tls == channelTLS(t)
 }
 
 // Channel reads the channel's state. Host is empty if there is no channel.
@@ -220,14 +199,13 @@ func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
 	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
-// verifies reports whether the channel's TLS settings match the Trust in ctx.
-func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
-	t, ok := trustOf(ctx)
-	if !ok {
+// verifies reports whether the channel's TLS settings match t. Any settings match a nil t.
+func (s *replicaRole) verifies(ctx context.Context, t *Trust) (bool, error) {
+	if t == nil {
 		return true, nil
 	}
 	c, err := s.Channel(ctx)
-	return err == nil && c.Matches(t), errors.Join(err, s.SaveTrust(t))
+	return err == nil && c.Matches(*t), errors.Join(err, s.SaveTrust(*t))
 }
 
 // SetDonorCA sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
@@ -239,7 +217,7 @@ func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
 	}
 	variable := fl.Name(flavor.CloneDonorCA)
 	if t.CA != "" {
-		return errors.Join(s.SaveTrust(t), s.conn.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
+		return errors.Join(s.SaveTrust(t), s.conn.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, caFile(t)))))
 	}
 	var now string
 	if err := s.conn.readOne(ctx, []any{&now}, "SELECT COALESCE(@@"+variable+", '')"); err != nil || !strings.Contains(now, caPrefix) {

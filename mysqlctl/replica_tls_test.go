@@ -112,8 +112,13 @@ func TestSourceIsVerified(t *testing.T) {
 	}
 
 	right.Source, wrong.Source = "donor", "donor"
+	trusted := func(trust mysqlctl.Trust) mysqlctl.Source {
+		src := donor.Source()
+		src.Trust = &trust
+		return src
+	}
 	short := mysqltest.Ctx(t, 3*time.Second)
-	if err := r.Follow(mysqlctl.WithTrust(short, wrong), donor.Source(), true); err == nil || !strings.Contains(err.Error(), "SSL connection error") {
+	if err := r.Follow(short, trusted(wrong), true); err == nil || !strings.Contains(err.Error(), "SSL connection error") {
 		t.Errorf("a replica and a source of another CA: %v", err)
 	}
 	if c, err := r.Channel(ctx); err != nil || !c.VerificationFailed() {
@@ -127,10 +132,10 @@ func TestSourceIsVerified(t *testing.T) {
 		c, err := r.Channel(ctx)
 		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)
 	})
-	must(t, r.Follow(mysqlctl.WithTrust(ctx, right), donor.Source(), true)) // nothing to do
+	must(t, r.Follow(ctx, trusted(right), true)) // nothing to do
 	must(t, donor.Insert(ctx, "over a verified channel"))
 	sameRows(t, donor, r)
-	must(t, r.Follow(mysqlctl.WithTrust(ctx, mysqlctl.Trust{}), donor.Source(), true))
+	must(t, r.Follow(ctx, trusted(mysqlctl.Trust{}), true))
 	if c, err := r.Channel(ctx); err != nil || c.Verifies || !c.Matches(mysqlctl.Trust{}) || c.Host != donor.Source().Host {
 		t.Errorf("a source that cannot be verified any more: %+v, %v", c, err)
 	}

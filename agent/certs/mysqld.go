@@ -32,8 +32,9 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
-		trusting := mysqlctl.WithTrust(ctx, trust)
-		err = v.Mysqld.Follow(trusting, src, ack)
+		trusted := src
+		trusted.Trust = &trust
+		err = v.Mysqld.Follow(ctx, trusted, ack)
 		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, trust) {
 			return v.Follow(ctx, src, ack)
 		}

@@ -47,10 +47,24 @@ type Source struct {
 	Password string
 	// NoTLS is for sources without TLS. The password is then encrypted with an unverified RSA key.
 	NoTLS bool
+	// Trust makes a replica verify the source's certificate. If it is nil, a new channel uses TLS without verification.
+	Trust *Trust `json:"-"`
 	// Heartbeat is the heartbeat period of an idle source. 0 means 250 ms.
 	Heartbeat time.Duration
 	// Also holds the extra options of a channel that an operator has set up: see [Replication.SavedSource].
 	Also map[string]string
+}
+
+// Trust holds the TLS settings with which a replica or a clone verifies its source's certificate.
+type Trust struct {
+	// CA holds the signing certificates in PEM, up to the root. If empty, any source with TLS is accepted.
+	CA string
+	// Named means that the source's certificate contains its address, which is then verified.
+	Named bool
+	// Plain means that the source does not support TLS.
+	Plain bool
+	// Source is an ID of the source that is stable across certificate changes and valid in a file name.
+	Source string
 }
 
 func (src Source) heartbeat() time.Duration {
