@@ -147,7 +147,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 		for _, l := range plan.Lost {
 			listed = append(listed, l.Name)
 		}
-		if plan.Exit != 0 || plan.Begun || plan.Closes == loss || !slices.Equal(listed, names) || plan.Heard == nil || len(plan.Loss) == 0 {
+		if plan.Exit != 0 || plan.Begun || plan.Closes == loss || !slices.Equal(listed, names) || plan.LastMajority == nil || len(plan.Loss) == 0 {
 			b.t.Fatalf("plan of %s: %+v", h.name, plan)
 		}
 		b.t.Logf("on %s: %s; %s", h.name, strings.Join(plan.Plan, "; "), strings.Join(plan.Loss, "; "))

@@ -37,8 +37,8 @@ type Recovery struct {
 	Primary   string     `json:"primary,omitempty"` // name of the last known primary
 	// Closes is true if the survivors can promote a new primary without accepting data loss.
 	Closes bool `json:"closes"`
-	// Heard is when this host last saw a working majority; null if unknown.
-	Heard *time.Time `json:"heard"`
+	// LastMajority is when this host last saw a working majority; null if unknown.
+	LastMajority *time.Time `json:"heard"`
 	// Plan describes the steps, and Loss what may be lost.
 	Plan []string `json:"plan"`
 	Loss []string `json:"loss"`

@@ -59,17 +59,17 @@ type Donor struct {
 	cloning atomic.Bool
 
 	statsMu sync.Mutex
-	stats   Given
+	stats   DonorStats
 }
 
-// Given counts the successful and failed backups of this node.
-type Given struct {
+// DonorStats counts the successful and failed backups of this node.
+type DonorStats struct {
 	Done, Failed uint64
 	Last         time.Time // when the last successful backup finished
 }
 
 // Stats returns the counts of this node's backups. It is safe for concurrent use.
-func (d *Donor) Stats() Given {
+func (d *Donor) Stats() DonorStats {
 	d.statsMu.Lock()
 	defer d.statsMu.Unlock()
 	return d.stats

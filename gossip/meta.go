@@ -16,8 +16,8 @@ type Meta struct {
 	Cluster string `json:"c,omitempty"` // cluster id; empty until the agent belongs to one
 	Version string `json:"v,omitempty"` // version of the ha program
 	Witness bool   `json:"w,omitempty"` // true if the node has no MySQL server
-	// Lineage identifies the latest recovery from a lost Raft majority that the agent knows of. It is empty if there was none.
-	Lineage string `json:"r,omitempty"`
+	// Generation identifies the latest recovery from a lost Raft majority that the agent knows of. It is empty if there was none.
+	Generation string `json:"r,omitempty"`
 	// MACs lists, separated by spaces, the MAC addresses with which the agent announces virtual IPs.
 	MACs string `json:"m,omitempty"`
 }

@@ -49,12 +49,12 @@ type Reference interface {
 
 // Comparer compares the data of a primary with that of other nodes.
 type Comparer struct {
-	Primary string
-	Own     Reference
-	Others  []Remote
-	Tables  []string // schema.table patterns to compare; empty selects all tables
-	Share   float64  // fraction of the time spent reading tables; the comparison sleeps for the rest
-	Tell    func(api.VerifyNote)
+	Primary  string
+	Own      Reference
+	Others   []Remote
+	Tables   []string // schema.table patterns to compare; empty selects all tables
+	Share    float64  // fraction of the time spent reading tables; the comparison sleeps for the rest
+	Progress func(api.VerifyNote)
 
 	r            *compare.Reader
 	result       api.VerifyResult
@@ -124,7 +124,7 @@ func (c *Comparer) reportProgress(what string, throttled bool) {
 		return
 	}
 	c.lastProgress = time.Now()
-	c.Tell(api.VerifyNote{Table: what, Done: c.result.Tables, Total: c.total, Rows: c.result.Rows})
+	c.Progress(api.VerifyNote{Table: what, Done: c.result.Tables, Total: c.total, Rows: c.result.Rows})
 }
 
 // wanted reports whether a table is selected.

@@ -57,7 +57,7 @@ func TestCompare(t *testing.T) {
 	compare := func(tables ...string) api.VerifyResult {
 		t.Helper()
 		c := Comparer{Primary: "p", Own: reference, Others: []Remote{{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}},
-			Tables: tables, Share: 1, Tell: func(api.VerifyNote) {}}
+			Tables: tables, Share: 1, Progress: func(api.VerifyNote) {}}
 		result, err := c.Run(ctx)
 		must(t, err)
 		return result

@@ -72,7 +72,7 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 	defer c.setCheck("")
 	me, _ := s.Member(c.ID)
 	comparer := verify.Comparer{Primary: c.address, Own: c.external, Others: []verify.Remote{{Name: me.Name, Addr: me.Address, Client: c.Streams}},
-		Tell: func(n api.VerifyNote) {
+		Progress: func(n api.VerifyNote) {
 			c.setCheck(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
 		}}
 	c.setCheck("comparing data")

@@ -69,7 +69,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
 		return api.VerifyResult{}, coded.Busy("%s is not the primary, or a change of primary is in progress", cp.Config.Name).WithHint("try again when `ha status` shows a primary")
 	}
-	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Tell: send}
+	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Progress: send}
 	var open []api.Difference
 	if o := s.External; o != nil && q.Outside {
 		f, err := connectExternal(ctx, o, q)

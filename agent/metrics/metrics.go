@@ -30,7 +30,7 @@ type Input struct {
 	// Report is the node's latest report, or nil.
 	Report *raftfsm.Report
 	// Backups counts the backups taken since the agent started.
-	Backups backup.Given
+	Backups backup.DonorStats
 	// Archive is true if this node archives binary logs, and ArchiveFails if archiving is failing.
 	Archive, ArchiveFails bool
 	// Cluster is set only on the coordinator, so that nothing is counted twice.

@@ -41,7 +41,7 @@ func busy(t *testing.T) Input {
 	lag, takeover, missing := 2.5, 1.5, uint64(7)
 	return Input{Node: "db2", Version: "v1", Role: web.RoleReplica, Epoch: 3, Archive: true,
 		Raft:    Raft{Leader: true, Leads: true, Voter: true, Term: 4, Applied: 99},
-		Backups: backup.Given{Done: 2, Failed: 1, Last: time.Unix(1700000000, 0)},
+		Backups: backup.DonorStats{Done: 2, Failed: 1, Last: time.Unix(1700000000, 0)},
 		Report: &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Version: "9.7.0", Waiting: 3, WaitingFor: 1500 * time.Millisecond, NoTx: 5,
 			Executed: set(t, uuid+":1-10"), Received: set(t, uuid+":1-14"), DataSize: 1000, DiskFree: 5000, Archived: time.Unix(1700000001, 5e8),
 			Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: 2 * time.Second},

@@ -43,7 +43,7 @@ func (svc *Service) newerPeers() []string {
 	own := svc.conn.Raft.Generation()
 	var out []string
 	for _, p := range g.Peers() {
-		if p.Alive && raftnode.ParseGeneration(p.Lineage).After(own) {
+		if p.Alive && raftnode.ParseGeneration(p.Generation).After(own) {
 			out = append(out, p.Addr)
 		}
 	}

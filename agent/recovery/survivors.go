@@ -325,7 +325,7 @@ func (r *survey) document() api.Recovery {
 	}
 	if !r.lastSeen.IsZero() {
 		seen := r.lastSeen.UTC()
-		doc.Heard = &seen
+		doc.LastMajority = &seen
 	}
 	var have gtid.Set
 	for _, u := range r.up {
@@ -370,8 +370,8 @@ func (r *survey) loss(doc *api.Recovery) []string {
 		return []string{}
 	}
 	since := "at an unknown time"
-	if doc.Heard != nil {
-		since = "at " + doc.Heard.Format(time.DateTime) + " UTC"
+	if doc.LastMajority != nil {
+		since = "at " + doc.LastMajority.Format(time.DateTime) + " UTC"
 	}
 	loss := []string{fmt.Sprintf("if the lost hosts kept running, every transaction that they committed after %s last had contact with a majority %s", r.svc.Config.Name, since)}
 	if later := r.laterEpoch(); later != nil {

@@ -170,7 +170,7 @@ func (e *e2e) recovers(up, lost []string) string {
 			on, _, _ = strings.Cut(r.Text, " ")
 			continue
 		}
-		if r.Exit != 0 || len(r.Lost) != len(lost) || len(r.Survivors) != len(up) || r.Heard == nil {
+		if r.Exit != 0 || len(r.Lost) != len(lost) || len(r.Survivors) != len(up) || r.LastMajority == nil {
 			e.Fatalf("on %s: %s", on, out)
 		}
 		return on
