@@ -13,10 +13,9 @@ import (
 	"ha/raftnode"
 )
 
-// RestoreNode restores a backup into this node's empty MySQL data directory. The agent's data directory
-// must be empty too. The restored data starts a new cluster, unless the configuration names agents to join.
-// r selects the backup and the binary logs to replay. If r.Opened is set, RestoreNode calls
-// [Restore.Rescue] instead, which works on any data node and does not touch the node's data.
+// RestoreNode restores the backup and binary logs that r selects. The MySQL and agent data directories must be empty.
+// The restored data starts a new cluster, unless the configuration names agents to join.
+// For `ha restore --rescue` (r.Opened is set), it calls [Restore.Rescue], which leaves the node's own data alone.
 func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress func(Progress)) (Restored, error) {
 	cfg.SetDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -31,7 +30,7 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 		}
 	}
 	if err := host.PrepareDirs(&cfg); err != nil {
-		return Restored{}, coded.Failed("prepare the directories of mysqld's user: %w", err)
+		return Restored{}, coded.Failed("prepare the directories that mysqld writes to: %w", err)
 	}
 	r.Server, r.StartTimeout = host.MysqldConfig(&cfg, 1, host.RandomHex(16)), cfg.MySQL.StartTimeout
 	if r.Opened != nil {
@@ -41,14 +40,14 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 	return r.Run(ctx, progress)
 }
 
-// checkFresh refuses a node that cannot start on restored data.
+// checkFresh returns an error if the node already belongs to a cluster, or would join one after replaying binary logs.
 func checkFresh(cfg *config.Config, r *Restore) error {
 	switch _, err := os.Stat(filepath.Join(cfg.DataDir, raftnode.IDFile)); {
 	case err == nil:
 		return coded.Refused(coded.CodeNotEmpty, "%s is the data directory of an agent that belongs to a cluster", cfg.DataDir).
 			WithHint("stop that agent and move the directory's contents elsewhere (node-id, token, raft.db ...); to only read the backup, use --rescue")
 	case !errors.Is(err, fs.ErrNotExist):
-		return coded.Failed("check for a node id: %w", err)
+		return coded.Failed("check whether this node already belongs to a cluster: %w", err)
 	}
 	if cfg.OnlyJoins() && r.Logs != "" {
 		return coded.Usage("binary logs can be replayed only for a new cluster, but the configuration sets join").

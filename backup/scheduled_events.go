@@ -7,9 +7,9 @@ import (
 	"ha/mysqlctl"
 )
 
-// saveEventStates stores which scheduled events were enabled, for the new cluster's first primary.
-// That is known only from the ha schema and the binary logs, and a restore removes both. It
-// returns the events whose state is unknown, which stay disabled.
+// saveEventStates records which scheduled events the new cluster's first primary must enable. A restore deletes
+// the sources of this information: the ha schema and the binary logs. Events whose earlier state is unknown
+// stay disabled, and their names are returned.
 func saveEventStates(ctx context.Context, server *mysqlctl.Server) (unknown []string, err error) {
 	states, err := server.EventStates(ctx)
 	var known []mysqlctl.EventState

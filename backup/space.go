@@ -9,10 +9,10 @@ import (
 	"ha/xtra"
 )
 
-// ErrStopped marks a lack of space that was detected only after writing had begun.
+// ErrStopped means that a backup or restore had begun writing and was stopped because the disk was nearly full.
 var ErrStopped = errors.New("stopped before the disk was full")
 
-// requireSpace refuses to start writing need bytes to dir if they do not fit.
+// requireSpace returns an HA-NO-SPACE error if dir does not have room for need bytes.
 func requireSpace(dir string, need int64, hint string) error {
 	return noSpace(xtra.CheckSpace(dir, need), hint)
 }

@@ -126,8 +126,8 @@ func Copies(all []Stored) []schedule.Backup {
 	return out
 }
 
-// Prune removes a cluster's backups that are not needed to restore any time in the last keep. left lists
-// the backups that still need binary logs: those that remain, and those of the cluster it was restored from.
+// Prune removes the cluster's backups that are not needed for point-in-time recovery within the retention period keep.
+// left lists the backups whose binary logs must be kept: the remaining ones, and those that ancestors returns.
 func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Backup, err error) {
 	all, err := s.Backups(ctx)
 	if err != nil {
@@ -156,7 +156,7 @@ func ancestors(all []Stored, own []schedule.Backup, now time.Time, keep time.Dur
 	return except(out, schedule.Expired(slices.Concat(own, out), now, keep))
 }
 
-// except deletes from all the backups that have the name of one in drop.
+// except filters the slice all, removing each backup whose name appears in drop.
 func except(all, drop []schedule.Backup) []schedule.Backup {
 	return slices.DeleteFunc(all, func(c schedule.Backup) bool {
 		return slices.ContainsFunc(drop, func(d schedule.Backup) bool { return d.Name == c.Name })

@@ -19,7 +19,7 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, e
 		return out, err
 	}
 	if err := r.CleanUpTest(); err != nil {
-		return out, coded.Failed("remove what an earlier restore test left: %w", err)
+		return out, coded.Failed("remove the files of an earlier restore test: %w", err)
 	}
 	if _, err := r.place().MakeWorkParent(); err != nil {
 		return out, coded.Failed("create a directory for the restore test: %w", err)
@@ -51,7 +51,7 @@ func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func
 	return errors.Join(err, xtra.RemoveGently(ctx, r.dir()))
 }
 
-// CleanUpTest stops the server and removes the files of a restore test whose agent was killed.
+// CleanUpTest stops the temporary server and deletes the files that an interrupted restore test left behind.
 func (r *Restore) CleanUpTest() error {
 	r.isTest = true
 	if _, err := os.Lstat(r.dir()); errors.Is(err, os.ErrNotExist) {

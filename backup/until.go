@@ -18,7 +18,7 @@ type logsEnd struct {
 	last time.Time
 	// complete is a time up to which the logs have every transaction. It may be later than the last commit.
 	complete time.Time
-	// idle is the archive's record of a GTID set that was complete at the --until time. It is zero if there is no such record.
+	// idle, if not zero, is a GTID set that the archive recorded as containing every transaction up to --until.
 	idle archive.Complete
 }
 
@@ -30,7 +30,7 @@ func (r *Restore) archive() archive.Logs {
 	return archive.Dir(r.Logs)
 }
 
-// endOf determines how far the binary logs reach. It ignores errors, because the replay reads the same file and reports them.
+// endOf finds the time at which the last binary log ends. Read errors are ignored here; the replay reports them.
 func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	if r.Archive != nil {
 		logs, _ = r.Archive.Names(ctx)
@@ -60,9 +60,9 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	if r.Until.Time.IsZero() {
 		return nil
 	}
-	// The backup may still hold transactions after --until; ErrPastTarget catches that later.
+	// This check is approximate. If the backup has later transactions anyway, the replay fails with ErrPastTarget.
 	if r.Until.Time.Before(m.Moment) {
-		return tooLate(fmt.Errorf("its data are from %s", m.Moment.Format(time.RFC3339)))
+		return tooLate(fmt.Errorf("the backup contains the data as of %s", m.Moment.Format(time.RFC3339)))
 	}
 	if r.end = r.endOf(ctx, logs); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
 		return r.errNotReached(m, r.end.last)
@@ -88,5 +88,5 @@ func (r *Restore) errNotReached(m *Restored, last time.Time) error {
 	last = later(m.Moment, last)
 	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
-		WithHint("use --binlogs to give logs that reach further. If nothing was written after the logs end, or you accept losing it, omit --until (if you name a backup, still pass --binlogs)")
+		WithHint("use --binlogs to supply later binary logs. To restore only up to the end of the available logs and lose any later writes, omit --until (if you name a backup, still pass --binlogs)")
 }

@@ -68,7 +68,7 @@ func Failed(format string, args ...any) *Error { return Errorf(ExitFailed, forma
 // Usage returns an error for an invalid command line or configuration.
 func Usage(format string, args ...any) *Error { return Errorf(ExitUsage, format, args...) }
 
-// Refused returns an error with the HA- code word for an unsafe or forbidden operation.
+// Refused returns an error for an unsafe or forbidden operation. The argument word is its HA- code.
 func Refused(word, format string, args ...any) *Error {
 	e := Errorf(ExitRefused, format, args...)
 	e.Word = word
@@ -87,7 +87,7 @@ func Unreachable(format string, args ...any) *Error { return Errorf(ExitUnreacha
 // Busy returns an error for an operation blocked by another operation or lease.
 func Busy(format string, args ...any) *Error { return Errorf(ExitBusy, format, args...) }
 
-// Coded returns an error with exit code 1 and the HA- code word.
+// Coded returns an error with exit code 1. The argument word is its HA- code.
 func Coded(word, format string, args ...any) *Error {
 	e := Errorf(ExitFailed, format, args...)
 	e.Word = word

@@ -8,7 +8,7 @@ import (
 // maxListed is how many items a message lists.
 const maxListed = 5
 
-// List joins the first few items for a message, and counts the rest.
+// List formats items for a message. It shows the first five, followed by "and N more" if there are others.
 func List[T fmt.Stringer](all []T) string {
 	var names []string
 	for _, item := range all[:min(len(all), maxListed)] {

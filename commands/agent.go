@@ -22,9 +22,9 @@ func agentCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "agent",
 		Usage: "run the agent for this host's mysqld, or as a witness",
-		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N: they bootstrap a cluster\n" +
-			"once all of them report that they are not in one. Without --bootstrap-expect, an agent without\n" +
-			"--join bootstraps a cluster, and agents with --join never do. Flags override the configuration\n" +
+		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N. They bootstrap a cluster\n" +
+			"once all N are running and none belongs to a cluster. Without --bootstrap-expect, an agent\n" +
+			"bootstraps a cluster only if it has no --join list. Flags override the configuration\n" +
 			"file (see docs/reference/configuration.md). SIGTERM stops the agent and leaves mysqld running.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
@@ -32,17 +32,17 @@ func agentCommand() *cli.Command {
 			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801)"},
 			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` that other agents connect to (default: same as --listen)"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
-			&cli.StringFlag{Name: "bootstrap-expect", Usage: "bootstrap a cluster once all `N` initial hosts report that they are not in one"},
+			&cli.StringFlag{Name: "bootstrap-expect", Usage: "bootstrap a cluster once all `N` initial hosts are running and none belongs to a cluster"},
 			&cli.BoolFlag{Name: "found", Usage: "bootstrap a cluster on a mysqld that already has data"},
 			&cli.BoolFlag{Name: "follow", Usage: "bootstrap a cluster on an existing replica, and replicate from its source until the cutover"},
 			&cli.BoolFlag{Name: "check", Usage: "check this host for problems, suggest fixes and exit"},
 			&cli.BoolFlag{Name: "print-config", Usage: "print the effective configuration, with flags and defaults applied, and exit"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret (see ha keygen)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for the node id and the Raft store"},
-			&cli.StringFlag{Name: "runtime-dir", Usage: "`DIR` for the lease and the local socket"},
+			&cli.StringFlag{Name: "runtime-dir", Usage: "`DIR` for the agent's lease file and Unix socket"},
 			&cli.BoolFlag{Name: "witness", Usage: "run without a mysqld: vote only"},
 			&cli.StringFlag{Name: "mysqld", Usage: "`PATH` of mysqld (default: the one in PATH)"},
-			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; initialised if empty (default: mysql in --data-dir)"},
+			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; initialised if empty (default: the subdirectory mysql of --data-dir)"},
 			&cli.StringFlag{Name: "mysql-host", Usage: "`ADDRESS` where mysqld listens (default: the host of --advertise)"},
 			&cli.StringFlag{Name: "mysql-port", Usage: "mysqld's `PORT` (default: 3306)"},
 			&cli.StringFlag{Name: "log-level", Usage: "debug, info, warn or error (default: info)"},

@@ -144,8 +144,8 @@ func takesValue(f cli.Flag) bool {
 	return !isBool
 }
 
-// checkArguments returns a usage error unless the arguments match the command's ArgsUsage. There,
-// brackets mark all arguments as optional, and "..." allows the last one to be repeated.
+// checkArguments returns a usage error unless the arguments match the command's ArgsUsage. In ArgsUsage,
+// brackets make all arguments optional, and "..." allows the last one to be repeated.
 func checkArguments(c *cli.Context) error {
 	name, usage := c.Command.HelpName, c.Command.ArgsUsage
 	want := strings.Fields(strings.Trim(usage, "[]"))

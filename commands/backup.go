@@ -23,12 +23,12 @@ func backupCommand() *cli.Command {
 		Name:  "backup",
 		Usage: "take a backup, or list, verify and delete backups",
 		Description: "A backup is a data directory that mysqld can start on, plus a manifest with checksums.\n" +
-			"It gets its final name only when complete. It is taken from a replica if possible.\n" +
+			"It has a temporary name until it is complete, and is taken from a replica if possible.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 6 no agent answers, 9 the donor is busy, 130\n" +
 			"interrupted. A failed backup leaves no files behind.",
 		Flags: clientFlags(
 			&cli.StringFlag{Name: "to", Usage: "`DIR` to store the backup in (default: backup.to in the configuration)"},
-			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` to back up, or best: a replica with little lag"},
+			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` to back up, or \"best\" to choose a replica with little lag"},
 			&cli.StringFlag{Name: "throttle", Usage: "network `RATE` limit in bytes per second, like 100MB"},
 			&cli.BoolFlag{Name: "without-rows", Usage: "take the backup even if non-InnoDB tables will be empty in it"},
 			outputFlag("text", "json"),
@@ -47,7 +47,7 @@ func backupCommand() *cli.Command {
 			},
 			{
 				Name: "verify", Usage: "check a backup against its manifest", ArgsUsage: "DIR/NAME",
-				Description: "Exit codes: 0 intact, 1 damaged (the file is named).",
+				Description: "Exit codes: 0 intact, 1 damaged (the output names the damaged file).",
 				Action:      verifyBackup,
 			},
 			{

@@ -28,8 +28,8 @@ type backupLocation struct {
 	store *s3.Store      // nil if the location is a local directory
 }
 
-// backupLocations returns the configured backup directory, then the S3 bucket. A backup in either
-// location can be restored with the binary logs of both, because the logs in S3 are minutes behind.
+// backupLocations returns the configured backup directory, then the S3 bucket. Each location is given both the local
+// and the uploaded binary logs, because the uploaded logs lack the last few minutes.
 func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation, error) {
 	var logs []archive.Logs
 	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
@@ -134,7 +134,7 @@ func (s scheduled) restorableText() string {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
 	case s.From.IsZero():
-		text = "only the backups themselves can be restored: the archived binary logs have no transactions that continue from them"
+		text = "only the backups themselves can be restored: the archive has no binary logs that can be replayed on top of a backup"
 	}
 	if s.shortened {
 		text += "\nthe time between a load without binary logging (sql_log_bin=0) and the next backup cannot be restored"
@@ -240,7 +240,7 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 	return m, err
 }
 
-// applyTo points the restore request r at this backup and its binary logs.
+// applyTo sets the backup and the binary logs of the restore request r to those of f.
 func (f backupChoice) applyTo(r *backup.Restore) {
 	r.Backup, r.Logs, r.From, r.Archive = f.Where, "", nil, nil
 	if f.store != nil {

@@ -33,7 +33,7 @@ func clientOf(c *cli.Context) (*api.Client, error) {
 	return cluster.Client()
 }
 
-// withClient calls do with a context limited by --timeout and an API client.
+// withClient creates an API client and passes it to do, with a context that expires after --timeout.
 func withClient(c *cli.Context, do func(ctx context.Context, client *api.Client) error) error {
 	client, err := clientOf(c)
 	if err != nil {
@@ -44,7 +44,7 @@ func withClient(c *cli.Context, do func(ctx context.Context, client *api.Client)
 	return do(ctx, client)
 }
 
-// statusOf locates the cluster and fetches its status, for commands that stream data.
+// statusOf locates the cluster and returns it together with its current status.
 func statusOf(c *cli.Context) (locate.Cluster, api.Status, error) {
 	cluster, err := findCluster(c)
 	if err != nil {
@@ -66,7 +66,7 @@ func throttle(c *cli.Context, least int64) (int64, error) {
 	}
 	rate, err := size.Parse(text)
 	if err != nil || rate < least {
-		return 0, coded.Usage("--throttle: %q is not a rate", text).WithHint("Give bytes per second, %s at least: 50MB, 200MiB.", size.Text(least))
+		return 0, coded.Usage("--throttle: %q is not a rate", text).WithHint("Give at least %s per second, for example 50MB or 200MiB.", size.Text(least))
 	}
 	return rate, nil
 }

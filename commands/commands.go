@@ -68,8 +68,8 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 	return app
 }
 
-// prepare applies the settings that all commands share. A command's action runs only if the number
-// of arguments and the output format are valid.
+// prepare sets up usage errors for all commands, and wraps each action so that it first checks the number of
+// arguments and the output format.
 func prepare(commands []*cli.Command) {
 	for _, c := range commands {
 		c.OnUsageError = usageError
@@ -86,7 +86,7 @@ func prepare(commands []*cli.Command) {
 	}
 }
 
-// linuxOnly lists the commands that run, or work directly on, this host's agent or mysqld.
+// linuxOnly lists the commands that need Linux, because they run or manage an agent or mysqld on this host.
 var linuxOnly = []string{"agent", "doctor", "recover", "removable", "restore", "sandbox", "step-down", "takeover"}
 
 // requireLinux makes the linuxOnly commands and their subcommands refuse to run if goos is another

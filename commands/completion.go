@@ -30,11 +30,11 @@ func completionCommand() *cli.Command {
 		Name:  "completion",
 		Usage: "print a shell completion script for commands, flags and node names",
 		Subcommands: []*cli.Command{
-			script("bash", bashCompletion, "The packages install it. To install it manually for all users:\n\n"+
+			script("bash", bashCompletion, "The ha packages install this script. To install it manually for all users:\n\n"+
 				"    ha completion bash > /usr/share/bash-completion/completions/ha"),
-			script("zsh", zshCompletion, "The packages install it. To install it manually for all users:\n\n"+
+			script("zsh", zshCompletion, "The ha packages install this script. To install it manually for all users:\n\n"+
 				"    ha completion zsh > /usr/local/share/zsh/site-functions/_ha"),
-			script("fish", fishCompletion, "The packages install it. To install it manually for one user:\n\n"+
+			script("fish", fishCompletion, "The ha packages install this script. To install it manually for one user:\n\n"+
 				"    ha completion fish > ~/.config/fish/completions/ha.fish"),
 			{Name: "words", Hidden: true, ArgsUsage: "[WORD...]", Action: printWords},
 		},

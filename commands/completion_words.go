@@ -73,7 +73,7 @@ func candidates(app *cli.App, typed []string, live *cluster) []candidate {
 	return out
 }
 
-// read parses the words after the command and returns the flag that awaits a value, if any.
+// read parses the words typed after the command. If the last word is a flag that needs a value, read returns that flag.
 func (l *line) read(command *cli.Command, typed []string) (open cli.Flag) {
 	l.flags = make(map[string]string)
 	for _, w := range typed {

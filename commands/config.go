@@ -24,7 +24,7 @@ func configCommand() *cli.Command {
 				Name:  "show",
 				Usage: "show all settings and their defaults",
 				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
-					"in its my.cnf ha overrides and why.",
+					"from its my.cnf are overridden by ha, and why.",
 				Flags:  append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
 				Action: showConfig,
 			},

@@ -32,7 +32,7 @@ func configImportCommand() *cli.Command {
 		Flags: timeoutFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "output", Usage: "write the configuration to `FILE`"},
 			&cli.BoolFlag{Name: "force", Usage: "overwrite existing files"},
-			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, on all hosts but the first; may be repeated"},
+			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent (omit on the first host); may be repeated"},
 			&cli.StringFlag{Name: "login", Usage: "write Xenon's MySQL account to `FILE`, for ha takeover --login"},
 			&cli.BoolFlag{Name: "apply", Usage: "also apply the policy to the running cluster"},
 		),
@@ -43,7 +43,7 @@ func configImportCommand() *cli.Command {
 func importConfig(c *cli.Context) error {
 	from, to := c.Args().First(), c.String("output")
 	if slices.Contains([]string{"json", "table", "text"}, to) {
-		return coded.Usage("%s: --output takes a file here", c.Command.HelpName).WithHint("For a file with that name, use --output ./%s", to)
+		return coded.Usage("%s: --output takes a file name in this command, not an output format", c.Command.HelpName).WithHint("For a file with that name, use --output ./%s", to)
 	}
 	in, err := readXenon(from, c.StringSlice("join"))
 	if err != nil {
@@ -88,7 +88,7 @@ func importConfig(c *cli.Context) error {
 func readXenon(path string, join []string) (in xenon.Import, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return in, coded.Usage("%s: %w", path, config.Cause(err)).WithHint("Give the path of Xenon's configuration file: `ps ax` shows it after -c.")
+		return in, coded.Usage("%s: %w", path, config.Cause(err)).WithHint("Give the path of Xenon's configuration file: it follows -c in Xenon's command line (`ps ax`).")
 	}
 	file, err := xenon.Parse(text)
 	if err == nil {

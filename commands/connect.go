@@ -25,17 +25,17 @@ func connectCommand() *cli.Command {
 		Name:      "connect",
 		Usage:     "start the mysql client on the primary or a replica",
 		ArgsUsage: "[-- ARGUMENT...]",
-		Description: "Arguments after -- are passed to the client: ha connect -- -u app -p shop. It connects to the\n" +
-			"server's own address, not to a virtual IP, or to the socket if the server is local. The\n" +
+		Description: "Arguments after -- are passed to the client: ha connect -- -u app -p shop. The client connects\n" +
+			"to a local server's socket, or to a remote server's own address (not a virtual IP). The\n" +
 			"client is mysql or mariadb, from PATH or from mysqld's directory.\n" +
-			"Exit codes: the client's; before it starts, 1 no client or no replica, 6 no agent\n" +
+			"Exits with the client's exit code, or else with: 1 no client or no replica, 6 no agent\n" +
 			"answers, 8 no writable primary.",
 		Flags: clientFlags(
 			&cli.BoolFlag{Name: "replica", Usage: "connect to the replica with the least lag"},
 			&cli.StringFlag{Name: "node", Usage: "connect to `NODE`, whatever its role"}),
 		Action: func(c *cli.Context) error {
 			if c.Bool("replica") && c.String("node") != "" {
-				return coded.Usage("ha connect: --replica and --node exclude each other").WithHint("Use one of them.")
+				return coded.Usage("ha connect: --replica and --node cannot be used together").WithHint("Use one of them.")
 			}
 			cluster, st, err := statusOf(c)
 			if err != nil {

@@ -33,10 +33,10 @@ func cutoverCommand() *cli.Command {
 			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` on the source that can read all data and SET PERSIST super_read_only"},
 			passwordFlag(),
 			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with the source first"},
-			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that clients may lose; may be repeated"},
+			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that need not be preserved by the cutover; may be repeated"},
 			&cli.BoolFlag{Name: "source-is-off", Usage: "the source will never accept writes again: continue with the transactions received so far"},
 			&cli.BoolFlag{Name: "back", Usage: "undo the cutover: the source catches up and accepts writes again"},
-			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` to wait for the last transaction; writes are blocked meanwhile"},
+			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` to wait for the source's last transaction to arrive; writes are blocked meanwhile"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 			outputFlag("text", "json"),
 		),
@@ -68,7 +68,7 @@ func cutOver(c *cli.Context) error {
 		return coded.Usage("ha cutover: --source-is-off and --back cannot be used together").WithHint("--back needs a running source.")
 	}
 	if ask.Timeout <= 0 {
-		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give how long writes may be blocked, like 5s.")
+		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give the longest time that writes may be blocked, such as 5s.")
 	}
 	var err error
 	if ask.Password, err = sourcePassword(c); err != nil {

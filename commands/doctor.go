@@ -18,7 +18,7 @@ func doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "doctor",
 		Usage: "check this host and its mysqld for problems",
-		Description: "Run it on the host, at any time: it starts nothing. A running agent inspects its mysqld;\n" +
+		Description: "Run it on the host to check; it starts no server. If an agent runs, the agent inspects mysqld;\n" +
 			"without an agent, the command logs in to mysqld itself.\n" +
 			"Exit codes: 0 no problems, or all fixed; 1 problems found; 2 invalid configuration.",
 		Flags: []cli.Flag{

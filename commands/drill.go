@@ -22,8 +22,7 @@ const (
 	drillTimeout = 2 * time.Minute
 	// drillPrepare limits how long each switchover of a drill may spend preparing the new primary.
 	drillPrepare = 20 * time.Second
-	// drillPause is the delay between attempts to switch back to the original primary. Each
-	// attempt may block writes.
+	// drillPause is the delay between attempts to switch back to the original primary. Each attempt may block writes.
 	drillPause = 3 * time.Second
 )
 
@@ -205,7 +204,7 @@ func confirmDrill(c *cli.Context, plan api.Begun) error {
 	return coded.Failed("ha drill: not confirmed: nothing was started")
 }
 
-// run switches over to the node named to, and then back to the original primary, from.
+// run performs the drill's two switchovers: first to the temporary primary, then back to the original one.
 func (d *drill) run(ctx context.Context, from, to string) error {
 	if err := d.change(ctx, from, to); err != nil {
 		return err
@@ -309,7 +308,7 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 	return waited.Milliseconds()
 }
 
-// answer prints the measurements and the current primary, also after a failure.
+// answer prints the drill's measurements and the current primary, even if the drill failed.
 func (d *drill) answer(c *cli.Context, before string, failed error) error {
 	d.prog.done()
 	st, err := fetchStatus(context.WithoutCancel(c.Context), d.client, pollTimeout)

@@ -25,7 +25,7 @@ func eventsCommand() *cli.Command {
 			"(14:30, 2026-01-31, \"2026-01-31 14:30\", 2026-01-31T14:30:00Z). With --follow, -o json\n" +
 			"prints one event per line, until Ctrl-C (exit code 130).",
 		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json"),
-			&cli.IntFlag{Name: "number", Aliases: []string{"n"}, Usage: "`NUMBER` of events to show; --since alone shows all", Value: 20},
+			&cli.IntFlag{Name: "number", Aliases: []string{"n"}, Usage: "`NUMBER` of events to show; with --since, the default is all events", Value: 20},
 			&cli.StringFlag{Name: "since", Usage: "show only events since `TIME`"},
 			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing events as they happen"}),
 		Action: func(c *cli.Context) error {
@@ -55,7 +55,7 @@ type wantedEvents struct {
 
 func eventsWanted(c *cli.Context) (w wantedEvents, err error) {
 	if w.n = c.Int("number"); w.n < 1 {
-		return w, coded.Usage("--number: %d is not a number of events", w.n).WithHint("Use 1 or more; the agents keep the last 300 events.")
+		return w, coded.Usage("--number: %d is not a positive number", w.n).WithHint("Use 1 or more; the agents keep the last 300 events.")
 	}
 	if text := c.String("since"); text != "" {
 		if !c.IsSet("number") {

@@ -54,7 +54,7 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Stored, error) {
 	return out, nil
 }
 
-// describe determines the state of a backup from its objects.
+// describe determines from a backup's stored files whether the backup is complete, partial or damaged.
 func (s *Store) describe(ctx context.Context, name string, files map[string]object) (backup.Stored, error) {
 	k := backup.Stored{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
 	manifest, ok := files[xtra.ManifestFile]
@@ -216,7 +216,7 @@ func (s *Store) copyFile(ctx context.Context, from, name string, want xtra.File)
 	return nil
 }
 
-// finish uploads the manifest in dir.
+// finish completes the upload of a backup by uploading the manifest from the local directory dir.
 func (s *Store) finish(ctx context.Context, dir, name string) error {
 	text, err := os.ReadFile(filepath.Join(dir, xtra.ManifestFile))
 	if err != nil {
@@ -249,7 +249,7 @@ func (s *Store) Finish(ctx context.Context, m xtra.Manifest) (err error) {
 	return s.finish(ctx, dir, m.Name)
 }
 
-// Source returns the named backup for a restore.
+// Source returns a backup.Source from which a restore can download the named backup.
 func (s *Store) Source(name string) backup.Source { return source{s, name} }
 
 type source struct {
@@ -265,7 +265,7 @@ func (s source) Manifest(ctx context.Context) (xtra.Manifest, error) {
 	return m, err
 }
 
-// CopyTo downloads the data to dir and verifies them against the manifest.
+// CopyTo downloads the backup's files to dir and verifies them against the manifest.
 func (s source) CopyTo(ctx context.Context, dir string, progress func(n int64)) error {
 	m, err := s.Manifest(ctx)
 	if err != nil {

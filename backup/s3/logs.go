@@ -65,7 +65,7 @@ func (l *Logs) files(ctx context.Context) ([]object, error) {
 	return all, err
 }
 
-// Names lists the log files. If both forms of a file are stored, it lists only the compressed one, which is complete.
+// Names lists the log files. A log that is stored both compressed and uncompressed is listed only as compressed.
 func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	all, err := l.files(ctx)
 	if err != nil {
@@ -82,17 +82,17 @@ func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// Open opens a file for streaming.
+// Open opens an archived binary log for reading.
 func (l *Logs) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return l.store.get(ctx, l.key(name))
 }
 
-// Remove removes a file.
+// Remove deletes a binary log from the object store.
 func (l *Logs) Remove(ctx context.Context, name string) error {
 	return l.store.remove(ctx, l.key(name))
 }
 
-// End returns the commit time of a file's last transaction. The GTID set is always empty.
+// End returns the commit time of a binary log's last transaction. S3 does not record the GTID set, so set is empty.
 func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time, err error) {
 	text, err := l.store.metadata(ctx, l.key(name), endKey)
 	if err != nil {
@@ -107,7 +107,7 @@ func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time
 
 func (l *Logs) completeKey() string { return path.Join(completeDir, l.id+".json") }
 
-// Complete returns the last uploaded record of the time up to which the archive has every transaction.
+// Complete downloads the record that states up to what time the archive contains every transaction.
 func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
 	in, err := l.store.get(ctx, l.completeKey())
 	if err != nil {
@@ -145,8 +145,8 @@ func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	return l.store.putJSON(ctx, l.unloggedKey(), spans)
 }
 
-// Prune removes the binary logs that no backup needs. It also removes each whole archive that was last
-// written before the time old, because it cannot restore a later time. The archive with the id own is kept.
+// Prune removes the binary logs that no backup needs. It also deletes every archive that has had no uploads since
+// the time old, except this node's archive, whose id is own.
 func (s *Store) Prune(ctx context.Context, backups []schedule.Backup, old time.Time, own string) error {
 	all, err := s.Archives(ctx)
 	if err != nil {
@@ -183,7 +183,7 @@ func (l *Logs) Fetch(ctx context.Context, name, dir string) error {
 // CopyFrom uploads the files of a local archive that the store lacks, oldest first. If tail is
 // set, it also uploads the last file, which is still being written.
 func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
-	// Upload the periods in which data bypassed the binary log first, but upload the logs even if that fails.
+	// A failure to upload the list of unlogged writes must not prevent the upload of the binary logs.
 	return errors.Join(l.copyUnlogged(ctx, dir), l.copyLogs(ctx, dir, tail))
 }
 
@@ -203,7 +203,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		}
 		return there[i].size
 	}
-	gone := func(name string) bool { // reports whether the log was uploaded earlier and has since been pruned from the store
+	gone := func(name string) bool { // reports whether the log was already uploaded and then pruned
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
@@ -215,7 +215,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 			break
 		}
 		var end time.Time
-		if compressed && size(name) < 0 && i < len(names)-1 { // a log counts as complete up to the first commit in the next log
+		if compressed && size(name) < 0 && i < len(names)-1 { // the next log's first commit gives this log's end time
 			if h, err := archive.Head(ctx, dir, names[i+1]); err == nil && !h.First.IsZero() {
 				end = h.First.Add(-time.Microsecond)
 			}
@@ -238,7 +238,8 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 	return nil
 }
 
-// copyFile uploads a log file unless the store has it with the same size. there is the stored size, and end the log's end time, if known.
+// copyFile uploads a binary log unless its size equals there, the size of the copy in the object store.
+// If end is not zero, it is saved with the object as the log's end time.
 func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end time.Time) error {
 	from := filepath.Join(dir, name)
 	in, err := os.Open(from)

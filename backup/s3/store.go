@@ -23,19 +23,19 @@ import (
 	"ha/config"
 )
 
-// Scheme is the prefix of locations in a store.
+// Scheme is the prefix of an object store URL.
 const Scheme = "s3://"
 
 const (
 	logsDir = "binlogs"
-	// completeDir holds an archive.Complete for each archive. It is outside logsDir, where earlier releases treat every object as a log.
+	// completeDir holds each archive's archive.Complete. Older releases would mistake these files for logs in logsDir.
 	completeDir = "complete"
 	sumKey      = "Sha256" // metadata key for an object's checksum
 	endKey      = "Last-Commit"
 	tries       = 5 // maximum attempts for each request
 )
 
-// Config locates a store.
+// Config holds the address and credentials of an object store.
 type Config struct {
 	Place           string // BUCKET/PREFIX
 	Endpoint        string // URL of the server
@@ -92,7 +92,7 @@ func credentialsOf(file string) *credentials.Credentials {
 	return credentials.NewChainCredentials(from)
 }
 
-// checkCredentials fails if there are no credentials. They may be added or replaced while an agent runs.
+// checkCredentials fails if no S3 credentials are found. It runs for every listing, as they may be added later.
 func (s *Store) checkCredentials() error {
 	if v, err := s.creds.GetWithContext(nil); err == nil && v.AccessKeyID != "" {
 		return nil
@@ -121,7 +121,7 @@ func (s *Store) failed(doing string, err error) error {
 	return e
 }
 
-// object describes a stored object. Its name is relative to the prefix.
+// object describes an S3 object. Its name omits the store's prefix.
 type object struct {
 	name string
 	size int64
@@ -155,7 +155,7 @@ func (s *Store) get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return o, nil
 }
 
-// put uploads r. The server verifies the MD5 of each part.
+// put uploads the contents of r as the named object. The server verifies the MD5 checksum of each part.
 func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, metadata map[string]string) error {
 	ctx, watch := withWatchdog(ctx)
 	defer watch.stop()

@@ -30,7 +30,8 @@ func (w *watchdog) stop() {
 	w.cancel(nil)
 }
 
-// because adds the reason for a cancellation to err. It does not wrap err, so that a stall is not mistaken for a user's interrupt.
+// because explains err with the reason why the request was canceled.
+// The result does not match context.Canceled after a stall, so callers do not mistake the stall for Ctrl-C.
 func (w *watchdog) because(err error) error {
 	if cause := context.Cause(w.ctx); err != nil && cause != nil {
 		return fmt.Errorf("%w (%v)", cause, err) //nolint:errorlint // wrapping would make a stall match context.Canceled

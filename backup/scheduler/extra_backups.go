@@ -14,15 +14,14 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// needs decides when to take an extra backup because the existing backups cannot be rolled forward to
-// the present. Each new reason triggers a backup at once, and then another every restoreTestPause
-// while the reason remains. Only Scheduler.Run uses it.
+// needs decides when to take an extra backup, which is needed when no existing backup can be rolled forward to now.
+// A new reason triggers a backup at once. While the reason persists, the backup is repeated every restoreTestPause.
 type needs struct {
-	// sufficient caches the list of backups while no extra backup is needed. If it is nil, the backups are listed again.
+	// sufficient caches the backup list as long as it shows that no extra backup is needed; otherwise it is nil.
 	sufficient []backup.Stored
 	served     map[string]time.Time // time of the last extra backup for each reason
 
-	// The archive's first log and the GTID set before it, cached until the file changes.
+	// These fields cache the archive's oldest log file and its Previous_gtids set, until that file is replaced.
 	firstPath string
 	firstFile os.FileInfo
 	begin     gtid.Set
@@ -46,7 +45,7 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 	return reasons
 }
 
-// urgent reports whether one of the reasons requires a backup now.
+// urgent reports whether any reason for an extra backup is new, or last caused a backup at least restoreTestPause ago.
 func (n *needs) urgent(reasons []string) bool {
 	return slices.ContainsFunc(reasons, func(reason string) bool { return time.Since(n.served[reason]) >= restoreTestPause })
 }
@@ -59,7 +58,7 @@ func (n *needs) taken(reasons []string) {
 	}
 }
 
-// archiveBegin returns the GTID set before the archive's first log, or nil if it is unknown.
+// archiveBegin returns the Previous_gtids set of the archive's oldest binary log, or nil if it cannot be read.
 func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	if dir == "" {
 		return nil

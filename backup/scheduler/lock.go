@@ -49,7 +49,7 @@ func (b backupRecord) text() (string, error) {
 	return string(text), err
 }
 
-// claim takes the lock if it is free, is already held by this node, or has not been renewed since it was found expired.
+// claim takes the backup lock, unless another node holds it. A lock whose state still equals expired counts as free.
 func (b backupRecord) claim(self raftfsm.NodeID, expired lockState) (backupRecord, error) {
 	if b.Lock != nil && b.Lock.Node != self && *b.Lock != expired {
 		return b, errLockHeld
@@ -62,7 +62,6 @@ func (b backupRecord) claim(self raftfsm.NodeID, expired lockState) (backupRecor
 	return b, nil
 }
 
-// renew renews the lock.
 func (b backupRecord) renew(self raftfsm.NodeID) (backupRecord, error) {
 	if b.Lock == nil || b.Lock.Node != self {
 		return b, errLockHeld
@@ -71,7 +70,6 @@ func (b backupRecord) renew(self raftfsm.NodeID) (backupRecord, error) {
 	return b, nil
 }
 
-// release releases the lock.
 func (b backupRecord) release(self raftfsm.NodeID) (backupRecord, error) {
 	if b.Lock == nil || b.Lock.Node != self {
 		return b, errLockHeld
@@ -90,8 +88,8 @@ func (svc *Service) writeBackups(ctx context.Context, change func(backupRecord) 
 	})
 }
 
-// withLock calls run while holding the backup lock. It cancels run if the lock is lost, because
-// this node is then cut off and another node may take the lock.
+// withLock calls run while holding the backup lock. If the lock cannot be renewed, it cancels run, because
+// another node may then take the lock and start its own backup.
 func (svc *Service) withLock(ctx context.Context, run func(context.Context) error) error {
 	if err := svc.acquireLock(ctx); err != nil {
 		return err

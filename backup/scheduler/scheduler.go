@@ -46,7 +46,7 @@ type Config struct {
 	// Archive is the directory of the binary log archive, or "".
 	Archive string
 	Cluster func() string
-	// Last reads the start time of this node's last backup from the cluster state, or returns zero. Took writes that time.
+	// Last returns the start time of this node's last backup, or zero. Took saves that time in the cluster state.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
 	// Unlogged returns when data was last written without the binary log, or a time long ago if that never happened.
@@ -55,7 +55,7 @@ type Config struct {
 	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns an error if no node can be backed up now.
 	Donor func(ctx context.Context) error
-	// Take takes a backup into Dir, or else into Store.
+	// Take writes a new backup to Dir or, if Dir is empty, to Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
 	// Try tests that the backup b can be restored.
 	Try func(ctx context.Context, b backup.Stored) error
@@ -104,7 +104,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// pause returns the time until the next round.
+// pause returns how long Run sleeps before it checks the schedule again.
 func (s *Scheduler) pause() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,8 +154,8 @@ func (s *Scheduler) findNeeds(ctx context.Context) []string {
 	return reasons
 }
 
-// hasDonor reports whether a backup is wanted and a donor is available. The check is cheap and runs
-// in every round, so the problem clears and the backup starts as soon as there is a donor.
+// hasDonor reports whether a backup is wanted and some node can be backed up. If no node can, it saves the reason
+// for Problems. The check is cheap, so Run repeats it without backoff.
 func (s *Scheduler) hasDonor(ctx context.Context, wanted bool) bool {
 	var err error
 	if wanted {
@@ -257,7 +257,7 @@ func (s *Scheduler) due() bool {
 	return !now.Before(s.cfg.Plan.Next(s.last))
 }
 
-// takeOne takes a backup while holding the backup lock. It deletes expired backups both first, to free space, and afterwards.
+// takeOne takes a backup under the backup lock. Expired backups are deleted before it, to free space, and after it.
 func (s *Scheduler) takeOne(ctx context.Context) error {
 	s.setWaiting(true)
 	defer s.setWaiting(false)
@@ -293,7 +293,7 @@ func (s *Scheduler) setWaiting(waits bool) {
 	s.waiting = waits
 }
 
-// prune deletes the backups and logs that the retention window does not need.
+// prune deletes the backups and binary logs that are not needed for recovery within the retention period.
 func (s *Scheduler) prune(ctx context.Context) error {
 	if s.cfg.Keep == 0 {
 		return nil
@@ -384,7 +384,7 @@ func (s *Scheduler) Problems() []raftfsm.Problem {
 	return out
 }
 
-// overdue returns a problem text if a whole schedule interval was missed. s.mu must be held.
+// overdue returns a message for the status if two scheduled backups in a row were missed. s.mu must be held.
 func (s *Scheduler) overdue(now time.Time) string {
 	since, text := s.last, "the last scheduled backup was begun at "+s.last.UTC().Format(time.RFC3339)
 	if since.IsZero() {

@@ -21,7 +21,7 @@ import (
 	"ha/xtra"
 )
 
-// stopTimeout is how long a stopping agent waits for a backup to be abandoned.
+// stopTimeout is how long an agent that is shutting down waits for a canceled backup to stop.
 const stopTimeout = 3 * time.Second
 
 // Cluster gives the backup service access to the cluster's replicated state.
@@ -52,7 +52,7 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	return slices.Concat(svc.storeProblems, svc.scheduler.Problems())
 }
 
-// NewService prepares the scheduled backups of the node with this ID. streams is the client for other agents.
+// NewService returns the backup service of node id. streams is the HTTP client that downloads backups from agents.
 func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *http.Client, log *slog.Logger) *Service {
 	svc := &Service{Config: c, ID: id, Cluster: cluster, Streams: streams, Log: log}
 	plan, err := schedule.ParsePlan(c.Backup.Schedule)

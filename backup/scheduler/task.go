@@ -24,8 +24,8 @@ func (t *task) ready() bool {
 	return t.err == "" || !time.Now().Before(t.retryAt)
 }
 
-// done records the result of an attempt. It ignores errors once ctx is done. It tests ctx rather
-// than err, because the error of a stalled request also wraps a context error.
+// done records the result of an attempt, and schedules a retry after a failure. Failures during shutdown are
+// ignored. Shutdown is detected with ctx.Err, because a stalled request can also return a context error.
 func (t *task) done(ctx context.Context, err error, log *slog.Logger, what string) {
 	if err != nil && ctx.Err() != nil {
 		return

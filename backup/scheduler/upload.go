@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// logsEvery is the upload interval for finished archive files, and tailEvery for the current file.
+	// Finished binary logs are uploaded every logsEvery. The log that is still being written is uploaded every tailEvery.
 	logsEvery = 30 * time.Second
 	tailEvery = 5 * time.Minute
 )
@@ -68,7 +68,7 @@ func notUploaded(here, there []backup.Stored, now time.Time, keep time.Duration)
 	})
 }
 
-// copyLogs uploads the archive until ctx is done.
+// copyLogs periodically uploads new binary logs from the local archive to the object store, until ctx is done.
 func (s *Scheduler) copyLogs(ctx context.Context) {
 	var tail time.Time
 	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
@@ -90,7 +90,7 @@ func (s *Scheduler) copyLogs(ctx context.Context) {
 // errNotCopied stops pruning at a log that has not been uploaded.
 var errNotCopied = errors.New("the binary log has not been copied to the object store yet")
 
-// copiedLogs is a local archive that removes only files that have been uploaded.
+// copiedLogs wraps the local archive so that Remove refuses to delete a log that is not in the object store yet.
 type copiedLogs struct {
 	archive.Dir
 	there []string
