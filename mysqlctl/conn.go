@@ -22,8 +22,8 @@ func (s *connections) connected() (*conn.Pool, error) {
 	return s.pool, nil
 }
 
-// flavor returns the flavor of the server that the agent last connected to. While there is no connection, its
-// queries and statements fail with ErrNotRunning when they are run. To test for a feature, use runningFlavor.
+// flavor returns the flavor (SQL dialect) of the server that the agent last connected to, even if that server has
+// stopped since. To test whether the running server has a feature, use runningFlavor instead.
 func (s *connections) flavor() flavor.Flavor { return s.lastInfo().Flavor }
 
 // runningFlavor returns the flavor of the running server, or ErrNotRunning.
@@ -97,8 +97,8 @@ func (s *connections) setProcess(p *process.Process) {
 	}
 }
 
-// connect opens the reserved sessions, which may be impossible to open during a failure, and reads
-// the server properties that do not change while mysqld runs.
+// connect reads the server's version and plugins, and opens the agent's sessions in advance, because logging in
+// may be impossible later, during a failure.
 func (s *connections) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()

@@ -42,10 +42,10 @@ func (s *connections) exec(ctx context.Context, query string, args ...any) error
 // and disabling semi-sync takes a second.
 const uninterruptedTimeout = 5 * time.Second
 
-// execUninterrupted is exec for a statement that must finish even if ctx ends. Killing a statement
-// that creates, repoints or removes a channel leaves a channel that the server cannot open (errors
-// 1201, 1872), or prevents creating one until a restart (error 1794). Disabling the semi-sync source
-// ignores KILL, and would be reported as abandoned.
+// execUninterrupted is like exec, but lets the statement finish even if ctx ends. Killing a statement that creates,
+// repoints or removes a channel leaves a channel that the server cannot open (errors 1201, 1872), or prevents
+// creating one until a restart (error 1794). The statement that disables the semi-sync source ignores KILL, so exec
+// would return ErrAbandoned for it.
 func (s *connections) execUninterrupted(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
@@ -77,8 +77,8 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 	_, err = c.Conn.ExecContext(run, query, args...)
 	markReturned()
 	if stop() {
-		// An error can leave a multi-statement half done, for example with sql_log_bin=0, so such a
-		// session is not reused.
+		// An error can leave a batch of statements half done, for example with sql_log_bin still 0. So the session
+		// is not reused after a failed batch.
 		return err == nil || conn.Reusable(err) && !strings.Contains(query, ";"), err
 	}
 	abandoned := <-gone
@@ -98,7 +98,7 @@ func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 		return nil
 	}
 	if p, err := s.connected(); err != nil || p != c.Pool {
-		return errors.New("the agent's connections were closed in the meantime")
+		return errors.New("cannot kill the session: the agent's connections to mysqld have been closed")
 	}
 	return s.killSession(c.ID, grace)
 }
@@ -215,8 +215,8 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 	}
 }
 
-// replenishSessions reopens lost reserved connections. It has a short timeout, because a login may
-// hang and must not delay the caller.
+// replenishSessions reopens the sessions that the agent keeps in reserve, if any were lost. It has a short timeout,
+// because a login may hang and must not delay the caller.
 func (s *connections) replenishSessions(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
 	if err != nil || !p.NeedsSessions(maxBarriers) {

@@ -20,7 +20,7 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 	}
 	from, err := s.clientPorts(ctx)
 	if err != nil {
-		s.log.Debug("cannot read client ports", "err", err)
+		s.log.Debug("cannot read the TCP ports of client sessions from SHOW PROCESSLIST", "err", err)
 		return ids
 	}
 	open := setOf(ids)
@@ -40,7 +40,7 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 	return slices.DeleteFunc(ids, func(id uint64) bool { return !open[id] })
 }
 
-// clientPorts maps client ports to session IDs. A port that two hosts use maps to 0.
+// clientPorts maps each client's TCP port to its session ID, or to 0 if clients on two hosts use the same port number.
 func (s *connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
 	const idColumn, hostColumn = 0, 2
 	sessions, err := s.textRows(ctx, "SHOW PROCESSLIST")

@@ -16,7 +16,7 @@ import (
 
 // Some statements ignore KILL: STOP REPLICA waits for a long transaction, and any statement may wait for
 // a busy disk. The agent stops waiting for such a statement (abandons it), but it may still take effect.
-// Until its session is gone, operations that the statement could undo wait; all others proceed.
+// An operation that the abandoned statement could undo must therefore wait until that statement's session has ended.
 
 const (
 	pendingPoll = 20 * time.Millisecond
@@ -65,7 +65,7 @@ func (p *pendingStatements) remove(gone pendingStatement) {
 	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return st == gone })
 }
 
-// stillRuns checks whether the session of a statement exists, and forgets the statement if not.
+// stillRuns reports whether a timed-out statement's session exists. If not, it removes st from the pending list.
 func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
 	exists, err := s.flavor().SessionExists(ctx, s.read, st.session)
 	if err != nil {

@@ -78,8 +78,8 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	return nil
 }
 
-// runClone runs a CLONE statement on the session c, reports its progress, and returns c to its pool. The
-// statement is killed when the context running ends.
+// runClone runs a CLONE statement on the session c, reports its progress, and returns c to its pool. Canceling the
+// second context (running) kills the statement.
 func (s *cloner) runClone(ctx, running context.Context, c *conn.Session, statement string, progress func(CloneProgress)) error {
 	done := make(chan error, 1)
 	go func() {
@@ -103,8 +103,8 @@ var cloneFailures = map[flavor.Class]error{
 	flavor.DiskFull:           ErrDiskFull,
 }
 
-// cancelAfterFirstData returns a context that ends after ctx, but not before the clone has received
-// data. A clone that is killed while its threads start may hang, and keeps the donor waiting for minutes.
+// cancelAfterFirstData returns a context that delays the cancellation of ctx until the clone has received data or
+// cloneStart has passed. A clone that is killed while its threads start may hang, and blocks the donor for minutes.
 func (s *cloner) cancelAfterFirstData(ctx context.Context) (context.Context, context.CancelFunc) {
 	begun, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {

@@ -22,8 +22,8 @@ type tableFile struct {
 	} `json:"dd_object"`
 }
 
-// rowFiles maps engines to the extension of their data files. An empty file has no rows; an ARCHIVE
-// file always has a header.
+// rowFiles maps storage engines to the extension of their data files. A table is assumed to have rows if its file
+// is not empty. That is always true of an ARCHIVE table, whose file has a header.
 var rowFiles = map[string]string{"MyISAM": ".MYD", "CSV": ".CSV", "ARCHIVE": ".ARZ"}
 
 // Uncloned returns the tables whose rows CLONE does not copy, as "schema.table (engine)". CLONE copies

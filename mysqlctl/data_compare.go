@@ -25,7 +25,7 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A mysqld started by an older agent silently hides tables from the agent's account.
+	// If an older agent started mysqld, the agent's account lacks SELECT, and mysqld would silently hide tables from it.
 	var may int
 	err = c.Conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
  WHERE PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')`).Scan(&may)

@@ -22,8 +22,8 @@ func (s *dataFiles) relayLogName() string {
 }
 
 // repairRelayLog truncates a partial event, left by a crash or a full disk, from the last relay log.
-// Complete transactions stay, and the source resends the partial one from its start. Until 8.4 the
-// applier stops permanently at such an event.
+// Complete transactions stay, and the source resends the partial transaction. Before MySQL 8.4, the applier
+// stops permanently at a partial event.
 func (s *dataFiles) repairRelayLog(index string) {
 	files, err := s.logFiles(s.inDir(index))
 	if err != nil || len(files) == 0 {

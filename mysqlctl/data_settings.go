@@ -37,7 +37,7 @@ type ownSettings struct {
 	Open bool `json:"open,omitempty"`
 }
 
-// These values say what the first start does with a log that already exists outside the data directory.
+// These values of logLocation.Take say how a first start treats a binary or relay log found outside the data directory.
 const (
 	takesLog  = "take"  // adopt the existing log, whose owner is not recorded yet
 	beginsLog = "begin" // start a new log, and rename the index of the existing log, which belongs to another data directory
@@ -141,8 +141,8 @@ func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	return ownSettings{}, false
 }
 
-// currentBinaryLog returns the location of the binary log. That is the recorded location (now), unless
-// an operator has moved the log to the configured location (wanted) or has run mysqld there without ha.
+// currentBinaryLog chooses between the binary log's recorded location (now) and its configured location (wanted).
+// It returns wanted only if an operator has moved the log there, or if mysqld has run without ha and logged there.
 func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLocation {
 	if now.Index == wanted.Index || wanted.bad != nil || !fsutil.Exists(s.inDir(wanted.Index)) {
 		return now
@@ -168,8 +168,8 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 		wanted.Take = takesLog
 		return wanted
 	}
-	// Only this server generates GTIDs with its UUID. If the log at the configured location has such GTIDs
-	// and the recorded log does not, mysqld ran without ha, and the next start must recover from that log.
+	// Detect that mysqld ran without ha: the log at the configured location then has GTIDs with this server's UUID
+	// that the recorded log lacks. In that case the next start must recover from the configured location.
 	uuid, err := s.ServerUUIDOnDisk()
 	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
@@ -179,8 +179,8 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 	return now
 }
 
-// ownsOutsideLogs reports whether a copied directory, perhaps moved to another disk of this host,
-// still owns its logs outside the data directory.
+// ownsOutsideLogs reports whether this data directory, after being copied or moved to another disk, is still the
+// recorded owner of the binary and relay logs that are stored outside it.
 func (s *dataFiles) ownsOutsideLogs(now ownSettings) bool {
 	for _, log := range []logLocation{now.Binary, now.Relay} {
 		if !log.outside() {
@@ -211,8 +211,8 @@ func (s *dataFiles) currentSettings() (ownSettings, error) {
 	return w, err
 }
 
-// ServerID returns the server_id of the running server, or the one that a start would use. The result
-// kept reports whether this ID is already recorded in the data directory.
+// ServerID returns the server_id of the running server, or the server_id that the next start would use. kept is
+// true if that ID is already recorded in the data directory.
 func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	w, err := s.currentSettings()
 	if err != nil {
@@ -242,7 +242,7 @@ func (s *dataFiles) commitSettings(w ownSettings) error {
 			if err := s.claim(*log.at, w.ID); err != nil {
 				hint := "or change my.cnf"
 				if !w.Open {
-					hint = "changing my.cnf does not move the log of existing data"
+					hint = "this data directory keeps its recorded log location even if you change my.cnf"
 				}
 				return fmt.Errorf("%s %s: %w (%s)", log.what, log.at.Base, err, hint)
 			}
@@ -281,10 +281,10 @@ func readSettings(dir string) (w ownSettings, known bool, err error) {
 		err = json.Unmarshal(text, &w)
 	}
 	if err == nil && (w.ID == "" || w.Binary.Index == "" || w.Relay.Index == "") {
-		err = errors.New("the file is incomplete")
+		err = errors.New("the settings file lacks a required field")
 	}
 	if err != nil {
-		return w, false, fmt.Errorf("cannot read the log locations: %s: %w", filepath.Join(dir, settingsFile), err)
+		return w, false, fmt.Errorf("cannot read the recorded locations of the binary and relay logs: %s: %w", filepath.Join(dir, settingsFile), err)
 	}
 	return w, true, nil
 }
@@ -301,7 +301,7 @@ func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 		return nil
 	}
 	if err = datadir.WriteDurably(name, text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
-		s.log.Warn("cannot record the log locations", "err", err)
+		s.log.Warn("cannot record the locations of the binary and relay logs in the data directory", "err", err)
 		return nil
 	}
 	return err
@@ -313,9 +313,9 @@ func newSettingsID() string {
 	return hex.EncodeToString(b)
 }
 
-// PassLogLocations records this server's log locations in a clone that is about to replace its data
-// directory. The existing logs still belong to the old directory: their indexes are renamed when the
-// clone starts, and restored if the old directory is started again. mysqld must be stopped.
+// PassLogLocations writes this server's binary and relay log locations into the directory to, a clone that is about
+// to replace the data directory. The clone will start new logs there. The index files of the old logs are renamed
+// at that point, and restored if mysqld is started on the old directory again. mysqld must be stopped.
 func (s *dataFiles) PassLogLocations(to string) error {
 	s.persistReadOnly(to)
 	now := s.removedSettings.Load() // set if the data were removed before the clone was made
@@ -348,7 +348,7 @@ func (s *dataFiles) PassLogLocations(to string) error {
 }
 
 // DropLogs removes the binary and relay logs that are stored outside dir, a data directory that is about
-// to be removed. If pause is not nil, it is called between files. If it returns false, DropLogs stops
+// to be removed. If pause is not nil, it is called between files. If pause returns false, DropLogs stops early
 // and can be called again later.
 func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {

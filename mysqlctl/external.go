@@ -154,7 +154,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 // reopenTimeout is how long OpenWrites retries.
 const reopenTimeout = 15 * time.Second
 
-// FollowFor makes the server an asynchronous replica of src while it catches up.
+// FollowFor makes the external server an asynchronous replica of src, replacing any channel that it had.
 func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	if err := f.Leave(ctx); err != nil {
 		return err

@@ -24,8 +24,8 @@ func (f *Foreign) commitAs(ctx context.Context, charset, collation, statement st
 	return errors.Join(err, f.exec(ctx, "SET character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci"))
 }
 
-// MissingPrivileges returns those of the given static privileges that the session does not have
-// for all schemas. Active roles and partial revokes count.
+// MissingPrivileges returns the static privileges in wanted that the session does not hold on all schemas. It takes
+// active roles and partial revokes into account.
 func (f *Foreign) MissingPrivileges(ctx context.Context, wanted ...string) ([]string, error) {
 	grants, err := f.textRows(ctx, "SHOW GRANTS")
 	if err != nil {
@@ -102,7 +102,7 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 	return p, nil
 }
 
-// Set updates the profile with a variable that will be set when the server becomes the primary.
+// Set records v in the profile, so that the profile shows the value that the server will have as the primary.
 func (p Profile) Set(v Variable) {
 	value := fmt.Sprint(v.Value)
 	if now := p.Variables[v.Name]; now == "ON" || now == "OFF" {
@@ -111,9 +111,9 @@ func (p Profile) Set(v Variable) {
 	p.Variables[v.Name] = value
 }
 
-// Compare compares p with the profile of the server that would take over the writes. It returns the
-// features that clients would lose, keyed by variable or plugin, and a list of other changes. A difference
-// in event_scheduler counts only if enabledEvents is true. A loss named in discard is listed as a change.
+// Compare lists what would change for clients if the writes moved from the server of p to the server of next. lost
+// holds the features that clients would lose, keyed by variable or plugin. changed holds the other differences, and
+// the losses that the caller accepts by naming them in discard. event_scheduler is compared only if enabledEvents.
 func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
 	lost = make(map[string]string)
 	differs := func(name string) bool {

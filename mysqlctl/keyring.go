@@ -49,8 +49,8 @@ type Keyring struct {
 	local map[string][]byte // keyring configuration files for the temporary server's data directory, by name
 }
 
-// SharedKeyring lets a temporary server use the live server's keyring directly. It is for a clone that
-// will replace the live data, because CLONE encrypts the data with a key that the recipient creates.
+// SharedKeyring lets a temporary server use the live server's keyring directly. Use it for a clone that will replace
+// the live data: CLONE encrypts the copy with a new key, which the live server must be able to find afterwards.
 func SharedKeyring(live Config) (Keyring, error) {
 	k := Keyring{live: New(live, nil), local: map[string][]byte{}}
 	for _, path := range localKeyringFiles(live.DataDir) {
@@ -63,9 +63,9 @@ func SharedKeyring(live Config) (Keyring, error) {
 	return k, nil
 }
 
-// CopyKeyring copies the live server's keyring file, if it has one, into the new directory dir.
-// Two servers must not share such a file: the plugin rewrites it at each start, after which the
-// live server cannot store keys, and each write by the component drops the other's new keys.
+// CopyKeyring copies the live server's keyring file, if it has one, into the new directory dir. Two servers must not
+// share the file. The keyring plugin rewrites it at each start, after which the live server cannot store keys. With
+// the keyring component, each server would overwrite the keys that the other server has added.
 func CopyKeyring(ctx context.Context, live Config, dir string) (Keyring, error) {
 	k, err := SharedKeyring(live)
 	if err != nil {
@@ -183,8 +183,8 @@ func privateDir(dir string) error {
 	return ownLikeParent(dir)
 }
 
-// replaceOwned replaces the file at path and gives it to the directory's owner. It does not follow a
-// symbolic link, because mysqld's user could have created one there.
+// replaceOwned replaces the file at path, and gives the new file the same owner as its directory. It does not follow
+// a symbolic link, because mysqld's user could have created one there.
 func replaceOwned(path string, text []byte) error {
 	if err := removeIfExists(path); err != nil {
 		return err

@@ -18,7 +18,7 @@ const (
 	LocalAccount = "local account"
 	// DynamicPrivileges can be compared only between servers of the same version, because upgrades add privileges.
 	DynamicPrivileges = "dynamic privileges of"
-	// TimeZoneTables is present if the time zone tables are loaded. A replica needs them if its source has them.
+	// TimeZoneTables is listed if the time zone tables are loaded. A replica needs these tables if its source has them.
 	TimeZoneTables = "time zone data"
 )
 

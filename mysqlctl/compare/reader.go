@@ -18,8 +18,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Reader is a session that reads data for a comparison. When the context that it was created with ends,
-// its statements are also killed in the server. It is not safe for concurrent use.
+// Reader is a MySQL session that reads data for a comparison. Canceling the context that created the Reader also
+// kills its running statement in the server. A Reader is not safe for concurrent use.
 type Reader struct {
 	conn     *sql.Conn
 	close    func()
@@ -29,8 +29,8 @@ type Reader struct {
 	complete bool // ShowAll has been called
 }
 
-// NewReader prepares the session c for comparing data, on top of [flavor.SessionSetup]. The function
-// release must end the session. It is called by Close, or if NewReader fails.
+// NewReader prepares the session c, which must already have run [flavor.SessionSetup], for comparing data.
+// The function release must end the session. It is called by Close, or if NewReader fails.
 func NewReader(ctx context.Context, c *sql.Conn, fl flavor.Flavor, release func()) (*Reader, error) {
 	r := &Reader{conn: c, close: release, flavor: fl, sql: fl.Comparison()}
 	err := r.Exec(ctx, r.sql.Begin)
@@ -147,8 +147,8 @@ var (
 	texts   = []string{"char", "varchar", "binary", "varbinary"}
 )
 
-// ordered reports whether the column can bound an index range. An ENUM does not sort by its labels, and
-// a FLOAT does not survive conversion to text.
+// ordered reports whether the column's type is suitable for splitting a table into key ranges. ENUM is not, because
+// it does not sort by its labels. FLOAT is not, because it loses precision when converted to text.
 func (c Column) ordered() bool {
 	return c.Name != "" && (slices.Contains(numbers, c.Type) || slices.Contains(times, c.Type) || slices.Contains(texts, c.Type))
 }
@@ -168,18 +168,18 @@ func (c Column) literal(value string) (string, error) {
 	switch {
 	case slices.Contains(texts, c.Type):
 		if _, err := hex.DecodeString(value); err != nil {
-			return "", fmt.Errorf("value of %s: %w", c.Name, err)
+			return "", fmt.Errorf("key value for column %s: %w", c.Name, err)
 		}
 		if c.Charset == "" {
 			return "_binary X'" + value + "'", nil
 		}
 		if !word.MatchString(c.Charset) || !word.MatchString(c.Collation) {
-			return "", fmt.Errorf("invalid character set %q or collation %q of %s", c.Charset, c.Collation, c.Name)
+			return "", fmt.Errorf("invalid character set %q or collation %q for column %s", c.Charset, c.Collation, c.Name)
 		}
 		return "_" + c.Charset + " X'" + value + "' COLLATE " + c.Collation, nil
 	case slices.Contains(numbers, c.Type):
 		if !number10.MatchString(value) {
-			return "", fmt.Errorf("value of %s: %q is not a number", c.Name, value)
+			return "", fmt.Errorf("key value for column %s: %q is not a number", c.Name, value)
 		}
 		return value, nil
 	}
@@ -250,7 +250,7 @@ func (t Table) where(g Range) (string, error) {
 	return " WHERE " + strings.Join(both, " AND "), nil
 }
 
-// Bound returns the key of the nth row of a range, or nil if the range has no more rows than that.
+// Bound returns the key of the nth row in the range g, or nil if the range ends at or before that row.
 func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, error) {
 	if len(t.Key) == 0 {
 		return nil, nil

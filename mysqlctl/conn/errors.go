@@ -47,7 +47,7 @@ func Refused(err error) bool {
 	return IsServerError(err)
 }
 
-// AccountRefused reports that mysqld refuses the agent's account itself: it was dropped or locked, its
+// AccountRefused reports whether mysqld refused the agent's account itself: it was dropped or locked, its
 // password was changed or has expired, or it lacks a privilege.
 func AccountRefused(err error) bool {
 	return flavor.Is(err, flavor.AccessDenied, flavor.AccountLocked, flavor.AccountUnusable, flavor.PasswordExpired,

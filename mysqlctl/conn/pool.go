@@ -94,8 +94,8 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 // Open opens a session, regardless of the pool's limit.
 func (p *Pool) Open(ctx context.Context) (*Session, error) { return p.openOn(ctx, p.db) }
 
-// GetBare opens a single-use session without a default schema. mysqld logs a statement under its session's
-// default schema, so with a schema binlog-ignore-db could keep the statement out of the binary log.
+// GetBare opens a single-use session without a default schema. mysqld applies binlog-ignore-db to the session's
+// default schema, so having one could keep the session's statements out of the binary log.
 func (p *Pool) GetBare(ctx context.Context) (*Session, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -125,7 +125,7 @@ func (p *Pool) openOn(ctx context.Context, db *sql.DB) (*Session, error) {
 	return c, nil
 }
 
-// NeedsSessions reports whether the pool has too few open sessions, given the number of trackers wanted.
+// NeedsSessions reports whether fewer sessions are open than ReadySessions plus the given number of [Tracker] sessions.
 func (p *Pool) NeedsSessions(trackers int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,7 +202,7 @@ func (p *Pool) Put(c *Session, keep bool) {
 // Warm opens sessions in advance, until the pool has n idle sessions.
 func (p *Pool) Warm(ctx context.Context, n int) error { return warm(ctx, n, p.Get, p.Put) }
 
-// warm holds n sessions at once, or as many as it can get, and then returns them all.
+// warm fills a pool by taking n sessions from it, which opens any that are missing, and then putting them all back.
 func warm[S any](ctx context.Context, n int, get func(context.Context) (S, error), put func(s S, keep bool)) error {
 	for range n {
 		s, err := get(ctx)

@@ -15,11 +15,10 @@ import (
 	"ha/internal/fsutil"
 )
 
-// A member's server must come up read-only whoever starts it, so ha keeps super_read_only=ON in
-// mysqld-auto.cnf. The entry is in the section for static variables, which mysqld appends to its
-// command line. Unlike a value from SET PERSIST it therefore takes effect after the init file has run
-// and never has to be removed for a start. mysqld keeps the entry when it rewrites the file, and
-// RESET PERSIST removes it (tried on 8.0, 8.4 and 9.7).
+// A member's mysqld must start read-only no matter who starts it, so ha keeps super_read_only=ON in mysqld-auto.cnf.
+// The entry is in the section for static variables, which mysqld treats as command-line options. There it takes
+// effect only after the init file has run, so it does not block the init file as a value from SET PERSIST would.
+// mysqld keeps the entry when it rewrites the file, and RESET PERSIST removes it (tested on 8.0, 8.4 and 9.7).
 
 const superReadOnly = "super_read_only"
 
@@ -155,7 +154,7 @@ func replaceInDataDir(name string, text []byte) error {
 // PersistedFile is where SET PERSIST keeps variables.
 const PersistedFile = "mysqld-auto.cnf"
 
-// ReplacePersisted writes text to the file name, after saving the previous contents, old, for [RestorePersisted].
+// ReplacePersisted writes text to the given file. It first backs up old, the previous contents, for [RestorePersisted].
 func ReplacePersisted(name string, old, text []byte) error {
 	if err := replaceInDataDir(name+".before-ha", old); err != nil {
 		return err

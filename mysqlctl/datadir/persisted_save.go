@@ -8,9 +8,9 @@ import (
 )
 
 // Variables set with SET PERSIST are stored in the data directory, and a clone does not include them.
-// To keep them when the data are replaced, ha saves them in a hidden file, since hidden files are preserved.
+// ha therefore copies them to a hidden file in that directory. Hidden files are kept when the data are replaced.
 
-// persistedFiles are mysqld-auto.cnf and its original version, which is restored when the server leaves ha.
+// persistedFiles are mysqld-auto.cnf and the backup that ha made before editing it.
 var persistedFiles = []string{PersistedFile, PersistedFile + ".before-ha"}
 
 func savedPath(dataDir, name string) string { return filepath.Join(dataDir, "."+name) }

@@ -34,7 +34,7 @@ type Accounts interface {
 	// HasUserAccounts reports whether root has a password, or an account exists that was created neither by
 	// MySQL's initialization nor by ha.
 	HasUserAccounts(ctx context.Context, q Querier, agent string) (bool, error)
-	// LockedOutAccounts returns, by plugin, the unlocked accounts whose plugin is not active.
+	// LockedOutAccounts returns the unlocked accounts whose authentication plugin is not active, grouped by plugin.
 	LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error)
 	// PluginUsers maps each authentication plugin that is in use to one user@host that uses it.
 	PluginUsers(ctx context.Context, q Querier) (map[string]string, error)

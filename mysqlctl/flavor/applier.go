@@ -18,14 +18,14 @@ type Applier interface {
 	Applying(ctx context.Context, q Querier) (bool, error)
 	// ApplyingLong reports whether a transaction has been in progress for more than a second.
 	ApplyingLong(ctx context.Context, q Querier) (bool, error)
-	// ApplierSessions returns the sessions that must be killed to stop the applier at once: its coordinator
-	// thread, and each worker that is applying a transaction outside the GTID set complete.
+	// ApplierSessions returns the sessions to kill in order to stop the applier at once: its coordinator thread and
+	// its busy workers. It omits a worker whose current transaction is in the given GTID set.
 	ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) ([]uint64, error)
 	// LoadFile returns the path of the file that the applier creates at startup to test replica_load_tmpdir.
 	LoadFile(ctx context.Context, q Querier) (string, error)
 	// SetDelay returns the statement that sets the replication delay. The applier must be stopped.
 	SetDelay(time.Duration) string
-	// IgnoreTables returns the statement that makes a stopped applier skip exactly these quoted tables.
+	// IgnoreTables returns the statement that sets REPLICATE_IGNORE_TABLE to these quoted names. Stop the applier first.
 	IgnoreTables(tables []string) string
 	// StartApplierUntil returns the statement that runs the applier until it has executed the set.
 	StartApplierUntil(gtid.Set) string

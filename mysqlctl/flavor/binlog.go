@@ -9,9 +9,9 @@ import (
 
 // Binlog reads the settings of the binary log. In its methods, user is the name of the agent's account.
 type Binlog interface {
-	// PreviousGTIDs returns the GTIDs logged before a binary log file. found is false if it has no Previous_gtids event.
+	// PreviousGTIDs returns the GTID set in a binary log file's Previous_gtids event. found is false if there is none.
 	PreviousGTIDs(ctx context.Context, q Querier, file string) (set gtid.Set, found bool, err error)
-	// Retention returns when the server would purge binary logs by itself.
+	// Retention returns the server's settings for purging binary logs automatically.
 	Retention(ctx context.Context, q Querier, user string) (Retention, error)
 	// Compression returns whether binary log compression is on. It requires the feature BinlogCompression.
 	Compression(ctx context.Context, q Querier, user string) (Compression, error)
@@ -25,7 +25,7 @@ type Retention struct {
 	After      time.Duration // the age at which binary logs are purged; 0 means never
 	Switchable bool          // the server has the variable BinlogAutoPurge
 	AutoPurge  bool          // the value of binlog_expire_logs_auto_purge
-	// Stuck is an earlier statement of the agent that reads or purges binary logs and has not finished.
+	// Stuck is the text of the agent's SHOW BINLOG EVENTS or PURGE BINARY LOGS, if such a statement is still running.
 	Stuck string
 }
 

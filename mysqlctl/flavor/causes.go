@@ -14,8 +14,8 @@ type Cause string
 // that they name, if any.
 func StartCause(text string) (cause Cause, subject string) { return matchError(startErrors, text) }
 
-// ReceiveCause returns why a receiver failed. cause depends only on the error number, and tells whether the
-// source refuses the replica or its login. detail is more specific, and also depends on the message.
+// ReceiveCause classifies a receiver thread's error. cause is derived from the error number alone, and is "refused",
+// "login_denied" or "other". detail is a more specific cause that is also derived from the error's text.
 func ReceiveCause(e ReplicaError) (cause, detail Cause) {
 	detail, _ = matchError(receiveErrors, strconv.Itoa(e.Number)+" "+e.Text)
 	switch class := e.Class(); {

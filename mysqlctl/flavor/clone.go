@@ -28,7 +28,7 @@ type CloneProgress struct {
 	Done     int64  `json:"done"`
 	Network  int64  `json:"network"`
 	Speed    int64  `json:"speed"` // current bytes per second
-	// Work is the CPU time of the clone's threads, measured in ticks of at least 10 ms. It shows progress
-	// while they create or sync files and receive no bytes. Waiting for the donor adds at most one tick.
+	// Work is the CPU time that the clone's threads have used, updated in steps of at least 10 ms. It shows that the
+	// clone is making progress while it creates or syncs files. It barely grows while the clone waits for the donor.
 	Work time.Duration `json:"-"`
 }

@@ -109,8 +109,8 @@ func (d dialect) changeSource(options ...option) string {
 	return statement + strings.Join(set, ", ")
 }
 
-// plugins returns one value of --plugin-load-add for each plugin. They are separate because mysqld
-// skips the rest of such an option if my.cnf already loads one of its plugins.
+// plugins returns the values for --plugin-load-add, one for each plugin. A single list would not work, because
+// mysqld skips the rest of a list when it reaches a plugin that my.cnf has already loaded.
 func (d dialect) plugins() []string {
 	var names []string
 	for _, side := range []string{d.source, d.replica} {

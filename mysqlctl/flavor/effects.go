@@ -46,7 +46,7 @@ func EffectOf(query string) (e Effect) {
 	return e
 }
 
-// UndoneBy returns the effects with which a later statement would undo a statement that has effect e.
+// UndoneBy returns the effects that conflict with e. For example, ClosesWrites conflicts with OpensWrites.
 func (e Effect) UndoneBy() Effect {
 	by := e &^ (OpensWrites | ClosesWrites)
 	if e&OpensWrites != 0 {

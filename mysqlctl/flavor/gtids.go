@@ -13,11 +13,11 @@ type GTIDs interface {
 	Executed(ctx context.Context, q Querier) (gtid.Set, error)
 	// History returns gtid_executed and gtid_purged, the transactions that are no longer in the binary log.
 	History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error)
-	// Position reads the received GTID set before the executed set. It also counts the running receiver threads.
+	// Position returns the received and executed GTID sets, read in that order, and the number of running receivers.
 	Position(ctx context.Context, q Querier) (pos Position, receivers int, err error)
 	// WaitExecuted waits until the server has executed set, or until the timeout. A timeout is not an error.
 	WaitExecuted(ctx context.Context, q Querier, set gtid.Set, timeout time.Duration) error
-	// AddExecuted marks transactions as executed without logging anything.
+	// AddExecuted adds the missing GTIDs to gtid_executed without writing to the binary log.
 	AddExecuted(ctx context.Context, exec Execer, missing gtid.Set) error
 	// CommitEmpty commits an empty transaction for each of the GTIDs.
 	CommitEmpty(ctx context.Context, commit Execer, gtids []string) error

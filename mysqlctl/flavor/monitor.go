@@ -32,10 +32,10 @@ type Status struct {
 	// Replica is nil if the server has no replication channel. The caller must compute Replica.HeartbeatAge from Progress.
 	Replica  *ReplicaStatus
 	Progress Progress
-	// IgnoresTables is true if a replicate-ignore-table filter is set, as [Applier.IgnoreTables] does.
-	// Such a filter does not count for Replica.Filtered.
+	// IgnoresTables is true if a replicate-ignore-table filter is set, for example by [Applier.IgnoreTables].
+	// That filter does not make Replica.Filtered true.
 	IgnoresTables bool
-	// Variables has the values of the watched variables: see [Inspect].
+	// Variables holds the values of the global variables whose names were passed to [Inspect].
 	Variables map[string]string
 	// PluginsChanged means that semi-sync plugins were loaded or unloaded since [Inspect] ran. It may be set even
 	// if reading the status failed.

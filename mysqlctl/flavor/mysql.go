@@ -62,8 +62,8 @@ func (d dialect) selectVariables() string {
 	return query
 }
 
-// globals merges the status variables (kind "global") with the row of selectVariables. Names are in
-// lower case, and booleans are ON or OFF as in SHOW VARIABLES.
+// globals returns the status variables and system variables from the results of a status query as one map. Names
+// are in lower case, and booleans are ON or OFF as in SHOW VARIABLES.
 func (d dialect) globals(sets map[string][]Row) map[string]string {
 	all := make(map[string]string)
 	for _, r := range sets["global"] {

@@ -37,7 +37,7 @@ func (d mysqlApplier) ApplierStatus(ctx context.Context, q Querier) (ApplierStat
 	return a, err
 }
 
-// atTransaction matches the prefix of an applier worker's error message, which only gives the log position.
+// atTransaction matches the start of an applier worker's error message, which names only the GTID and log position.
 var atTransaction = regexp.MustCompile(`^Worker \d+ failed executing transaction '[^']*' at (?:source|master) log [^;]*?end_log_pos \d+; `)
 
 // columnOf matches an error about a column that cannot be converted. Older versions number columns

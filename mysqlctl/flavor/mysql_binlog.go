@@ -63,7 +63,7 @@ func (d mysqlBinlog) Filters(ctx context.Context, q Querier, user string) (Filte
 		return f, err
 	}
 	if len(hung) > 0 {
-		return f, fmt.Errorf("sessions %v are still running an earlier %s", hung, d.showBinlog())
+		return f, fmt.Errorf("cannot read the binary log filters: sessions %v are still running an earlier %s", hung, d.showBinlog())
 	}
 	query := d.showBinlog()
 	if d.atLeast(8, 0, 0) {

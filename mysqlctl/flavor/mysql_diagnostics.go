@@ -87,10 +87,10 @@ func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard
 
 // nativeLogins finds the accounts that use mysql_native_password.
 func (d mysqlDiagnostics) nativeLogins() hazard {
-	text := "MySQL 8.4 disables this plugin by default and MySQL 9 removes it, so these accounts cannot log in after an upgrade"
+	text := "MySQL 8.4 disables that authentication plugin by default and MySQL 9 removes it, so these accounts cannot log in after an upgrade"
 	switch {
 	case d.atLeast(9, 0, 0):
-		text = "this MySQL version does not have the plugin, so these accounts cannot log in"
+		text = "this MySQL version no longer has that authentication plugin, so these accounts cannot log in"
 	case d.atLeast(8, 4, 0):
 		text = "on MySQL 8.4 these accounts can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
 	}
@@ -112,8 +112,8 @@ func (mysqlDiagnostics) ExternalReaders(ctx context.Context, q Querier) ([]strin
  WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
 }
 
-// unloadedTablespaces selects the tablespaces that are in the data dictionary but that InnoDB has not loaded.
-// It selects none with innodb_validate_tablespace_paths=OFF, where every unused table would match.
+// unloadedTablespaces selects the tablespaces that are in the data dictionary but that InnoDB has not loaded. With
+// innodb_validate_tablespace_paths=OFF it returns no rows, because InnoDB then loads a tablespace only on first use.
 const unloadedTablespaces = `SELECT TABLESPACE_NAME FROM information_schema.FILES WHERE ENGINE = 'InnoDB' AND FILE_TYPE IS NULL
  /*!80021 AND @@global.innodb_validate_tablespace_paths */`
 

@@ -38,7 +38,7 @@ func (mysqlExternal) ReplicationError(ctx context.Context, q Querier) (text stri
 	return text, state == "OFF"
 }
 
-// RequiredAcks tries the old and the new plugin, because either may be loaded.
+// RequiredAcks reads the semi-sync variables under their old and new names, because either plugin may be loaded.
 func (mysqlExternal) RequiredAcks(ctx context.Context, q Querier) (acks, replicas int, err error) {
 	for _, word := range []string{"master", "source"} {
 		replica := map[string]string{"master": "slave", "source": "replica"}[word]

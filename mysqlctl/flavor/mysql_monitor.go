@@ -36,7 +36,7 @@ SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS 
 func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
 	sets, err := q.Sets(ctx, d.statusQuery())
 	globals := d.globals(sets)
-	// The query names the variables of the semi-sync plugins that were loaded at the time of Inspect.
+	// Detect a semi-sync plugin that was loaded or unloaded after Inspect chose the variables that the query reads.
 	_, source := globals[d.semiSourceVar("status")]
 	ack, replica := globals["rpl_semi_sync_"+d.replica+"_status"]
 	st := Status{PluginsChanged: Is(err, UnknownVariable) || source && !d.sourcePlugin || replica && !d.replicaPlugin}
@@ -115,8 +115,8 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	}
 }
 
-// addThreads adds the waiting commits and the dump threads. A dump thread has one row for each of
-// its user variables.
+// addThreads fills in the waiting commits and the binlog dump threads from rows of performance_schema.threads.
+// A dump thread appears in several rows, one for each of its user variables.
 func (st *Status) addThreads(rows []Row) {
 	dumps := make(map[string]int)
 	agents := make(map[int]string)
@@ -161,8 +161,8 @@ func (d dialect) arrivalColumns() string {
 	return "COUNT_RECEIVED_HEARTBEATS AS beats, " + whole + " AS whole, IF(" + arrived + " = 0, NULL, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
 }
 
-// maxFutureArrival is how far in the future an event's arrival time may appear, which happens with the option
-// sysdate-is-now. An arrival time further ahead means that the clock was set back.
+// maxFutureArrival is how far in the future an event's arrival time may be and still be trusted. The mysqld option
+// sysdate-is-now can cause a small offset. A larger offset means that the clock was set back.
 const maxFutureArrival = time.Second
 
 func arrivalOf(arrival Row) Arrival {
@@ -185,7 +185,7 @@ func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
 	return s, err
 }
 
-// DiskWasFull fails before MySQL 8.0.22, which added performance_schema.error_log.
+// DiskWasFull searches performance_schema.error_log for a "disk is full" error. The table exists from MySQL 8.0.22 on.
 func (mysqlMonitor) DiskWasFull(ctx context.Context, q Querier, within time.Duration) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())

@@ -79,7 +79,7 @@ func (mysqlSemiSync) TrackingSetup() string {
 	return SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
 }
 
-// CommitEvidence avoids performance_schema.global_variables, which can block: see [HomeSchema].
+// CommitEvidence reads variables with @@global, because performance_schema.global_variables can block (see [HomeSchema]).
 func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error) {
 	var e CommitEvidence
 	if !d.sourcePlugin {

@@ -76,7 +76,7 @@ func (mysqlSessions) OSThreads(ctx context.Context, q Querier, session uint64) (
  ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
 }
 
-// loaderIdle is the idle time, in seconds, after which a session is no longer assumed to be loading data.
+// loaderIdle is how many seconds a session may be idle before UnloggedSessions ignores it.
 const loaderIdle = "300"
 
 func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error) {

@@ -71,7 +71,7 @@ func (q Querier) Text(ctx context.Context, query string) (all [][]string, err er
 // ScanText calls f with each row as strings. A NULL is passed as "\x00".
 func ScanText(rows *sql.Rows, f func([]string)) error { return scanText(rows, "\x00", f) }
 
-// scanText is like ScanText, and passes null for a NULL.
+// scanText is like ScanText, but the caller chooses the string that represents a NULL.
 func scanText(rows *sql.Rows, null string, f func([]string)) error {
 	columns, err := rows.Columns()
 	if err != nil {
@@ -99,8 +99,8 @@ func scanText(rows *sql.Rows, null string, f func([]string)) error {
 // Row maps the column names of a result row to their values. A NULL is stored as "".
 type Row map[string]string
 
-// Sets runs several statements in one round trip and groups their rows by the column "kind". SHOW
-// statements have no such column: their rows are under "replica", with the modern column names.
+// Sets runs several statements in one round trip and groups their rows by the value of the column "kind". Rows of
+// SHOW statements lack that column and get the key "replica". Master and Slave in column names become Source and Replica.
 func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, error) {
 	var sets map[string][]Row
 	err := q(ctx, func(rows *sql.Rows) error {

@@ -12,13 +12,13 @@ type ReadOnly interface {
 	Fence() string
 	// OpenWrites returns the statement that lets clients write.
 	OpenWrites() string
-	// FenceQueued reports whether a session of user is waiting for a lock in order to set super_read_only.
+	// FenceQueued reports whether one of the given user's sessions is waiting for a lock to set super_read_only.
 	FenceQueued(ctx context.Context, q Querier, user string) (bool, error)
 	// Blockers returns the sessions that would delay setting super_read_only, longest-running first. It omits
-	// the sessions of user.
+	// the given user's sessions.
 	Blockers(ctx context.Context, q Querier, user string) ([]Blocker, error)
 	// ReadLockHolders returns the sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
-	// except those of user.
+	// except for the given user's sessions.
 	ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error)
 	// WriteLocally wraps statements so that they run on a read-only server and stay out of the binary log. This
 	// turns super_read_only off, so the caller must run the Fence statement afterwards, even after a failure.

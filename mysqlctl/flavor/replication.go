@@ -45,13 +45,13 @@ type Source struct {
 	Port     int
 	User     string
 	Password string
-	// NoTLS is for sources without TLS. The password is then encrypted with an unverified RSA key.
+	// NoTLS means that the source has no TLS. The password is then encrypted with the source's RSA key, which is not verified.
 	NoTLS bool
 	// Trust makes a replica verify the source's certificate. If it is nil, a new channel uses TLS without verification.
 	Trust *Trust `json:"-"`
-	// Heartbeat is the heartbeat period of an idle source. 0 means 250 ms.
+	// Heartbeat is how often an idle source sends a heartbeat to the replica. 0 means 250 ms.
 	Heartbeat time.Duration
-	// Also holds the extra options of a channel that an operator has set up: see [Replication.SavedSource].
+	// Also holds further CHANGE REPLICATION SOURCE options, by name, as read by [Replication.SavedSource].
 	Also map[string]string
 }
 
@@ -59,11 +59,11 @@ type Source struct {
 type Trust struct {
 	// CA holds the signing certificates in PEM, up to the root. If empty, any source with TLS is accepted.
 	CA string
-	// Named means that the source's certificate contains its address, which is then verified.
+	// Named means that the source's certificate contains the source's address, so a replica verifies the address too.
 	Named bool
 	// Plain means that the source does not support TLS.
 	Plain bool
-	// Source is an ID of the source that is stable across certificate changes and valid in a file name.
+	// Source identifies the source server. It stays the same when the certificate changes, and is safe in a file name.
 	Source string
 }
 

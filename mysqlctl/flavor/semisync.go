@@ -17,7 +17,7 @@ type SemiSync interface {
 	Poison(ctx context.Context, q Querier, exec Execer) error
 	// TrackingSetup returns the setup statement for a session to which the server reports the GTID of each commit.
 	TrackingSetup() string
-	// CommitEvidence returns whether a GTID is executed, and how the server waits for acknowledgements.
+	// CommitEvidence returns the server's semi-sync state, and whether the server has executed the given GTID.
 	CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error)
 	// NewestDump returns the connection ID of the newest binlog dump thread that started within the given time, or 0.
 	NewestDump(ctx context.Context, q Querier, within time.Duration) (uint64, error)
@@ -28,8 +28,8 @@ type SemiSync interface {
 	ReceivingAgents(ctx context.Context, q Querier) (int, error)
 }
 
-// AcksFor is the name of a user variable. An agent that receives the binary log on behalf of its server sets it
-// to that server's UUID. The agent connects under another UUID, because a source allows one connection per UUID.
+// AcksFor is a MySQL user variable that an agent sets to its server's UUID when it receives the binary log on behalf
+// of that server. The agent cannot connect under that UUID, because a source allows only one connection per UUID.
 const AcksFor = "ha_acks_for"
 
 // SourceStatus holds a server's settings and counters as a semi-sync source.
@@ -42,11 +42,11 @@ type SourceStatus struct {
 	NoTx         int64 `json:"no_tx"`   // commits that finished without an acknowledgement since mysqld started
 	YesTx        int64 `json:"yes_tx"`
 	WaitSessions int   `json:"wait_sessions"` // unlike Status.Waiting, this omits commits that are queued behind a waiting commit
-	// Lenient means that a setting lets commits end, or become visible, without acknowledgements.
+	// Lenient means that the semi-sync settings let a commit return or become visible without an acknowledgement.
 	Lenient bool `json:"lenient,omitempty"`
 }
 
-// Enforced reports whether no commit ends or becomes visible before it is acknowledged.
+// Enforced reports whether every commit must be acknowledged before it returns or becomes visible.
 func (s SourceStatus) Enforced() bool { return s.On && !s.Lenient }
 
 // CommitEvidence is the semi-sync state that is read before and after a commit, to prove that a replica

@@ -2,7 +2,7 @@ package flavor
 
 import "context"
 
-// Server covers a server's capabilities, variables and command line.
+// Server describes a server's features, variable names and command-line options.
 type Server interface {
 	// Has reports whether the server has a feature.
 	Has(Feature) bool
@@ -19,7 +19,7 @@ type Server interface {
 	VolatileState(ctx context.Context, q Querier) (VolatileState, error)
 	// TuningOptions returns the options for a server that has no my.cnf.
 	TuningOptions() []string
-	// PluginOptions returns the options that load the plugins needed for mysqld to accept the configured options.
+	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
 	PluginOptions(configured map[string]string) []string
 	// RequiredOptions returns the options that the agent's guarantees depend on.
 	RequiredOptions(Startup) []string
@@ -45,7 +45,7 @@ const (
 // Variable is a global variable whose name depends on the flavor or version.
 type Variable int
 
-// The variables.
+// These are the variables that [Server.Name] can name.
 const (
 	ReplicaNetTimeout Variable = iota
 	ReplicaMaxPacket

@@ -10,8 +10,8 @@ import (
 // While a CREATE USER or GRANT waits for an acknowledgement, it holds the lock on the privilege
 // cache (tested on 9.7). That blocks every login, access to tables outside the session's default
 // schema, performance_schema.global_variables, and any check of a dynamic privilege, which
-// SET GLOBAL and KILL would need. To keep working then, the agent's sessions use this schema, its
-// account has SUPER, which is checked first, and variables are read one by one.
+// SET GLOBAL and KILL would need. The agent avoids these waits in three ways: its sessions use this default schema,
+// its account has SUPER (which mysqld checks before dynamic privileges), and it reads variables with @@global.
 const HomeSchema = "performance_schema"
 
 // setting is a session variable and the value that the agent's statements rely on.

@@ -18,14 +18,14 @@ import (
 	"strings"
 )
 
-// maxNumber is the greatest GTID number: MySQL's GNO_END is INT64_MAX and exclusive.
+// maxNumber is the greatest transaction number that MySQL allows in a GTID (GNO_END minus 1).
 const maxNumber = math.MaxInt64 - 1
 
 // Set is an immutable set of GTIDs. The zero value is the empty set. A Set is cheap to
 // copy and safe to share between goroutines, because only UnmarshalText modifies it.
 // Compare sets with Equal; == does not compile.
 type Set struct {
-	// sources is sorted by UUID and then by tag. Every entry has intervals, and the empty set has nil.
+	// sources is sorted by UUID and then by tag, and is nil for the empty set. Every entry has at least one interval.
 	sources []source
 }
 
@@ -110,7 +110,7 @@ func (s Set) Minus(t Set) Set {
 // Intersect returns the GTIDs that are in both s and t.
 func (s Set) Intersect(t Set) Set { return combine(s, t, intersectIntervals) }
 
-// Count returns the number of GTIDs in s, or math.MaxUint64 if it is greater.
+// Count returns the number of GTIDs in s, capped at math.MaxUint64.
 func (s Set) Count() uint64 {
 	var total uint64
 	for _, src := range s.sources {

@@ -69,7 +69,7 @@ func parseGroup(group string, found map[origin][]interval) error {
 		return fmt.Errorf("%s is not a server uuid (want 8-4-4-4-12 hexadecimal digits)", quote(uuid))
 	}
 	if !ok {
-		return fmt.Errorf("no intervals after uuid %s", quote(uuid))
+		return fmt.Errorf("no intervals after uuid %s (want transaction numbers, such as :1-5)", quote(uuid))
 	}
 	from := origin{uuid: uuid}
 	var ivs []interval // the intervals parsed so far for the current tag
@@ -88,7 +88,7 @@ func parseGroup(group string, found map[origin][]interval) error {
 			return fmt.Errorf("%s of uuid %s is not a tag (want a letter or _, then letters, digits or _, 32 at most)", quote(part), uuid)
 		}
 		if from.tag != "" && len(ivs) == 0 {
-			return fmt.Errorf("no intervals after tag %s of uuid %s", quote(from.tag), uuid)
+			return fmt.Errorf("no intervals after tag %s of uuid %s (want transaction numbers, such as :1-5)", quote(from.tag), uuid)
 		}
 		if len(ivs) > 0 {
 			found[from] = append(found[from], ivs...)
@@ -96,7 +96,7 @@ func parseGroup(group string, found map[origin][]interval) error {
 		from.tag, ivs = tag, nil
 	}
 	if len(ivs) == 0 {
-		return fmt.Errorf("no intervals after tag %s of uuid %s", quote(from.tag), uuid)
+		return fmt.Errorf("no intervals after tag %s of uuid %s (want transaction numbers, such as :1-5)", quote(from.tag), uuid)
 	}
 	found[from] = append(found[from], ivs...)
 	return nil
@@ -131,7 +131,7 @@ func parseNumber(s string) (uint64, error) {
 		return 0, errors.New("a GTID number may contain only decimal digits")
 	}
 	if err != nil || n > maxNumber {
-		return 0, fmt.Errorf("the greatest GTID number is %d", uint64(maxNumber))
+		return 0, fmt.Errorf("the number is too large: the greatest GTID number is %d", uint64(maxNumber))
 	}
 	return n, nil
 }
