@@ -19,8 +19,8 @@ func keygenCommand() *cli.Command {
 			if _, err := fmt.Fprintln(c.App.Writer, wire.NewSecret()); err != nil {
 				return err
 			}
-			fmt.Fprintln(c.App.ErrWriter, "Keep it in a file that only the agent can read (chmod 600), the same on every host of the\n"+
-				"cluster, and name that file: secret_file = \"/etc/ha/secret\", or --secret-file.")
+			fmt.Fprintln(c.App.ErrWriter, "Keep the secret in a file that only the agent can read (chmod 600), the same on every host of the\n"+
+				"cluster, and give the agent its path: secret_file = \"/etc/ha/secret\", or --secret-file.")
 			return nil
 		},
 	}

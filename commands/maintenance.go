@@ -40,7 +40,7 @@ func maintain(c *cli.Context) error {
 		if err := client.Post(ctx, api.PathMaintenance, ask, &b); err != nil {
 			return err
 		}
-		text := "the maintenance of " + b.Name + " has ended: it replicates from " + b.Primary + " again"
+		text := "the maintenance of " + b.Name + " has ended: the node replicates from " + b.Primary + " again"
 		if ask.On {
 			if err := awaitLeftAckSet(ctx, client, b, newProgress(c.App.ErrWriter)); err != nil {
 				return err

@@ -40,16 +40,16 @@ type operation struct {
 	confirm bool // ask the operator before risking data loss
 }
 
-// operate asks the coordinator to start an operation and waits for the outcome. Any agent
-// can report the outcome, so the coordinator may change meanwhile.
+// operate asks the coordinator to start an operation and waits for the outcome. Any agent can report the
+// outcome, so the wait continues even if another agent becomes the coordinator.
 func operate(c *cli.Context, o operation) error {
 	return withClient(c, func(ctx context.Context, client *api.Client) error {
 		prog := newProgress(c.App.ErrWriter)
 		defer prog.done()
 
 		if o.path != api.PathRemove {
-			// Do a dry run first, and send its last event index with the real request. The operation
-			// then starts only once, even if a reply is lost and the request is retried on another agent.
+			// Do a dry run first, and send the index of the latest event, which it returns, with the real request.
+			// The coordinator uses that index to recognise a retried request, and so starts the operation only once.
 			plan, err := o.begin(ctx, client, true)
 			if err != nil {
 				return err
@@ -93,7 +93,7 @@ func (o *operation) warn(ctx context.Context, c *cli.Context, plan api.Begun) er
 	}
 	w := c.App.ErrWriter
 	if plan.Loss == "" {
-		fmt.Fprintf(w, "the failover from epoch %d is safe: nothing that was acknowledged is lost, unless more hosts fail now\n", plan.Epoch)
+		fmt.Fprintf(w, "the failover from epoch %d is safe: no acknowledged transaction will be lost, unless more hosts fail now\n", plan.Epoch)
 	} else {
 		for _, step := range plan.Plan {
 			fmt.Fprintln(w, step)
@@ -177,7 +177,7 @@ func (o *operation) planText(b api.Begun) string {
 	return text + "Nothing was changed.\n"
 }
 
-// answer prints the outcome. If the operation failed, the text is in the returned error.
+// answer prints the operation's outcome. If the operation failed, it returns the reason as an error.
 func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome) error {
 	text := out.Text
 	switch {

@@ -47,7 +47,7 @@ func checkFormat(c *cli.Context) error {
 
 func wantsJSON(c *cli.Context) bool { return c.String("output") == "json" }
 
-// printResult prints a command's result: doc with -o json, and text otherwise.
+// printResult prints a command's result: doc as JSON if -o json was given, and otherwise text.
 func printResult(c *cli.Context, doc any, text string) error {
 	if wantsJSON(c) {
 		return printJSON(c.App.Writer, doc)

@@ -36,12 +36,12 @@ func rebuildCommand() *cli.Command {
 			"within --wait, 9 busy, 130 interrupted (the rebuild continues).",
 		Flags: timeoutFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "node", Usage: "`NODE` (name or id) to rebuild (default: the node of the contacted agent)"},
-			&cli.StringFlag{Name: "from", Usage: "`NODE` to copy from, or best; required"},
+			&cli.StringFlag{Name: "from", Usage: "`NODE` to copy from, or best to let ha choose; required"},
 			&cli.StringFlag{Name: "engine", Usage: "`ENGINE` that makes the copy: " + strings.Join(api.Engines(), ", ") + "; default: the first one that both hosts can use"},
 			&cli.StringFlag{Name: "throttle", Usage: "`RATE` in bytes per second, like 50MB (default: no limit)"},
 			&cli.BoolFlag{Name: "in-place", Usage: "delete the old data first, for disks too small for both copies"},
-			&cli.BoolFlag{Name: "detach", Usage: "do not wait until it is done"},
-			&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait until it is done; 0: no limit"},
+			&cli.BoolFlag{Name: "detach", Usage: "do not wait until the rebuild is done"},
+			&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait until the rebuild is done; 0: no limit"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show the steps and the choice of the donor, and change nothing"},
 			outputFlag("text", "json"),
 		),
@@ -53,7 +53,7 @@ func rebuildCommand() *cli.Command {
 				Description: "--follow waits until the rebuild has ended.",
 				Flags: timeoutFlags(locate.DefaultTimeout,
 					&cli.StringFlag{Name: "node", Usage: "show only `NODE`"},
-					&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait until it is done"},
+					&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait until the rebuild is done"},
 					&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait with --follow; 0: no limit"},
 					outputFlag("table", "json")),
 				Action: rebuildStatus,
@@ -83,8 +83,8 @@ func rebuild(c *cli.Context) error {
 	if ask.Node, err = targetNode(c, client); err != nil {
 		return err
 	}
-	// Do a dry run first, and send its last event index with the real request. The rebuild
-	// then starts only once, even if a reply is lost and the request is retried on another agent.
+	// Do a dry run first, and send the index of the latest event, which it returns, with the real request.
+	// The coordinator uses that index to recognise a retried request, and so starts the rebuild only once.
 	plan, err := postRebuild(c, client, api.PathRebuild, ask, true)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 	return ask, err
 }
 
-// targetNode returns --node, or else the node of the first agent contacted.
+// targetNode returns the node given with --node, or else the node of the first agent in the client's address list.
 func targetNode(c *cli.Context, client *api.Client) (string, error) {
 	if name := c.String("node"); name != "" {
 		return name, nil
@@ -157,9 +157,9 @@ func followHint(name string) string {
 type rebuildWatch struct {
 	node    string
 	request uint64 // the index of the rebuild's request; 0 for an automatic rebuild
-	known   uint64 // the index of an event that an agent has if it knows of the rebuild
-	// successors continues with a later rebuild of the node if one replaces this one. That happens
-	// when a rebuilt node needs another rebuild before it acknowledges commits.
+	known   uint64 // the index of an event; an agent that has this event also has the rebuild's request
+	// successors makes the command wait for a newer rebuild of the same node, if one replaces the watched rebuild.
+	// That happens when a rebuilt node needs another rebuild before it acknowledges commits.
 	successors bool
 }
 
@@ -216,7 +216,7 @@ func (w rebuildWatch) await(ctx context.Context, client *api.Client, view copyVi
 			}
 			view.show(st)
 		case all.LastSeen < w.known && time.Since(began) < propagationTimeout:
-			view.setMessage("waiting for an agent to learn of the rebuild")
+			view.setMessage("waiting for the rebuild request to reach the contacted agent")
 		default:
 			return st, coded.Timeout("the outcome of the rebuild is no longer recorded: another rebuild has replaced it, or the node was removed").WithHint("`ha events` shows what happened.")
 		}

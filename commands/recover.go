@@ -34,7 +34,7 @@ func recoverCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringSliceFlag{Name: "lost", Usage: "`NODE` (name or id) that is permanently off; repeat for each"},
-			&cli.BoolFlag{Name: "yes", Usage: "do not ask: the hosts named with --lost are off"},
+			&cli.BoolFlag{Name: "yes", Usage: "confirm that the hosts named with --lost are off"},
 			&cli.BoolFlag{Name: "allow-data-loss", Usage: "promote the best reachable node, even if transactions are lost"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 			&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for a primary", Value: recoverTimeout},
@@ -62,7 +62,7 @@ func recoverCluster(c *cli.Context) error {
 		return err
 	}
 	prog := newProgress(c.App.ErrWriter)
-	prog.update("looking for the other hosts")
+	prog.update("checking which other hosts are reachable")
 	r, err := local.Recover(c.Context, cfg, api.AskRecover{DryRun: true})
 	prog.done()
 	if err != nil {
@@ -96,7 +96,7 @@ func recoverCluster(c *cli.Context) error {
 	return printRecovery(c, r, r.Text+"\n")
 }
 
-// printRecovery prints the result. If the recovery failed, text is left out and the error gives the reason.
+// printRecovery prints the result of a recovery. If the recovery failed, it returns the reason as an error.
 func printRecovery(c *cli.Context, r api.Recovery, text string) error {
 	if r.Exit != 0 {
 		return cmp.Or(printResult(c, r, ""), reportedError(r.Exit, r.Code, r.Text, r.Next))
@@ -131,7 +131,7 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 			return nil, fmt.Errorf("nothing was started: %w", err)
 		}
 		if answer != l.Name {
-			return nil, coded.Failed("ha recover: the shutdown of %s is not confirmed: nothing was started", l.Name)
+			return nil, coded.Failed("ha recover: you did not confirm that %s is off, so the recovery was not started", l.Name)
 		}
 		lost = append(lost, string(l.ID))
 	}

@@ -171,7 +171,7 @@ func takeovers(st api.Status) string {
 	case len(all) == 0 || stuck || st.Follows != nil || st.Health == api.HealthNoQuorum:
 		return ""
 	case st.Acks == 0: // while commits wait for no replica, failover happens only on request
-		return "\ncould take over on request: " + strings.Join(all, ", ") + "\n"
+		return "\ncould take over in a manual failover: " + strings.Join(all, ", ") + "\n"
 	}
 	return "\ncould take over: " + strings.Join(all, ", ") + "\n"
 }
@@ -203,7 +203,7 @@ func lag(n api.NodeStatus) string {
 
 func dash(s string) string { return cmp.Or(s, "-") }
 
-// painter adds terminal colours to text. A false painter leaves the text unchanged.
+// painter adds terminal colours to text if its value is true, and otherwise leaves the text unchanged.
 type painter bool
 
 func (p painter) paint(s string, c ...text.Color) string {

@@ -45,7 +45,7 @@ func renderChange(c *explain.Change) string {
 		printf("why %s: %s", c.Primary, c.Chosen)
 	}
 	if c.Loss {
-		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: the failover from epoch %d was forced without checking enough nodes", c.Epoch-1)
+		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: the failover from epoch %d was forced although too few nodes had reported their transactions", c.Epoch-1)
 	}
 	if c.Seen != nil && len(c.Seen.Nodes) > 0 {
 		var rows []table.Row
@@ -72,9 +72,9 @@ func changeHeadline(c *explain.Change) string {
 	case c.Primary == "":
 		return fmt.Sprintf("the primary of epoch %d is being replaced, and no node has been promoted yet", c.Epoch-1)
 	case c.Pending:
-		return fmt.Sprintf("%s was promoted for epoch %d and takes no writes yet", c.Primary, c.Epoch)
+		return fmt.Sprintf("%s was promoted for epoch %d and does not accept writes yet", c.Primary, c.Epoch)
 	case c.Settled == 0 && len(c.Events) > 0:
-		return fmt.Sprintf("%s was promoted for epoch %d and never took writes", c.Primary, c.Epoch)
+		return fmt.Sprintf("%s was promoted for epoch %d and never accepted writes", c.Primary, c.Epoch)
 	}
 	text := fmt.Sprintf("%s took over from %s", c.Primary, c.Before)
 	switch c.Before {
@@ -93,15 +93,15 @@ func changeHeadline(c *explain.Change) string {
 	return text
 }
 
-// closingOf describes which nodes had to answer before a promotion was safe.
+// closingOf describes which nodes had to report their transactions before a replica could be promoted safely.
 func closingOf(c *explain.Change) string {
 	switch {
 	case c.Before == "" || len(c.Events) == 0 || c.Asked:
 		return ""
 	case c.Need == 0:
-		return fmt.Sprintf("who had to answer: %s, the old primary, because its commits did not wait for any replica", c.Before)
+		return fmt.Sprintf("a safe promotion needed an answer from the old primary %s, because its commits did not wait for any replica", c.Before)
 	}
-	text := fmt.Sprintf("who had to answer: %s, or %d of the replicas that acknowledged (%s)", c.Before, c.Need, strings.Join(c.Ackers, ", "))
+	text := fmt.Sprintf("a safe promotion needed an answer from the old primary %s, or from %d of its acknowledging replicas (%s)", c.Before, c.Need, strings.Join(c.Ackers, ", "))
 	if c.Seen != nil {
 		text += "; " + c.Seen.Coordinator + " asked them"
 	}
@@ -182,9 +182,9 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 	case o.Restart && len(o.Next) == 0:
 		text = "mysqld would be started again"
 	case o.Restart:
-		text = fmt.Sprintf("if %s has every row, it would take over %s; else %s would be started again", strings.Join(o.Next, " or "), soon(o.After), primary)
+		text = fmt.Sprintf("%s would take over %s if it has every transaction; otherwise mysqld of %s would be restarted", strings.Join(o.Next, " or "), soon(o.After), primary)
 	case len(o.Next) > 1:
-		text += ", whichever has received the most"
+		text += ", whichever has received the most transactions"
 	}
 	return text
 }

@@ -146,7 +146,7 @@ func copyEnded(st api.RebuildStatus) string {
 
 func renderRebuilds(all api.Rebuilds) string {
 	if len(all.Rebuilds) == 0 {
-		return "no rebuild is running, and none is on record\n"
+		return "no rebuild is running, and no earlier rebuild is recorded\n"
 	}
 	var rows []table.Row
 	for _, st := range all.Rebuilds {
@@ -161,7 +161,7 @@ func renderRebuilds(all api.Rebuilds) string {
 
 // renderRebuildPlan lists the steps of a dry run, and explains the choice of the donor.
 func renderRebuildPlan(b api.RebuildBegun) string {
-	text := fmt.Sprintf("rebuild of %s from %s would take these steps:\n%sThe donor:\n", b.Name, b.Donor, numbered(b.Plan))
+	text := fmt.Sprintf("rebuild of %s from %s would take these steps:\n%sHow the donor was chosen:\n", b.Name, b.Donor, numbered(b.Plan))
 	for _, line := range b.Choice {
 		text += "  - " + line + "\n"
 	}

@@ -20,8 +20,8 @@ func restoreCommand() *cli.Command {
 		Description: "Run it on the node's host, as the agent's user, before starting the agent. Without `join`\n" +
 			"in the configuration the data becomes a new cluster; with it the node rejoins the\n" +
 			"backup's cluster. --binlogs also replays binary logs, up to --until. Without DIR/NAME, the\n" +
-			"best backup and its logs are taken from the locations in the configuration.\n" +
-			"It fails if the logs end before --until. --rescue replaces nothing: it serves the backup\n" +
+			"backup and its logs are chosen from the locations in the configuration.\n" +
+			"Fails if the logs end before --until. --rescue replaces nothing: it serves the backup\n" +
 			"read-only on a socket, even next to a running node, until you interrupt it.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 9 another restore is running, 130 interrupted.\n" +
 			"A failed restore leaves no files behind.",
@@ -85,16 +85,16 @@ func restore(c *cli.Context) error {
 	}
 	next := "`ha agent` bootstraps a new cluster on this data; start the other nodes with --join and empty directories"
 	if cfg.OnlyJoins() {
-		next = "`ha agent` takes the node back into cluster " + m.Cluster
+		next = "start `ha agent`, and the node rejoins cluster " + m.Cluster
 		if cfg.BootstrapExpect > 0 {
-			next += "; if that cluster is gone, move these data away and restore with --found"
+			next += "; if that cluster no longer exists, move the restored data away and restore again with --found"
 		}
 	}
 	return report(m, cfg.MySQL.DataDir, next)
 }
 
-// restoreConfig returns the host's default configuration file if none was named and one is
-// needed. None is needed if the command line names both the backup and the data directory.
+// restoreConfig returns the path of the host's default configuration file. It returns "" if the command
+// line has --config, or names both the backup and the data directory.
 func restoreConfig(c *cli.Context) string {
 	if c.String("config") != "" || c.NArg() > 0 && c.IsSet("data-dir") {
 		return ""
@@ -106,7 +106,7 @@ func restoreConfig(c *cli.Context) string {
 func reached(m backup.Restored) string {
 	at := m.Moment.UTC().Format(time.RFC3339Nano)
 	if m.Set.Equal(m.Executed) {
-		return "reached " + at + ", when the backup was copied: no later transaction was replayed"
+		return "reached " + at + ", when the backup was taken: no later transaction was replayed"
 	}
 	return "reached " + at + ", when the last replayed transaction was committed"
 }
@@ -114,7 +114,7 @@ func reached(m backup.Restored) string {
 // printGaps prints what is missing from the restored data.
 func printGaps(prog *progress, m backup.Restored) {
 	if m.Torn != "" {
-		prog.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
+		prog.line(m.Torn + " ends in the middle of a transaction (the file was still being written, or was only partly copied): later changes were not replayed")
 	}
 	if m.Unlogged != nil {
 		prog.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
@@ -123,7 +123,7 @@ func printGaps(prog *progress, m backup.Restored) {
 		prog.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
 	if len(m.UnknownEvents) > 0 {
-		prog.line("these events stay disabled, because it is not known whether they were enabled: " + backup.NamesOf(m.UnknownEvents))
+		prog.line("these scheduled events stay disabled, because it is not known whether they were enabled before the backup: " + backup.NamesOf(m.UnknownEvents))
 	}
 	if len(m.MissingKeys) > 0 {
 		prog.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))

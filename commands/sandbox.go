@@ -16,8 +16,8 @@ import (
 
 func sandboxCommand() *cli.Command {
 	where := []cli.Flag{
-		&cli.StringFlag{Name: "dir", Usage: "the sandbox in `DIR` (default: the only one)"},
-		&cli.StringFlag{Name: "addr", Usage: "the sandbox that has the agent at `ADDRESS`"},
+		&cli.StringFlag{Name: "dir", Usage: "use the sandbox in `DIR` (needed only if there are several)"},
+		&cli.StringFlag{Name: "addr", Usage: "use the sandbox that has the agent at `ADDRESS`"},
 	}
 	with := func(more ...cli.Flag) []cli.Flag { return append(more, where...) }
 	deadline := func(d time.Duration) cli.Flag {
@@ -72,14 +72,14 @@ func sandboxCommand() *cli.Command {
 			{
 				Name:        "add",
 				Usage:       "add an empty node",
-				Description: "It joins like a new host and gets its data from the others. Returns when it acknowledges.",
+				Description: "The node joins and copies another node's data. Returns when the node acknowledges commits.",
 				Flags:       with(deadline(10 * time.Minute)),
 				Action:      inSandbox(sandboxAdd),
 			},
 			{
 				Name:   "down",
 				Usage:  "stop everything",
-				Flags:  with(&cli.BoolFlag{Name: "purge", Usage: "remove its files too"}),
+				Flags:  with(&cli.BoolFlag{Name: "purge", Usage: "also remove the sandbox's files"}),
 				Action: sandboxDown,
 			},
 		},

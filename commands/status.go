@@ -21,7 +21,7 @@ func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
 		Usage: "show the state of the cluster and what to do about problems",
-		Description: "Any agent answers for the whole cluster.\n" +
+		Description: "Any agent can report the state of the whole cluster.\n" +
 			"Exit codes: 0 ok, 7 degraded, 8 no writable primary, 4 no quorum, 6 no agent answers.",
 		Flags: clientFlags(
 			outputFlag("table", "wide", "json"),

@@ -98,7 +98,7 @@ func renderTakeover(t *takeover.Takeover) string {
 	for i, step := range t.Plan {
 		text += fmt.Sprintf("%d. %s\n", i+1, step)
 	}
-	return text + fmt.Sprintf("writers %s\nthe way back: %s\n", t.Writers, t.Back)
+	return text + fmt.Sprintf("writers %s\nto undo the takeover: %s\n", t.Writers, t.Back)
 }
 
 // runTemporaryAgent runs an agent in this process until that agent has started mysqld and mysqld

@@ -12,7 +12,7 @@ import (
 
 // A screen wraps stdout or stderr and escapes control sequences. Text from other hosts, hooks,
 // mysqld's log and SQL could otherwise move the cursor, rename the window or inject input.
-// The program writes its own control sequences to [raw].
+// To print its own control sequences, the program bypasses the screen with [raw].
 type screen struct {
 	to   io.Writer
 	rest []byte // an incomplete UTF-8 character from the last write

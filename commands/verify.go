@@ -19,7 +19,7 @@ func verifyCommand() *cli.Command {
 		Name:  "verify",
 		Usage: "compare the nodes' data without blocking writes",
 		Description: "Compares tables, views, routines, triggers, events, accounts and rows with those of the\n" +
-			"primary, or before a cutover with the server that the cluster follows. Nothing is changed.\n" +
+			"primary, or, before a cutover, with those of the external source. Nothing is changed.\n" +
 			"Exit codes: 0 equal, 1 something differs, 5 something could not be compared, 6 a node\n" +
 			"does not answer, 9 no settled primary.",
 		Flags: timeoutFlags(operationTimeout,
@@ -111,7 +111,7 @@ func verifyMeter(prog *progress) func(api.VerifyNote) {
 			return
 		}
 		printedAt = time.Now()
-		text := "comparing the definitions in " + note.Table
+		text := "comparing object definitions in " + note.Table
 		if note.Total > 0 {
 			text = fmt.Sprintf("%d of %d tables, %d rows: %s", note.Done, note.Total, note.Rows, note.Table)
 		}

@@ -42,8 +42,8 @@ type Config struct {
 	// of them report that they are not in a cluster, one of them bootstraps the cluster. If it is 0,
 	// an agent with a Join list never bootstraps.
 	BootstrapExpect int `toml:"bootstrap_expect"`
-	// Found allows bootstrapping a cluster from a mysqld that already has data. Only the --found
-	// flag sets it: as a key in the file, it would bootstrap a second cluster after a disk is lost.
+	// Found allows bootstrapping a cluster from a mysqld that already has data. Only the --found flag sets it,
+	// because a permanent setting would make an agent that has lost its disk bootstrap a second cluster.
 	Found bool `toml:"-"`
 	// Follow bootstraps a cluster that replicates from this mysqld's current source. Only the
 	// --follow flag sets it.
@@ -53,8 +53,8 @@ type Config struct {
 	Secret     string `toml:"secret"`
 	SecretFile string `toml:"secret_file"`
 	SecretPath string `toml:"-"` // the file that Secret was read from
-	// DataDir holds the node id, the order token and the Raft store. Default
-	// /var/lib/ha for root, else $XDG_STATE_HOME/ha/agent.
+	// DataDir holds the node id, the token of the last order that the agent obeyed, and the Raft store.
+	// Default /var/lib/ha for root, else $XDG_STATE_HOME/ha/agent.
 	DataDir string `toml:"data_dir"`
 	// RuntimeDir holds the lease and the local socket, which need not survive a reboot.
 	// Default /run/ha for root, else DataDir.
@@ -172,8 +172,8 @@ func (c *Config) SetDefaults() {
 	setDefault(&c.Log.Format, "text")
 }
 
-// inSeconds converts a duration that was written without a unit to seconds. The TOML decoder reads
-// such a number as nanoseconds.
+// inSeconds corrects a duration that was configured without a unit: the TOML decoder reads 30 as
+// 30 nanoseconds, and inSeconds returns 30 seconds.
 func inSeconds(d time.Duration) time.Duration {
 	if d > 0 && d < time.Millisecond {
 		return time.Duration(d.Nanoseconds()) * time.Second
@@ -252,8 +252,8 @@ func defaultDataDir() string {
 	return filepath.Join(StateHome(), "ha", "agent")
 }
 
-// defaultRuntimeDir returns /run/ha for root, and otherwise the data directory. A lease file there
-// survives a reboot, but that is safe because the file records the boot in which it was written.
+// defaultRuntimeDir returns /run/ha for root, and otherwise the data directory. A lease file in the data
+// directory survives a reboot, which is safe because the file records the boot in which it was written.
 func defaultRuntimeDir(dataDir string) string {
 	if info, err := os.Stat("/run"); os.Geteuid() == 0 && err == nil && info.IsDir() {
 		return "/run/ha"

@@ -20,7 +20,7 @@ type Hooks struct {
 // Hook is a command: a list of arguments, or a string for /bin/sh -c.
 type Hook []string
 
-// UnmarshalTOML reads either form.
+// UnmarshalTOML reads a hook that is written as a list of arguments or as one shell command.
 func (h *Hook) UnmarshalTOML(value any) error {
 	switch v := value.(type) {
 	case string:
@@ -53,7 +53,7 @@ func (h Hook) checkProgram(f *problems, key string) {
 }
 
 // vipHint explains how to fix a hook that manages a virtual IP.
-const vipHint = "an address that a hook adds never expires, so it can stay on a host that is no longer the primary. " +
+const vipHint = "unlike a [[vip]], an address that a hook adds never expires, so it can stay on a host that is no longer the primary. " +
 	"Remove the address commands from the hook (or its script): the address is managed by its [[vip]]; to notify other systems, use $HA_VIP. " +
 	"If the hook manages a different address, write that address literally"
 
@@ -85,7 +85,7 @@ func (c *Config) checkHooks(f *problems) {
 	}
 }
 
-// mentions reports whether text contains addr, in any notation, as a whole word.
+// mentions reports whether text contains the IP address addr, in any notation, as a whole word.
 func mentions(text string, addr netip.Addr) bool {
 	words := strings.FieldsFunc(text, func(r rune) bool {
 		return !strings.ContainsRune("0123456789abcdefABCDEF.:", r)

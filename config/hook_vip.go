@@ -17,8 +17,8 @@ import (
 // maxScript is how many bytes of a hook's script are searched for commands that manage a virtual IP.
 const maxScript = 256 << 10
 
-// text returns a hook's arguments and the contents of the scripts that it runs, to be searched for
-// virtual IPs. Other files that the hook names are left out, because a log file may contain such an IP.
+// text returns a hook's arguments and the contents of the scripts that it runs, to be searched for virtual IPs.
+// It does not read other files that the hook names, because an IP in a log file would be a false match.
 func (h Hook) text() string {
 	text := strings.Join(h, " ")
 	for _, word := range h.programs() {
@@ -81,7 +81,7 @@ func splitCommands(text string) (commands [][]string) {
 	return commands
 }
 
-// prefixes are the words that may precede a program's name.
+// prefixes are the shell words, such as sudo, that may precede the program's name in a command.
 var prefixes = []string{"sudo", "exec", "env", "nohup", "command", "time", "if", "then", "else", "elif", "while", "until", "do", "!", ""}
 
 // interprets reports whether program is an interpreter, which runs the script named after it.
@@ -152,7 +152,7 @@ func changesAddress(program string, args []string) bool {
 	return false
 }
 
-// begins reports whether word is keyword or an abbreviation of it, as the ip command accepts them.
+// begins reports whether word is keyword or a prefix of it. The ip command accepts such abbreviations.
 func begins(keyword, word string) bool { return word != "" && strings.HasPrefix(keyword, word) }
 
 // bare strips quotes, brackets and the like from both ends of a word.

@@ -57,8 +57,8 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	return nil
 }
 
-// stopPrimary makes the primary read-only and shuts it down. If that fails, it kills the primary,
-// because a graceful shutdown would return OK for commits that no replica has acknowledged.
+// stopPrimary makes the primary read-only and shuts it down. If it cannot be made read-only, it is killed,
+// because a graceful shutdown would return OK to clients for commits that no replica has acknowledged.
 func (s *Sandbox) stopPrimary(name string) error {
 	procs := s.find("", "mysqld")
 	if len(procs) == 0 {

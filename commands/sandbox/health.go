@@ -17,7 +17,7 @@ import (
 
 var crashBegins = regexp.MustCompile(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
 
-// crashLines is enough lines for the cause of a crash and the crashing goroutine's stack.
+// crashLines is how many lines of an agent's crash report are shown: enough for the cause and the first stack.
 const crashLines = 40
 
 // exitReason returns the part of an agent's log that explains why the agent exited. After a crash
@@ -41,7 +41,7 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 	return s.await(ctx, s.Nodes, progress)
 }
 
-// await is [Sandbox.AwaitHealthy] for a cluster that consists of the given nodes.
+// await is like [Sandbox.AwaitHealthy], but waits only for the given nodes.
 func (s *Sandbox) await(ctx context.Context, nodes []Node, progress func(string)) (api.Status, error) {
 	if progress == nil {
 		progress = func(string) {}
@@ -113,7 +113,7 @@ func missing(nodes []Node, st api.Status) string {
 	case len(waits) > 0:
 		return fmt.Sprintf("primary %s, %d of %d replicas acknowledge; %s", st.Primary, data-1-len(waits), data-1, strings.Join(waits, ", "))
 	case voters < want:
-		return fmt.Sprintf("for agents to become Raft voters, %d of %d", voters, want)
+		return fmt.Sprintf("for agents to become Raft voters (%d of %d so far)", voters, want)
 	case st.Health != api.HealthOK && len(st.Issues) > 0:
 		return st.Issues[0].Text
 	case st.Health != api.HealthOK:

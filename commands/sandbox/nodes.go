@@ -98,8 +98,8 @@ func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 	return true, nil
 }
 
-// Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If
-// mysqld cannot start until a majority of agents is up, Start says so in note and returns no error.
+// Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If mysqld
+// cannot start until a majority of agents is up, Start returns without waiting. note describes the result.
 func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
 	n, err := s.Node(name)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		return name + " is already running", nil
 	}
 	for began := time.Now(); ; {
-		// A newly started process briefly has no command line.
+		// Allow for startGrace, because find cannot see a new process until its command line appears in /proc.
 		if len(s.find(name, "agent")) == 0 && time.Since(began) > startGrace {
 			return "", s.checkExited(n)
 		}
@@ -163,10 +163,10 @@ func (s *Sandbox) Kill(name, what string) (int, error) {
 		// Kill the agent first, so that it cannot react to the death of its mysqld.
 		procs = append(s.find(name, "agent"), s.find(name, "mysqld")...)
 	default:
-		return 0, coded.Usage("cannot kill %q", what).WithHint("What can be killed: mysqld, agent, host (both).")
+		return 0, coded.Usage("cannot kill %q", what).WithHint("Specify mysqld, agent or host (which kills both).")
 	}
 	if n.Witness && what == KillMysqld {
-		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill its agent.")
+		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill the witness's agent instead.")
 	}
 	return len(procs), s.terminate(procs, unix.SIGKILL, 10*time.Second)
 }

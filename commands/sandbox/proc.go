@@ -165,7 +165,7 @@ func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration
 	return errors.Join(errs...)
 }
 
-// PIDs returns the ids of a node's processes of a kind: "agent" or "mysqld".
+// PIDs returns the process IDs of a node's agent or mysqld. kind is "agent" or "mysqld".
 func (s *Sandbox) PIDs(node, kind string) []int {
 	var out []int
 	for _, p := range s.find(node, kind) {

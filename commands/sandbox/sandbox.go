@@ -104,7 +104,7 @@ func plan(o Options) (*Sandbox, error) {
 	case total > maxNodes:
 		return nil, coded.Usage("%d nodes are too many for one machine", total).WithHint("Use at most %d, witnesses included.", maxNodes)
 	case last+total > 254:
-		return nil, coded.Usage("--base-address: %s plus %d is beyond the last address of its network", o.Base, total).WithHint("Use a base address that ends in .0.")
+		return nil, coded.Usage("--base-address: the network has too few addresses after %s for %d nodes", o.Base, total).WithHint("Use a base address that ends in .0.")
 	}
 	if len(o.Dir) > maxDir {
 		return nil, coded.Usage("the directory %s has a path of %d bytes: the socket paths in it would be too long for the kernel", o.Dir, len(o.Dir)).
@@ -262,7 +262,7 @@ func Find(dir, addr string) (*Sandbox, error) {
 	case len(running) == 1:
 		return openExisting(running[0])
 	}
-	return nil, coded.Usage("there are %d sandboxes: which one?", len(dirs)).
+	return nil, coded.Usage("there are %d sandboxes, and none was selected", len(dirs)).
 		WithHint("Choose one with --dir: %s", strings.Join(dirs, ", "))
 }
 
@@ -280,7 +280,7 @@ func notFound(msg string) error {
 	return e
 }
 
-// notExist makes an error match fs.ErrNotExist without adding to its text.
+// notExist is wrapped into another error so that errors.Is matches fs.ErrNotExist. Its message is empty.
 type notExist struct{}
 
 func (notExist) Error() string { return "" }

@@ -25,7 +25,7 @@ const (
 	startGrace = 500 * time.Millisecond
 )
 
-// Options configure [Up]. A zero value selects the existing sandbox's setting, or the default.
+// Options configure [Up]. A field left at zero keeps the existing sandbox's setting, or gets the default.
 type Options struct {
 	Dir       string // default [DefaultDir]
 	Nodes     int    // number of nodes with a mysqld
@@ -84,7 +84,7 @@ func Up(ctx context.Context, o Options) (*Sandbox, api.Status, error) {
 	return s, st, s.createAccount(ctx, st.Primary)
 }
 
-// prepare finds the sandbox in the directory, or plans a new one there.
+// prepare opens the sandbox in o.Dir or, if there is none, returns a new sandbox whose files are not written yet.
 func prepare(o Options) (*Sandbox, error) {
 	binary, err := findBinary(o.Binary)
 	if err != nil {
@@ -137,7 +137,7 @@ func (o *Options) resolveDefaultsFile() error {
 	}
 	o.DefaultsFile = path
 	if _, err := os.ReadFile(path); err != nil {
-		return coded.Usage("--defaults-file: %w", err).WithHint("Give the path of a my.cnf that you may read.")
+		return coded.Usage("--defaults-file: %w", err).WithHint("Give the path of a readable my.cnf.")
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o002 != 0 {
 		return coded.Usage("--defaults-file: %s is world-writable: mysqld ignores such files", path).WithHint("chmod o-w %s", path)
@@ -192,10 +192,10 @@ func findBinary(path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// FindMysqld looks for mysqld at path if that is given, else at HA_MYSQLD, in PATH,
-// and where `make deps` installs it next to binary.
+// FindMysqld returns the path of mysqld. It tries the given path, $HA_MYSQLD, $PATH, and last the .deps
+// directory that `make deps` creates next to the ha executable, whose path is binary.
 func FindMysqld(path, binary string) (string, error) {
-	hint := "Get one with `make deps`, or give the path of yours with --mysqld or HA_MYSQLD."
+	hint := "Download mysqld with `make deps`, or give its path with --mysqld or HA_MYSQLD."
 	for _, source := range [][2]string{{"--mysqld", path}, {"HA_MYSQLD", os.Getenv("HA_MYSQLD")}} {
 		if source[1] == "" {
 			continue
@@ -212,7 +212,7 @@ func FindMysqld(path, binary string) (string, error) {
 	if found, err := exec.LookPath(bundled); err == nil {
 		return found, nil
 	}
-	return "", coded.Failed("there is no mysqld: looked at --mysqld, HA_MYSQLD, PATH and %s", bundled).WithHint("%s", hint)
+	return "", coded.Failed("there is no mysqld: checked --mysqld, HA_MYSQLD, PATH and %s", bundled).WithHint("%s", hint)
 }
 
 // checkPorts checks that the ports of all stopped agents and servers are free.
@@ -299,6 +299,6 @@ func (s *Sandbox) Connect(primary string) string {
 	fmt.Fprintf(&b, "status:  ha status --addr %s\n", s.Nodes[0].Agent)
 	fmt.Fprintf(&b, "break:   ha sandbox kill %s mysqld\n", n.Name)
 	fmt.Fprintf(&b, "end:     ha sandbox down\n")
-	fmt.Fprintf(&b, "files:   %s (clients use client.toml there; found through %s)\n", s.Dir, filepath.Dir(s.registration()))
+	fmt.Fprintf(&b, "files:   %s (ha commands find its client.toml through a link in %s)\n", s.Dir, filepath.Dir(s.registration()))
 	return b.String()
 }

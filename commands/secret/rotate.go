@@ -23,7 +23,7 @@ const stepTimeout = 5 * time.Second
 // Agent identifies a member's agent.
 type Agent struct{ Name, Addr string }
 
-// Rotation changes the secret, or resumes an interrupted change.
+// Rotation replaces the cluster's secret on all agents, or resumes an interrupted replacement.
 type Rotation struct {
 	Secret string // the caller's current secret
 	// Agents lists all agents of the cluster. Run calls it before each step of the rotation,
@@ -42,7 +42,7 @@ var steps = []struct{ do, done string }{
 	{api.SecretEnd, "no agent accepts the old secret any more"},
 }
 
-// change holds the old secret, if known, and the new one.
+// change holds the two secrets of a rotation: the old one, if known, and the new one.
 type change struct{ old, secret string }
 
 // credentials returns the secrets for connecting to an agent in state s. The old secret is used
@@ -104,7 +104,7 @@ func (r *Rotation) advance(ctx context.Context, a Agent, upTo int, states map[st
 
 // interrupted prefixes err with how far the rotation got, and keeps err's exit code, HA- code and hint.
 func interrupted(err error, step, agents, of int) error {
-	how := fmt.Sprintf("step %d of %d, done by %d of %d agents", step+1, len(steps), agents, of)
+	how := fmt.Sprintf("the rotation stopped at step %d of %d, which %d of %d agents had completed", step+1, len(steps), agents, of)
 	var own *coded.Error
 	if !errors.As(err, &own) {
 		return fmt.Errorf("%s: %w", how, err)
@@ -158,7 +158,7 @@ func (r *Rotation) survey(ctx context.Context, agents []Agent, own wire.Secrets)
 	return states, c, nil
 }
 
-// pendingChange detects an interrupted rotation from the secrets of the caller and the agents.
+// pendingChange detects an interrupted rotation: the caller or an agent then holds two secrets, which it returns.
 func pendingChange(own wire.Secrets, states map[string]api.SecretState) (c change, begun bool) {
 	all := []wire.Secrets{own}
 	for _, s := range states {

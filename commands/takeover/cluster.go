@@ -35,7 +35,7 @@ func (t *Takeover) checkCluster(ctx context.Context) (err error) {
 	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
-	return coded.Refused(coded.CodeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until a cluster is bootstrapped").
+	return coded.Refused(coded.CodeNotReady, "no host in the join list belongs to a running cluster, so after the takeover mysqld would stay down until a cluster is bootstrapped").
 		WithHint("nothing has changed: run `ha takeover` on the first server without join and bootstrap_expect in its configuration, and add those keys afterwards")
 }
 
@@ -44,7 +44,7 @@ func (t *Takeover) WaitsFor() string {
 	if !t.lacksCluster {
 		return ""
 	}
-	return "mysqld keeps running until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
+	return "the takeover waits, and mysqld keeps running, until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
 }
 
 // AwaitCluster waits until the cluster that this host will join answers. Call [Plan] again

@@ -24,7 +24,7 @@ func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discar
 	}
 	if len(in.Lost) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "a restart by the agent would lose: %s", coded.List(in.Lost)).
-			WithHint("nothing has changed: make those changes and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
+			WithHint("nothing has changed: correct the listed settings and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
 	}
 	if in.BindAddress == t.cfg.MySQL.Host {
 		in.BindAddress = ""

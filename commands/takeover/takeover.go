@@ -31,7 +31,7 @@ import (
 	"ha/wire"
 )
 
-// beforeFile in the agent's data directory records how mysqld was run before, for [Undo].
+// beforeFile is the file in the agent's data directory that records how mysqld was run before the takeover.
 const beforeFile = "before-takeover.json"
 
 // shutdownTimeout is the timeout for a clean shutdown of mysqld, which flushes dirty pages.
@@ -79,8 +79,8 @@ type before struct {
 	Back bool `json:"back,omitempty"`
 }
 
-// Plan inspects the mysqld that runs on this host's data and returns what would be done. login is an
-// option file with an account. discard names settings that need not be kept.
+// Plan inspects this host's running mysqld and returns the takeover's plan. login is the path of an option
+// file with a MySQL account. discard names the mysqld settings that the takeover may drop.
 func Plan(ctx context.Context, c *config.Config, login string, discard []string) (*Takeover, error) {
 	h := doctor.NewHost(c, "")
 	pid, unit, ours := h.ExistingMysqld()
@@ -168,8 +168,8 @@ func interrupted(c *config.Config) *Takeover {
 
 const wayBack = "stop the agent, then: ha takeover --back"
 
-// decide chooses whether the agent bootstraps a cluster, follows an external source or joins a
-// cluster. It refuses a writable server that would join, and a source that still has replicas.
+// decide chooses whether the agent bootstraps a cluster, follows an external source or joins a cluster.
+// It returns an error if a writable server is configured to join, or if the server is a source with replicas.
 func (t *Takeover) decide(st mysqlctl.Status) error {
 	replicas, join := len(st.DumpThreads), len(t.cfg.Join) > 0
 	writable := !st.ReadOnly && !st.SuperReadOnly
@@ -179,7 +179,7 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		t.Role = "a replica of " + t.source
 		t.Begin, t.Writers = BeginFollow, "notice nothing"
 		if t.needed {
-			t.Writers = "wait until this replica is back, or until semi-sync on " + t.before.Source.Host + " times out: no other replica acknowledges there"
+			t.Writers = "wait until this replica is back, or until semi-sync on " + t.before.Source.Host + " times out: that source has too few other replicas to acknowledge its commits"
 		}
 		if join {
 			t.Begin = BeginJoin
@@ -190,7 +190,7 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 	case join:
 		t.Role, t.Begin, t.Writers = "read-only: the cluster continues from this server's last transaction", BeginJoin, "notice nothing"
 	case replicas > 0:
-		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and the takeover would block writes while it restarts", replicas).
 			WithHint("begin with a replica: run `ha takeover` on each replica's host, and on this server last (docs/start/migrate.md)")
 	default:
 		t.Role, t.Begin, t.Writers = "a standalone server", BeginFound, "wait until mysqld has restarted"
@@ -223,7 +223,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	t.Plan = append(t.Plan, map[string]string{
 		BeginFound:  "a new cluster is bootstrapped with this server as the primary",
 		BeginFollow: "a new cluster is bootstrapped that replicates from " + t.source,
-		BeginJoin:   "this server joins the cluster as a replica; its data are compared, not copied",
+		BeginJoin:   "this server joins the cluster as a replica; it keeps its data, which is compared with the primary's",
 	}[t.Begin])
 	t.Back = wayBack
 	return nil
@@ -270,7 +270,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 	h := doctor.NewHost(c, "")
 	pid, _, ours := h.ExistingMysqld()
 	if pid == 0 && b.Source != nil && !b.Back {
-		return "", coded.Refused(coded.CodeNotReady, "mysqld is not running, and would keep replicating from this cluster when started").
+		return "", coded.Refused(coded.CodeNotReady, "mysqld is not running, so its original replication source cannot be restored").
 			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
 	}
 	in, err := host.ReadInheritance(c)
@@ -283,7 +283,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		note = "\nthese variables were set with SET GLOBAL, and have to be set again: " + strings.Join(unset, ", ")
 	}
 	if dryRun {
-		return "mysqld would be shut down, and run as before by: " + cmp.Or(b.Unit, command) + note, nil
+		return "mysqld would be shut down, and then started as before the takeover, with: " + cmp.Or(b.Unit, command) + note, nil
 	}
 	if pid != 0 && ours {
 		if err := replicateAsBefore(ctx, h, b.Source, login); err != nil {
@@ -301,7 +301,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		return "", coded.Failed("restore the persisted variables: %w", err)
 	}
 	if b.Unit != "" {
-		return "mysqld runs as before, by " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
+		return "mysqld runs as before, under the systemd unit " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
 	}
 	return "start mysqld as before: " + command + note, nil
 }
@@ -406,8 +406,8 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	return nil
 }
 
-// caughtUpLag is the replication lag below which a takeover counts as complete. It is small because the
-// operator stops the next replica then, and the source may need this replica's acknowledgements.
+// caughtUpLag is the replication lag below which a takeover is complete. It is small because the operator
+// next stops another replica for its takeover, and the source's commits may then depend on this replica.
 const caughtUpLag = time.Second
 
 // Progress describes the state of this host's mysqld under its new agent. healthy is true once mysqld

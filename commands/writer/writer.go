@@ -23,11 +23,11 @@ const (
 	dropTimeout    = 5 * time.Second
 	writeInterval  = 5 * time.Millisecond // between two writes
 	retryInterval  = 2 * time.Millisecond // after a failed write
-	// beginTimeout limits creating the table and the first write.
+	// beginTimeout is the time allowed for creating the test table and writing its first row.
 	beginTimeout = 10 * time.Second
 )
 
-// readOnly are MySQL's error numbers for a read-only server.
+// readOnly lists the error numbers that MySQL returns for a write to a read-only server.
 var readOnly = []uint16{1290, 1836}
 
 // Writer is the test client of `ha drill`. It updates one row repeatedly until it is closed.
@@ -151,7 +151,7 @@ func (w *Writer) LongestGap(ctx context.Context) (time.Duration, error) {
 			return worst, nil
 		}
 		if err := wait.For(ctx, writeInterval); err != nil {
-			return 0, fmt.Errorf("no further write has succeeded: %w", err)
+			return 0, fmt.Errorf("wait for the test client's next successful write: %w", err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ type document struct{ text strings.Builder }
 
 func (d *document) String() string { return strings.TrimSpace(d.text.String()) + "\n" }
 
-// table starts a table. name includes the brackets.
+// table writes the header of a TOML table. name includes the brackets, as in "[mysql]".
 func (d *document) table(name string) { fmt.Fprintf(&d.text, "\n%s\n", name) }
 
 func (d *document) set(key string, value any, comment string) {

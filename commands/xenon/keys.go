@@ -7,8 +7,8 @@ var sectionNames = []string{"server", "raft", "mysql", "replication", "backup", 
 
 // unused maps each Xenon key that has no counterpart in ha to the reason why it is not needed.
 var unused = map[string]string{
-	"server.enable-apis":  "`[http] listen` serves load balancers and monitoring",
-	"server.peer-address": "`[http] listen` serves load balancers and monitoring",
+	"server.enable-apis":  "ha uses `[http] listen` to serve load balancers and monitoring",
+	"server.peer-address": "ha uses `[http] listen` to serve load balancers and monitoring",
 
 	"raft.meta-datadir":                "the agent stores its state in `data_dir`",
 	"raft.heartbeat-timeout":           "ha needs no heartbeat setting: agents report their state every 200 ms, and at once when it changes",
@@ -34,7 +34,7 @@ var unused = map[string]string{
 	"backup.backup-use-memory":           "ha has no such setting for cloning a server",
 	"backup.backup-parallel":             "ha has no such setting for cloning a server",
 	"backup.mysqld-monitor-interval":     "the agent notices at once when mysqld exits",
-	"backup.max-allowed-local-trx-count": "a rebuild saves errant transactions next to the new data",
+	"backup.max-allowed-local-trx-count": "ha needs no such limit: a rebuild saves a replica's errant transactions next to the new data",
 
 	"rpc.request-timeout": "ha has no setting for the timeout of requests between agents",
 
@@ -55,7 +55,7 @@ var unused = map[string]string{
 
 const derived = "Xenon ignores this value and derives it from another key"
 
-// used are the keys that the import translates.
+// used lists the Xenon keys that are translated into ha's configuration.
 var used = []string{
 	"server.endpoint",
 	"raft.election-timeout", "raft.leader-start-command", "raft.leader-stop-command", "raft.super-idle",
@@ -72,7 +72,7 @@ var aliases = map[string]string{
 	"backup.backup-dir":                 "backup.backupdir",
 }
 
-// canonicalKey returns the spelling of a key that this package uses. Xenon ignores case.
+// canonicalKey returns "section.name" with the name in lower case, as Xenon ignores case, and resolves aliases.
 func canonicalKey(section, name string) string {
 	key := section + "." + strings.ToLower(name)
 	if own, ok := aliases[key]; ok {

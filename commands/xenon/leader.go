@@ -45,7 +45,7 @@ func (t *translation) leaderCommands() {
 		text, why := hook(t.text(h.key), h.steps, addrs)
 		switch {
 		case why != "":
-			t.notTranslated(h.key, "%s: move the command's remaining actions by hand to `hooks.%s`", why, h.hook)
+			t.notTranslated(h.key, "%s: copy the parts of the command that do not manage the virtual IP to `hooks.%s`", why, h.hook)
 		case text != "":
 			if !begun {
 				begun = true

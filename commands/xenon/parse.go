@@ -22,7 +22,7 @@ type File struct {
 	overridden []entry // the earlier entries of keys that appear more than once
 }
 
-// entry is one key with its value.
+// entry is one key of a xenon.json, with its value.
 type entry struct {
 	key   string // section.name, as Xenon spells it
 	value string // unquoted; empty for null
@@ -37,7 +37,7 @@ func Parse(text []byte) (*File, error) {
 		return nil, err
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, coded.Usage("is empty").WithHint("Xenon is started with its file: xenon -c FILE.")
+		return nil, coded.Usage("is empty").WithHint("Use the file that Xenon is started with: xenon -c FILE.")
 	}
 	root, err := hujson.Parse(text)
 	if err != nil {

@@ -23,7 +23,7 @@ type step struct {
 	nested bool
 }
 
-// kind is the effect of a command.
+// kind classifies a shell command by its effect, such as adding an IP address.
 type kind int
 
 const (
@@ -62,7 +62,7 @@ func steps(line string) []step {
 	return l.steps
 }
 
-// add appends the steps of a statement.
+// add splits a shell statement into its commands and appends them to l.steps.
 func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 	if list, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && (list.Op == syntax.AndStmt || list.Op == syntax.OrStmt) {
 		l.add(list.X, join, nested)
@@ -186,7 +186,7 @@ func (s *step) classify() kind {
 	return otherWork
 }
 
-// ip classifies a call of ip, which accepts abbreviations such as "ip a a".
+// ip returns the effect of an `ip` command with these arguments, which may be abbreviated, as in "ip a a".
 func (s *step) ip(args []string) kind {
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		args = args[1:]

@@ -14,7 +14,7 @@ import (
 	"ha/config"
 )
 
-// Options are the inputs that a xenon.json does not contain.
+// Options are the inputs to [Translate] that a xenon.json does not contain.
 type Options struct {
 	Join    []string // addresses of other agents
 	DataDir string   // mysqld's datadir, from my.cnf
@@ -29,11 +29,11 @@ type Import struct {
 	Left    []Note   // keys that were not carried over, and why
 	Policy  []string // cluster settings, each name=value
 	Todo    []string // steps left to the operator
-	// Login is a my.cnf with the account that Xenon uses, if there is one.
+	// Login is the text of a my.cnf with Xenon's MySQL account, or "" if Xenon's configuration has no account.
 	Login string
 }
 
-// Note is a remark about one or more keys.
+// Note is a line of the import report: one or more Xenon keys, and what became of them.
 type Note struct{ Keys, Text string }
 
 // translation is the state of one call of Translate.
@@ -126,7 +126,7 @@ func (t *translation) node() {
 	if len(t.Join) > 0 {
 		t.file.set("join", t.Join, "")
 	} else {
-		t.out.Todo = append(t.out.Todo, "on all hosts but the first, name another agent: join = [\"ADDRESS\"] (the --join flag of this command adds that line)")
+		t.out.Todo = append(t.out.Todo, "on all hosts but the first, add another agent's address to the configuration: join = [\"ADDRESS\"] (the --join flag of this command adds that line)")
 	}
 	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: create it with `ha keygen`")
 	if e, given := t.get("raft.super-idle"); given {
@@ -134,7 +134,7 @@ func (t *translation) node() {
 			t.file.set("role", config.RoleFollower, "")
 			t.translated(e.key, "role = %q", config.RoleFollower)
 		} else {
-			t.notTranslated(e.key, "ha behaves this way by default")
+			t.notTranslated(e.key, "no setting is needed: in ha, a replica can be promoted by default")
 		}
 	}
 }

@@ -40,7 +40,7 @@ func skipReason(name string) string {
 	return ""
 }
 
-// prefixExceptions are imported although they match a prefix in skipped.
+// prefixExceptions lists the variables that are imported although their names begin with a prefix in skipped.
 var prefixExceptions = []string{"log_bin_trust_function_creators"}
 
 // variables translates the system variables that Xenon sets for each role.
@@ -90,7 +90,7 @@ func (t *translation) assignments(key string) (out []assignment) {
 		name = strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_"))
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "@@"), "global.")
 		if !ok || !variableName.MatchString(name) {
-			t.addError(e, "has %q: want NAME=VALUE, with ; between them", strings.TrimSpace(part))
+			t.addError(e, "has %q: want NAME=VALUE pairs, separated by semicolons", strings.TrimSpace(part))
 			continue
 		}
 		out = slices.DeleteFunc(out, func(a assignment) bool { return a.name == name })

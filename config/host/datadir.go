@@ -13,7 +13,7 @@ import (
 	"ha/xtra"
 )
 
-// ClusterFile in mysqld's data directory names the cluster that the data belong to.
+// ClusterFile is the file in mysqld's data directory that holds the ID of the cluster that the data belongs to.
 const ClusterFile = "ha.cluster"
 
 // ClusterOfData returns the ID of the cluster that the MySQL data in dir belongs to. named reports
@@ -30,7 +30,7 @@ func ClusterOfData(dir string) (id string, named bool) {
 	return "", err == nil
 }
 
-// UserSchemas returns the schemas in a data directory that neither a new server nor ha created.
+// UserSchemas returns the schemas in a data directory, except for MySQL's system schemas and the schema ha.
 func UserSchemas(dir string) []string {
 	all, _ := xtra.Schemas(dir) // none if there is no directory yet
 	return slices.DeleteFunc(all, func(name string) bool { return name == "ha" })
