@@ -48,7 +48,7 @@ type Agent struct {
 	identity   *wire.Identity
 	early      earlyComponents
 
-	// serving is nil until the node has joined.
+	// serving holds the parts of the agent that exist only in a cluster member. It is nil until the node has joined.
 	serving atomic.Pointer[serving]
 }
 
@@ -105,7 +105,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	undo = append(undo, a.stopRaft, a.serveLocal())
 	if err := a.writeClientInfo(); err != nil {
-		log.Warn("commands on this host need --config to find this agent", "err", err)
+		log.Warn("cannot save how to reach this agent, so `ha` commands on this host will need --config", "err", err)
 	}
 
 	group, gctx := errgroup.WithContext(ctx)
@@ -187,7 +187,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version strin
 		if err = a.Run(ctx); !errors.Is(err, recovery.ErrRestart) {
 			return a.afterGivenUp(err)
 		}
-		log.Warn("restarting to recover the cluster")
+		log.Warn("restarting the agent to form a new Raft group, as `ha recover` requested")
 	}
 }
 
@@ -200,7 +200,7 @@ func (a *Agent) afterGivenUp(err error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdown.KillTimeout)
 	defer cancel()
 	if _, kill := shutdown.KillPrimary(ctx, a.cfg); kill != nil {
-		a.env.Log.Error("mysqld may still be writable: stop it", "err", kill)
+		a.env.Log.Error("this node was excluded by `ha recover`, but its mysqld could not be killed and may still be writable: stop it", "err", kill)
 	}
 	return err
 }

@@ -21,8 +21,8 @@ import (
 	"ha/wire"
 )
 
-// earlyComponents holds the components that start before the node has joined a cluster. Those that other
-// parts of the agent use also have a field of their own.
+// earlyComponents holds the components that start before the node has joined a cluster. The field all lists
+// them, and the other fields give direct access to some of them.
 type earlyComponents struct {
 	all []component.Component
 

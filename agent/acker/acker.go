@@ -43,7 +43,7 @@ func (w *witnessLog) Routes(mux *http.ServeMux) {
 // logDir is the subdirectory of data_dir in which a witness or a replica's agent stores the binary log.
 const logDir = "log"
 
-// OpenWitness opens the log of a witness that acknowledges. It returns nil for any other node.
+// OpenWitness opens a witness's copy of the binary log. It returns nil unless the node is a witness that acknowledges.
 func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, error) {
 	if !env.Config.Acknowledge {
 		return nil, nil //nolint:nilnil // there is no log
@@ -111,7 +111,7 @@ func logConfig(env *component.Env, sourceTLS SourceTLS) (witness.Config, error) 
 		return witness.Config{}, coded.Failed("%w", err)
 	}
 	return witness.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Log: env.Log,
-		// The mark in data_dir survives a reboot, and the mark in runtime_dir survives restoring data_dir from a backup.
+		// The log's synced position is kept twice: data_dir survives a reboot, and runtime_dir a restore of data_dir.
 		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
 		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil
 }

@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	// ownerFile holds the server_uuid of the mysqld for which the agent's log was written.
+	// ownerFile holds the server_uuid of the local mysqld to which the agent's copy of the binary log belongs.
 	ownerFile = "beside"
-	// sourceFile names the source to which the agent acknowledges, so that the agent can resume
-	// after a crash.
+	// sourceFile holds the address of the source whose commits the agent acknowledges, so that the agent can
+	// resume acknowledging after a crash.
 	sourceFile = "source"
 	// catchUpWait is how long SealReplica waits for mysqld to receive what its agent has already received.
 	catchUpWait = 10 * time.Millisecond
@@ -39,12 +39,12 @@ const (
 type Config struct {
 	Mysqld node.Mysqld
 	Log    witness.Config // New sets its OnLost, LocalUUID, Held and Pause
-	// Wanted reports whether the cluster's policy is that agents acknowledge.
+	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
-	// TakeoverLimit returns the longest time this replica may need to take over. Acknowledgements are
-	// increasingly delayed as the limit approaches. It is 0 if delaying cannot help.
+	// TakeoverLimit returns the limit on this replica's takeover time, or 0 if slowing the primary would not help.
+	// The closer the replica's backlog comes to that limit, the longer the agent delays each acknowledgement.
 	TakeoverLimit func() time.Duration
 	// Account returns this node's replication account.
 	Account func() (user, password string)
@@ -126,7 +126,7 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	return pos, err
 }
 
-// Status returns mysqld's status, with the agent's received transactions and acknowledgements counted as mysqld's.
+// Status returns mysqld's status, adjusted to include what the agent has received and whether the agent acknowledges.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	changes := s.lock.stepRunning()
 	st, err := s.Mysqld.Status(ctx)
@@ -165,7 +165,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	return st, nil
 }
 
-// withAgentStatus updates r from the agent's connection to the source, which may be ahead of mysqld's.
+// withAgentStatus returns r with the heartbeat age and the incoming transaction that the agent's own receiver sees.
 func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
 	silence, long := s.own.Activity()
 	if r.HeartbeatAge < 0 || silence < r.HeartbeatAge {
@@ -177,8 +177,8 @@ func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStat
 	return &r
 }
 
-// Follow makes mysqld replicate from src. If ack is set, the agent acknowledges when the policy asks for that
-// and the agent is able to. Whichever of the two already acknowledges to src continues, until Run switches them.
+// Follow makes mysqld replicate from src. If ack is set, the node also acknowledges src's commits: through the agent
+// if the policy calls for that and the agent can, or else through mysqld. If mysqld already acknowledges, it continues.
 func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	defer s.lock.acquire()()
 	defer s.wake()
@@ -234,7 +234,7 @@ func (s *Server) fallBack(ctx context.Context, src mysqlctl.Source, why error) e
 	if ctx.Err() != nil {
 		return why
 	}
-	s.log.Warn("mysqld acknowledges instead of the agent", "why", why)
+	s.log.Warn("the agent cannot acknowledge commits, so mysqld acknowledges them", "why", why)
 	s.failures.add(why)
 	s.leave()
 	return s.follow(ctx, src)
@@ -244,7 +244,7 @@ func source(src mysqlctl.Source) raftfsm.Source {
 	return raftfsm.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password}
 }
 
-// prepareLog resets the agent's log if it was written for another server_uuid or is behind mysqld.
+// prepareLog empties the agent's copy of the binary log if it belongs to another server_uuid or is behind mysqld.
 func (s *Server) prepareLog(ctx context.Context) error {
 	if err := s.own.Seal(); err != nil { // the log's position is exact only while its receiver is stopped
 		return err
@@ -256,7 +256,7 @@ func (s *Server) prepareLog(ctx context.Context) error {
 	s.executed.Store(&pos.Executed)
 	has, _ := s.own.Position()
 	mine := s.owner.text() == pos.ServerUUID
-	// A log that is behind mysqld is useless, and the source may have purged its next transactions.
+	// If the agent's log is behind mysqld, restart it at mysqld's position: the source may have purged the difference.
 	if !mine || pos.Executed.Contains(has) && !has.Contains(pos.Executed) {
 		if err := s.own.Reset(pos.Executed); err != nil {
 			return err
@@ -265,7 +265,7 @@ func (s *Server) prepareLog(ctx context.Context) error {
 	return s.owner.set(pos.ServerUUID)
 }
 
-// enter records that the agent acknowledges to src.
+// enter records, in memory and in sourceFile, that the agent now acknowledges the commits of src.
 func (s *Server) enter(src mysqlctl.Source) {
 	s.acking.Store(true)
 	if err := s.source.set(address(src.Host, src.Port)); err != nil {
@@ -273,7 +273,7 @@ func (s *Server) enter(src mysqlctl.Source) {
 	}
 }
 
-// leave ends the agent's acknowledgements.
+// leave makes the agent stop receiving and acknowledging commits.
 func (s *Server) leave() {
 	s.stop()
 	s.acking.Store(false)
@@ -316,7 +316,7 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	return pos, err
 }
 
-// awaitCatchUp briefly waits for mysqld to catch up, so that it needs nothing from the agent's log.
+// awaitCatchUp waits up to catchUpWait until mysqld has received every transaction that the agent has received.
 func (s *Server) awaitCatchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
@@ -357,7 +357,7 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 	return set.Union(s.agentOnly(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
 }
 
-// Start starts mysqld. Neither mysqld nor the agent sends acknowledgements afterwards.
+// Start starts mysqld. Neither mysqld nor the agent acknowledges commits until the coordinator orders it again.
 func (s *Server) Start(ctx context.Context) error {
 	defer s.lock.acquire()()
 	s.leave()

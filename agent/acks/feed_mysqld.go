@@ -64,7 +64,7 @@ func (l *logServer) begin(ctx context.Context, log *witness.Log) (port int, err 
 	return l.port, err
 }
 
-// end stops serving and reports whether the log was being served.
+// end stops serving the agent's log to mysqld, and reports whether the log was being served.
 func (l *logServer) end() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,9 +15,9 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Acknowledging passes between the agent and mysqld in two steps. First both acknowledge, and the source
-// counts them as one replica. Then the previous sender stops, once the new sender has caught up. So the node
-// never leaves the ack set, and no commit waits for a backlog.
+// The job of acknowledging commits passes between the agent and mysqld in two steps. First both acknowledge, and
+// the source counts them as one replica. Then, once the one taking over has caught up, the other one stops. This way
+// the node never leaves the ack set, and no commit waits for a backlog.
 const (
 	// maxCatchUpLag is how far the side that takes over acknowledging (the agent or mysqld) may lag behind
 	// the other side. It is longer than an idle source's heartbeat interval.
@@ -26,9 +26,9 @@ const (
 	// yieldPause delays the agent's acknowledgements while mysqld catches up. mysqld syncs every
 	// event, so it would never catch up if the primary kept committing at full speed.
 	yieldPause = 300 * time.Millisecond
-	// connectTimeout is how long the agent may fail to connect to a source that mysqld can reach.
+	// connectTimeout is how long the agent tries to connect to a source that mysqld can reach before mysqld takes over.
 	connectTimeout = 400 * time.Millisecond
-	// retryFirst and retryMax bound the pause after the agent has failed to acknowledge.
+	// retryFirst and retryMax are the first and the longest wait before the agent tries again to acknowledge commits.
 	retryFirst = 5 * time.Second
 	retryMax   = time.Minute
 )
@@ -46,14 +46,14 @@ func (s *Server) obstacle() error {
 	return s.failures.waiting()
 }
 
-// connectionFailure returns an error if only one of agent and mysqld can connect to the source.
+// connectionFailure returns an error if the agent and mysqld cannot both be connected to the source.
 func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	from, connected := s.own.Receives()
 	lasted, failure := s.own.Connection()
 	switch r := st.Replica; {
 	case from == nil:
 	case hitConnectionLimit(r):
-		return fmt.Errorf("the source's connection limit does not allow both the agent and mysqld: %s", r.IOError.Text)
+		return fmt.Errorf("the source's connection limit is too low for both this agent and its mysqld to connect: %s", r.IOError.Text)
 	case !connected && lasted > connectTimeout && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout:
 		return fmt.Errorf("the agent cannot receive from the source: %s", failure)
 	}
@@ -65,8 +65,8 @@ func hitConnectionLimit(r *mysqlctl.ReplicaStatus) bool {
 	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
 }
 
-// acksFor reports whether the agent was ordered, possibly before a restart, to acknowledge to mysqld's
-// current source. An order to seal or to leave the ack set cancels that earlier order.
+// acksFor reports whether the agent is under orders to acknowledge the commits of mysqld's current source. Such
+// an order survives an agent restart, and ends when the node is sealed or leaves the ack set.
 func (s *Server) acksFor(st *mysqlctl.Status) bool {
 	r := st.Replica
 	return s.acking.Load() && st.SuperReadOnly && r != nil && r.IOState != "No" && s.source.text() == address(r.SourceHost, r.SourcePort)
@@ -94,7 +94,7 @@ func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 	}
 }
 
-// takeOver ends mysqld's acknowledgements, if the agent has caught up.
+// takeOver turns off mysqld's semi-sync acknowledgements once the agent, which also sends them, has caught up.
 func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 	overlap(ctx, func() time.Duration { silence, _ := s.own.Activity(); return silence })
 	pos, err := s.Mysqld.Position(ctx)
@@ -110,10 +110,10 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 		return
 	}
 	s.failures.reset()
-	s.log.Info("the agent acknowledges instead of mysqld")
+	s.log.Info("the agent now acknowledges commits instead of mysqld")
 }
 
-// lagsBehind reports whether the agent has yet to catch up with mysqld since connecting.
+// lagsBehind reports whether the agent, connected for longer than maxCatchUpLag, still has received less than mysqld.
 func (s *Server) lagsBehind(st *mysqlctl.Status) bool {
 	_, connected := s.own.Receives()
 	lasted, _ := s.own.Connection()
@@ -134,7 +134,7 @@ func (s *Server) mysqldAcks(ctx context.Context) error {
 	return nil
 }
 
-// handBack has mysqld acknowledge, and ends the agent's receiver if mysqld has caught up.
+// handBack turns mysqld's acknowledgements on, and disconnects the agent from the source once mysqld has caught up.
 // It reports whether mysqld is still catching up.
 func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (catchingUp bool) {
 	r := st.Replica
@@ -149,7 +149,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		}
 	}
 	if helps && s.own.Stalled() {
-		// The agent stays connected: its disk may only be slow, and it may have most of a large transaction.
+		// Keep the stalled agent connected: its disk may only be slow, and it may hold most of a large transaction.
 		if s.failures.waiting() == nil {
 			s.failures.add(why)
 		}
@@ -169,7 +169,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		}
 	}
 	s.leave()
-	s.log.Info("mysqld acknowledges instead of the agent", "why", why)
+	s.log.Info("mysqld now acknowledges commits instead of the agent", "why", why)
 	return false
 }
 
@@ -208,7 +208,7 @@ func (s *Server) mysqldSilence(ctx context.Context) time.Duration {
 	return st.Replica.HeartbeatAge
 }
 
-// reportObstacle adds a problem if mysqld acknowledges although the agent should.
+// reportObstacle adds a problem to st if the policy calls for the agent to acknowledge commits, but it cannot.
 func (s *Server) reportObstacle(st *mysqlctl.Status) {
 	if !st.ReplicaAckWanted || st.Replica == nil || !s.cfg.Wanted() {
 		return
@@ -249,7 +249,7 @@ func (f *failures) last() error {
 	return f.err
 }
 
-// waiting returns the last failure until the next attempt is due.
+// waiting returns the last error while the delay before the next attempt is still running, and nil afterwards.
 func (f *failures) waiting() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

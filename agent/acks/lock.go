@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// orderLock serializes switching acknowledgements between the agent and mysqld. An order from the
-// coordinator has priority, and cancels any step that the agent began by itself.
+// orderLock ensures that acknowledging is switched between the agent and mysqld by one goroutine at a time.
+// An order from the coordinator has priority, and cancels any switch that the agent began on its own.
 type orderLock struct {
 	busy sync.Mutex
 
@@ -15,7 +15,7 @@ type orderLock struct {
 	cancel context.CancelFunc
 }
 
-// acquire acquires the lock for an order.
+// acquire takes the lock on behalf of a coordinator's order, and cancels any function that tryStep is running.
 func (t *orderLock) acquire() (release func()) {
 	t.mu.Lock()
 	t.orders++
@@ -46,7 +46,7 @@ func (t *orderLock) stepRunning() bool {
 	return t.cancel != nil
 }
 
-// tryStep calls f under the lock, unless an order holds or waits for it. A later order cancels f.
+// tryStep calls f with the lock held. It skips f if an order holds or awaits the lock, and cancels f if one arrives.
 func (t *orderLock) tryStep(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

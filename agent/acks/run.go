@@ -11,7 +11,7 @@ import (
 const (
 	// maxStatusAge is the age at which a polled status is too old to act on.
 	maxStatusAge = time.Second
-	// idleAfter is how long a log is unused before it is emptied or repaired.
+	// idleAfter is how long the agent's copy of the binary log must be unused before it is emptied or repaired.
 	idleAfter = 5 * time.Second
 	// dismissedAfter is how long the replicated state must show the node outside the ack set before the agent
 	// stops acknowledging. The order to acknowledge may arrive before the Raft entry that adds the node.
@@ -20,23 +20,23 @@ const (
 	// shutdownTimeout limits all such steps together when the agent stops.
 	stepTimeout     = 10 * time.Second
 	shutdownTimeout = 8 * time.Second
-	// stepGrace is how long a running step may continue at shutdown.
+	// stepGrace is how long a switch between the agent and mysqld may continue after the agent was told to stop.
 	stepGrace = 3 * time.Second
-	// statusTimeout is the timeout for reading mysqld's status within a step.
+	// statusTimeout is the timeout for reading mysqld's status before a [step] runs.
 	statusTimeout = 2 * time.Second
 )
 
-// step is an action that the agent takes without an order. It runs under the lock with a fresh status.
+// step is an action that the agent takes on its own, not on an order. It gets mysqld's current status.
 type step func(ctx context.Context, st *mysqlctl.Status)
 
-// Run maintains the log and switches acknowledging between agent and mysqld: after a policy change,
-// an agent start or an agent failure. When ctx is done, mysqld takes over so that the agent can restart.
+// Run maintains the agent's copy of the binary log, and switches between the agent and mysqld as the sender of
+// acknowledgements when the policy changes or the agent starts or fails. When ctx ends, it switches to mysqld.
 func (s *Server) Run(ctx context.Context) error {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	served := make(chan error, 1)
 	go func() { served <- s.own.Run(serving) }()
-	// A step that is cut short may leave mysqld's receiver stopped, so it gets time to finish.
+	// An interrupted switch may leave mysqld's receiver thread stopped, so allow it stepGrace to finish at shutdown.
 	steps, cut := context.WithCancel(serving)
 	defer cut()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stepGrace, cut) })()
@@ -65,8 +65,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return errors.Join(ctx.Err(), <-served)
 }
 
-// stopAfterMysqldExit stops the receiver when mysqld has exited. The node's reports then show no
-// replication, so the cluster assumes that the node does not acknowledge.
+// stopAfterMysqldExit makes the agent stop acknowledging when mysqld has exited, because the node's reports then
+// show no replication, and the coordinator assumes that such a node sends no acknowledgements.
 func (s *Server) stopAfterMysqldExit() {
 	defer s.lock.acquire()()
 	select {
@@ -118,7 +118,7 @@ func (s *Server) runNextStep(ctx context.Context) {
 	}
 }
 
-// run calls f unless an order holds the lock. An order that arrives meanwhile cancels f.
+// run reads mysqld's status and passes it to f. A coordinator's order has priority: it skips or cancels f.
 func (s *Server) run(ctx context.Context, f step) {
 	s.lock.tryStep(ctx, func(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -130,7 +130,7 @@ func (s *Server) run(ctx context.Context, f step) {
 	})
 }
 
-// next returns the step that is due, or nil.
+// next chooses what the agent should do now about its log or about who acknowledges. It returns nil for nothing.
 func (s *Server) next(st *mysqlctl.Status) step {
 	from, _ := s.own.Receives()
 	agent := s.acksFor(st)
@@ -162,7 +162,7 @@ func (s *Server) next(st *mysqlctl.Status) step {
 	return nil
 }
 
-// obsolete reports whether the log is non-empty and mysqld needs none of it.
+// obsolete reports whether the agent's log holds transactions, none of which mysqld still needs.
 func (s *Server) obsolete(st *mysqlctl.Status) bool {
 	has, _ := s.own.Position()
 	return !has.IsEmpty() && !s.stillNeeded(st)
@@ -182,6 +182,6 @@ func (s *Server) cleanUp(_ context.Context, st *mysqlctl.Status) {
 		err = s.own.Reset(st.Executed)
 	}
 	if err = errors.Join(err, s.own.Repair()); err != nil {
-		s.log.Debug("the agent's log cannot be written yet", "err", err)
+		s.log.Debug("cannot empty or repair the agent's copy of the binary log; will retry", "err", err)
 	}
 }

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// fastSync is the fsync latency below which acknowledging by the agent is hardly faster than by mysqld.
+	// fastSync is the fsync latency below which a disk is so fast that mysqld can take over acknowledging again.
 	fastSync = 400 * time.Microsecond
 	// minSwitchInterval is the minimum time between two switches between the agent and mysqld, because each
 	// switch briefly interrupts this host's acknowledgements.
 	minSwitchInterval = 10 * time.Minute
 )
 
-// Slow decides, for the automatic policy, whether syncs on this host are slow enough that the agent
-// should acknowledge. The zero value starts with mysqld acknowledging.
+// Slow implements acks_by=auto: it decides whether fsync on this host is so slow that the agent, instead of
+// mysqld, should acknowledge commits. The zero value starts with mysqld acknowledging.
 type Slow struct {
 	mu   sync.Mutex
 	slow bool

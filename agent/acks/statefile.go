@@ -90,7 +90,7 @@ func (n *stateFile) timeoutError() error {
 	return fmt.Errorf("write %s: the disk is not responding", n.path)
 }
 
-// store writes the latest value.
+// store writes the cached value to the file, or removes the file if the value was cleared.
 func (n *stateFile) store() (err error) {
 	n.disk.Lock()
 	defer n.disk.Unlock()

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// throttleFrom is the fraction of max_takeover that the backlog must reach before acknowledgements are delayed.
+	// throttleFrom is the fraction of max_takeover above which the time to apply the backlog triggers throttling.
 	throttleFrom = 0.25
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
@@ -23,9 +23,9 @@ const (
 	yieldFor = 2 * time.Second
 )
 
-// throttle delays acknowledgements when mysqld applies more slowly than its agent receives, to limit the
-// takeover time. It adds no delay while the applier is blocked by a long statement or a lock, since
-// fewer writes would not help.
+// throttle slows the primary's commits by delaying acknowledgements when the replica's applier falls behind, so
+// that the takeover time stays short. It adds no delay while the applier is blocked by a long statement or a lock,
+// because fewer writes would not help then.
 type throttle struct {
 	mu       sync.Mutex
 	began    time.Time
@@ -59,8 +59,8 @@ func (p *throttle) release() {
 	p.pause, p.yields = 0, time.Time{}
 }
 
-// observe records the applier's progress. most is the takeover limit, or 0 if delaying cannot help.
-// Time during which the applier is stopped or blocked does not count toward its speed.
+// observe measures the applier's speed while it is making progress, and computes the delay of acknowledgements.
+// most is the limit on the takeover time; 0 turns the delay off.
 func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,13 +82,13 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 	}
 }
 
-// report adds a problem if writers are being slowed down for the applier.
+// report adds a problem to st if acknowledgements are noticeably delayed so that the applier can keep up.
 func (p *throttle) report(st *mysqlctl.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pause >= shownPause {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
-			"acknowledgements are delayed by %s to keep a takeover within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
+			"acknowledgements are delayed by %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
 			p.pause.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
 	}
 }

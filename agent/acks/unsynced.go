@@ -10,7 +10,7 @@ import (
 // acknowledges. After a power loss such relay logs can have gaps, which would block the applier forever.
 const unsyncedFile = "relay-logs-unsynced"
 
-// relaySynced records that all relay logs are synced because mysqld acknowledges.
+// relaySynced removes unsyncedFile. It is called when mysqld acknowledges commits, and so syncs its relay logs, again.
 func (s *Server) relaySynced() {
 	if err := s.unsynced.clear(); err != nil {
 		s.log.Debug("cannot record that relay logs are synced", "err", err)

@@ -13,10 +13,10 @@ import (
 	"ha/raftfsm"
 )
 
-// Event is the reason for running a command.
+// Event tells an address command why it is being run: to move, release or check the address.
 type Event string
 
-// The events.
+// The reasons for running an address command.
 const (
 	Promote Event = "promote"
 	Demote  Event = "demote"
@@ -36,7 +36,7 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Mover moves the addresses of one node.
+// Mover runs the user's commands that point addresses, such as a cloud IP or a DNS name, at this node.
 type Mover struct {
 	cfg     Config
 	workers []*worker
@@ -49,7 +49,7 @@ type Mover struct {
 	jobs   sync.WaitGroup
 }
 
-// New loads the saved state. No command runs before [Mover.Take] or [Mover.Leave].
+// New returns a Mover with the state saved in cfg.State. It runs no command until [Mover.Take] or [Mover.Leave].
 func New(cfg Config) *Mover {
 	m := &Mover{cfg: cfg, state: readState(cfg.State, cfg.Log)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -89,7 +89,7 @@ func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context
 	}
 }
 
-// Leave records that this node is not the primary. It is idempotent and does not block.
+// Leave starts releasing the addresses because this node is not the primary. It is idempotent and does not block.
 func (m *Mover) Leave() {
 	for _, w := range m.workers {
 		w.leave()
@@ -107,7 +107,7 @@ func (m *Mover) Problems() []raftfsm.Problem {
 	return out
 }
 
-// startJob starts a job unless the agent is stopping.
+// startJob runs job in a goroutine that Run waits for, unless the agent is stopping.
 func (m *Mover) startJob(job func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"ha/internal/fsutil"
 )
 
-// state records the addresses that were moved to this node and not released, across agent restarts.
+// state lists the addresses that were moved to this node and not released. It is saved to a file to survive restarts.
 type state struct {
 	path string
 	log  *slog.Logger
@@ -35,7 +35,7 @@ func hashOf(command []string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(command, "\x00"))))
 }
 
-// readState loads the state. An unreadable file counts as empty, so the commands run again.
+// readState loads the state file. If the file is unreadable, the state is empty and the addresses are moved again.
 func readState(path string, log *slog.Logger) *state {
 	s := &state{path: path, log: log, taken: make(map[string]taken)}
 	text, err := os.ReadFile(path)
@@ -59,7 +59,7 @@ func (s *state) has(a *config.Address, epoch uint64) bool {
 	return t.Here && t.Epoch == epoch && t.By == hashOf(a.Command)
 }
 
-// of returns the epoch in which the address was moved to this node, or the move was started.
+// of returns the epoch in which this node last moved, or began to move, the named address to itself.
 func (s *state) of(name string) (epoch uint64, was bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

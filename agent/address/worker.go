@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// retryPause is the delay between immediate retries, and between checks after a successful command.
+	// retryPause is the delay before a failed address command is first retried, or a failed check is repeated.
 	retryPause = 200 * time.Millisecond
-	// minBackoff and maxBackoff bound the delay between attempts once the immediate retries are used up.
+	// minBackoff and maxBackoff bound the delay between attempts to move an address after its configured retries failed.
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
-	// heldEvery is the interval for checking that this node may still be the primary.
+	// heldEvery is how often a worker checks that this node is still allowed to act as the primary.
 	heldEvery = 250 * time.Millisecond
-	// maxEvents limits the events that one address records per epoch, because the cluster keeps only a few hundred.
+	// maxEvents limits the events recorded per address and epoch, because the cluster keeps only a few hundred events.
 	maxEvents = 10
 )
 
@@ -30,7 +30,7 @@ var (
 	errCheckFailed = errors.New("the command succeeded, but the check reports that the address does not point to this node")
 )
 
-// worker manages one address, one job at a time.
+// worker moves, checks and releases one address. It runs only one of these jobs at a time.
 type worker struct {
 	config.Address
 	m *Mover
@@ -111,7 +111,7 @@ func (w *worker) await(ctx context.Context, before int) error {
 	}
 }
 
-// setStatus records the address's status for waiters and reports.
+// setStatus records whether the address points to this node, with the error text if not, and wakes [worker.await].
 func (w *worker) setStatus(epoch uint64, here bool, text string) {
 	w.mu.Lock()
 	if w.epoch != epoch { // the status is from an earlier job
@@ -146,7 +146,7 @@ func (w *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 	recorded := 0
 	record := func(text string) {
 		if recorded++; recorded == maxEvents {
-			text += "; further events are only in this agent's log"
+			text += "; further events about this address appear only in this agent's log"
 		}
 		if recorded <= maxEvents {
 			w.m.cfg.Record(text)
@@ -202,7 +202,7 @@ func (w *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 	}
 }
 
-// move runs the command, then repeats the check until it succeeds.
+// move runs the command that moves the address, then repeats the check command until it succeeds or times out.
 func (w *worker) move(ctx context.Context, epoch uint64, held func() bool) error {
 	w.m.state.set(&w.Address, epoch, false)
 	if err := w.run(ctx, Promote, w.Command, epoch, held); err != nil || len(w.Check) == 0 {

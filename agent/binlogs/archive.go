@@ -54,9 +54,9 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
 }
 
-// lastUnlogged returns when data were last loaded without being written to the binary log, or the zero time.
-// While this node's rows differ from the primary's, its own log may be missing updates at any moment.
-// raftfsm.Fitness cannot be asked instead: it also refuses a server that is down, and then hides this defect.
+// lastUnlogged returns when data last changed without reaching this node's binary log, or the zero time. It returns
+// the current time while an unlogged load is running or this node's rows differ from the primary's. It does not use
+// raftfsm.Fitness, which for a stopped server reports only that the server is down.
 func lastUnlogged(s raftfsm.State, self raftfsm.NodeID) time.Time {
 	switch {
 	case s.Break != nil && s.Break.Loading, s.RowsDiffer(self):
@@ -90,9 +90,9 @@ func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftf
 	return nil
 }
 
-// localFitness returns a function that checks whether this node's data are fit for a given use. A binary log
-// filter makes them unfit only if the primary has no such filter, so the function asks the primary in that
-// case. The function is not safe for concurrent use.
+// localFitness returns a function that checks whether this node's data are fit for a given use. If the node has a
+// binary log filter, the function fetches the primary's report, because a filter is acceptable when the primary has
+// one too. The function is not safe for concurrent use.
 func localFitness(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
 	var known raftfsm.Report // keeps only the problems from the primary's report, because the other fields soon go stale
 	return func(use raftfsm.Use) raftfsm.Refusal {
@@ -123,7 +123,7 @@ func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.S
 			return
 		}
 		if s.Code != "" || wait.For(ctx, archivedPause) != nil {
-			log.Warn("replacing the data although some of its binary logs are not archived", "lacks", lacks, "code", s.Code)
+			log.Warn("the rebuild continues although it discards binary logs that are not archived yet", "lacks", lacks, "code", s.Code)
 			return
 		}
 	}

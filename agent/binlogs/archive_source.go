@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// archiveResetFile is a file in the archive directory. It names the GTID reset after which the archive was started.
+	// archiveResetFile, in the archive directory, identifies the last reset of the GTIDs before the archive began.
 	archiveResetFile = "archive-reset"
 	// archiveCheckEvery is how often the server's fitness for archiving is rechecked while binary log events arrive.
 	archiveCheckEvery = 200 * time.Millisecond
@@ -32,7 +32,7 @@ type fitSource struct {
 	fitness func(raftfsm.Use) raftfsm.Refusal
 }
 
-// History returns gtid_executed and gtid_purged. It fails if the server is unfit for archiving or has no report yet.
+// History returns gtid_executed and gtid_purged. It fails if the server's data are unfit to archive or not checked yet.
 func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	if err := f.check(true); err != nil {
 		return executed, purged, err
@@ -61,9 +61,9 @@ func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(binlog.Eve
 	})
 }
 
-// continues fails if gtid_purged contains transactions that the archive lacked when the binary log stream
-// began. This happens when a mysqldump file is imported, and the server then keeps streaming as if nothing were
-// missing. When the archive reconnects, it determines whether the cause was an import or a purge.
+// continues returns an error if gtid_purged contains transactions that were not in the archive when streaming began.
+// Importing a mysqldump file causes that, and the server does not report it on an open stream. The error makes the
+// archive reconnect and find out whether the cause was an import or an ordinary purge.
 func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// NewPurger returns the component that purges binary logs, or nil without a server. archived is the result
-// of [NewArchive].
+// NewPurger returns the component that purges binary logs, or nil if this node has no mysqld. archived is the
+// result of [NewArchive].
 func NewPurger(env *component.Env, admin *mysqlctl.Server, archived component.Component) component.Component {
 	if admin == nil {
 		return nil

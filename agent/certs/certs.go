@@ -21,8 +21,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Service knows the TLS certificates of the cluster's servers. MySQL gives each server its own CA, so the
-// agents exchange certificates in advance, and a failover does not have to wait for them.
+// Service collects the TLS certificates of every mysqld in the cluster, each of which has its own CA. The agents
+// exchange the certificates in advance, so that replicas can verify a new primary without delaying a failover.
 type Service struct {
 	*component.Env
 	md    node.Mysqld      // set by ConfigureNode
@@ -58,15 +58,15 @@ func (t *Service) Routes(mux *http.ServeMux) {
 	}
 }
 
-// Unavailable answers requests for certificates while this node has no server.
+// Unavailable returns a handler that answers requests for certificates with an error, for a node without a mysqld.
 func Unavailable(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		api.WriteError(w, coded.Failed("%s has no mysqld, or has not started it yet", name))
 	}
 }
 
-// levelTrust is the cluster's feature level from which replicas verify their source's certificate. Below it, an
-// older agent could switch a replica to a new source and leave the TLS options of the previous source in place.
+// levelTrust is the lowest feature level at which replicas verify their source's certificate. Agents of older releases
+// do not update the TLS options when they switch a replica to a new source, so verification would then fail.
 const levelTrust = 2
 
 const (
@@ -173,7 +173,7 @@ func (t *Service) refreshPeers(ctx context.Context) {
 	}
 }
 
-// fetch fetches another agent's certificates.
+// fetch asks member m's agent for the certificates of its mysqld, and caches them.
 func (t *Service) fetch(ctx context.Context, m raftfsm.Member) (peerCerts, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -279,7 +279,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		}
 	}
 	if noTLS && !allowAny {
-		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "its mysqld has no TLS, so no replica can replicate from it when it is the primary: " + noTLSHint}}
+		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "this node's mysqld has no TLS, so replicas cannot connect to it when it is the primary: " + noTLSHint}}
 	}
 	if p.ID == t.ID {
 		return nil
@@ -312,7 +312,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	case why != "":
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica cannot verify that its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
-		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its replication channel does not verify the source yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica does not verify its source's certificate yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ type Options struct {
 	Fail func(error)
 	// Outage is called on the coordinator after a change of primary, with the time for which writes were unavailable.
 	Outage func(took time.Duration, switchover bool)
-	// Step is the coordinator's hook for tests. It may be nil.
+	// Step, if set, is called at each step that the coordinator takes, so that tests can crash the agent there.
 	Step func(step string)
 }
 

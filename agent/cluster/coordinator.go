@@ -71,8 +71,8 @@ func (cn *Conn) responds(ctx context.Context, m raftfsm.Member) bool {
 	return err == nil && p.Node == m.ID
 }
 
-// duplicateAgent returns the address of a second running agent with member m's node ID, or "". Such an agent
-// means that a data_dir was copied. now is the address that the first agent has just announced.
+// duplicateAgent detects a copied data_dir when member m announces the new address now. If another agent with m's
+// node ID still answers at m's recorded address, it returns that agent's address, and otherwise "".
 func (cn *Conn) duplicateAgent(ctx context.Context, m raftfsm.Member, now string) string {
 	p, err := rpc.CallWithin[api.Ping](ctx, rpc.StatusTimeout, cn.HTTP, m.Address, api.PathPing, nil)
 	if err != nil || p.Node != m.ID || p.Address == now {

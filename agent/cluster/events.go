@@ -16,7 +16,7 @@ import (
 const (
 	// maxQueuedEvents limits how many events may wait for delivery to the coordinator.
 	maxQueuedEvents = 32
-	// eventAttempts and eventRetryDelay make the delivery of an event outlast the election of a coordinator.
+	// eventAttempts and eventRetryDelay control retries of sending an event. Together they last longer than an election.
 	eventAttempts   = 120
 	eventRetryDelay = 500 * time.Millisecond
 )
@@ -93,7 +93,7 @@ func (cn *Conn) saveFailovers(ctx context.Context) {
 	}
 }
 
-// recordAttempts limits the attempts to update a shared record that others write concurrently.
+// recordAttempts is how often WriteSharedRecord tries when other agents change the same record at the same time.
 const recordAttempts = 10
 
 // WriteSharedRecord updates a record that all agents share. change maps the current text to the new text, and is

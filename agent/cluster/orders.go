@@ -54,7 +54,7 @@ func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
 }
 
-// reportTimeout is the timeout of a request for a report.
+// reportTimeout is how long the coordinator waits for an agent to accept a request to report immediately.
 const reportTimeout = 500 * time.Millisecond
 
 // requestReport asks a member's agent to report immediately.

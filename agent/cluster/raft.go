@@ -22,7 +22,7 @@ func RaftError(err error) error {
 	case errors.Is(err, raftnode.ErrDisk):
 		return coded.Coded(coded.CodeRaftDisk, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
 	case errors.Is(err, raftnode.ErrOldStore):
-		return coded.Refused(coded.CodeOldStore, "%w: using it could elect a coordinator that lacks committed entries", err).
+		return coded.Refused(coded.CodeOldStore, "%w: if the agent used it, a node that lacks committed Raft entries could become the coordinator", err).
 			WithHint("move everything except MySQL's data out of the agent's data_dir, and start the agent with --join: the host rejoins as a new node under its old name")
 	case errors.Is(err, raftnode.ErrDamaged):
 		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
@@ -39,8 +39,8 @@ func RaftError(err error) error {
 // raftMarkFile is a file in mysqld's data directory that records how far the Raft store has been written.
 const raftMarkFile = "ha.mark"
 
-// raftMarks returns the files outside the Raft store that record how far the store has been written. They are
-// usually on other file systems than the store.
+// raftMarks returns the files that record how far the Raft store has been written, which reveals a store that was
+// restored from an old copy. They are usually on other file systems than the store.
 func (cn *Conn) raftMarks() []raftnode.MarkFile {
 	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
 	if !cn.Config.Witness {
@@ -60,10 +60,10 @@ func DataDirError(what string, err error) error {
 	return coded.Failed("%s: %w", what, err)
 }
 
-// Problems reports a full disk under the Raft store.
+// Problems reports a problem if the disk that holds the Raft store is full.
 func (cn *Conn) Problems() []raftfsm.Problem {
 	if err := cn.Raft.DiskFull(); err != nil {
-		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("its Raft store has no free space, so it does not count toward the majority (%v)", err)}}
+		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("the disk of this node's Raft store is full, so the node does not count toward the majority (%v)", err)}}
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	if !l.Excludes(string(id)) {
 		return nil
 	}
-	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", RemovedHint)
+	return coded.Refused(coded.CodeLeftBehind, "`ha recover` has excluded node %s from the cluster (recovery %s)", id, l).WithHint("%s", RemovedHint)
 }
 
 // RejectAbandoned rejects requests from agents that `ha recover` has excluded, because they may still run the

@@ -57,7 +57,7 @@ func policyOf(s raftfsm.State, _ string, _ url.Values) (api.Policy, error) {
 	return api.Policy{Settings: coordinator.Settings(s.Policy)}, nil
 }
 
-// Events returns the events of s that the query selects.
+// Events returns the events of s, limited by the optional query parameters "after" (a Raft index) and "n" (a count).
 func (cn *Conn) Events(s raftfsm.State, _ string, q url.Values) (api.Events, error) {
 	events := s.Events
 	if after, err := strconv.ParseUint(q.Get("after"), 10, 64); err == nil {

@@ -16,7 +16,7 @@ import (
 type Component interface {
 	// Run does the component's work until ctx ends, and may return earlier. An error stops the agent.
 	Run(ctx context.Context) error
-	// Problems returns the problems for this node's reports. It must not block.
+	// Problems returns the component's current problems, which the agent includes in its reports. It must not block.
 	Problems() []raftfsm.Problem
 }
 
@@ -59,7 +59,7 @@ type Cluster interface {
 	Record(event string)
 	// WriteSharedRecord updates a record that all agents share.
 	WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error
-	// Removed reports whether this node was removed.
+	// Removed reports whether this node was removed from the cluster.
 	Removed() bool
 }
 
@@ -109,7 +109,7 @@ func RunBounded(ctx context.Context, runs ...func(context.Context)) {
 	}
 }
 
-// stopGrace is how long a stopping agent waits for work that its context cannot interrupt.
+// stopGrace is how long a stopping agent waits for goroutines that do not return when their context is canceled.
 const stopGrace = time.Second
 
 // AwaitStop waits until done is closed, but at most for a second. done may be nil.

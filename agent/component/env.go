@@ -42,7 +42,7 @@ type Node interface {
 	StartMysqld(ctx context.Context) error
 }
 
-// LocalNode is this host's node with its server.
+// LocalNode gives components access to this host's [Node] and its mysqld.
 type LocalNode struct {
 	Node
 	// Mysqld is nil on a witness.

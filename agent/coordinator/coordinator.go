@@ -21,7 +21,7 @@ const (
 	tickEvery = 100 * time.Millisecond
 	// renewEvery is how often a primary's lease is renewed. Each renewal needs an answer from a majority.
 	renewEvery = 500 * time.Millisecond
-	// renewsInLease is the least number of renewals per lease period, which matters for short leases.
+	// renewsInLease shortens the renewal interval for short leases: a lease is renewed this many times per period.
 	renewsInLease = 10
 	// votersEvery is how often the Raft configuration is checked.
 	votersEvery   = time.Second
@@ -51,8 +51,8 @@ type Config struct {
 	Order         func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
 	Answers       func(context.Context, raftfsm.Member) bool // whether the member's agent answers an identity request
 	RequestReport func(context.Context, raftfsm.Member)      // asks the member's agent to report at once
-	// FindDuplicate looks for a running agent that uses m's node ID at an address other than the argument
-	// now. It returns that agent's address, or "".
+	// FindDuplicate is called when member m announces the new address now. It returns the address of another
+	// running agent with m's node ID, or "".
 	FindDuplicate func(ctx context.Context, m raftfsm.Member, now string) string
 	Log           *slog.Logger
 	Now           func() time.Time
@@ -156,8 +156,8 @@ func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	return s, v, true
 }
 
-// step makes one decision and acts on it. It returns whether to decide again at once, because something
-// was committed, and otherwise the longest time to wait.
+// step makes one decision and acts on it. again is true if it committed a command, so that the next decision is
+// due at once. Otherwise next is how long to wait for the next decision.
 func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration) {
 	s, v, ok := c.Snapshot()
 	if !ok || ctx.Err() != nil {
@@ -219,7 +219,7 @@ func (c *Coordinator) Alive(id raftfsm.NodeID) {
 // every command at once.
 const commitPause = 20 * time.Millisecond
 
-// commit commits commands in order until one fails or is dropped. It reports whether to decide again.
+// commit commits cmds in order, stopping at the first that fails or has no effect. It returns false after a failure.
 func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 	for _, cmd := range cmds {
 		_, dropped, err := c.Apply(ctx, cmd)
@@ -471,7 +471,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	return g, nil
 }
 
-// readerLease returns the lease on the reader address for the reporting replica, or 0.
+// readerLease returns how long the replica that sent r may hold the read-only virtual IP, or 0 if it may not.
 func (c *Coordinator) readerLease(ctx context.Context, r *raftfsm.Report) time.Duration {
 	if _, configured := readerVIP(r); !configured || !c.prove(ctx) {
 		return 0
@@ -483,7 +483,7 @@ func (c *Coordinator) readerLease(ctx context.Context, r *raftfsm.Report) time.D
 	return s.Policy.Lease
 }
 
-// notable reports whether r warrants a decision before the next tick.
+// notable reports whether report r differs so much from the node's previous report that a decision is due at once.
 func notable(old, r *raftfsm.Report) bool {
 	if old == nil || old.Mysqld != r.Mysqld || old.Token != r.Token || old.SuperReadOnly != r.SuperReadOnly ||
 		(old.Replica == nil) != (r.Replica == nil) || len(old.Attached) != len(r.Attached) {

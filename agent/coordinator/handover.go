@@ -7,7 +7,7 @@ import (
 	"ha/raftfsm"
 )
 
-// OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".
+// OtherVoter returns a live voter that can become the coordinator, preferably not the primary, or "" if there is none.
 func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {
 	for _, n := range v.Nodes {
 		if n.ID == v.Self || !n.Voter || !n.Live(s) {

@@ -34,7 +34,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
 			return reply
 		}
-		return api.JoinReply{Err: "a dead node with the same name or address was removed; the join will be retried"} // the node retries at once
+		return api.JoinReply{Err: "the coordinator has just removed a dead member that had this node's name or address, so the next attempt to join can succeed"} // the node retries at once
 	}
 	if old, known := s.Member(m.ID); known {
 		if m = m.WithRecorded(old); m == old {
@@ -84,7 +84,7 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 	case v.Leading <= s.Policy.DeadAfter:
 		return api.JoinReply{Err: "the coordinator does not know yet whether " + old.Name + " at " + old.Address + " is alive"}, false
 	case old.ID == s.Primary || s.IsAcker(old.ID):
-		return api.JoinReply{Err: old.Name + " is down but is still the primary or in the ack set"}, false
+		return api.JoinReply{Err: old.Name + " has the same name or address as this node; it is down, but cannot be replaced while it is the primary or in the ack set"}, false
 	}
 	if err := checkDisconnected(&s, &v, old); err != nil {
 		return api.JoinReply{Err: err.Error()}, false // the old member's mysqld may still be acknowledging commits

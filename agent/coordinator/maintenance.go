@@ -47,8 +47,8 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 	return b, err
 }
 
-// beingReplaced returns the error for a request about the former primary during a failover, when there is
-// no new primary yet and a switchover is not possible.
+// beingReplaced returns the error for an attempt to remove or maintain the old primary while a failover has not
+// yet chosen a new primary.
 func beingReplaced(m raftfsm.Member) error {
 	return coded.Refused(coded.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
 		WithHint("try again when there is a new primary; `ha status` shows what the failover waits for")

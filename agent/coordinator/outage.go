@@ -15,11 +15,11 @@ type outageTracker struct {
 	alive      time.Time // when the coordinator or a replica last heard from the primary; zero if unknown
 	lost       time.Time // when the primary stopped accepting writes; zero while it accepts them
 	diskFailed time.Time // when the primary's disk developed a problem that causes a failover
-	// closed is the epoch whose closing began the failover or switchover. downBefore is how long that
-	// epoch's primary had already been down by then.
+	// closed is the epoch that the failover or switchover began by closing. downBefore is how long the
+	// primary had already been down when that closing began.
 	closed     uint64
 	downBefore time.Duration
-	// sealSent is when the primary was last ordered to seal for a switchover. It accepted writes until then.
+	// sealSent is when a switchover last ordered the primary to become read-only, which starts the write outage.
 	sealSent time.Time
 	steps    []step // steps completed since the last epoch was closed
 }
@@ -30,7 +30,7 @@ type step struct {
 	at   time.Time
 }
 
-// answered records the step that a successful order has completed.
+// answered adds a step to the timeline of a change of primary when order o has succeeded.
 func (g *outageTracker) answered(o raftfsm.Order, now time.Time) {
 	switch {
 	case o.Op == raftfsm.OpSeal && o.Gentle:
@@ -44,7 +44,7 @@ func (g *outageTracker) answered(o raftfsm.Order, now time.Time) {
 	}
 }
 
-// since returns the steps completed after the outage began.
+// since returns the steps of the change of primary that were completed after began, with their offsets from began.
 func (g *outageTracker) since(began time.Time) []raftfsm.Step {
 	var out []raftfsm.Step
 	for _, s := range g.steps {
@@ -61,7 +61,7 @@ func (g *outageTracker) setPrimary(primary raftfsm.NodeID, now time.Time) {
 	}
 }
 
-// markAlive records a sign of life of the primary.
+// markAlive records that the primary was known to be alive at the given time.
 func (g *outageTracker) markAlive(at time.Time) {
 	if at.After(g.alive) {
 		g.alive = at
@@ -69,11 +69,11 @@ func (g *outageTracker) markAlive(at time.Time) {
 }
 
 const (
-	// maxSignGap is the longest time that a healthy primary sends nothing. A longer silence counts as
-	// part of the write outage.
+	// maxSignGap is the longest normal interval between messages from a healthy primary. If the primary was silent
+	// for longer before a failover, the silence counts as part of the write outage.
 	maxSignGap = 300 * time.Millisecond
-	// maxSilence separates real values of a replica's Silence field from the much larger value that
-	// means that the replica has never received anything from its source.
+	// maxSilence is the largest plausible value of a replica's Silence field. A larger value means that the
+	// replica has never received anything from its source.
 	maxSilence = 30 * 24 * time.Hour
 )
 
@@ -106,7 +106,7 @@ func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.T
 	}
 }
 
-// closing records that the epoch of s is being closed.
+// closing starts measuring a write outage when the current epoch is revoked, including the primary's downtime so far.
 func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 	g.setPrimary(s.Primary, now)
 	if first := firstClosing(s); first >= 0 && s.Events[first].Epoch < s.Epoch {
@@ -174,7 +174,7 @@ func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Durat
 // levelOutage is the first version of the replicated state whose events include the length of a write outage.
 const levelOutage = 2
 
-// outageOf returns the length and the steps of the write outage that the current promotion ends, or 0
+// outageOf returns the duration and the timeline of the write outage that ends with the current promotion, or 0
 // if they are unknown.
 func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) (time.Duration, []raftfsm.Step) {
 	c.mu.Lock()

@@ -15,7 +15,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 	first := slices.IndexFunc(s.Events, func(e raftfsm.Event) bool { return e.Index >= index })
 	switch {
 	case first < 0:
-		o.Doing = "waiting for the request to reach this agent"
+		o.Doing = "waiting for Raft to replicate the request to this agent"
 		return o
 	case s.Events[first].Index != index:
 		o.Done, o.Exit = true, coded.ExitTimeout
@@ -81,7 +81,7 @@ func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) ap
 	}
 	switch m, ok := s.Member(id); {
 	case s.LastEvent() < index:
-		o.Doing = "waiting for the request to reach this agent"
+		o.Doing = "waiting for Raft to replicate the request to this agent"
 	case !ok:
 		o.Done, o.OK, o.Doing, o.Text = true, true, "", "the node was removed"
 	case !m.Leaving:

@@ -61,7 +61,7 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 	if w.InPlace {
 		add("mysqld on %s is stopped and its data is removed: the node has no data until the copy is complete", name)
 	}
-	where := "next to its current data, which is not touched"
+	where := "into a separate directory, leaving the node's current data untouched"
 	if w.InPlace && w.Engine.Streams() {
 		where = "in place of its old data"
 	} else if w.InPlace {

@@ -22,7 +22,7 @@ const (
 	retryPause = 100 * time.Millisecond
 	// catchUpTime is how long a former primary may need to catch up after it starts replicating.
 	catchUpTime = 1650 * time.Millisecond
-	// followGrace is how long the replicas may need to follow a new primary.
+	// followGrace is how long replicas may need to start replicating from a new primary.
 	followGrace = 5 * time.Second
 )
 
@@ -72,7 +72,7 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 			c.wake()
 			return index, nil
 		case try == retryCount || wait.For(ctx, retryPause/10) != nil:
-			return 0, coded.Busy("the cluster is changing: %s", dropped).WithHint("try again in a second")
+			return 0, coded.Busy("the request was not recorded because the cluster's state kept changing: %s", dropped).WithHint("try again in a second")
 		}
 	}
 }
@@ -94,7 +94,7 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	return false
 }
 
-// refusalError is a refusal that a plan returns to [Coordinator.record], which plans again if it is transient.
+// refusalError is the reason why a request is refused. [Coordinator.record] retries the request if it is temporary.
 type refusalError raftfsm.Refusal
 
 func (no refusalError) Error() string { return no.Text }

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Remove starts removing a node from the cluster. If the node's host is permanently gone, the caller must
-// repeat the request until the removal is complete.
+// Remove starts removing a node from the cluster. For a node whose host is permanently gone (--gone), the caller
+// must repeat the request: the first request marks the node as leaving, and a later one deletes it.
 func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {

@@ -69,7 +69,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 	return b, err
 }
 
-// findRequest returns the index of an identical request recorded after event seen, or 0.
+// findRequest returns the Raft index of a request with the same kind and target recorded after index seen, or 0.
 func findRequest(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, seen uint64) uint64 {
 	for _, e := range s.Events {
 		if seen != 0 && e.Index > seen && e.IsRequest(s, kind, to.ID) {
@@ -96,7 +96,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	}
 	old, need := s.Name(s.Primary), raftfsm.Need(s.Ackers, s.K)
 	up := answering(s, v, ackers)
-	closing := "no other node is guaranteed to have all its commits, because replication is asynchronous"
+	closing := "no other node is guaranteed to have all of the primary's commits, because replication is asynchronous"
 	if s.K > 0 {
 		closing = fmt.Sprintf("a failover needs %d of the %d acknowledging nodes (%s), and %d are reachable now",
 			need, len(ackers), strings.Join(s.Names(ackers), ", "), len(up))
@@ -113,7 +113,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers then kills all client sessions)", old, s.Epoch, old)
 		}
 		if p := v.Node(s.Primary).Report; p != nil && p.Waiting > 0 {
-			add("%s on %s for acknowledgements now: the switchover waits for them", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
+			add("%s on %s for acknowledgements, which must arrive before the switchover can finish", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
 		}
 		add("if %s fails during the switchover, %s", old, closing)
 		add("%s becomes the primary of epoch %d, and the others replicate from it", to, s.Epoch+1)
@@ -128,7 +128,7 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	live := answering(s, v, others)
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
-		add("the reachable nodes may lack committed rows: once the old primary's lease has expired (%s), the best reachable node (%s) takes over anyway", wait, strings.Join(live, ", "))
+		add("the reachable nodes may lack committed rows: once the old primary's lease has expired (%s), the best reachable node (%s) becomes the primary anyway", wait, strings.Join(live, ", "))
 		silent := slices.DeleteFunc(s.Names(ackers), func(name string) bool { return slices.Contains(up, name) })
 		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
@@ -157,7 +157,7 @@ func (c *Coordinator) RequestHandOver(ctx context.Context, req api.HandOver) (st
 		if no.Code != "" {
 			return nil, refusalError(no)
 		}
-		// The clients of a host that is shutting down lose their sessions anyway.
+		// Kill sessions that block the switchover: the host is shutting down, so they would be lost anyway.
 		r.Timeout, r.EndBlockers = req.Timeout, true
 		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, nil
 	})

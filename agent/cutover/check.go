@@ -30,7 +30,7 @@ type cutoverCheck struct {
 	external *mysqlctl.Foreign // nil if the external source is down
 	address  string            // host and port of the external source
 	discard  []string          // settings that the operator has agreed to lose
-	// plan holds the findings that are shown before the cutover, and notes holds those that are repeated after it.
+	// plan holds the messages that are shown before the cutover. notes holds the warnings that are shown after it.
 	plan, notes []string
 }
 
@@ -46,7 +46,7 @@ func (c *cutoverCheck) warn(format string, args ...any) {
 	c.plan, c.notes = append(c.plan, text), append(c.notes, text)
 }
 
-// addTo adds the findings to the cutover's result, ahead of the planned steps.
+// addTo adds the messages from the checks to the cutover's result, before the planned steps.
 func (c *cutoverCheck) addTo(done *api.Cutover) {
 	done.Plan = slices.Concat(c.plan, done.Plan)
 	for _, text := range c.notes {
@@ -100,12 +100,12 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	here, err := c.own.EventStates(ctx)
 	if err != nil {
-		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
+		return coded.Failed("read the scheduled events of %s: %w", c.Config.Name, err)
 	}
 	var there []mysqlctl.EventState
 	if c.external != nil {
 		if there, err = c.external.EventStates(ctx); err != nil {
-			return coded.Failed("read the events of %s: %w", c.address, err)
+			return coded.Failed("read the scheduled events of %s: %w", c.address, err)
 		}
 	}
 	var unknown, running []mysqlctl.EventState
@@ -123,11 +123,11 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 		}
 	}
 	if len(running) > 0 {
-		return coded.Refused(coded.CodeSettingsLost, "events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
+		return coded.Refused(coded.CodeSettingsLost, "scheduled events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
 			WithHint("run ALTER EVENT ... DISABLE for each of these events on %s with binary logging on, so that the change reaches all replicas", c.address)
 	}
 	if len(unknown) > 0 {
-		c.warn("events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
+		c.warn("some scheduled events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
 	}
 	if c.external == nil {
 		return nil
@@ -143,7 +143,7 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 	events, err := c.own.EventStates(ctx)
 	if err != nil {
-		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
+		return coded.Failed("read the scheduled events of %s: %w", c.Config.Name, err)
 	}
 	enabled := slices.ContainsFunc(events, func(e mysqlctl.EventState) bool { return e.Enabled })
 	if enabled {
@@ -152,7 +152,7 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 		}
 		if len(missing) > 0 {
-			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's events on %s", c.address).WithHint("grant EVENT ON *.* to the account, or name another account with --user")
+			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's scheduled events on %s", c.address).WithHint("grant EVENT ON *.* to the account, or name another account with --user")
 		}
 	}
 	own, external, err := c.profiles(ctx)
@@ -220,7 +220,7 @@ func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, er
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
 		}
-		const async = "commits are not acknowledged until a replica has caught up"
+		const async = "replication is asynchronous until a replica has caught up and can acknowledge commits"
 		c.notes = append(c.notes, async)
 		return async, nil
 	}

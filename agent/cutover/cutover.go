@@ -29,7 +29,7 @@ import (
 type Service struct {
 	*component.Env
 	conn *cluster.Conn
-	// sourceClosed is true while the external source stays read-only.
+	// sourceClosed is true if the external source has been left read-only, so that no server accepts writes.
 	sourceClosed atomic.Bool
 
 	mu     sync.Mutex
@@ -44,7 +44,7 @@ type Service struct {
 // recordPause is the interval between attempts to record a cutover.
 const recordPause = 300 * time.Millisecond
 
-// New returns the service.
+// New returns the service that carries out `ha cutover` on this node.
 func New(env *component.Env, conn *cluster.Conn) *Service { return &Service{Env: env, conn: conn} }
 
 // Run watches the external source. When the agent stops, Run waits briefly for a running cutover, but
@@ -72,19 +72,19 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 }
 
 const (
-	// cutoverLag is the highest replication lag at which a cutover may start. Writes are blocked for as long as the lag.
+	// cutoverLag is the highest replication lag at which a cutover may start, because writes stop until the lag is zero.
 	cutoverLag = 2 * time.Second
 	// recordTimeout is the timeout for recording the cutover in the replicated state. Once the cutover may have
 	// been recorded, the source must not be made writable again.
 	recordTimeout = 30 * time.Second
 	// writableTimeout is how long the cluster's first primary may take to become writable after a cutover.
 	writableTimeout = 30 * time.Second
-	// checkTimeout is the timeout for checking events and settings.
+	// checkTimeout is the timeout for comparing scheduled events and server settings before a cutover.
 	checkTimeout = time.Minute
 	pollInterval = 5 * time.Millisecond
 )
 
-// progressInterval is how long a request waits for a running cutover before it returns the progress.
+// progressInterval is how long the agent waits for a cutover to finish before it answers the client with the progress.
 const progressInterval = time.Second
 
 // setCheck records which check is in progress; "" means none.
@@ -99,7 +99,7 @@ func (svc *Service) clientWaiting() bool {
 // not yet stopped the writes is then canceled.
 const clientTimeout = 10 * time.Second
 
-// handleRequest starts the requested cutover once, and returns its progress on repeated requests.
+// handleRequest starts a cutover. The client polls by repeating its request, and gets the progress or the result.
 func (svc *Service) handleRequest(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	svc.asked.Store(time.Now().UnixMilli())
 	svc.mu.Lock()
@@ -153,7 +153,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	case o == nil:
 		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster does not replicate from an external source").WithHint("`ha status` shows the cluster's state")
 	case o.Receiver != svc.ID:
-		return api.Cutover{}, coded.Busy("%s is now the node that replicates from %s", s.Name(o.Receiver), o.Address()).WithHint("try again")
+		return api.Cutover{}, coded.Busy("the cutover must run on %s, which has meanwhile become the node that replicates from %s", s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
 	done := api.Cutover{Source: o.Address()}
 	if err := svc.mayCutOver(&s, ask.Off); err != nil {
@@ -165,7 +165,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
-			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is permanently down: ha cutover --source-is-off")
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("use --user to name an account that may run SET PERSIST super_read_only on the source; if the source is permanently down: ha cutover --source-is-off")
 		}
 		defer f.Close()
 	}
@@ -210,7 +210,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		err = check.own.ExpectEvents(ctx, events)
 	}
 	if err != nil {
-		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("could not save which scheduled events are enabled on %s: %w", o.Address(), err), "try again")
 	}
 	if !durable {
 		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": otherwise it will accept writes after a restart")
@@ -243,7 +243,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	s := svc.Cluster.State()
 	switch {
 	case !svc.clientWaiting():
-		return coded.Timeout("no client is waiting for the cutover any more").WithHint("nothing has changed: run it again")
+		return coded.Timeout("the cutover was canceled because the `ha cutover` command is no longer connected").WithHint("nothing has changed: run it again")
 	case s.External == nil || *s.External != *o:
 		return coded.Busy("%s no longer replicates from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
 	}
@@ -264,18 +264,18 @@ func (svc *Service) reopenSource(ctx context.Context, f *mysqlctl.Foreign, o *ra
 
 // reopenHint tells an operator what to do about a source that stays read-only.
 func reopenHint(source string) string {
-	return "make that server writable only while `ha status` shows \"follows " + source + "\": RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
+	return "if, and only if, `ha status` still shows \"follows " + source + "\", make the source writable again: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
 }
 
 func cutoverPlan(source, node, acks string, off bool) []string {
 	first := source + " becomes read-only, also after a restart; from this step on, no server accepts writes"
 	if off {
-		first = source + " is declared down: transactions that were not replicated are lost"
+		first = source + " is assumed to be permanently down: transactions that were not replicated are lost"
 	}
 	return []string{first, node + " applies the last transaction", node + " becomes the primary and accepts writes; " + acks}
 }
 
-// mayCutOver refuses if this node is not fit to become the primary, or if writers would wait too long.
+// mayCutOver returns an error if this node cannot become the primary, or lags so much that writes would stop too long.
 func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	n := svc.Node()
 	if n == nil {
@@ -300,8 +300,8 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	return nil
 }
 
-// mayClose locks the source against concurrent cutovers. It fails if this node has transactions that the source
-// lacks, or if the source is itself a replica.
+// mayClose checks that the source may be made read-only: no other cutover holds its lock, it has all of this node's
+// transactions, and it is not itself a replica. It takes that lock.
 func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	r := svc.LastReport()
 	if err := f.LockCutover(ctx); err != nil {
@@ -347,7 +347,7 @@ func refuseChainedSource(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.St
 	for _, from := range sources {
 		if !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort)) == from }) {
 			return coded.Refused(coded.CodeNotReady, "the source is itself a replica of %s, which would keep accepting writes", from).
-				WithHint("have this cluster follow that server, or stop that replication: STOP REPLICA; RESET REPLICA ALL")
+				WithHint("make this cluster replicate from that upstream server instead, or stop replication on the source: STOP REPLICA; RESET REPLICA ALL")
 		}
 	}
 	return nil

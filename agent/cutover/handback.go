@@ -14,7 +14,7 @@ import (
 	"ha/verify"
 )
 
-// catchUpTimeout is the time that the former source has to catch up. Writers are not blocked meanwhile.
+// catchUpTimeout limits how long the former source may take to catch up with the cluster, which stays writable.
 const catchUpTimeout = time.Hour
 
 // handBack returns the writes to the former external source. That server first catches up as a replica. Then
@@ -38,7 +38,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}}
 	f, err := verify.ConnectExternal(ctx, o, ask.User, ask.Password)
 	if err != nil {
-		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account with all privileges on it")
+		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("make sure that the former source is running, and use --user to name an account with all privileges on it")
 	}
 	defer f.Close()
 	if err := f.LockCutover(ctx); err != nil {
@@ -64,7 +64,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, nil
 	}
 	if !svc.clientWaiting() {
-		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("that server keeps replicating from the cluster: run this command again")
+		return done, coded.Timeout("the writes were not handed back to %s, because the `ha cutover` command is no longer connected", o.Address()).WithHint("that server keeps replicating from the cluster: run this command again")
 	}
 	began := time.Now()
 	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
@@ -113,7 +113,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 	if more := has.Minus(own); !more.IsEmpty() {
 		hint := "a client wrote to the former source after the cutover: inspect those transactions first"
 		if !ask.DryRun {
-			hint += "; that server is read-only until then"
+			hint += "; the former source has been left read-only"
 		}
 		return coded.Refused(coded.CodeErrant, "%s has transactions that this cluster lacks: %s", o.Address(), more).WithHint("%s", hint)
 	}
