@@ -85,7 +85,7 @@ func makePrivate(c *config.Config) error {
 	return os.Chmod(c.DataDir, info.Mode().Perm()&closed)
 }
 
-// sharedPaths returns the configured paths that other programs use.
+// sharedPaths returns the configured paths of mysqld's files and of the archive, which other users may need to reach.
 func sharedPaths(c *config.Config) []string {
 	all := []string{c.MySQL.DataDir, c.MySQL.Socket, c.MySQL.PidFile, c.MySQL.LogFile, c.MySQL.DefaultsFile, c.MySQL.Mysqld, c.Archive.Dir}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })

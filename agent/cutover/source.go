@@ -10,11 +10,11 @@ import (
 	"ha/verify"
 )
 
-// sourceInterval is the interval between checks whether the external source accepts writes.
+// sourceInterval is how often the agent checks whether the external source accepts writes.
 const sourceInterval = 10 * time.Second
 
-// watchSource periodically checks whether the external source accepts writes. If a failed cutover or an
-// operator has left it read-only, then no server accepts writes.
+// watchSource periodically checks whether the external source, from which the cluster is migrating, accepts writes.
+// If a failed cutover or an operator has left that source read-only, the application has no server to write to.
 func (svc *Service) watchSource(ctx context.Context) {
 	opened := "" // address of a source that was seen writable
 	for before := false; wait.Idle(ctx, sourceInterval) == nil; {
@@ -33,9 +33,9 @@ func (svc *Service) watchSource(ctx context.Context) {
 	}
 }
 
-// probeWrites reports whether the external source has stopped accepting writes (closed) or accepts them
-// (takes). A read-only source that is itself a replica does not count as closed. If the account may not read
-// the replication status, the source counts as closed only if it was writable before.
+// probeWrites checks the external source. takes is true if the source is writable, and closed is true if it is
+// read-only and is not itself a replica. If the account lacks the privilege to find out whether a read-only source
+// is a replica, closed equals wasOpen, which tells whether the source was writable earlier.
 func probeWrites(ctx context.Context, o raftfsm.ExternalSource, wasOpen bool) (closed, takes bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ func (svc *addresses) ConfigureNode(c *node.Config) {
 	c.Background = append(c.Background, svc.mover.Run) // starts once the node has adopted mysqld
 }
 
-// addressState is the file in the data directory that records the addresses that point to this node.
+// addressState is the file in the agent's data_dir that records which client addresses point to this node.
 const addressState = "addresses.json"
 
 // NewAddresses returns the component that runs the operator's commands to point addresses at the primary,

@@ -81,7 +81,7 @@ func (svc *VIP) Promoted(_ uint64, until time.Duration) {
 	}
 }
 
-// Demoted releases the primary's addresses.
+// Demoted releases the primary's virtual IPs. succession is true if a new primary is expected soon.
 func (svc *VIP) Demoted(succession bool) {
 	switch {
 	case svc.vip == nil:
@@ -131,7 +131,7 @@ func OpenVIP(env *component.Env, clock lease.Clock, gossip func() *gossip.Gossip
 	return svc, nil
 }
 
-// vipChanged records an event and informs the coordinator immediately.
+// vipChanged records in the cluster's history that a virtual IP was assigned or has a problem, and sends a report.
 func (svc *VIP) vipChanged(s vip.Status) {
 	switch {
 	case s.Code != "":
@@ -163,7 +163,7 @@ func (svc *VIP) MACs() string {
 	return strings.Join(out[:min(len(out), maxMACs)], " ")
 }
 
-// maxMACs keeps the gossip metadata within one packet.
+// maxMACs limits how many MAC addresses an agent announces, so that its gossip metadata fits in one packet.
 const maxMACs = 8
 
 // isAlone reports whether no other member has a mysqld, in which case no other member can have held a virtual IP.
@@ -182,7 +182,7 @@ func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
 // owns it. It is longer than a lease, so an address left over from a stopped cluster expires in time.
 const vipProbeTimeout = 8 * time.Second
 
-// CheckUnused fails if another host is using one of the virtual IPs. Otherwise a new, empty server could take
+// CheckUnused fails if another host is using one of the virtual IPs. The check keeps a new, empty server from taking
 // the address away from a running cluster.
 func (svc *VIP) CheckUnused(ctx context.Context) error {
 	if svc.vip == nil || svc.Config.Follow { // the external source holds the address until the cutover

@@ -69,8 +69,8 @@ func (svc *VIP) receiveConnected(_ context.Context, c api.Connected) (struct{}, 
 // servedEvery is the interval for checking that mysqld listens on the virtual IPs.
 const servedEvery = 10 * time.Second
 
-// watchServed detects a mysqld that was started before a virtual IP was configured, and so listens
-// only on its host's address.
+// watchServed periodically checks that mysqld listens on the virtual IPs. A mysqld that was started before a
+// virtual IP was configured listens only on its host's own address.
 func (svc *VIP) watchServed(ctx context.Context) {
 	for {
 		var bad []raftfsm.Problem

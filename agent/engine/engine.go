@@ -19,14 +19,14 @@ import (
 	"ha/coded"
 )
 
-// Engine describes a copy tool. Both tools have the same interface, as one is a fork of the other.
+// Engine describes a copy tool: xtrabackup or its fork mariadb-backup. The two take the same command-line options.
 type Engine struct {
 	Name   string
 	Server string // the kind of server that the tool copies: MySQL or MariaDB
 	backup string // the program that takes and prepares a copy
 	unpack string // the program that unpacks the backup stream
-	// positions and states list the names that versions of the tool give to the binary log position file and the
-	// checkpoints file, newest first.
+	// positions lists the possible names of a copy's binary log position file, and states those of its checkpoints file.
+	// The names depend on the tool's version; the newest comes first.
 	positions, states []string
 	// prepared is the backup_type that the tool records once a server can be started on the copy.
 	prepared string
@@ -42,7 +42,7 @@ var XtraBackup = Engine{
 	options: []string{"--loose-no-version-check"},
 }
 
-// MariaDBBackup is MariaDB's tool.
+// MariaDBBackup describes mariadb-backup, the tool that copies a MariaDB server.
 var MariaDBBackup = Engine{
 	Name: "mariadb-backup", Server: "MariaDB", backup: "mariadb-backup", unpack: "mbstream",
 	positions: []string{"mariadb_backup_binlog_info", "xtrabackup_binlog_info"},
@@ -83,7 +83,7 @@ func (e Engine) Check(ctx context.Context, server string) string {
 	return e.fits(string(output), server)
 }
 
-// based extracts the server version that a tool was built from, as in
+// based is a regular expression that finds the server version in a copy tool's --version output, such as
 // "xtrabackup version 8.4.0-2 based on MySQL server 8.4.0 Linux (x86_64)" or
 // "mariadb-backup based on MariaDB server 10.11.19-MariaDB debian-linux-gnu".
 var (
@@ -103,7 +103,7 @@ func (e Engine) fits(tool, server string) string {
 	}
 	t, s := based.FindStringSubmatch(tool), release.FindStringSubmatch(server)
 	if t == nil || t[1] != e.Server || s == nil {
-		return fmt.Sprintf("cannot determine whether %q can copy %s %s", strings.TrimSpace(tool), is, server)
+		return fmt.Sprintf("cannot determine from the copy tool's version output %q whether it supports %s %s", strings.TrimSpace(tool), is, server)
 	}
 	patch, _ := strconv.Atoi(t[4])
 	need, _ := strconv.Atoi(s[3])

@@ -46,7 +46,7 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 		return Copy{}, err
 	}
 	if why := e.Check(ctx, end.Server); why != "" {
-		return Copy{}, coded.Refused(coded.CodeNoEngine, "the copy cannot be prepared here: %s", why)
+		return Copy{}, coded.Refused(coded.CodeNoEngine, "this host cannot run --prepare on the copy: %s", why)
 	}
 	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the rest of the work does not involve the donor
 	if err := e.prepare(ctx, dir); err != nil {
@@ -123,8 +123,8 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 			err = coded.Failed("the stream differs from what the donor sent: received %d bytes, sent %d", got.Bytes, end.Bytes)
 		}
 	}
-	// The stream may have failed because the unpacker died. Signal the end of input only for a
-	// complete stream.
+	// If the transfer failed, kill the unpacker before closing its input, so that it does not take the stream for
+	// complete. EPIPE means that the unpacker has already exited.
 	if err != nil && !errors.Is(err, syscall.EPIPE) {
 		kill()
 	}

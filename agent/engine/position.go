@@ -37,7 +37,7 @@ func parsePosition(text string) (Position, error) {
 	return p, nil
 }
 
-// Position reads a copy's binary log position. Donors have binary logs, so a missing position is an error.
+// Position reads the binary log position that the tool saved in the copy in dir. It fails if the copy has none.
 func (e Engine) Position(dir string) (Position, error) {
 	text, err := readFirst(dir, e.positions)
 	if err != nil {

@@ -25,7 +25,7 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	defer cancel(nil)
 	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
-	// The tool reads the remaining options from the copy itself.
+	// --no-defaults is safe here, because the tool reads the InnoDB settings from a file in the copy.
 	cmd := tool(ctx, stderr, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
@@ -54,5 +54,5 @@ func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
 			moved = time.Now()
 		}
 	}
-	stop(fmt.Errorf("no CPU or disk activity for %s", prepareIdle))
+	stop(fmt.Errorf("killed because it used neither CPU nor disk for %s", prepareIdle))
 }

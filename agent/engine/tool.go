@@ -107,7 +107,7 @@ func optionFile(path string, l Login) error {
 	return os.WriteFile(path, []byte(b.String()), 0o600)
 }
 
-// quote quotes an option file value, which preserves # and spaces.
+// quote puts a value in quotes for a MySQL option file, so that # and spaces in the value are preserved.
 func quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(s) + `"`
 }

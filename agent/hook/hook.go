@@ -20,7 +20,7 @@ import (
 // Kind is the role change that a hook runs for.
 type Kind string
 
-// The kinds.
+// The role changes for which a hook can run.
 const (
 	Promote Kind = "promote" // the server is open for writes
 	Demote  Kind = "demote"  // the server is no longer open for writes
@@ -31,7 +31,7 @@ const (
 	maxQueue = 16
 	// maxOutput is how many trailing bytes of a command's output are kept.
 	maxOutput = 4096
-	// maxExcerpt is how many bytes of the output an event or a problem includes; the log has more.
+	// maxExcerpt is how many bytes of a hook's output appear in the cluster's history and status. The log has more.
 	maxExcerpt = 300
 )
 
@@ -51,7 +51,7 @@ type Result struct {
 	Err    error  // nil if the exit status was 0
 }
 
-// Excerpt returns the end of the output on one line, after ": ", or "" if there was no output.
+// Excerpt returns ": " followed by the end of the command's output on one line, or "" if there was no output.
 func (r Result) Excerpt() string {
 	out := strings.Join(strings.Fields(r.Output), " ")
 	if out == "" {
@@ -85,7 +85,7 @@ type Runner struct {
 	queue []Event
 }
 
-// New loads the saved state. An unreadable state is ignored: running a hook twice is better than skipping it.
+// New returns a Runner that knows from cfg.State which hook ran last. If that file is unreadable, the hook may run again.
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, wake: make(chan struct{}, 1)}
 	if b, err := os.ReadFile(cfg.State); err == nil && json.Unmarshal(b, &r.last) != nil {
@@ -110,8 +110,8 @@ func (r *Runner) Closed() {
 	}
 }
 
-// enqueue queues an event, unless it is a repetition. A queued event is marked as ended in memory, so a hook is
-// repeated only if the agent restarted before the hook finished. The caller holds r.mu.
+// enqueue queues the hook for a role change, unless the same change was the last to be queued. After a restart
+// of the agent, a hook that had not finished is queued again. The caller holds r.mu.
 func (r *Runner) enqueue(kind Kind, epoch uint64) {
 	e := Event{Kind: kind, Epoch: epoch, Ended: true}
 	if e == r.last {

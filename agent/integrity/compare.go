@@ -42,7 +42,7 @@ func (cp *Comparer) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open))
 }
 
-// handler serves a comparison and records its result in w, unless w is nil.
+// handler returns the HTTP handler that runs a data comparison. If w is not nil, the handler passes the result to w.
 func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 	return verify.Notes(func(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) {
 		var c Comparison

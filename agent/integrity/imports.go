@@ -18,7 +18,7 @@ import (
 // finished. Several mysqldump files are often loaded one after another.
 const loadPause = 10 * time.Second
 
-var errChanged = errors.New("the server changed while it was being read")
+var errChanged = errors.New("mysqld restarted or its binary logs changed while its GTID sets were being read")
 
 // poll compares the server's GTID sets and binary logs with those of the previous poll. Unless exact is set, it
 // skips the queries if the node's last report shows no change.
@@ -37,7 +37,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	s, _ := w.cfg.State()
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {
-		w.cfg.Log.Debug("cannot read the server's history", "err", err)
+		w.cfg.Log.Debug("cannot read the server's GTID sets and binary log names", "err", err)
 	}
 	w.mu.Lock()
 	w.watching = err == nil
@@ -76,8 +76,8 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		return nil
 	}
 
-	// Keep the following reads in this order, because a purge first updates the index file, then gtid_purged, and
-	// then removes the files.
+	// The order of the next three reads matters, because mysqld may be purging binary logs meanwhile. A purge first
+	// updates the index file, then updates gtid_purged, and then removes the files.
 	if now.Oldest, _, err = srv.BinlogSpan(); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		if l.Break != nil && l.Break.Code == coded.CodeGTIDReset { // an import often follows a reset, and does not undo it
 			found.Code, found.Text = l.Break.Code, l.Break.Text
 		}
-		w.cfg.Log.Warn("the server was changed without binary logging, so its GTID set no longer identifies its data", "code", found.Code, "why", found.Text)
+		w.cfg.Log.Warn("a change bypassed the binary log, so this server's data may differ from other servers with the same GTID set", "code", found.Code, "why", found.Text)
 		w.beginLoad()
 		defer w.cfg.Notify()
 	}
@@ -148,7 +148,7 @@ func brief(set gtid.Set) string {
 	return first
 }
 
-// skipping returns the code of a setting that makes this replica skip changes, or "".
+// skipping returns the HA- code of a setting, such as a replication filter, that makes this replica skip changes, or "".
 func skipping(r *raftfsm.Report) string {
 	for _, code := range raftfsm.SkippingProblems {
 		if r.Replica != nil && raftfsm.HasProblem(r, code) {
@@ -204,7 +204,7 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 // once a setting that skipped replicated changes is removed, because the skipped rows are still missing.
 func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	w.setLoading("")
-	// Require two polls in a row, because a replication filter is set briefly while MEMORY tables are reloaded.
+	// The setting must be seen in two polls in a row, because the agent briefly sets a filter to reload MEMORY tables.
 	if code := skipping(r); code != "" && w.wasSkipping && w.findings().Skipped == "" {
 		w.update(func(l *ledger) { l.Skipped = code })
 	}

@@ -19,7 +19,7 @@ import (
 // saveEvery is how often the ledger is saved if only its binary log position has changed.
 const saveEvery = time.Minute
 
-// ledger is the saved record of one server's GTID history and of the findings about it.
+// ledger is what the Watcher saves on disk: the server's last GTID sets, and any changes that bypassed the binary log.
 type ledger struct {
 	ServerUUID string   `json:"server_uuid"`
 	Position   position `json:"position"`
@@ -28,7 +28,7 @@ type ledger struct {
 	Break *raftfsm.Break `json:"break,omitempty"`
 	// Skipped is the HA- code of a setting that may have made this replica skip replicated changes.
 	Skipped string `json:"skipped,omitempty"`
-	// DumpLoads is the number of loaded mysqldump files that [Server.DumpLoads] last returned, or nil.
+	// DumpLoads counts the mysqldump files that were loaded into the server. It is nil until they are first counted.
 	DumpLoads *int64 `json:"dump_loads,omitempty"`
 	// Suspects are the members whose data have not been confirmed equal since a mysqldump file was loaded on this node.
 	Suspects []suspect `json:"suspects,omitempty"`
@@ -43,8 +43,8 @@ type position struct {
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest binary log just after the GTID sets were read
 }
 
-// equivalent reports whether the saved position p can stand in for the later one after the agent restarts. It cannot
-// if a new server_uuid has appeared, because that server's purged transactions would look like an import.
+// equivalent reports whether two positions have the same mysqld process and the same UUIDs in gtid_executed. If not,
+// later must be saved at once, or a restarted agent could mistake a new UUID's purged transactions for an import.
 func (p position) equivalent(later position) bool {
 	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }

@@ -27,8 +27,8 @@ type service struct {
 // integrityFile is the file in the agent's data_dir that stores the findings about the server's GTID history.
 const integrityFile = "history.json"
 
-// NewService returns the component that watches this node's data, or nil for a witness. admin is nil for a
-// simulated server. announce tells the cluster when the node may be promoted.
+// NewService returns the component that watches this node's data, or nil for a witness. admin is nil in tests that
+// simulate mysqld. announce is called once the data are verified, to tell the cluster that the node may be promoted.
 func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(context.Context) (bool, error)) component.Component {
 	if comparer.Config.Witness {
 		return nil
@@ -88,7 +88,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 	}
 }
 
-// integrityProblems returns the findings about this node's data, and on the primary about the other members'.
+// integrityProblems returns the problems caused by changes that bypassed the binary log, for this node's report.
 func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out []raftfsm.Problem) {
 	if s.Outdated(self) {
 		out = append(out, raftfsm.Problem{Code: s.Break.Code, Text: "it " + s.Break.Consequence()})

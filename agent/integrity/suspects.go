@@ -30,12 +30,12 @@ type tableDiff struct{ lacks, extra string }
 // suspect is a member whose rows differ from this primary's, or may differ because a mysqldump file was loaded.
 type suspect struct {
 	raftfsm.Gap
-	// Replacing is the server_uuid that the member had when its rebuild began. A different UUID afterwards shows
-	// that the rebuild succeeded. Without a rebuild a new UUID proves nothing, because a truncation changes it too.
+	// Replacing is the member's server_uuid when its rebuild began, or "" if no rebuild has begun. Once the member has
+	// another UUID, the rebuild has succeeded. (Truncating the binary log also changes the UUID, but repairs no rows.)
 	Replacing string `json:"replacing,omitempty"`
 }
 
-// compareTablesLoop compares table names periodically and before each switchover.
+// compareTablesLoop compares the primary's table names with the replicas', periodically and before each switchover.
 func (w *Watcher) compareTablesLoop(ctx context.Context) {
 	timer := time.NewTimer(tablesEvery)
 	defer timer.Stop()
@@ -121,8 +121,8 @@ func (w *Watcher) compareTables(ctx context.Context, m raftfsm.Member) error {
 	return nil
 }
 
-// dropStaleFindings drops the findings about removed or rebuilt members, and all findings once
-// another member is the primary.
+// dropStaleFindings forgets the data differences of members that were removed or rebuilt. If this node is no longer
+// the primary, it forgets the differences of all members.
 func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	if s.Cluster == "" {
 		return
@@ -145,8 +145,8 @@ func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	}
 }
 
-// adoptGaps loads the differences between members that the replicated state records, for example from an earlier
-// primary. It loads each difference once per epoch, and reports whether any were new.
+// adoptGaps copies into the Watcher the data differences that are recorded in the replicated state, such as those
+// that an earlier primary found. It copies each difference once per epoch, and reports whether it copied any.
 func (w *Watcher) adoptGaps(s *raftfsm.State) (taken bool) {
 	if s.Primary != w.cfg.Self {
 		return false
@@ -192,7 +192,7 @@ func (w *Watcher) countDumps(ctx context.Context) (more bool) {
 	defer cancel()
 	n, err := w.cfg.Server.DumpLoads(ctx)
 	if err != nil {
-		w.cfg.Log.Debug("cannot count dump loads", "err", err)
+		w.cfg.Log.Debug("cannot check whether a mysqldump file was loaded", "err", err)
 		return false
 	}
 	w.update(func(l *ledger) { more, l.DumpLoads = l.DumpLoads != nil && n > *l.DumpLoads, &n })
@@ -228,7 +228,7 @@ func (w *Watcher) BeginComparison() Comparison {
 	return Comparison{w: w, loads: w.findings().DumpLoads, loading: w.Integrity().Loading != ""}
 }
 
-// loadedSince reports whether a mysqldump file was loaded since ledger.DumpLoads had the value loads.
+// loadedSince reports whether another mysqldump file has been loaded. loads is an earlier count of loaded files.
 func (w *Watcher) loadedSince(loads *int64) bool {
 	now := w.findings().DumpLoads
 	return loads != nil && now != nil && *now != *loads

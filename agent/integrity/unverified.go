@@ -25,12 +25,12 @@ const (
 	retryAfterDifference = 5 * time.Minute
 )
 
-// backgroundShare is the fraction of time that a comparison may spend reading tables when it is not urgent,
-// because its only purpose is to allow deleting the data that a rebuild replaced.
+// backgroundShare is the fraction of its time that a low-priority comparison may spend reading tables. Such a
+// comparison runs after a rebuild, to confirm that the node's old data can be deleted.
 const backgroundShare = 0.2
 
-// verifyLoop has this node's data compared with the primary's if they are unverified, or if a rebuild is still
-// keeping the old data until the new data are verified.
+// verifyLoop asks the primary for a data comparison whenever this node's data are marked as unverified. It also
+// asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
 	for was := host.Unverified(svc.Config); wait.Idle(ctx, pause) == nil; {

@@ -70,12 +70,12 @@ type Watcher struct {
 	adopted  []raftfsm.NodeID // members whose differences were loaded from the replicated state in the current epoch
 }
 
-// New returns a Watcher that starts from the saved findings.
+// New returns a Watcher, and loads what earlier runs of the agent saved in cfg.File.
 func New(cfg Config) *Watcher {
 	w := &Watcher{cfg: cfg, save: make(chan struct{}, 1), tables: map[raftfsm.NodeID]tableDiff{}}
 	var err error
 	if w.ledger, err = readLedger(cfg.File); err != nil {
-		cfg.Log.Warn("earlier findings about the server's history are lost", "file", cfg.File, "err", err)
+		cfg.Log.Warn("cannot read the file that records changes that bypassed the binary log; continuing without it", "file", cfg.File, "err", err)
 	}
 	if w.ledger.Break != nil {
 		w.beginLoad()
@@ -95,7 +95,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// Integrity returns the findings for the node's reports.
+// Integrity returns what the Watcher has found about changes that bypassed the binary log, for the node's reports.
 func (w *Watcher) Integrity() *raftfsm.Integrity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -139,7 +139,7 @@ func (w *Watcher) Differences() []string {
 	return out
 }
 
-// update applies change to the findings, and schedules a write to disk.
+// update calls change on the ledger under the lock, and schedules a write of the ledger to disk.
 func (w *Watcher) update(change func(l *ledger)) {
 	w.mu.Lock()
 	change(&w.ledger)

@@ -13,7 +13,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// NewDoctor returns the component that answers `ha doctor`, which cannot log in to mysqld by itself.
+// NewDoctor returns the component that checks mysqld for `ha doctor`, because that command cannot log in to mysqld.
 func NewDoctor(env *component.Env, status func(context.Context) (api.Status, error)) component.Component {
 	return &diagnosis{Env: env, clusterStatus: status}
 }
@@ -51,7 +51,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	for _, i := range st.Issues {
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
-		// Skip the cluster's issues about variables that were just read from mysqld, because those issues may be stale.
+		// The cluster's status may be out of date, so skip its issues about the variables that CheckServer has just read.
 		stale := checked && mysqlctl.Settable(i.Code)
 		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !stale {
 			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})

@@ -76,8 +76,8 @@ func (d *Reader) Close() {
 // adoptTimeout is how long a request for data waits for a starting agent to connect to its mysqld.
 const adoptTimeout = 5 * time.Second
 
-// AwaitReadable returns why mysqld's data cannot be copied, or "". If the agent is starting, it waits, because
-// a starting agent kills the previous agent's sessions and would also kill the sessions of a copy.
+// AwaitReadable returns why mysqld's data cannot be copied, or "". It first waits for a starting agent to connect to
+// mysqld, because the agent then kills all leftover sessions of its account, which would include those of a copy.
 func AwaitReadable(env *component.Env) string {
 	for end := time.Now().Add(adoptTimeout); ; time.Sleep(20 * time.Millisecond) {
 		why, starting := Unreadable(env)
@@ -87,8 +87,8 @@ func AwaitReadable(env *component.Env) string {
 	}
 }
 
-// Unreadable returns why mysqld's data cannot be copied right now, or "". starting means that this may
-// change soon.
+// Unreadable returns why mysqld's data cannot be copied right now, or "". starting is true if the reason is that
+// the agent or mysqld is not running yet.
 func Unreadable(env *component.Env) (why string, starting bool) {
 	n := env.Node()
 	if n == nil {

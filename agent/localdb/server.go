@@ -26,7 +26,7 @@ func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open fun
 	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
 }
 
-// Base is a mysqld without the checks that the agent wraps around it.
+// Base is the plain local mysqld, before the agent wraps it with the checks that run at each start.
 type Base struct {
 	node.Mysqld
 	// ReadID returns the server_id that mysqld has or will start with, and whether it has run with that ID before.
@@ -35,7 +35,7 @@ type Base struct {
 	Admin *mysqlctl.Server
 }
 
-// ownServer is the local mysqld plus the handling of its mounts, file ownership and root account.
+// ownServer wraps the local mysqld. It checks that the data disk is mounted, and sets up file ownership and root's login.
 type ownServer struct {
 	node.Mysqld
 	cfg    *config.Config

@@ -16,7 +16,7 @@ import (
 	"ha/config/host"
 )
 
-// pingTimeout limits the request for another member's server_id. An agent answers from memory.
+// pingTimeout is how long to wait for another agent to return its server_id. It is short because no query is needed.
 const pingTimeout = 500 * time.Millisecond
 
 // ServerIDs keeps the server_id of this node's mysqld unique in the cluster.

@@ -48,7 +48,7 @@ const (
 	compressTimeout  = 2 * time.Second
 )
 
-// compress keeps mysqld's binary log compression in line with the cluster's policy, unless it is configured elsewhere.
+// compress turns binary log compression on or off as the cluster's policy requires, unless the operator has set it.
 func (svc *upkeep) compress(ctx context.Context) error {
 	type setting struct {
 		pid int
@@ -76,7 +76,7 @@ func (svc *upkeep) compress(ctx context.Context) error {
 // delayInterval is the interval between checks of a follower's delay.
 const delayInterval = 10 * time.Second
 
-// maintainDelay applies a follower's configured delay, which may have changed.
+// maintainDelay periodically sets a follower's replication delay to the value in the agent's configuration.
 func (svc *upkeep) maintainDelay(ctx context.Context) {
 	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayInterval) == nil {
 		if svc.InMaintenance() || !svc.Node().Mysqld.Alive() {

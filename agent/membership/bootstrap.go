@@ -146,8 +146,8 @@ func (svc *Service) joinBack(ctx context.Context, known ...string) error {
 	return svc.join(ctx, known...)
 }
 
-// awaitContact returns the address of an agent whose cluster has this host as a member, or "" if none makes
-// contact within bootstrapDelay. p is empty if that agent did not respond when called back.
+// awaitContact waits up to bootstrapDelay for a call from a cluster that has this host as a member. It returns the
+// calling agent's address, or "" if there was no call. p is that agent's reply to a ping, or empty if it gave none.
 func (svc *Service) awaitContact(ctx context.Context) (addr string, p api.Ping, err error) {
 	enough := time.NewTimer(bootstrapDelay)
 	defer enough.Stop()
@@ -187,7 +187,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	if err := host.PrepareDirs(svc.Config); err != nil {
 		return coded.Failed("prepare directories for mysqld's socket: %w", err)
 	}
-	svc.Log.Info("checking whether the existing data belong to a replica", "dir", svc.Config.MySQL.DataDir)
+	svc.Log.Info("starting mysqld briefly to check whether the existing server is a replica", "dir", svc.Config.MySQL.DataDir)
 	c := svc.MysqldConfig(host.RandomHex(16))
 	md := backup.TemporaryServer(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
 	ctx, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
@@ -214,7 +214,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	case replicates && svc.Config.Follow:
 		waits, err := sourceWaits(ctx, src)
 		if err != nil {
-			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's replication account on it")
+			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or check that it accepts this replica's replication user and password")
 		}
 		svc.external = &raftfsm.ExternalSource{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
 	case replicates:
@@ -227,7 +227,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	return nil
 }
 
-// sourceWaits uses the replication account to check whether the source's commits wait for replicas.
+// sourceWaits logs in to the replication source src, and reports whether its commits wait for semi-sync replicas.
 func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 	f, err := mysqlctl.ConnectForeign(ctx, src)
 	if err != nil {
@@ -238,9 +238,8 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 	return acks > 0, err
 }
 
-// mayBeReplica reports whether a data directory without schemas might belong to a replica, and so must be
-// checked before a cluster is bootstrapped on it. That is the case if ha is taking over an existing server, or if
-// the directory contains relay logs.
+// mayBeReplica reports whether the data directory might belong to a replica, even if it has no user schemas. It
+// returns true for an initialized directory that contains relay logs, or whose server ha is taking over.
 func mayBeReplica(dir string, takenOver bool) bool {
 	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {
 		return false

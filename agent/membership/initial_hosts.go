@@ -64,7 +64,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 			return r.err
 		}
 		if r.member != "" && restored(svc.Config.MySQL.DataDir) {
-			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running cluster", r.member).
+			return coded.Refused(coded.CodeClusterLives, "this host's data were restored for a new cluster, but the agent at %s, which this host would join, already belongs to a running cluster", r.member).
 				WithHint("to bootstrap the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
 		}
 		if r.member != "" {
@@ -86,7 +86,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 	}
 }
 
-// round is the result of asking all entries of the join list once.
+// round holds the replies from asking each address in --join whether its agent belongs to a cluster.
 type round struct {
 	answers []api.Candidate
 	silent  []string // entries of the join list that did not answer

@@ -43,8 +43,8 @@ func (svc *Service) member() raftfsm.Member {
 	return m
 }
 
-// joinRequest returns this node's request to be a member of the given cluster, or of any if that is "". The
-// coordinator drops any fields that the cluster does not support yet.
+// joinRequest builds this node's request to join the cluster with the given ID. An empty ID matches any cluster.
+// The coordinator drops any fields that the cluster does not support yet.
 func (svc *Service) joinRequest(cluster string) api.JoinRequest {
 	m := svc.member()
 	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
@@ -61,7 +61,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	}
 	req := svc.joinRequest(dataOf)
 	if named && dataOf == "" {
-		svc.Log.Warn("MySQL's data directory belongs to a cluster whose ID is unknown until mysqld runs", "dir", svc.Config.MySQL.DataDir)
+		svc.Log.Warn("MySQL's data directory was used by an ha cluster, but that cluster's ID cannot be read until mysqld runs", "dir", svc.Config.MySQL.DataDir)
 	}
 	began, warned := time.Now(), false
 	for {
@@ -82,7 +82,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 		}
 		if !warned && time.Since(began) > noBootstrapWarnAfter && len(known) > 0 {
 			warned = true
-			svc.Log.Warn("this host was contacted by a cluster earlier and is waiting to join it; to bootstrap a new one instead, start the agent with --found",
+			svc.Log.Warn("this host was a member of a cluster and is waiting to rejoin it; to bootstrap a new one instead, start the agent with --found",
 				"agents", strings.Join(known, " "), "err", last)
 		}
 		if !warned && time.Since(began) > noBootstrapWarnAfter {
@@ -145,7 +145,7 @@ func resolveAll(ctx context.Context, seeds []string) []string {
 	return out
 }
 
-// handleJoin handles a join request on the coordinator, and forwards it otherwise.
+// handleJoin processes a join request if this agent is the coordinator, and otherwise forwards it to the coordinator.
 func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.JoinReply, error) {
 	id, addr := svc.conn.Leader()
 	switch {
@@ -158,7 +158,7 @@ func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.Jo
 	}
 	r, err := rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
 	if err != nil {
-		return api.JoinReply{Err: "forward the request to the coordinator: " + err.Error()}, nil //nolint:nilerr // the reply carries the error
+		return api.JoinReply{Err: "cannot forward the request to the coordinator: " + err.Error()}, nil //nolint:nilerr // the reply carries the error
 	}
 	return r, nil
 }
@@ -186,8 +186,8 @@ func (svc *Service) resume(ctx context.Context) error {
 	return nil
 }
 
-// checkSeeds fails if the join addresses lead only to a different cluster. The exception is a member's host that
-// has bootstrapped a second cluster: the addresses are then correct, so the agent continues and reports the conflict.
+// checkSeeds fails if the --join addresses lead only to agents of another cluster. It accepts the address of one of
+// this cluster's members even if that host has bootstrapped a second cluster; the status reports that conflict.
 func (svc *Service) checkSeeds(ctx context.Context) error {
 	s := svc.Cluster.State()
 	var other error
@@ -242,8 +242,8 @@ func (svc *Service) upToDate(s raftfsm.State) bool {
 	return ok && m == svc.member().WithRecorded(m)
 }
 
-// markUnverified records that this node joins with data from outside the cluster, if it does. Its rows may
-// differ from the primary's even if the GTIDs match.
+// markUnverified marks this node's data as unverified if the node joins with data that did not come from the cluster.
+// The rows of such data may differ from the primary's even if the GTIDs match.
 func (svc *Service) markUnverified() error {
 	dir := svc.Config.MySQL.DataDir
 	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 {
@@ -253,5 +253,5 @@ func (svc *Service) markUnverified() error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	return os.WriteFile(path, []byte("they are compared once it has applied what the primary has"), 0o644) //nolint:gosec // no secret
+	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644) //nolint:gosec // no secret
 }

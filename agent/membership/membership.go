@@ -40,13 +40,13 @@ type Service struct {
 	inspected bool
 }
 
-// New returns the service. checkVIP fails if another host has a virtual IP. notifyInit reports progress to
-// the init system.
+// New returns the membership service. checkVIP must fail if another host is using one of the configured virtual IPs.
+// notifyInit reports progress to the init system.
 func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) error, notifyInit func(state string)) *Service {
 	return &Service{Env: env, conn: conn, checkVIP: checkVIP, notifyInit: notifyInit}
 }
 
-// Routes serves hosts that want to join or create a cluster.
+// Routes adds the HTTP routes that other hosts call to join or create a cluster.
 func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathBootstrap, rpc.Get(svc.candidacy))
 	mux.HandleFunc("POST "+api.PathJoin, rpc.Post(svc.handleJoin))
@@ -98,7 +98,7 @@ func (svc *Service) Status(ctx context.Context) (api.Status, error) {
 	}
 	if svc.Cluster.Removed() {
 		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coded.CodeRemoved, Severity: api.Warning, Node: svc.Config.Name,
-			Text: svc.Config.Name + ", whose agent reports this status, was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
+			Text: svc.Config.Name + " (the node that you are connected to) was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
 	}
 	return st, nil
 }
@@ -111,7 +111,7 @@ func (svc *Service) askRemoved(ctx context.Context) {
 	}
 }
 
-// savePeers writes the members' addresses whenever they change.
+// savePeers saves the members' addresses to a file in data_dir whenever they change.
 func (svc *Service) savePeers(ctx context.Context) {
 	var last []string
 	for {
@@ -146,8 +146,8 @@ func (svc *Service) writePeers(addrs []string) error {
 // announceInterval is the interval between checks that the cluster knows this node's configuration.
 const announceInterval = 10 * time.Second
 
-// keepAnnounced periodically announces this node's settings, in case the cluster did not support all of them
-// when the node joined.
+// keepAnnounced sends this node's settings to the coordinator whenever the cluster's record of them is out of date.
+// That happens after an upgrade, if the cluster did not support all the settings when the node joined.
 func (svc *Service) keepAnnounced(ctx context.Context) {
 	for !svc.Config.Witness && wait.Idle(ctx, announceInterval) == nil {
 		s := svc.Cluster.State()

@@ -19,7 +19,7 @@ const (
 	inviteInterval = 600 * time.Millisecond
 )
 
-// handleInvitation handles an invitation from a cluster that has this host as a member.
+// handleInvitation notes the address of an agent whose cluster has this host as a member, so that this host can rejoin.
 func (svc *Service) handleInvitation(_ context.Context, k api.Known) (struct{}, error) {
 	svc.conn.Raft.Called(k.Address)
 	return struct{}{}, nil
@@ -42,7 +42,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 			defer cancel()
 			if needed(tctx) {
 				_, err := rpc.Call[struct{}](tctx, svc.HTTP, addr, api.PathKnown, api.Known{Address: svc.Config.Advertise})
-				svc.Log.Debug("another node answers at a member's address", "addr", addr, "err", err)
+				svc.Log.Debug("invited a host to rejoin, because it has a member's address but a new node ID", "addr", addr, "err", err)
 			}
 			_ = wait.For(ctx, inviteInterval)
 		})

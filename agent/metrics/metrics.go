@@ -33,7 +33,7 @@ type Input struct {
 	Backups backup.DonorStats
 	// Archive is true if this node archives binary logs, and ArchiveFails if archiving is failing.
 	Archive, ArchiveFails bool
-	// Cluster is set only on the coordinator, so that nothing is counted twice.
+	// Cluster holds the cluster-wide values. It is set only on the coordinator, so that only one agent exports them.
 	Cluster *Cluster
 }
 
@@ -47,7 +47,7 @@ type Raft struct {
 	Applied uint64 // index of the last applied log entry
 }
 
-// Cluster is the data that only the coordinator has.
+// Cluster holds the values for the cluster-wide metrics, which only the coordinator exports.
 type Cluster struct {
 	Status api.Status
 	Copies int // rebuilds in progress

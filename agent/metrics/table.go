@@ -26,8 +26,8 @@ type Metric struct {
 	Type   Type
 	Help   string
 	Labels []string
-	// values emits the current samples. An omitted `node` label defaults to this node.
-	// It is nil for metrics that are recorded as events occur.
+	// values emits the metric's current samples; the `node` label defaults to this node's name.
+	// values is nil for the outage histogram, which is updated at each change of primary.
 	values values
 }
 
@@ -58,9 +58,9 @@ var (
 	health    = []api.Health{api.HealthOK, api.HealthDegraded, api.HealthNoPrimary}
 )
 
-// Groups are all metrics.
+// Groups lists all metrics, grouped as in docs/reference/metrics.md.
 var Groups = []Group{
-	{"Node", "These are available even without a quorum. A witness has no mysqld metrics.", []Metric{
+	{"Node", "These metrics are available even without a quorum. A witness has no mysqld metrics.", []Metric{
 		{"ha_agent_info", Gauge, "Always 1; the labels show the agent and MySQL versions", []string{"node", "version", "mysql_version"}, func(in *Input, put emit) {
 			mysql := ""
 			if in.Report != nil {
@@ -87,16 +87,16 @@ var Groups = []Group{
 			put(float64(r.Received.Minus(r.Executed).Count()))
 		})},
 	}},
-	{"Raft", "Each agent exports these for its own node.", []Metric{
-		{"ha_raft_leader_known", Gauge, "Whether the node knows a coordinator. 0 on all nodes: there is no quorum", nodeLabel, func(in *Input, put emit) { put(boolValue(in.Raft.Leader)) }},
+	{"Raft", "Each agent exports these metrics for its own node.", []Metric{
+		{"ha_raft_leader_known", Gauge, "Whether the node knows which agent is the coordinator; if this is 0 on all nodes, there is no quorum", nodeLabel, func(in *Input, put emit) { put(boolValue(in.Raft.Leader)) }},
 		{"ha_raft_leader", Gauge, "Whether the node is the coordinator", nodeLabel, func(in *Input, put emit) { put(boolValue(in.Raft.Leads)) }},
 		{"ha_raft_voter", Gauge, "Whether the node has a vote", nodeLabel, func(in *Input, put emit) { put(boolValue(in.Raft.Voter)) }},
 		{"ha_raft_term", Gauge, "Current Raft term; increases with each election", nodeLabel, func(in *Input, put emit) { put(float64(in.Raft.Term)) }},
 		{"ha_raft_applied_index", Gauge, "Index of the last Raft log entry that the node has applied", nodeLabel, func(in *Input, put emit) { put(float64(in.Raft.Applied)) }},
 		{"ha_raft_disk_full", Gauge, "Whether the agent's data_dir is out of disk space", nodeLabel, func(in *Input, put emit) { put(boolValue(in.Raft.Full)) }},
 	}},
-	{"Disks, copies, backups, the archive and virtual IPs", "Each agent exports these for its own node. Unknown values and unconfigured features are omitted.", []Metric{
-		{"ha_data_bytes", Gauge, "Size of a copy of the MySQL data", nodeLabel, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
+	{"Disks, copies, backups, the archive and virtual IPs", "Each agent exports these metrics for its own node. Unknown values and unconfigured features are omitted.", []Metric{
+		{"ha_data_bytes", Gauge, "Size of the MySQL data that a rebuild would copy from this node", nodeLabel, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
 		{"ha_disk_free_bytes", Gauge, "Free space on the file system of the MySQL data directory", nodeLabel, size(func(r *raftfsm.Report) int64 { return r.DiskFree })},
 		{"ha_old_data_bytes", Gauge, "Disk space still used by old data that rebuilds replaced", nodeLabel, mysqld(func(r *raftfsm.Report, put func(float64)) { put(float64(r.OldData)) })},
 		{"ha_copy_done_bytes", Gauge, "Bytes received so far by the running rebuild of this node", nodeLabel, copying(func(r *raftfsm.RebuildReport) int64 { return r.Bytes })},
@@ -126,10 +126,10 @@ var Groups = []Group{
 			}
 		}},
 	}},
-	{"Primary changes", "Each agent counts the changes that it coordinated; sum over all agents for the cluster total. An outage is measured from the former primary's last sign of life.", []Metric{
+	{"Primary changes", "Each agent counts the changes that it coordinated; sum over all agents for the cluster total. An outage is measured from the time when the former primary was last seen alive.", []Metric{
 		{outageName, Histogram, "Duration of write outages, by kind: failover, switchover", []string{"kind"}, nil},
 	}},
-	{"Cluster", "Only the coordinator exports these, so that nothing is counted twice. They move to another instance when the coordinator changes, and are missing without a quorum.", []Metric{
+	{"Cluster", "Only the coordinator exports these metrics, so that nothing is counted twice. Their `instance` label changes with the coordinator, and they are missing without a quorum.", []Metric{
 		{"ha_cluster_health", Gauge, "1 for the current health in `ha status`: ok, degraded, no_primary", []string{"health"}, cluster(func(c *Cluster, put emit) {
 			for _, h := range health {
 				put(boolValue(c.Status.Health == h), string(h))
@@ -156,7 +156,7 @@ var Groups = []Group{
 		{"ha_cluster_acks", Gauge, "Number of replicas that currently must acknowledge each commit", nil, cluster(func(c *Cluster, put emit) { put(float64(c.Status.Acks)) })},
 		{"ha_cluster_acks_wanted", Gauge, "Number of acknowledgements per commit that the policy requests", nil, cluster(func(c *Cluster, put emit) { put(float64(c.Status.AcksWanted)) })},
 		{"ha_cluster_node_up", Gauge, "Whether the node's agent is sending reports", nodeLabel, nodes(func(n *api.NodeStatus, put emit) { put(boolValue(n.Agent == "up"), n.Name) })},
-		{"ha_cluster_node_acknowledges", Gauge, "Whether the replica's acknowledgements count now", nodeLabel, nodes(func(n *api.NodeStatus, put emit) {
+		{"ha_cluster_node_acknowledges", Gauge, "Whether the primary currently counts this replica's semi-sync acknowledgements", nodeLabel, nodes(func(n *api.NodeStatus, put emit) {
 			if n.Role != "witness" && n.Role != "primary" {
 				put(boolValue(n.Attached), n.Name)
 			}
@@ -226,7 +226,7 @@ func running(get func(r *raftfsm.Report, put func(float64))) values {
 	})
 }
 
-// replica builds a metric for replicas only, ignoring a channel left over on a primary.
+// replica builds a metric that only replicas export. A primary omits it even if it still has a replication channel.
 func replica(get func(r *raftfsm.Report, put func(float64))) values {
 	of := running(func(r *raftfsm.Report, put func(float64)) {
 		if r.Replica != nil {

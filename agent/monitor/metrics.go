@@ -28,7 +28,7 @@ func (svc *Service) metricsInput() metrics.Input {
 	return in
 }
 
-// clusterMetrics returns nil unless this agent is the coordinator and the others have had time to report.
+// clusterMetrics returns the cluster-wide metrics on the coordinator once the nodes have had time to report, or else nil.
 func (svc *Service) clusterMetrics() *metrics.Cluster {
 	s, v, doing, leading := svc.conn.Coordinator.Status()
 	if !leading || cluster.AwaitsReports(&v) {

@@ -38,7 +38,7 @@ type Service struct {
 	open          atomic.Bool // this agent has opened mysqld for writes
 }
 
-// New returns the service. components returns the running components, of which any [Measurer] adds to the metrics.
+// New returns the monitoring service. components lists the agent's components; each [Measurer] among them adds metrics.
 func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
 	svc := &Service{Env: env, conn: conn, clusterStatus: status, components: components}
 	svc.Metrics = metrics.New(svc.metricsInput)
@@ -83,7 +83,7 @@ func (svc *Service) Run(ctx context.Context) error {
 // listenRetry is the retry interval for a listen address that is in use or not yet assigned.
 const listenRetry = 5 * time.Second
 
-// serveAt serves an address until ctx ends, unless it is empty. Errors never stop the agent.
+// serveAt listens on addr and calls do until ctx ends, retrying after errors. It does nothing if addr is empty.
 func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(context.Context, net.Listener) error) {
 	for lastErr := ""; addr != "" && ctx.Err() == nil; {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
@@ -103,7 +103,7 @@ func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(conte
 	}
 }
 
-// Problems reports configured addresses that cannot be served. A witness only logs them.
+// Problems reports the HTTP and health check addresses on which the agent cannot listen. It returns nil on a witness.
 func (svc *Service) Problems() (out []raftfsm.Problem) {
 	if svc.Config.Witness {
 		return nil

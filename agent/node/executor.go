@@ -12,8 +12,8 @@ import (
 )
 
 // executor runs the coordinator's orders against mysqld, one at a time. A newer order cancels the running
-// order and waits for it to return. A cancelled statement cannot undo the newer order, because mysqlctl
-// either waits for that statement's session to end or delays the conflicting statements.
+// order and waits for it to return. The cancelled order's last SQL statement cannot take effect after the new order's,
+// because mysqlctl waits for its session to end before it runs a conflicting statement.
 type executor struct {
 	*parts
 
@@ -71,8 +71,7 @@ func (e *executor) unlockOrders() { <-e.orderLock }
 // errSuperseded cancels an order's context when a newer order arrives.
 var errSuperseded = errors.New("superseded by a newer order")
 
-// orderTimeouts limits each operation, in addition to the caller's context. Operations that may start
-// mysqld also get StartTimeout.
+// orderTimeouts holds the timeout for each kind of order. Config.StartTimeout is added for orders that may start mysqld.
 var orderTimeouts = map[raftfsm.Op]time.Duration{
 	raftfsm.OpSeal:        30 * time.Second,
 	raftfsm.OpReady:       10 * time.Second,
@@ -98,11 +97,11 @@ var mayStart = map[raftfsm.Op]bool{
 	raftfsm.OpSeal: true, raftfsm.OpPrepare: true, raftfsm.OpFollow: true, raftfsm.OpStart: true,
 }
 
-// clientsWaitFor is how long clients are assumed to be waiting after a step of a failover or switchover.
+// clientsWaitFor is how long the poll of mysqld is postponed after a seal or a promotion, so as not to slow the next step.
 const clientsWaitFor = 150 * time.Millisecond
 
-// pollAfter requests a poll of mysqld after an order. After a seal or a promotion, clients are waiting for
-// the next step, so the poll is delayed: the coordinator already has the information that it needs.
+// pollAfter requests a poll of mysqld after an order has run. After a seal or a promotion it postpones the poll, which
+// would slow down the change of primary while clients are waiting.
 func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 	e.obs.Refresh()
 	switch {
@@ -191,8 +190,8 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 	}, nil
 }
 
-// awaitOrderLock takes the order lock. The previous order has been cancelled, and returns within
-// mysqlctl.KillGrace, or within seconds if its statement must not be interrupted.
+// awaitOrderLock waits for the previous, cancelled order to release the order lock, and takes the lock. That takes at
+// most mysqlctl.KillGrace, or a few seconds if the previous order runs a statement that must not be interrupted.
 func (e *executor) awaitOrderLock(ctx context.Context) error {
 	if e.lockOrders(ctx) {
 		if ctx.Err() == nil { // select picks at random if the lock is free and ctx has ended too

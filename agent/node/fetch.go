@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// fetchStall is how long the receiver may be idle between two transactions.
+	// fetchStall is how long the replication I/O thread may be idle between two transactions before a fetch fails.
 	fetchStall = 5 * time.Second
-	// fetchPause is how long the receiver may be idle within a transaction. It reads nothing while
-	// it syncs a large relay log, and a retry would fetch the whole transaction again.
+	// fetchPause is how long the I/O thread may be idle in the middle of a transaction before a fetch fails. It is long
+	// because syncing a large relay log pauses the thread, and a retry would fetch the whole transaction again.
 	fetchPause = time.Minute
-	// fetchCheck is how often the receiver's state is read.
+	// fetchCheck is how often a fetch checks the state of the replication I/O thread.
 	fetchCheck = 250 * time.Millisecond
 	fetchPoll  = 2 * time.Millisecond
 )
@@ -38,8 +38,8 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// Fetch makes md receive set from src, and then stops the receiver. It waits as long as data arrives.
-// After an error the receiver keeps running, so another call for the same source resumes the transfer.
+// Fetch makes the server md replicate from src until it has received the transactions in set, and then stops the I/O
+// thread. It fails if the transfer stalls, but leaves the thread running, so that another call resumes the transfer.
 func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) error {
 	if err := md.Follow(ctx, src, false); err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 // On a writable primary it removes the old replication channel. Doing that during the promotion would make
 // clients wait 30 ms longer. Every poll that finds the channel triggers the removal.
 //
-// On a replica it turns off the source side of semi-sync and keeps the binary log short. Each MB adds a
-// millisecond to a failover: no replica acknowledges until the new primary has found its position in the log.
+// On a replica it turns off the source side of semi-sync and rotates a large binary log. After a promotion, commits
+// wait while the server scans its current binary log for the replicas' positions, which takes a millisecond per MB.
 func (e *executor) runHousekeeping(ctx context.Context) error {
 	lastErr, events := "", e.cfg.Clock.Boottime()
 	tick := time.NewTimer(wait.About(binlogEvery))
@@ -60,10 +60,10 @@ const (
 	housekeepingDelay = 500 * time.Millisecond
 	binlogEvery       = time.Second // how often a replica's binary log is measured
 	binlogLong        = 32 << 20    // size in bytes above which a replica rotates its binary log
-	// eventsEvery is how often a primary records the disabled scheduled events. An event that is disabled
-	// less than this before a crash is enabled again on the next primary.
+	// eventsEvery is how often a primary records which scheduled events are disabled. If the primary crashes before it
+	// has recorded that an event was disabled, the next primary enables that event again.
 	eventsEvery = 2 * time.Second
-	// flushTimeout is long because FLUSH cannot be killed on a stalled disk. Orders do not wait for it.
+	// flushTimeout is the timeout for rotating the binary log. It is long because FLUSH cannot be killed on a stalled disk.
 	flushTimeout = time.Minute
 )
 
@@ -76,7 +76,7 @@ func (e *executor) binlogIsLong() bool {
 	return err == nil && size > binlogLong
 }
 
-// appliesAsSource reports whether a replica's applier would wait for acknowledgements that never come.
+// appliesAsSource reports whether a replica has source-side semi-sync enabled, which would block its SQL thread.
 func appliesAsSource(role lease.Role, st mysqlctl.Status) bool {
 	return role == lease.RoleReplica && st.Source.Enabled && st.SuperReadOnly && st.Waiting == 0 && st.Replica != nil && st.Replica.SQLState == "Yes"
 }
@@ -105,12 +105,12 @@ func (e *executor) housekeep(ctx context.Context) error {
 	case e.tokens.Now().Role == lease.RolePrimary && !st.SuperReadOnly:
 		err = e.housekeepPrimary(limited, st)
 	case appliesAsSource(e.tokens.Now().Role, st) && !e.inMaintenance():
-		e.log.Warn("disabling the source side of semi-sync: on a replica it blocks the applier")
+		e.log.Warn("disabling source-side semi-sync on this replica, because it would block the replication SQL thread")
 		if err = e.md.Fence(limited); err == nil { // read-only first, so that turning semi-sync off releases no waiting commit
 			err = e.md.ConfigureSource(limited, 0)
 		}
 	case e.binlogIsLong() && st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes":
-		// A replica whose receiver is stopped may be about to be promoted, so it is skipped.
+		// Rotate only while the I/O thread runs: a replica with a stopped I/O thread may be about to be promoted.
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		err = e.md.FlushBinlog(flushing)

@@ -11,8 +11,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Mysqld is everything that a node needs from its server. *mysqlctl.Server implements it and
-// documents the methods. A decorator embeds it and overrides what it changes.
+// Mysqld is everything that a node needs from its server. *mysqlctl.Server implements it and documents the methods.
 type Mysqld interface {
 	supervisor.Server
 	fence.Server
@@ -42,7 +41,7 @@ type memoryTables interface {
 	LogEmptiedTables(ctx context.Context) error // writes to the primary's binary log that the tables are empty
 }
 
-// binlogs reads and truncates the server's files. The server need not run.
+// binlogs has the methods that read the server's UUID and read or truncate its binary logs, even while mysqld is down.
 type binlogs interface {
 	ServerUUIDOnDisk() (string, error)
 	BinlogSize() (int64, error)
@@ -62,7 +61,7 @@ type primary interface {
 	RecordEvents(ctx context.Context) error
 }
 
-// replicaSide controls the receiver and the applier.
+// replicaSide has the methods that control the replication I/O and SQL threads.
 type replicaSide interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	SetReplicaAck(ctx context.Context, ack bool) error

@@ -38,12 +38,12 @@ import (
 type Config struct {
 	ID      raftfsm.NodeID
 	Version string // of the agent
-	// DataDir holds the token file, RuntimeDir the lease.
+	// DataDir is the directory of the token file, and RuntimeDir is the directory of the lease file.
 	DataDir, RuntimeDir string
 
 	// WitnessLog is nil unless the node is a witness that stores the binary log.
 	WitnessLog WitnessLog
-	// Mysqld is nil for a witness. MysqlDir is its data directory.
+	// Mysqld is the node's server, or nil for a witness. MysqlDir is the server's data directory.
 	Mysqld   Mysqld
 	MysqlDir string
 	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the node's own
@@ -58,30 +58,30 @@ type Config struct {
 	// AwaitArchived, if set, waits until the binary log archive has the transactions in set, or cannot get
 	// them. A rebuild calls it first, because the new data comes without binary logs.
 	AwaitArchived func(ctx context.Context, set gtid.Set)
-	// Refill, if set, reads the given MEMORY tables from the primary. order is the token of this
-	// node's last order. It fails if this node is the primary.
+	// Refill, if set, reads the rows of the given MEMORY tables from the primary, and fails if this node is the
+	// primary. order is the token of this node's last order.
 	Refill func(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error)
-	// MayRestart, if set, reports whether the cluster can spare this replica for a moment.
+	// MayRestart, if set, reports whether this replica's mysqld can be restarted now without harming the cluster.
 	MayRestart func(ctx context.Context) bool
 	// BackingUp, if set, reports whether a backup is reading the data.
 	BackingUp func() bool
-	// NoCopy, if set, returns an additional reason why this node cannot be rebuilt, or "".
+	// NoCopy, if set, returns why the agent must refuse to rebuild this node, or "" if it has no objection.
 	NoCopy func() string
 	// InMaintenance, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
 	InMaintenance func() bool
-	// Alone, if set, reports whether no other member has a mysqld or acknowledges, so none could take over.
+	// Alone, if set, reports whether this node is the only member that has a mysqld or acknowledges commits.
 	Alone func() bool
 	// Record, if set, records a cluster event about this node.
 	Record func(ctx context.Context, text string) error
 	// StartTimeout limits a start of mysqld, including crash recovery. The default is 10 minutes.
 	StartTimeout time.Duration
 
-	// Cluster is the id of the cluster, LastIndex the node's last Raft index.
+	// Cluster returns the cluster's ID, and LastIndex returns the index of the node's last Raft log entry.
 	Cluster   func() string
 	LastIndex func() uint64
 	// Problems, if set, returns the agent's own problems, which go into each report.
 	Problems func() []raftfsm.Problem
-	// Archived, if set, supplies Report.Archived.
+	// Archived, if set, returns the commit time of the newest transaction in the binary log archive.
 	Archived func() time.Time
 	// Integrity, if set, reports changes that bypassed the binary log.
 	Integrity func() *raftfsm.Integrity
@@ -96,15 +96,15 @@ type Config struct {
 	Closed func(succession bool)
 	// HangUp, if set, closes the connections to a dead mysqld that is still exiting. It must return soon.
 	HangUp func()
-	// Lead and Leave, if set, route clients to this node and away from it. Lead is called once the lease
-	// for epoch is granted, before the server becomes writable. held reports whether that lease is still
-	// valid, and the promotion waits for await. Both are called repeatedly and must not block.
+	// Lead and Leave, if set, route clients to this node and away from it. Both are called repeatedly and must not block.
+	// Lead is called once the lease for epoch is granted, and held reports whether that lease is still valid. The
+	// promotion calls await to wait for the routing before it makes the server writable.
 	Lead  func(epoch uint64, held func() bool) (await func(context.Context) error)
 	Leave func()
 	// Background holds background tasks that run for as long as the node does.
 	Background []func(context.Context) error
-	// Reader, if set, receives the time until which this node may hold the reader address, or 0 if it
-	// may not. It must not block.
+	// Reader, if set, is told until when this node may hold the virtual IP for readers; 0 means that the node must
+	// release the address. Reader must not block.
 	Reader func(until time.Duration)
 	// VIPs, if set, returns the state of the virtual IPs for the reports.
 	VIPs func() []raftfsm.VIPReport
@@ -161,7 +161,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld},
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
-			cfg.Log.Warn("renamed a file that was in the way of the data directory", "was", was, "is", is)
+			cfg.Log.Warn("renamed an existing file, because its name is needed to replace the data directory", "was", was, "is", is)
 		}},
 		id: rand.Text(),
 	}
@@ -175,7 +175,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// wire creates the node's components. Each calls those created before it directly, and the others by callback.
+// wire creates the node's components. A component reaches those that are created after it through callbacks.
 func (n *Node) wire() {
 	cfg := &n.cfg
 	n.sup = supervisor.New(supervisor.Config{
@@ -215,7 +215,7 @@ func (n *Node) wire() {
 	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
 }
 
-// Close closes the files. Run must have returned.
+// Close closes the token file and the lease file. Call it only after Run has returned.
 func (n *Node) Close() error {
 	n.sup.Flush()
 	return errors.Join(n.tokens.Close(), n.lease.Close())
@@ -230,7 +230,7 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.sup.Run(ctx) })
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {
-			// On a single server no commit waits for a replica, and no other server could take over.
+			// Kill a primary that begins to shut down, unless it is the only server: then no commit waits for a replica.
 			return n.sup.WatchShutdown(ctx, n.restartUnmanaged, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
@@ -265,7 +265,7 @@ func (n *Node) Run(ctx context.Context) error {
 // Trigger sends a report at once.
 func (n *Node) Trigger() { n.obs.Trigger() }
 
-// Alert makes the node poll mysqld and report at once, and suspends the slower idle reporting for a moment.
+// Alert makes the node poll mysqld and send a report at once, and then report at the faster rate for a short time.
 func (n *Node) Alert() { n.obs.Alert() }
 
 // Report returns the last report.
@@ -302,7 +302,7 @@ func (n *Node) newReport() raftfsm.Report {
 	return r
 }
 
-// invalidate drops what is known about mysqld, because the process or its data have changed.
+// invalidate clears the cached state of mysqld after the process has restarted or its data were replaced.
 func (n *Node) invalidate() {
 	n.exec.examined.forget()
 	n.fence.Reset()

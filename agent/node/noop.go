@@ -45,7 +45,7 @@ func (e *examined) known(set gtid.Set) (noOps gtid.Set, all bool, generation int
 	return set.Intersect(e.noOps), e.read.Contains(set), e.generation
 }
 
-// add caches a result, unless mysqld has restarted since it was read.
+// add caches that the transactions in read were examined and that noOps change no rows, unless mysqld has restarted.
 func (e *examined) add(generation int, read, noOps gtid.Set) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -54,8 +54,8 @@ func (e *examined) add(generation int, read, noOps gtid.Set) {
 	}
 }
 
-// examine finds the no-op transactions in set. Any that cannot be read within the order's timeout
-// count as real changes, so that the coordinator stops waiting for them.
+// examine reads the binary log to find the transactions in set that change no rows. If reading fails or times out, it
+// assumes that all of them change rows, so that the coordinator does not wait for a result forever.
 func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	_, all, generation := e.examined.known(set)
 	if all {
@@ -74,7 +74,7 @@ func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	return nil
 }
 
-// answerNoOps adds to a seal's answer those errant transactions of this server that change no rows.
+// answerNoOps lists, in the answer to a seal order, this server's errant transactions that change no rows.
 func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
 	if o.UUID == "" { // the cluster has had no primary yet, or the coordinator runs an older release
 		return

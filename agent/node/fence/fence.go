@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// Timeout limits setting super_read_only, including killing the sessions that block it.
+	// Timeout is how long the agent may take to set super_read_only, including killing the sessions that block it.
 	Timeout = 500 * time.Millisecond
-	// disconnectTimeout limits killing the client sessions, which can no longer write by then.
+	// disconnectTimeout is how long the agent may take to kill the client sessions once the server is read-only.
 	disconnectTimeout = time.Second
-	// Tick is the longest delay of fencing after the host resumes from a suspend. Timers stop during a suspend,
-	// but the lease keeps expiring.
+	// Tick is the longest time between two checks of the lease. One long timer would fire too late after a suspend,
+	// because timers stop during a suspend and the lease does not.
 	Tick = 250 * time.Millisecond
 )
 
@@ -48,12 +48,12 @@ type Config struct {
 
 	// InMaintenance reports whether the node is under maintenance, during which a writable server is not fenced.
 	InMaintenance func() bool
-	// Alone reports whether no other member could take over.
+	// Alone reports whether this node is the only member that could be the primary.
 	Alone func() bool
 	// Trigger makes the node send a report to the coordinator at once.
 	Trigger func()
 
-	// The optional callbacks that route clients are described in node.Config.
+	// Opened, Closed, Lead, Leave and Reader are optional callbacks that route clients. See node.Config.
 	Opened func(epoch uint64, until time.Duration)
 	Closed func(succession bool)
 	Lead   func(epoch uint64, held func() bool) (await func(context.Context) error)
@@ -61,7 +61,7 @@ type Config struct {
 	Reader func(until time.Duration)
 }
 
-// Fence makes a server that may be writable read-only when its lease ends.
+// Fence makes the local server read-only when the node's lease ends.
 type Fence struct {
 	cfg    Config
 	md     Server
@@ -108,7 +108,7 @@ func (f *Fence) Unfinished() bool { return f.unfinished.Load() }
 // Disconnects returns how often the clients' sessions were killed.
 func (f *Fence) Disconnects() uint64 { return f.disconnects.Load() }
 
-// NewestEpoch returns the newest epoch that a coordinator has named.
+// NewestEpoch returns the highest epoch that this node has seen in a reply from a coordinator.
 func (f *Fence) NewestEpoch() uint64 { return f.epoch.Load() }
 
 // Arm records that the server may be writable from now on.
@@ -120,8 +120,8 @@ func (f *Fence) Arm() {
 	wait.Signal(f.wake)
 }
 
-// FoundWritable arms the fence because a poll found the server writable. disarms is the value of DisarmCount from
-// before the poll. If the count has changed since, the poll may be out of date and is ignored.
+// FoundWritable arms the fence after a poll has found the server writable. The caller passes the DisarmCount from
+// before the poll, so that the call is ignored if the server was made read-only in the meantime.
 func (f *Fence) FoundWritable(disarms uint64) {
 	f.mu.Lock()
 	unknown := f.gen == 0 && f.disarms == disarms
@@ -131,7 +131,7 @@ func (f *Fence) FoundWritable(disarms uint64) {
 	}
 }
 
-// DisarmCount returns how often the fence was disarmed.
+// DisarmCount returns how many times Disarm has recorded that the server is no longer writable.
 func (f *Fence) DisarmCount() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,7 +145,7 @@ func (f *Fence) Armed() uint64 {
 	return f.gen
 }
 
-// Disarm records that the server is not writable, unless the fence was armed again since gen.
+// Disarm records that the server is not writable. It does nothing if Arm was called after Armed returned gen.
 func (f *Fence) Disarm(gen uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -244,7 +244,7 @@ func (f *Fence) DisconnectClients(ctx context.Context) {
 	f.disconnects.Add(1)
 }
 
-// NotifyOpened announces that the server accepts writes, which brings up the VIP.
+// NotifyOpened tells the agent's components that the server accepts writes, so that the virtual IP is assigned.
 func (f *Fence) NotifyOpened(epoch uint64, until time.Duration) {
 	f.notifyMu.Lock()
 	defer f.notifyMu.Unlock()
@@ -257,7 +257,7 @@ func (f *Fence) NotifyOpened(epoch uint64, until time.Duration) {
 	}
 }
 
-// NotifyClosed announces that the server no longer accepts writes, and routes clients away.
+// NotifyClosed tells the agent's components that the server no longer accepts writes, and routes clients away.
 func (f *Fence) NotifyClosed(succession bool) {
 	f.notifyMu.Lock()
 	defer f.notifyMu.Unlock()
@@ -279,7 +279,7 @@ func (f *Fence) renewed(epoch uint64, until time.Duration) {
 	}
 }
 
-// IsOpen reports whether NotifyOpened was called, and NotifyClosed not since.
+// IsOpen reports whether the node is serving clients as the primary: from NotifyOpened until NotifyClosed.
 func (f *Fence) IsOpen() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -35,12 +35,12 @@ type readOnlyState struct {
 	running   int    // statements that have not returned
 	returned  uint64 // statements that have returned
 	abandoned bool   // the agent gave up on the last statement, which may still be running
-	// writable is true if super_read_only was OFF, and readOnly is true if read_only was ON, when the
-	// agent last read these variables while it was not changing them.
+	// writable (super_read_only is OFF) and readOnly (read_only is ON) are the last values that the agent read
+	// while no SET of its own was running.
 	writable, readOnly bool
 }
 
-// SetReadOnly sets super_read_only, and tracks the statement for Status.
+// SetReadOnly turns super_read_only on. Until the statement returns, Status keeps reporting the old value.
 func (f *Fence) SetReadOnly(ctx context.Context) error {
 	c := &f.readOnly
 	c.mu.Lock()
@@ -55,7 +55,7 @@ func (f *Fence) SetReadOnly(ctx context.Context) error {
 	return err
 }
 
-// Status returns the server's status. A writable server counts as writable until SetReadOnly has returned.
+// Status returns mysqld's status. It shows super_read_only as OFF while SetReadOnly is still waiting to turn it on.
 func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 	c := &f.readOnly
 	c.mu.Lock()
@@ -77,7 +77,7 @@ func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 	return st, err
 }
 
-// Reset forgets the read-only state of the previous mysqld.
+// Reset clears the cached read-only state after mysqld has restarted or its data were replaced.
 func (f *Fence) Reset() {
 	c := &f.readOnly
 	c.mu.Lock()
@@ -114,7 +114,7 @@ func (f *Fence) beginReadOnly(ctx context.Context) *readOnlyAttempt {
 	return a
 }
 
-// running waits for d, and reports whether the SET is still running and ctx is still live.
+// running sleeps for up to d. It returns true if SET GLOBAL super_read_only is still running and ctx has not ended.
 func (a *readOnlyAttempt) running(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -136,8 +136,8 @@ func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// waitForRollback keeps SET GLOBAL super_read_only waiting for as long as only a rollback blocks it. It gives
-// up if the node gets a new lease, because the server then stays the primary and the statement would block writes.
+// waitForRollback lets SET GLOBAL super_read_only run on while killed statements roll back. It returns early if
+// the node gets a new lease, because the server then stays the primary and the SET would block its writes.
 func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 	for a.rollingBack() && a.fence.lease.Held() == 0 && a.running(ctx, rollbackEvery) {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
@@ -146,8 +146,8 @@ func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 	}
 }
 
-// check kills the client sessions once, but not while commits wait: their acknowledgements may still
-// arrive, and killing a session does not end that wait.
+// check kills the client sessions that block SET GLOBAL super_read_only, once per attempt. It leaves them alone while
+// commits wait for acknowledgements, which may still arrive; killing a session would not end that wait.
 func (a *readOnlyAttempt) check(ctx context.Context) {
 	st, err := a.fence.md.Status(ctx)
 	if err != nil {
@@ -172,7 +172,7 @@ func (a *readOnlyAttempt) rollingBack() bool {
 	}
 }
 
-// end cancels the SET if it is still running, and returns its result.
+// end cancels SET GLOBAL super_read_only if it is still running, and returns the statement's result.
 func (a *readOnlyAttempt) end() error {
 	rollingBack := a.rollingBack()
 	a.cancel()
@@ -190,9 +190,9 @@ func (a *readOnlyAttempt) end() error {
 	return fmt.Errorf("SET GLOBAL super_read_only did not return in time: %w", a.err)
 }
 
-// MustKill reports whether mysqld has to be killed after it failed with err to become read-only. That is so if
-// commits wait for acknowledgement, or if it is a primary that another server could replace and more than a
-// rollback blocks it.
+// MustKill reports whether mysqld has to be killed after the attempt to make it read-only failed with err. It returns
+// true if commits wait for acknowledgement. It also returns true for a primary that another server could replace,
+// unless the primary is only waiting for a rollback.
 func (f *Fence) MustKill(err error) bool {
 	if errors.Is(err, mysqlctl.ErrWaitingCommits) {
 		return true

@@ -32,8 +32,8 @@ func (f *Fence) Leave() {
 	}
 }
 
-// reader is the lease on the reader address. The coordinator grants it to one healthy replica, and
-// renews it with each report.
+// reader is this node's lease on the virtual IP for readers. The coordinator grants that lease to one healthy
+// replica, and renews it with each report.
 type reader struct {
 	mu     sync.Mutex
 	sentAt time.Duration // when the most recently answered report was sent
@@ -61,7 +61,7 @@ func (f *Fence) GrantReader(d, sentAt time.Duration) {
 	r.known, r.on = true, until > 0
 }
 
-// DropReader gives up the readers' address at once, because mysqld is gone.
+// DropReader releases the virtual IP for readers at once. It is called when mysqld is no longer running.
 func (f *Fence) DropReader() {
 	r := &f.read
 	r.mu.Lock()

@@ -6,13 +6,13 @@ import (
 	"ha/internal/platform"
 )
 
-// Clock returns the time since boot, including suspend. Go's monotonic clock stops while the
-// machine sleeps, and a lease must not.
+// Clock returns the time since boot, including time spent suspended. Leases need this clock, because Go's
+// monotonic clock stops while the machine sleeps.
 type Clock interface {
 	Boottime() time.Duration
 }
 
-// SystemClock is CLOCK_BOOTTIME.
+// SystemClock is the Clock that reads the kernel's CLOCK_BOOTTIME.
 type SystemClock struct{}
 
 // Boottime implements Clock.

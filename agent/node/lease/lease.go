@@ -71,8 +71,8 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 // Close closes the lease file.
 func (l *Lease) Close() error { return l.file.Close() }
 
-// Grant records a lease of length d, counted from sentAt, when the node sent the report that obtained it. The
-// coordinator's replies may arrive out of order, so the deadline never moves back within an epoch.
+// Grant extends the lease to sentAt+d, where sentAt is when the node sent the report that the coordinator answered.
+// The coordinator's replies may arrive out of order, so Grant never shortens the lease within an epoch.
 func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
 	l.mu.Lock()
 	if epoch < l.epoch || epoch == l.epoch && sentAt+d <= l.deadline {
@@ -114,7 +114,7 @@ func (l *Lease) End() bool {
 	return had
 }
 
-// Deadline returns the epoch of the lease and its end on the boot clock.
+// Deadline returns the epoch of the lease and when the lease ends, as time since boot.
 func (l *Lease) Deadline() (epoch uint64, deadline time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

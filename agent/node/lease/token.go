@@ -24,7 +24,7 @@ import (
 // Role is the role that the node was last ordered to take.
 type Role string
 
-// The roles. They determine whether the agent may start mysqld: a former primary needs an order.
+// The roles that a node can have. The agent restarts a former primary's mysqld only on the coordinator's order.
 const (
 	RoleNone    Role = "none"
 	RoleReplica Role = "replica"
@@ -44,15 +44,15 @@ type Stored struct {
 // Verdict is the result of checking an order's token.
 type Verdict int
 
-// The verdicts.
+// The results of checking an order's token.
 const (
 	Stale    Verdict = iota // the order is outdated and must not run
 	Fresh                   // the token is newer than the previous token, and has been stored
 	Repeated                // a retry of the stored order
 )
 
-// ErrTokenFile means that no slot of the token file is valid. No order may run then, because starting
-// from zero would accept stale orders.
+// ErrTokenFile means that both copies of the token in the token file are damaged. No order may run then, because
+// the agent could not recognize a stale order.
 var ErrTokenFile = errors.New("token file damaged")
 
 // The token file has two slots. Each fills its own disk block, so that a torn write damages only one of them.
@@ -72,7 +72,7 @@ type File interface {
 
 type osTokenFile struct{ *os.File }
 
-// Datasync keeps the descriptor open until it returns, because Close may be called meanwhile.
+// Datasync calls fdatasync. It holds a reference to the file descriptor, so that a concurrent Close is safe.
 func (f osTokenFile) Datasync() error {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -123,7 +123,7 @@ func OpenTokens(dir string) (*Tokens, error) {
 	return t, nil
 }
 
-// createTokenFile creates the file atomically: one with two empty slots would count as damaged forever.
+// createTokenFile creates the token file atomically, because a crash must not leave a file without a valid token.
 func createTokenFile(path string) error {
 	file := make([]byte, 2*SlotSize)
 	copy(file, encodeSlot(1, Stored{Role: RoleNone}))
@@ -187,7 +187,7 @@ func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 	return Fresh, nil
 }
 
-// SetRole stores the role that results from the order with token by, unless a newer order has arrived.
+// SetRole stores the node's new role. It does nothing unless by is still the token of the last accepted order.
 func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
@@ -199,11 +199,11 @@ func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	return t.write(next)
 }
 
-// write puts s into the older slot. If that fails the slot may hold s or not,
-// and the next write goes to the same slot again.
+// write saves s in the older of the token file's two slots. After a failure the next write uses the same slot
+// again, so the other slot always stays valid.
 func (t *Tokens) write(s Stored) error {
 	seq := t.seq + 1
-	// Sequence 1 is in slot 0.
+	// Odd sequence numbers go to the first slot of the file, and even ones to the second.
 	at := int64((seq+1)%2) * SlotSize
 	if _, err := t.file.WriteAt(encodeSlot(seq, s), at); err != nil {
 		return fmt.Errorf("cannot write the order's token to disk: %w", err)
@@ -232,7 +232,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func encodeSlot(seq uint64, s Stored) []byte {
 	body, err := json.Marshal(s)
 	if err != nil || slotHead+len(body) > SlotSize {
-		panic(fmt.Sprintf("token slot of %d bytes: %v", len(body), err)) // plain data of bounded size
+		panic(fmt.Sprintf("cannot encode a record of %d bytes for the token file: %v", len(body), err)) // plain data of bounded size
 	}
 	b := make([]byte, SlotSize)
 	n := copy(b, slotMagic)

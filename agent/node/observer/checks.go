@@ -22,7 +22,7 @@ import (
 const (
 	checkEvery = 2 * time.Second
 	loginEvery = 10 * time.Second
-	// DeadlockedAfter is how long mysqld may answer nothing while a statement of the agent is stuck in it.
+	// DeadlockedAfter is how long a replica may hang in one of the agent's statements before the agent kills mysqld.
 	DeadlockedAfter = time.Minute
 	// repairFile, in the agent's data directory, has the statements that restore the agent's account. It
 	// exists while mysqld refuses that account.
@@ -40,7 +40,7 @@ type Checkable interface {
 	UnreadableTablespaces(ctx context.Context) (string, error)
 }
 
-// checks holds the results of the last checks.
+// checks holds the latest results of the periodic checks of mysqld.
 type checks struct {
 	mu       sync.Mutex
 	pid      int // process ID of the mysqld that was checked
@@ -101,9 +101,9 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	return err == nil && fsutil.WriteDurably(file, script) == nil
 }
 
-// killIfDeadlocked kills a replica that stopped answering during one of the agent's statements, because it
-// would never replicate again. It does not kill a server whose disk is stalled, since a restart would not help,
-// nor a primary, which the coordinator handles.
+// killIfDeadlocked kills a replica's mysqld that hangs in one of the agent's statements, because it would never
+// replicate again. It spares a server whose disk is stalled, since a restart would not help. It also spares a
+// primary, because the coordinator handles a primary that hangs.
 func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskHealthy := o.disk == nil
@@ -160,7 +160,7 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	return problems
 }
 
-// loginProblems has one problem for each authentication plugin that accounts need and the server lacks.
+// loginProblems returns one problem for each authentication plugin that some account uses but the server has not loaded.
 func loginProblems(ctx context.Context, md Server) (problems []raftfsm.Problem, err error) {
 	found, err := md.LockedOutAccounts(ctx)
 	for _, l := range found {

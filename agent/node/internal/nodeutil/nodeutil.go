@@ -4,8 +4,8 @@ package nodeutil
 import "time"
 
 const (
-	// QueryTimeout limits one query to mysqld. A server that answers none for this long counts as hung.
+	// QueryTimeout is the timeout for one query to mysqld. A server that answers no query for this long counts as hung.
 	QueryTimeout = time.Second
-	// SendTimeout limits one call to the coordinator. It must exceed the round trip of a bad network.
+	// SendTimeout is the timeout for one call to the coordinator. It must exceed the round-trip time of a slow network.
 	SendTimeout = 2 * time.Second
 )
