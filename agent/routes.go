@@ -15,8 +15,8 @@ import (
 	"ha/api/local"
 )
 
-// routes returns the API for callers that hold the cluster's secret. If a component that starts after the node has
-// joined serves the same path as a component that started earlier, the later component takes precedence.
+// routes returns the API for callers that hold the cluster's secret. Once the node has joined, the routes of the
+// components that start then take precedence over earlier routes with the same path.
 func (a *Agent) routes() http.Handler {
 	early := addRoutes(a.readOnly(), a.early.all)
 	early.HandleFunc("GET "+api.PathCertificates, certs.Unavailable(a.cfg.Name))
@@ -40,7 +40,7 @@ func addRoutes(mux *http.ServeMux, all []component.Component) *http.ServeMux {
 	return mux
 }
 
-// readOnly returns the routes that both the port and the Unix socket serve.
+// readOnly returns the read-only routes, which are served on both the agent's TCP port and its Unix socket.
 func (a *Agent) readOnly() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+api.PathPing, rpc.Get(a.ping))

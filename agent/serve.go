@@ -20,7 +20,7 @@ import (
 	"ha/wire"
 )
 
-// serving holds what exists only after the node has joined.
+// serving holds the components and routes that exist only after the node has joined the cluster.
 type serving struct {
 	components []component.Component
 	routes     *http.ServeMux
@@ -60,7 +60,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	}
 	defer func() {
 		if err := n.Close(); err != nil {
-			a.env.Log.Debug("cannot close the node", "err", err)
+			a.env.Log.Debug("cannot release the node's resources while the agent stops", "err", err)
 		}
 	}()
 	a.env.SetNode(&component.LocalNode{Node: n, Mysqld: c.Mysqld, Admin: db.admin})
@@ -74,8 +74,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect adds the components' callbacks to the node's configuration. They are called, and their problems are
-// reported, in the order of the list.
+// connect adds the components' callbacks to the node's configuration. The node calls the components, and reports
+// their problems, in the order in which they are listed.
 func connect(c *node.Config, all []component.Component) {
 	for _, configurer := range only[component.NodeConfigurer](all) {
 		configurer.ConfigureNode(c)
@@ -112,7 +112,7 @@ func (a *Agent) startGossip() (stop func(), err error) {
 	return stop, err
 }
 
-// nodeConfig returns the node's configuration without its server and its components.
+// nodeConfig returns the node's basic configuration. The caller adds mysqld and the components' callbacks.
 func (a *Agent) nodeConfig() node.Config {
 	env := a.env
 	return node.Config{ID: env.ID, Version: env.Version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,

@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Self is an agent's local view, available without a coordinator.
+// Self is what one agent knows about itself and the cluster. The agent can return it without a coordinator.
 type Self struct {
 	Node   raftfsm.NodeID `json:"node"`
 	Name   string         `json:"name"`
@@ -41,7 +41,7 @@ type Ping struct {
 // Started holds the options that a node's mysqld was started with.
 type Started = mysqlctl.Started
 
-// Otherwise is an option whose configured value differs from the one that mysqld was started with.
+// Otherwise describes a mysqld option whose value in the configuration differs from the value in effect at startup.
 type Otherwise = mysqlctl.OverriddenOption
 
 // HandOver asks the coordinator for a switchover away from a primary whose host
@@ -62,7 +62,7 @@ type StepDown struct {
 	Timeout time.Duration `json:"timeout"` // how long a switchover may take before mysqld is killed instead
 }
 
-// StepDownReply is the response to StepDown. It is sent only if the host can be stopped.
+// StepDownReply is the response to a successful StepDown: the host can now be shut down safely.
 type StepDownReply struct {
 	Done    StepDownDone `json:"done"`
 	Primary string       `json:"primary,omitempty"` // the name of the current primary

@@ -3,7 +3,7 @@ package api
 // BackupRequest asks for a backup.
 type BackupRequest struct {
 	Throttle int64 `json:"throttle,omitempty"` // the network limit in bytes per second; 0 means no limit
-	// WithoutRows allows the backup even if tables that CLONE does not copy will be empty in it.
+	// WithoutRows allows the backup even though non-InnoDB tables, whose rows CLONE does not copy, will be empty.
 	WithoutRows bool `json:"without_rows,omitempty"`
 }
 

@@ -23,7 +23,7 @@ const (
 	maxResponseSize = 16 << 20               // maximum size of a response in bytes
 )
 
-// Client sends requests to the agents of one cluster. Any agent answers for the whole cluster.
+// Client sends requests to the agents of one cluster. A request about the cluster can go to any of them.
 type Client struct {
 	// HTTP uses mutual TLS with the cluster's secret (wire.HTTPClient).
 	HTTP *http.Client
@@ -31,12 +31,11 @@ type Client struct {
 	Addrs []string
 }
 
-// Get asks for path and decodes the answer into v. It asks the next address as
-// soon as one fails, or has not answered for 0.3 s; the first answer wins. It
-// returns the address that answered. The context's deadline limits the whole call.
+// Get requests path, decodes the first successful response into v, and returns the address that sent it. It also
+// tries the next address whenever one fails or takes more than 0.3 s. The context's deadline limits the whole call.
 //
-// The error is an [*coded.Error]: with ExitUnreachable if no address answered,
-// ExitRefused if one that was reached has another secret, else the agent's own.
+// An error is a [*coded.Error]. It is the agent's own error if an agent sent one. Otherwise its exit code is
+// ExitRefused if an agent has a different secret, and ExitUnreachable if no agent responded.
 func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -153,8 +152,7 @@ func WriteJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// WriteError responds with an error that [Client] returns as the same [*coded.Error], with its exit
-// code, HA- code and hint.
+// WriteError writes err as the HTTP response, in a form from which [Client] restores its exit code, HA- code and hint.
 func WriteError(w http.ResponseWriter, err error) {
 	e := coded.From(err)
 	status := http.StatusInternalServerError
@@ -204,13 +202,13 @@ func unreachable(failures []answer) error {
 	tried := strings.Join(lines, "\n")
 	if wrongSecret {
 		return coded.Refused(coded.CodeWrongSecret, "the cluster does not accept the secret:\n%s%w", tried, hidden{wire.ErrWrongSecret}).
-			WithHint("Use the configuration of that cluster: --config, or HA_CONFIG (secret_file must name a copy of its secret).")
+			WithHint("Use --config or HA_CONFIG to give a configuration whose secret_file holds this cluster's secret.")
 	}
 	return coded.Unreachable("no agent answers:\n%s", tried).
 		WithHint("Start an agent (ha agent --config FILE; in the sandbox: ha sandbox up), or name one that runs with --addr host:port.")
 }
 
-// hidden wraps a cause so that errors.Is finds it without its text being repeated.
+// hidden wraps an error so that errors.Is finds it, but leaves its text out of the message.
 type hidden struct{ error }
 
 func (h hidden) Error() string { return "" }

@@ -6,7 +6,7 @@ import "time"
 type AskMaintenance struct {
 	Node string `json:"node"` // the node's name or ID
 	On   bool   `json:"on"`
-	// For is the expected duration, or 0. Exceeding it only raises a warning.
+	// For is how long the maintenance is expected to last, or 0. If it lasts longer, the status shows a warning.
 	For    time.Duration `json:"for,omitempty"`
 	Reason string        `json:"reason,omitempty"`
 	By     string        `json:"by"`

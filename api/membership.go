@@ -8,7 +8,7 @@ import (
 // Candidate is what an agent reports to the other initial hosts during bootstrap.
 type Candidate = bootstrap.Candidate
 
-// Known tells an agent with empty disks that its host is still a member of an existing cluster.
+// Known tells an agent that has lost its data that its host belongs to an existing cluster, so it should join it.
 type Known struct {
 	Address string `json:"address"` // host:port of the sending agent
 }
@@ -19,9 +19,9 @@ type JoinRequest struct {
 	// Cluster is the cluster id in the joining node's data directory; empty for a new node.
 	Cluster string `json:"cluster"`
 	Version string `json:"version"` // the version of the joining agent
-	// Was is true if the node has been a member before. A removed node must not rejoin.
+	// Was is true if the node has been a member before. The leader uses it to keep a removed node from rejoining.
 	Was bool `json:"was,omitempty"`
-	// Level is the highest raftfsm level that the agent supports; 0 means 1.
+	// Level is the newest format version of the replicated state that the agent supports; 0 means 1.
 	Level int `json:"level,omitempty"`
 }
 
@@ -29,7 +29,7 @@ type JoinRequest struct {
 type JoinReply struct {
 	OK      bool   `json:"ok"`
 	Cluster string `json:"cluster,omitempty"`
-	// Refused is set when a retry cannot succeed; Code is its HA- code.
+	// Refused is true if the node was rejected and retrying will not help. Code is the HA- code of the reason.
 	Refused bool   `json:"refused,omitempty"`
 	Code    string `json:"code,omitempty"`
 	Err     string `json:"err,omitempty"`

@@ -5,7 +5,7 @@ package api
 // PathStopForShutdown, PathDoctor and PathRecover only.
 // An agent answers 404 to a path that its release does not know.
 
-// Queries.
+// Paths of read-only queries.
 const (
 	PathPing   = "/v1/ping"   // GET → Ping
 	PathSelf   = "/v1/self"   // GET → Self; this agent only
@@ -24,8 +24,8 @@ const (
 	PathRemove     = "/v1/remove"     // POST Ask → Begun
 	// PathMaintenance takes POST AskMaintenance → Begun.
 	PathMaintenance = "/v1/maintenance"
-	// GET ?index=N[&target=ID | &removed=ID] → Outcome of a request. An agent without a
-	// coordinator answers from its own copy of the state.
+	// GET ?index=N[&target=ID | &removed=ID] → Outcome of the operator's request with Raft index N. If there is
+	// no coordinator, the agent answers from its own copy of the state.
 	PathRequest       = "/v1/request"
 	PathPolicy        = "/v1/policy"         // GET → Policy; POST SetPolicy → Policy
 	PathEvents        = "/v1/events"         // GET ?n=N[&after=INDEX] → Events, the last N, oldest first
@@ -43,7 +43,7 @@ const (
 	PathStepDown = "/v1/step-down"      // POST StepDown → StepDownReply; on the local unix socket only
 	PathDoctor   = "/v1/doctor"         // POST AskDoctor → Diagnosis of the agent's mysqld; on the local unix socket only
 	PathRecover  = "/v1/recover"        // POST AskRecover → Recovery; on the local unix socket only
-	// PathStopForShutdown takes POST {} → nothing once mysqld has ended; on the local unix socket only.
+	// PathStopForShutdown takes an empty POST on the Unix socket, stops mysqld, and responds once mysqld has exited.
 	PathStopForShutdown = "/v1/mysqld/shutdown"
 )
 
@@ -67,7 +67,7 @@ const (
 	PathConnected = "/v1/connected"
 )
 
-// Data streams.
+// Paths whose responses are long streams of data.
 const (
 	// PathBackup takes POST BackupRequest → a backup of the agent's mysqld, as an xtra stream.
 	PathBackup = "/v1/backup"

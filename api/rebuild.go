@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// AskRebuild requests the rebuild of a node. It is idempotent if Seen is taken from an earlier
+// AskRebuild requests the rebuild of a node. A client can safely repeat the request if it copies Seen from an earlier
 // response.
 type AskRebuild struct {
 	Node string `json:"node"` // name or id of the recipient
@@ -29,7 +29,7 @@ type RebuildBegun struct {
 	Text    string         `json:"text,omitempty"`
 	Node    raftfsm.NodeID `json:"node"`
 	Name    string         `json:"name"`
-	// Donor is the node that would be cloned now.
+	// Donor is the node that the data would be copied from if the rebuild started now.
 	Donor string `json:"donor,omitempty"`
 	// Choice explains for each member why it is or is not the donor. Plan lists the steps.
 	Choice []string `json:"choice"`
@@ -54,7 +54,7 @@ func Engine(name string) (raftfsm.Engine, error) {
 	return "", coded.Usage("--engine: there is no engine %q", name).WithHint("Engines: %s.", strings.Join(Engines(), ", "))
 }
 
-// Phases of a rebuild that its recipient reports.
+// Phases of a rebuild, as reported by the node that is being rebuilt.
 const (
 	PhasePreparing = "prepare"
 	PhaseCopying   = raftfsm.CopyRunning
@@ -64,7 +64,7 @@ const (
 	PhaseStarting  = "start"
 )
 
-// Phases of a rebuild that its recipient does not report.
+// Phases of a rebuild that are derived from the cluster's state, before and after the node's own phases.
 const (
 	PhaseWaiting   = "waiting"   // the node is waiting to leave the ack set or for a donor; see Doing
 	PhaseFollowing = "following" // the data is in place and the node is catching up

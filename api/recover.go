@@ -19,13 +19,13 @@ type AskRecover struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Recovery is the response to AskRecover. Fields are only ever added.
+// Recovery is the response to AskRecover. For compatibility, its fields must never be removed or renamed.
 type Recovery struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"` // name of the host that was asked
 	// Begun is true once the recovery is on disk, so that it survives a restart of the agent.
 	Begun bool `json:"begun"`
-	// Exit, Code, Text and Next describe a refusal. Exit is 0 if there is none.
+	// Exit, Code, Text and Next are the exit code, HA- code, message and advice if the recovery is refused.
 	Exit int    `json:"exit,omitempty"`
 	Code string `json:"code,omitempty"`
 	Text string `json:"text,omitempty"`
@@ -50,16 +50,16 @@ type LostHost struct {
 	Name    string         `json:"name"`
 	Address string         `json:"address"`         // host:port of its agent
 	MySQL   string         `json:"mysql,omitempty"` // host:port of the host's mysqld; empty for a witness
-	// Missing holds transactions that this host is known to have had and that no survivor has. There may be more.
+	// Missing holds the transactions known to exist only on this lost host. The real loss may be larger.
 	Missing gtid.Set `json:"missing,omitzero"`
 }
 
 // AskSurvivor asks an agent for its state, and which of the named members it can reach.
 type AskSurvivor struct {
 	Reach []raftfsm.NodeID `json:"reach,omitempty"`
-	// By is the node about to recover the cluster; empty for a query. Only one node may do so at a time.
+	// By, if set, is the node that wants to start the recovery. An agent agrees to only one such node at a time.
 	By raftfsm.NodeID `json:"by,omitempty"`
-	// Lineage announces a recovery that the sender has just recorded, by giving the cluster's new Raft generation.
+	// Lineage, if set, is the cluster's new Raft generation after a recovery that the sender has just recorded.
 	Lineage *raftnode.Generation `json:"lineage,omitempty"`
 }
 
@@ -72,8 +72,8 @@ type Survivor struct {
 	Stored  raftnode.Stored     `json:"stored"` // what the agent's Raft store contains
 	Lineage raftnode.Generation `json:"lineage"`
 	Report  *raftfsm.Report     `json:"report,omitempty"`
-	// Reached describes, by id, what answers at the address of each requested member.
+	// Reached maps the members in AskSurvivor.Reach to what this agent found when it probed their addresses.
 	Reached map[raftfsm.NodeID]string `json:"reached,omitempty"`
-	// Busy names another node that is already starting a recovery, which this agent has agreed to; empty if none.
+	// Busy names the node whose recovery this agent has already agreed to, if that is not the requesting node.
 	Busy string `json:"busy,omitempty"`
 }

@@ -6,11 +6,10 @@ import (
 	"ha/raftfsm"
 )
 
-// Ask requests a switchover, a failover or the removal of a node. A client can safely repeat it if it copies
-// Seen and the target node from an earlier response.
+// Ask requests a switchover, a failover or the removal of a node. To retry safely, a client sets Seen and Node to
+// the values in the earlier response, so that the operation does not run twice.
 type Ask struct {
-	// Node is a name or an id: the wanted primary (empty: the best one), or the
-	// node to be removed.
+	// Node is the name or ID of the node to promote or remove. If it is empty, the best candidate is promoted.
 	Node string `json:"node,omitempty"`
 	// DryRun returns the plan without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
@@ -38,7 +37,7 @@ type Begun struct {
 	Name    string         `json:"name,omitempty"`    // the name of Target
 	Primary string         `json:"primary,omitempty"` // name of the current primary
 	Epoch   uint64         `json:"epoch"`             // the current epoch
-	// Plan describes the steps.
+	// Plan describes the steps that will carry out the request.
 	Plan []string `json:"plan"`
 	// Loss describes which acknowledged rows may be lost; empty if none.
 	Loss string `json:"loss,omitempty"`
@@ -50,7 +49,7 @@ type Outcome struct {
 	Done bool   `json:"done"`
 	OK   bool   `json:"ok"`
 	Text string `json:"text"` // the result; set once Done is true
-	// Doing is what the coordinator is doing or waits for.
+	// Doing is what the coordinator is doing or waiting for.
 	Doing string `json:"doing,omitempty"`
 	// Exit, Code and Next are the exit code, HA- code and advice of a failed request.
 	Exit int    `json:"exit,omitempty"`
@@ -74,7 +73,7 @@ type Setting struct {
 // Policy lists the cluster settings that operators can change.
 type Policy struct {
 	Settings []Setting `json:"settings"`
-	// Changed are the settings that a SetPolicy changed.
+	// Changed lists the settings that were changed, in the response to a SetPolicy request.
 	Changed []Change `json:"changed,omitempty"`
 }
 
@@ -96,7 +95,7 @@ type Events struct {
 	Source string          `json:"source"` // name of the agent that answered
 }
 
-// After keeps the events with a greater index. Older agents ignore after=INDEX and return all.
+// After returns the events after the given index. Clients need it because older agents ignore ?after=INDEX.
 func (e Events) After(index uint64) []raftfsm.Event {
 	for i := range e.Events {
 		if e.Events[i].Index > index {

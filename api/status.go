@@ -33,7 +33,7 @@ func (h Health) ExitCode() int {
 	return coded.ExitFailed
 }
 
-// Status is the output of `ha status -o json`. Fields are only ever added.
+// Status is the output of `ha status -o json`. For compatibility, its fields must never be removed or renamed.
 type Status struct {
 	Cluster     string       `json:"cluster"`
 	Epoch       uint64       `json:"epoch"`
@@ -47,7 +47,7 @@ type Status struct {
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
-	// Verdict is absent if the coordinator is of an older release.
+	// Verdict summarizes the status. It is nil if the coordinator runs an older release that does not compute it.
 	Verdict *Verdict `json:"verdict,omitempty"`
 	// Follows is set for a cluster that follows an external source and has no primary yet.
 	Follows *Follows `json:"follows,omitempty"`
@@ -122,7 +122,7 @@ const (
 	Info     Severity = "info"
 )
 
-// Issue is something an operator should know.
+// Issue is a problem or notice that `ha status` shows to the operator.
 type Issue struct {
 	Code string `json:"code"` // stable HA- code
 	// Severity is critical (clients cannot write, or data is at risk),

@@ -4,19 +4,19 @@ package api
 // The command line, the status page, metrics and notifications all display it instead of computing their own.
 type Verdict struct {
 	Writes Writes `json:"writes"`
-	// Cause is the issue that makes writes wait or fail on a writable server.
+	// Cause is the reason why writes wait or fail although the primary is not read-only.
 	Cause *Issue `json:"cause,omitempty"`
 	// MysqldDies and HostDies describe what would happen if the primary's mysqld or its whole host failed
 	// now. They are absent while there is no primary.
 	MysqldDies *Outlook `json:"mysqld_dies,omitempty"`
 	HostDies   *Outlook `json:"host_dies,omitempty"`
-	// Summary is HostDies as a sentence.
+	// Summary describes in one sentence what would happen if the primary's host failed.
 	Summary string `json:"summary,omitempty"`
-	// Blocked is true if there is no primary, and none will be chosen without an operator.
+	// Blocked is true if there is no primary and automatic failover cannot proceed.
 	Blocked bool `json:"blocked,omitempty"`
 	// NeedsAction is true if there is no primary and the operator has to act, because waiting will not help.
 	NeedsAction bool `json:"needs_action,omitempty"`
-	// Reason is why the primary is being replaced, while its epoch is being closed.
+	// Reason explains why the primary is being replaced. It is set only while the epoch is being closed.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -34,16 +34,16 @@ const (
 	WritesNo        Writes = "no"
 )
 
-// Outlook describes which node would take over, or why none would.
+// Outlook predicts which node would take over if the primary failed, or explains why no node would.
 type Outlook struct {
 	// Next lists the candidates for promotion. The one that has received the most transactions would take over.
 	Next  []string `json:"next,omitempty"`
 	After float64  `json:"after_seconds"`
-	// Restart is true if the primary's own mysqld would be started again and keep the role, unless
-	// one of Next has every row.
+	// Restart is true if the failed mysqld would be restarted and remain the primary. A node in Next would take
+	// over instead only if it had every row.
 	Restart bool   `json:"restart,omitempty"`
 	Not     string `json:"not,omitempty"` // why no node would take over
 	Do      string `json:"do,omitempty"`  // what the operator can do to make a takeover possible
-	// LastResort, set together with Not, names unfit nodes that would be promoted anyway.
+	// LastResort names unfit nodes that a failover would promote because there is no other candidate.
 	LastResort []string `json:"last_resort,omitempty"`
 }

@@ -14,8 +14,8 @@ type AskVerify struct {
 	Tables []string `json:"tables,omitempty"`
 	// Share is the fraction of time spent reading tables, from 0 to 1; 0 means 0.5.
 	Share float64 `json:"share,omitempty"`
-	// Outside compares with the external source instead of the node that replicates from it.
-	// Without a User, the replication account is tried.
+	// Outside makes the external source take the place of the node that replicates from it in the comparison.
+	// User and Password log in to that source; the default is the replication account.
 	Outside  bool   `json:"outside,omitempty"`
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
@@ -68,15 +68,15 @@ func (d Difference) String() string {
 	return what + ": " + d.Text
 }
 
-// AskData requests checksums or definitions from a node once it has executed Await.
+// AskData asks a node for checksums or schema definitions. The node first waits until it has applied the set Await.
 type AskData struct {
 	Await gtid.Set `json:"await"`
 	// Schema requests the definitions in that schema; "*" requests the names of all schemas.
 	Schema string `json:"schema,omitempty"`
-	// ShowAll asks for the definitions as [compare.Reader.ShowAll] returns them.
+	// ShowAll includes what the server's settings hide from definitions, such as generated invisible primary keys.
 	ShowAll bool `json:"show_all,omitempty"`
-	// Table requests the checksum of a range of rows. If Held is set, the rows stay locked on the
-	// primary until the node has answered Ready.
+	// Table requests the checksum of the rows in Range. Held means that the primary keeps those rows locked until
+	// the node sends Ready to confirm that it has taken a snapshot.
 	Table *compare.Table `json:"table,omitempty"`
 	Range compare.Range  `json:"range"`
 	Held  bool           `json:"held,omitempty"`

@@ -21,9 +21,9 @@ const Best = "best"
 // surveyTimeout limits how long an agent may take to report its node's state.
 const surveyTimeout = 3 * time.Second
 
-// Choose asks the agents at addrs for their state and selects the donor of a backup: the member with
-// the name or id from, or else the eligible replica with the least lag, or else the primary. why
-// explains the choice. Choose needs no coordinator.
+// Choose selects the node to back up, and explains the choice in why. If from is the name or ID of a member, it
+// selects that member. Otherwise it prefers the eligible replica with the least lag, and then the primary.
+// It asks the agents at addrs directly, so it works without a coordinator.
 func Choose(ctx context.Context, client *http.Client, addrs []string, from string) (donor raftfsm.Member, why string, err error) {
 	s, v := survey(ctx, client, addrs)
 	if len(v.Nodes) == 0 {
@@ -36,7 +36,7 @@ func Choose(ctx context.Context, client *http.Client, addrs []string, from strin
 	return chooseBest(&s, &v)
 }
 
-// survey asks every agent for its node's report, and returns the reports with the newest cluster state that any agent has.
+// survey queries every agent. It returns the newest cluster state among the responses, and each node's report.
 func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm.State, v raftfsm.View) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()

@@ -19,8 +19,8 @@ type Deleted struct {
 	Why  string `json:"why"`
 }
 
-// Delete keeps the newest keep complete backups (at least one) of each cluster in dir. It removes
-// older and interrupted backups, and leaves broken ones for an operator to inspect.
+// Delete removes interrupted and old backups from dir. keep is the number of complete backups to retain for each
+// cluster (at least one). Damaged backups are left for an operator to inspect.
 func Delete(dir string, keep int) ([]Deleted, error) {
 	all, err := Dir(dir).Backups(context.Background())
 	if err != nil {
@@ -66,7 +66,7 @@ func remove(path string, all func(path string) error) error {
 	return all(path)
 }
 
-// Leftovers returns the names of interrupted backups in dir, which need not exist.
+// Leftovers returns the names of interrupted backups in dir. A missing directory is not an error.
 func Leftovers(dir string) ([]string, error) {
 	all, err := xtra.ListBackups(dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -34,7 +34,7 @@ import (
 const (
 	// stopTimeout limits the shutdown of a temporary server.
 	stopTimeout = 30 * time.Second
-	// tidyTries limits the attempts to remove the files of an interrupted backup. If they remain, the next backup reports the error.
+	// tidyTries limits the attempts to remove the files of an interrupted backup.
 	tidyTries = 120
 	// copyStall is how long a clone may make no progress before mysqld or the disk is considered hung.
 	copyStall = 5 * time.Minute
@@ -116,13 +116,13 @@ func PrivateSocket(socket, suffix string) string {
 	return socket + suffix
 }
 
-// ThrowawayOptions isolate a temporary server and keep it small, because the live server may be running.
+// ThrowawayOptions are the mysqld options that keep a temporary server from disturbing the live server on its host.
 var ThrowawayOptions = []string{
 	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
 	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // binary log encryption would create keys for logs that are discarded
 }
 
-// Tidy stops the temporary servers and removes the files that a backup left when the agent exited. No backup starts meanwhile.
+// Tidy cleans up after a backup that an agent restart interrupted: it stops temporary servers and removes their files.
 func (d *Donor) Tidy(ctx context.Context) {
 	d.running.Lock()
 	defer d.running.Unlock()
@@ -140,12 +140,12 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
-	// The live mysqld may still be running the previous agent's CLONE statement, which takes a moment to kill.
+	// Remove the directory until it stays gone, because the interrupted CLONE may still be running and recreate it.
 	for gone, tries := 0, 0; gone < 6 && tries < tidyTries && ctx.Err() == nil; gone, tries = gone+1, tries+1 {
 		if _, err := os.Lstat(dir); err == nil {
 			gone = 0
 			if err := os.RemoveAll(dir); err != nil && tries == 0 {
-				d.Log.Warn("unfinished backup not removed", "err", err)
+				d.Log.Warn("cannot remove the files of an unfinished backup", "err", err)
 			}
 		}
 		wait.Sleep(ctx, stream.Beat)
@@ -304,7 +304,7 @@ func makeDirLike(dir, like string) error {
 	return nil
 }
 
-// live opens separate connections to the agent's mysqld.
+// live returns a handle for the running mysqld, with connections of its own. The caller must close it.
 func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
 	live := mysqlctl.New(d.Server, d.Log)
 	found, err := live.Adopt(ctx)

@@ -25,7 +25,7 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 		return live.CloneLocal(ctx, d.data(), progress)
 	}
 	if d.Self == nil {
-		return errors.New("no account is configured with which a temporary server can clone the running mysqld")
+		return errors.New("cannot clone the running mysqld from a temporary server: no account is configured for the clone")
 	}
 	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, d.recipient()+".keyring")
 	if err != nil {

@@ -64,9 +64,9 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	return keys, err
 }
 
-// checkKeys checks that the temporary server has the backup's encryption keys. started is the error
-// from starting that server, which cannot start without the keys of the redo log and mysql tablespace.
-// `ha restore --rescue` tolerates other missing keys, because the remaining tables can still be read.
+// checkKeys checks that the temporary server has the backup's encryption keys. started is the error from starting
+// that server, which may be caused by a missing key. If the server did start, `ha restore --rescue` tolerates
+// missing keys, because the tables that do not need them can still be read.
 func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Restored, started error) error {
 	if len(m.Keys) == 0 {
 		return nil

@@ -85,8 +85,8 @@ func FetchTo(ctx context.Context, client *http.Client, addr, cluster string, to 
 	return m, err
 }
 
-// makePartial creates a directory for a backup in progress, and locks it before giving it its visible
-// name. An unlocked partial directory therefore always belongs to an interrupted backup.
+// makePartial creates the directory for a backup in progress under a hidden name, locks it, and then renames it.
+// This way, an unlocked partial directory always belongs to an interrupted backup.
 func makePartial(dir string) (path string, release func(), err error) {
 	hidden, err := os.MkdirTemp(dir, "."+xtra.PartialName)
 	if err != nil {
@@ -104,8 +104,8 @@ func makePartial(dir string) (path string, release func(), err error) {
 	return path, release, nil
 }
 
-// receive requests a backup, stores the stream with take and compares the result with the donor's
-// checksums. checkSpace checks that the announced size fits.
+// receive requests a backup, calls take to store it, and compares the stored files with the donor's checksums.
+// It calls checkSpace with the backup's size before the files arrive.
 func receive(ctx context.Context, client *http.Client, addr string, req api.BackupRequest, progress func(Progress), checkSpace func(total int64) error,
 	take func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error),
 ) (xtra.Manifest, error) {

@@ -17,10 +17,10 @@ import (
 // copiedAt returns when the backup finished copying data. The backup has no transaction that was committed later.
 func (k *Stored) copiedAt() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
-// reachesFrom returns the earliest whole second that can be restored from this backup.
+// reachesFrom returns the earliest time that point-in-time recovery from this backup can target, in whole seconds.
 func (k *Stored) reachesFrom() time.Time { return k.copiedAt().Truncate(time.Second).Add(time.Second) }
 
-// Window is the period to which point-in-time recovery is possible. If it is zero, backups can be restored only without binary logs.
+// Window is the range of times that point-in-time recovery can target. It is zero if no such recovery is possible.
 type Window struct {
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
@@ -88,7 +88,7 @@ func earlier(a, b Stored) bool {
 	return schedule.Earlier(schedule.Backup{Set: a.Executed, At: a.copiedAt()}, schedule.Backup{Set: b.Executed, At: b.copiedAt()})
 }
 
-// Find returns the backups that can be rolled forward to until with the binary logs, newest first.
+// Find returns the backups from which replaying the binary logs can reach the target until, newest first.
 // begin is the GTID set that precedes the oldest log, or nil if there are no logs.
 func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 	out := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool {
@@ -109,8 +109,8 @@ func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 	return out
 }
 
-// FindIn returns the backups in store that can be rolled forward to until, newest first. If there
-// is none, the error describes what can be restored instead. logs may be nil.
+// FindIn is like [Find] for the backups in store. If no backup can reach the target, the error describes what can be
+// restored instead. logs may be nil.
 func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Until) ([]Stored, error) {
 	all, err := store.Backups(ctx)
 	if err != nil {
@@ -149,8 +149,8 @@ func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Un
 		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s can be rolled forward with the available binary logs", store).WithHint("%s", hint)
 	}
 	if early := Find(all, nil, until); len(early) > 0 {
-		return nil, coded.Refused(coded.CodeNoBackup, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
+		return nil, coded.Refused(coded.CodeNoBackup, "the backup %s is early enough, but the binary logs begin after it and leave a gap; you can restore to %s", early[0].Where, r).
 			WithHint("use --binlogs to give the binary logs that follow this backup, or restore the backup without them: `ha restore %s`", early[0].Where)
 	}
-	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough for --until: %s can be restored", store, r).WithHint("%s", hint)
+	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough for --until; you can restore to %s", store, r).WithHint("%s", hint)
 }

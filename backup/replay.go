@@ -46,7 +46,7 @@ func ParseUntil(text, logs string) (binlog.Until, error) {
 		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
-// logs returns the local binary logs that follow the GTID set have, in order, and their total size.
+// logs returns, in order, the local binary logs to replay on a backup with the given GTID set, and their total size.
 func (r *Restore) logs(have gtid.Set) (names []string, size int64, err error) {
 	if r.Logs == "" || r.Archive != nil {
 		return nil, 0, nil
@@ -104,8 +104,8 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	return names, size, nil
 }
 
-// firstNeeded returns the index of the first log that a replay must read. It skips the older logs
-// whose transactions are all in the GTID set have and were all committed before until.
+// firstNeeded returns the index of the first log that a replay must read. It skips the logs whose transactions are
+// all in the backup's GTID set (have) and were all committed before the target (until).
 func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (binlog.Head, error)) int {
 	i := sort.Search(logs, func(i int) bool {
 		h, err := head(i)
@@ -131,11 +131,11 @@ func (r *Restore) stageLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	}
 }
 
-// stageTries limits the retries when a log is compressed while it is being staged.
+// stageTries limits how often stageLogs starts over because an agent compressed a log that was about to be copied.
 const stageTries = 5
 
-// copyUncompressed replaces the last two files of an archive in names with copies, because a
-// running agent may compress and remove them. A server's own logs are read in place.
+// copyUncompressed copies an archive's last two log files and puts the copies' paths in names, because a running
+// agent may compress and remove the originals. Binary logs that are not from an archive are read in place.
 func (r *Restore) copyUncompressed(names []string) error {
 	compressed := func(name string) bool { return strings.HasSuffix(name, binlog.CompressedSuffix) }
 	if !r.temporary() && !slices.ContainsFunc(names, compressed) {
@@ -157,7 +157,7 @@ func (r *Restore) copyUncompressed(names []string) error {
 	return nil
 }
 
-// fetchLogs downloads the binary logs that follow the GTID set have, up to the log in which the replay ends.
+// fetchLogs downloads the binary logs to replay on a backup with the given GTID set, as far as --until requires.
 func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
 	dir := filepath.Join(r.dir(), "logs")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -205,7 +205,7 @@ func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Resto
 	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("encrypted binary logs can be read only by the server that wrote them: use an archive, or fetch the logs with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, binlog.ErrUnreadable):
-		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, and --until skips the rest")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or use --until to stop before the damage; `mysqlbinlog --verify-binlog-checksum` shows how far the log can be read")
 	case err != nil:
 		return found, coded.Failed("read the binary logs: %w", err)
 	}
@@ -214,7 +214,7 @@ func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Resto
 
 // tooLate refuses a backup that already holds transactions after --until.
 func tooLate(err error) error {
-	return coded.Refused(coded.CodeTooLate, "the backup is later than --until: %w", err).WithHint("use an older backup: `ha backup list`")
+	return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: %w", err).WithHint("use an older backup: `ha backup list`")
 }
 
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.

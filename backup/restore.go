@@ -96,11 +96,11 @@ type Restored struct {
 	Reached bool `json:"reached"`
 	// Torn is the name of the last binary log if it ends in the middle of a transaction. That transaction is not replayed.
 	Torn string `json:"torn,omitempty"`
-	// Moment is when the last replayed transaction was committed, or else when the backup was copied.
+	// Moment is the commit time of the last replayed transaction, or the backup's time if nothing was replayed.
 	Moment time.Time `json:"moment,omitzero"`
 	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
-	// UnknownEvents are scheduled events that stay disabled because their state is not known.
+	// UnknownEvents lists scheduled events that stay disabled because ha cannot determine whether they were enabled.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
 	// Socket and MissingKeys are set only by Rescue. They are the temporary server's socket and the encryption keys that it lacks.
 	Socket      string   `json:"socket,omitempty"`
@@ -112,7 +112,7 @@ func (r *Restore) dir() string       { return r.place().WorkDir(r.suffix()) }
 func (r *Restore) data() string      { return filepath.Join(r.dir(), "data") }
 func (r *Restore) place() xtra.Place { return xtra.Place{DataDir: r.Server.DataDir} }
 
-// suffix distinguishes the work directory and the socket of each kind of restore.
+// suffix returns the suffix of the work directory and socket, which differs for a restore, a test and a rescue.
 func (r *Restore) suffix() string {
 	switch {
 	case r.isTest:
@@ -142,7 +142,7 @@ func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, e
 	return out, errors.Join(err, r.remove())
 }
 
-// plan reads the manifest, checks Until and estimates the space that is needed.
+// plan reads the manifest, checks that the target r.Until can be reached, and estimates the disk space needed.
 func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error) {
 	if out.Manifest, err = r.source().Manifest(ctx); err != nil {
 		return out, 0, unusable(r.Backup, err)
@@ -167,7 +167,7 @@ func (r *Restore) clear() error {
 		}
 	}
 	if err != nil {
-		return coded.Failed("remove what an earlier restore left: %w", err)
+		return coded.Failed("remove the temporary files of an earlier restore: %w", err)
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func (r *Restore) checkEmpty() error {
 	if len(names) == 0 {
 		return nil
 	}
-	return coded.Refused(coded.CodeNotEmpty, "%s is not empty (%s ...): a backup is restored to an empty directory only", dir, names[0]).
+	return coded.Refused(coded.CodeNotEmpty, "%s is not empty (%s ...): a backup can be restored only to an empty directory", dir, names[0]).
 		WithHint("stop the agent and mysqld that use this directory, and move the directory away: %s", r.place().MoveAwayCommand())
 }
 
@@ -289,7 +289,7 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	return nil
 }
 
-// copy copies the data of the backup and makes the server's user their owner.
+// copy copies the backup's files to the work directory, and gives them to the user that runs mysqld.
 func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progress)) error {
 	at := Progress{Phase: "copy", Total: m.Bytes}
 	progress(at)
@@ -321,7 +321,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		return coded.Failed("%w", err)
 	}
 	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
-		return coded.Failed("look for encrypted files: %w", err)
+		return coded.Failed("check the restored files for encryption: %w", err)
 	}
 	m.Set = m.Executed
 	replay := false
@@ -346,7 +346,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if missing := r.checkKeys(ctx, server, m, err); missing != nil {
 		err = missing
 	} else if err != nil {
-		err = coded.Failed("open the copy of the backup with a temporary mysqld: %w", err).
+		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
@@ -417,7 +417,7 @@ func chownTo(path, name string, chown func(string, int, int) error) error {
 	return chown(path, u.UID, u.GID)
 }
 
-// unusable wraps an error from reading a backup.
+// unusable converts an error from reading a backup into an error for the operator, with a hint if it is damaged.
 func unusable(path string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err

@@ -31,7 +31,7 @@ const (
 	maxError = 64 << 10
 )
 
-// Get serves a request without a body.
+// Get returns a handler for a request without a body. The handler replies with the result of get as JSON.
 func Get[T any](get func(context.Context) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		doc, err := get(r.Context())
@@ -79,10 +79,10 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 	}
 }
 
-// ErrNotFound means that the other agent's release does not know the route.
-var ErrNotFound = errors.New("the agent runs another release")
+// ErrNotFound means that the other agent answered 404, because its release does not have the requested path.
+var ErrNotFound = errors.New("the agent runs another release of ha, which does not support this request")
 
-// Call sends in to another agent and returns the reply. It uses GET if in is nil.
+// Call posts the value in as JSON to another agent and returns the reply. It sends a GET request if in is nil.
 func Call[Out any](ctx context.Context, client *http.Client, addr, path string, in any) (Out, error) {
 	var out Out
 	method, body := http.MethodGet, io.Reader(nil)

@@ -46,7 +46,7 @@ func New(env *component.Env, identity *wire.Identity, server *wire.Server, gossi
 	return &Service{Env: env, identity: identity, wire: server, gossip: gossip, now: wire.ReadSecrets(env.Config.Secret), since: time.Now()}
 }
 
-// Routes serves `ha secret rotate`.
+// Routes registers the endpoint that `ha secret rotate` calls.
 func (s *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathSecret, rpc.Post(s.step))
 }
@@ -58,7 +58,7 @@ func (s *Service) WithGossipKey(use func(key []byte)) {
 	use(wire.DeriveKeys(s.now.String()).GossipKey())
 }
 
-// rotationGrace is how long a rotation may take before the status reports it.
+// rotationGrace is how long a secret rotation may stay unfinished before `ha status` reports it as a problem.
 const rotationGrace = 15 * time.Second
 
 // step performs one step of the rotation. Repeating a step has no effect.
@@ -78,11 +78,11 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 		return s.state(), nil
 	}
 	if len(ask.Secret) < config.MinSecret {
-		return api.SecretState{}, coded.Usage("the secret is too short: %d characters can be guessed", len(ask.Secret))
+		return api.SecretState{}, coded.Usage("the secret is too short: with only %d characters it can be guessed", len(ask.Secret))
 	}
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {
-		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: another rotation is in progress", name).
+		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s cannot perform this step of the secret rotation, because another rotation is in progress", name).
 			WithHint("repeat `ha secret rotate`: it resumes where it stopped")
 	}
 	if next != s.now {
@@ -98,8 +98,8 @@ func (s *Service) state() api.SecretState {
 	return api.SecretState{Name: s.Config.Name, Uses: s.now.Uses, Next: s.now.Next, Last: s.now.Last, File: s.Config.SecretPath}
 }
 
-// afterStep returns an agent's secrets after a step towards secret, unchanged if the step was already
-// done. It returns false if the step is not possible from the current state.
+// afterStep returns the secrets that an agent has after the rotation step do, where secret is the new secret.
+// Repeating a step changes nothing. ok is false if the step is not possible from the current state.
 func afterStep(now wire.Secrets, do, secret string) (next wire.Secrets, ok bool) {
 	switch {
 	case do == api.SecretAccept && (now.Next == secret || now.Uses == secret), do == api.SecretUse && now.Uses == secret:

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// KillTimeout limits killing mysqld. Freeing a large server's memory takes time.
+	// KillTimeout is how long to wait for a killed mysqld to exit. Freeing a large server's memory takes time.
 	KillTimeout = 12 * time.Second
 	// CleanStopTimeout limits a clean shutdown of mysqld, which flushes dirty pages.
 	CleanStopTimeout = 5 * time.Minute
@@ -85,8 +85,8 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }
 
-// StopSoleMysqld shuts mysqld down if it is the cluster's only server, and reports whether it did.
-// No other server could take over, so [StepDown] would kill it.
+// StopSoleMysqld shuts mysqld down cleanly if it is the cluster's only server, and reports whether it did.
+// This avoids [StepDown], which kills a primary that has no replica to switch over to.
 func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
 	actx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -125,7 +125,7 @@ func askStop(ctx context.Context, cfg *config.Config) error {
 	return err
 }
 
-// withoutLogin returns this host's mysqld without a password, which is enough to find and signal the process.
+// withoutLogin returns a handle for this host's mysqld that cannot log in, but can find and signal the process.
 func withoutLogin(m config.MySQL) *mysqlctl.Server {
 	return mysqlctl.New(mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Socket, PidFile: m.PidFile, LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, Account: mysqlctl.Account{User: host.AgentAccount}}, nil)

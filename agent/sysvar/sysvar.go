@@ -31,7 +31,7 @@ type Server interface {
 	ReadVariable(ctx context.Context, name string) (string, error)
 }
 
-// Reconciler maintains the variables of one mysqld.
+// Reconciler keeps the system variables of one mysqld at the values configured for its role.
 type Reconciler struct {
 	server           Server
 	primary, replica []mysqlctl.Variable
@@ -80,7 +80,7 @@ func (k *Reconciler) Problems() []raftfsm.Problem {
 	return k.problems
 }
 
-// Run maintains the variables until ctx ends.
+// Run keeps the system variables at their configured values until ctx ends.
 func (k *Reconciler) Run(ctx context.Context) error {
 	tick := time.NewTimer(pollInterval)
 	defer tick.Stop()
@@ -114,7 +114,7 @@ type applied struct {
 	values map[string]string // as the server reports them
 }
 
-// reconcile resets variables that have changed, and records failures.
+// reconcile sets each system variable that does not have its configured value, and records failures as problems.
 func (k *Reconciler) reconcile(ctx context.Context, now *applied) {
 	variables := k.replica
 	if now.role == isPrimary {

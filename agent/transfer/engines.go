@@ -113,8 +113,8 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	return svc.complete(ctx, dir, set, s.AgentPassword)
 }
 
-// complete starts a temporary server on the copied data to prove that they are usable, and adds any GTIDs from set
-// that the server lacks. It runs before the copy replaces the data directory, so that a finished copy always has
+// complete starts a temporary server on the copied data to prove that the data is usable, and adds the GTIDs in set
+// to its gtid_executed. This happens before the copy replaces the data directory, so that a finished copy always has
 // the correct GTIDs.
 func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)

@@ -64,12 +64,12 @@ const (
 	// refillRetry and refillTimeout are the retry interval and timeout for an unresponsive primary.
 	refillRetry   = 100 * time.Millisecond
 	refillTimeout = time.Second
-	// lateState is how long to wait for this node's copy of the state to catch up with the order that started mysqld.
+	// lateState is how long to wait until the local Raft state is as recent as the order that started mysqld.
 	lateState = 2 * time.Second
 )
 
-// refillFrom fetches the rows of MEMORY tables from the primary. order identifies the last order that this node
-// received. If there is no primary, refillFrom does not wait for one, because this server may be about to become it.
+// refillFrom fetches the rows of MEMORY tables from the primary; order is the token of this node's last order. It
+// fails at once if there is no primary, because this server may be about to be promoted.
 func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 	var last error
 	for began := time.Now(); ; {

@@ -33,7 +33,7 @@ type service struct {
 	component.Defaults
 	donor  *backup.Donor
 	copier *engine.Donor
-	// engines are the copy tools of this host, once they are known.
+	// engines lists which copy tools, such as xtrabackup, this host can use. It is nil until the first check.
 	engines atomic.Pointer[[]raftfsm.EngineReport]
 	// externalData names the mysqld option, if any, that puts data files outside the data directory.
 	externalData atomic.Pointer[string]
@@ -51,7 +51,7 @@ func (svc *service) Routes(mux *http.ServeMux) {
 
 func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() }
 
-// Unavailable answers requests for a copy while this node has no mysqld.
+// Unavailable rejects a request for a backup or a copy, on a witness or while the agent is starting.
 func Unavailable(w http.ResponseWriter, _ *http.Request) {
 	api.WriteError(w, coded.Busy("this agent has no mysqld, or is starting").WithHint("choose another donor with --from"))
 }

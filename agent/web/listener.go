@@ -69,8 +69,8 @@ func (l *listener) Accept() (net.Conn, error) {
 // tlsHandshake is the first byte that a TLS client sends. No HTTP request begins with it.
 const tlsHandshake = 0x16
 
-// handOver waits for the client's first byte and passes the connection to the HTTP server. It reports
-// whether it did.
+// handOver waits for the client's first byte, which shows whether the client uses TLS, and passes the connection to
+// the HTTP server. It returns false if the client sends nothing or the listener is closed.
 func (l *listener) handOver(ctx context.Context, c *peekedConn) bool {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	defer stop()

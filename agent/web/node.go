@@ -30,7 +30,7 @@ type Node struct {
 	Away bool
 }
 
-// MarshalJSON encodes only the fields that are public.
+// MarshalJSON encodes the body of a health check response: the node's name, role, state and lag.
 func (n Node) MarshalJSON() ([]byte, error) {
 	out := struct {
 		Name  string   `json:"name"`

@@ -13,8 +13,8 @@ var page embed.FS
 // pageParts lists the files that index.html loads.
 var pageParts = []string{"page.css", "page.js", "words.js", "patch.js", "icon.svg"}
 
-// pagePolicy allows the page only to load its own files and query its own agent. It also forbids
-// inserting text as markup.
+// pagePolicy is the status page's Content-Security-Policy. The page may load only its own files and query only its
+// own agent, and its scripts may not insert strings as HTML.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 

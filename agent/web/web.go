@@ -32,7 +32,7 @@ const (
 	idleTimeout   = 30 * time.Second
 	writeTimeout  = 5 * time.Second
 	maxHeader     = 16 << 10
-	// maxConns limits open connections. At the limit, the client with the most connections loses one.
+	// maxConns limits open connections. At the limit, a connection of the client that has the most is closed.
 	maxConns = 512
 )
 
@@ -197,7 +197,7 @@ func (s *Server) refuse(r *http.Request) (code int, why string) {
 		_, given, _ = r.BasicAuth()
 	}
 	if subtle.ConstantTimeCompare([]byte(given), []byte(s.cfg.Token)) != 1 {
-		return http.StatusUnauthorized, "send the token from http.token_file as a bearer token or as the password of any user"
+		return http.StatusUnauthorized, "send the token from http.token_file as a bearer token, or as the password in basic authentication (with any user name)"
 	}
 	return 0, ""
 }
@@ -225,14 +225,14 @@ type statusCache struct {
 }
 
 const (
-	// cacheTTL is how long a result is reused. refreshWait is how long a caller waits for a newer
-	// result if an older one exists.
+	// cacheTTL is how long the cached status is reused. After that, a caller waits up to refreshWait for a fresh
+	// status, and otherwise gets the old one.
 	cacheTTL      = time.Second
 	refreshWait   = 50 * time.Millisecond
 	statusTimeout = 5 * time.Second
 )
 
-// get returns the newest result and the time it arrived.
+// get returns the most recent cluster status and the time at which it was fetched.
 func (c *statusCache) get(ctx context.Context) (api.Status, time.Time, error) {
 	c.mu.Lock()
 	if time.Since(c.at) < cacheTTL {

@@ -21,7 +21,7 @@ import (
 
 const certificateFile = "server.pem"
 
-// certificate loads or creates the log's TLS certificate. Other nodes get it from the agent.
+// certificate loads or creates the TLS certificate with which the log is served to replicas.
 func certificate(dir, host string) (tls.Certificate, error) {
 	text, err := os.ReadFile(filepath.Join(dir, certificateFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,11 +12,11 @@ const stallAfter = 2 * time.Second
 
 var errStalled = errors.New("the disk is not responding")
 
-// started is the fixed time from which diskLock measures, so that it can store a monotonic time as an integer.
+// started is the base time for diskLock.since, which stores a monotonic time as an integer offset.
 var started = time.Now()
 
-// diskLock guards the files and tracks how long it has been held. A write to a hung disk
-// cannot be interrupted, so other goroutines must be able to continue without the lock.
+// diskLock is a mutex for the log's files that tracks how long it has been held. A write to a hung disk cannot be
+// interrupted, so other goroutines use that time to detect the hang and give up waiting.
 type diskLock struct {
 	mu    sync.Mutex
 	since atomic.Int64 // nanoseconds after started; 0 while it is free

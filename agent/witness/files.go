@@ -41,8 +41,8 @@ func newUUID(dir string) (string, error) {
 	return id, fsutil.ReplaceDurably(filepath.Join(dir, uuidFile), []byte(id+"\n"), 0o644)
 }
 
-// reopen closes the files and opens them again. A log that has lost durable transactions is
-// replaced. The caller holds l.files.
+// reopen closes the log's files and opens them again. If synced transactions are missing or unreadable, it starts a
+// new, empty log. The caller holds l.files.
 func (l *Log) reopen() error {
 	l.closeStore()
 	err := l.open()
@@ -112,7 +112,7 @@ func (s *status) setDurable(set gtid.Set) {
 	}
 }
 
-// purgedAndSize returns the transactions that precede the log, and the log's size.
+// purgedAndSize returns the GTID set that precedes the oldest log file (like gtid_purged), and the files' total size.
 func (l *Log) purgedAndSize() (purged gtid.Set, size int64, err error) {
 	numbers, err := logstore.Files(l.cfg.Dir)
 	if err != nil {
@@ -130,7 +130,7 @@ func (l *Log) purgedAndSize() (purged gtid.Set, size int64, err error) {
 	return purged, size, err
 }
 
-// before returns the transactions that precede the given file.
+// before returns the Previous_gtids set of the log file with the given number.
 func (l *Log) before(number int) (gtid.Set, error) {
 	f, err := os.Open(logstore.Name(l.cfg.Dir, number))
 	if err != nil {
@@ -141,7 +141,7 @@ func (l *Log) before(number int) (gtid.Set, error) {
 	return h.Before, err
 }
 
-// purge removes the oldest files whose transactions all hosts have.
+// purge removes the oldest log files once every host has their transactions.
 func (l *Log) purge() {
 	held := l.cfg.Held()
 	l.files.Lock()
@@ -165,8 +165,8 @@ func (l *Log) purge() {
 	}
 }
 
-// fromOtherEpoch reports whether a transaction is left over from an earlier epoch: the current primary
-// neither had it at its promotion (floor) nor wrote it since.
+// fromOtherEpoch reports whether a transaction is left over from an earlier epoch, which means that it is not in the
+// floor and was not written by the current primary.
 func fromOtherEpoch(b *binlog.TxHeader, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
@@ -199,8 +199,8 @@ func (l *Log) findStale(floor gtid.Set, primary string) (at logstore.Extent, fou
 	return at, found, err
 }
 
-// TruncateStale truncates transactions that are not part of the current epoch. It calls confirm first,
-// because an order from a past epoch must not truncate the log.
+// TruncateStale removes the transactions left over from an earlier epoch from the end of the log. It first calls
+// confirm, which must fail if the order to truncate is itself out of date.
 func (l *Log) TruncateStale(floor gtid.Set, primary string, confirm func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -262,8 +262,8 @@ func (l *Log) quarantineDir() (string, error) {
 	}
 }
 
-// Reset replaces the log with an empty log that has a new UUID. The old files are deleted if the set has
-// contains all their transactions, and are moved to a quarantine directory otherwise.
+// Reset replaces the log with an empty log that has a new UUID. It deletes the old files if all their transactions
+// are in the given GTID set, and otherwise moves them to a quarantine directory.
 func (l *Log) Reset(has gtid.Set) error {
 	if err := l.stop(stallAfter); err != nil {
 		return err

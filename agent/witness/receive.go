@@ -30,7 +30,7 @@ const (
 	queueEvents  = 4096
 )
 
-// receive stays connected to the source until ctx is done. first gets the result of the first attempt.
+// receive reads from the source, reconnecting until ctx is done. It sends the first attempt's result to first.
 func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 	report := func(err error) {
 		select {
@@ -76,10 +76,10 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 	}
 }
 
-// errReplaced means that the log was replaced after the order to acknowledge, so that order no longer applies.
+// errReplaced stops acknowledgements when a damaged log has been replaced: the coordinator's order was for the old log.
 var errReplaced = errors.New("the log was damaged and has been replaced")
 
-// attach connects as a replica, with semi-sync if the target asks for it.
+// attach connects to the source as a replica, and enables semi-sync if to.ack is set.
 func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stream, error) {
 	if err := l.repair(); err != nil { // repair first: commits would wait for a semi-sync replica that cannot write
 		return nil, nil, err
@@ -108,7 +108,7 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stre
 	return c, stream, nil
 }
 
-// requestDump requests the source's binary log from the end of the local log.
+// requestDump asks the source to send the transactions that the local log does not have yet.
 func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 	r, err := c.Execute("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged")
 	if err != nil {
@@ -169,8 +169,8 @@ func (l *Log) durable() (gtid.Set, error) {
 	return set, err
 }
 
-// prepareWitnessLog returns the GTID set and the UUID with which a witness connects to its source. It resets
-// the log if the source has purged the next transactions, or if the log is too large and does not acknowledge.
+// prepareWitnessLog returns the GTID set and the UUID with which a witness connects to its source. A witness that is
+// not acknowledging first empties its log if the log is too large or the source has purged the next transactions.
 func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -233,7 +233,7 @@ func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err 
 	return have, l.seen.uuid, nil
 }
 
-// consume stores what the source sends, and acknowledges what is durable.
+// consume writes the source's events to the log, and acknowledges them once they are synced to disk.
 func (l *Log) consume(ctx context.Context, from *binlog.Stream, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -340,11 +340,11 @@ func (a *acker) write(p binlog.Piece) error {
 	return a.l.failed(err)
 }
 
-// longTransaction is how long a transaction must have been arriving before the reports show its transfer as
-// progress. Short transactions do not count, because receiving them does not prove that they are acknowledged.
+// longTransaction is how long a transaction must take to arrive before the node reports its transfer as progress.
+// Shorter transactions show their progress by being acknowledged; merely receiving them proves nothing.
 const longTransaction = 200 * time.Millisecond
 
-// recordActivity records for reports that data arrived, and whether it is part of a long transaction.
+// recordActivity records when data last arrived and whether a long transaction is arriving, for the node's report.
 func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 	now := time.Now()
 	if begins != nil {
@@ -440,7 +440,7 @@ func (a *acker) recordSynced() (wanted bool, err error) {
 	return true, nil
 }
 
-// publishEvery is how often the reported position is refreshed under load: large sets are slow to read.
+// publishEvery is how often the reported GTID set is refreshed under load. Computing a large set is slow.
 const publishEvery = 50 * time.Millisecond
 
 // sendAck sends the acknowledgement, after the delay that Config.Pause asks for.
@@ -460,7 +460,7 @@ func (a *acker) sendAck() error {
 	return a.to.Acknowledge(a.file, a.pos)
 }
 
-// publishSet publishes the durable GTID set without inspecting every file.
+// publishSet updates the synced GTID set in the node's report. Unlike publish, it does not inspect every file.
 func (l *Log) publishSet() error {
 	l.files.Lock()
 	defer l.files.Unlock()

@@ -31,8 +31,8 @@ func (l *Log) reserve(e binlog.Event) error {
 	return l.space.Take(len(e.Raw))
 }
 
-// checkFreeSpace checks whether there is free space again after a write failure. A witness skips a
-// transaction that does not fit once all servers have it. The caller holds l.files.
+// checkFreeSpace checks whether there is free space again after a write failure. If the next transaction is too large
+// for the disk and all servers already have it, a witness restarts its log after it. The caller holds l.files.
 func (l *Log) checkFreeSpace() error {
 	if b := l.oversized; b != nil {
 		err := xtra.CheckSpace(l.cfg.Dir, b.Length+probeSize)

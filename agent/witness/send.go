@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// sendSize is how much of an event is in memory while it is sent.
+	// sendSize is the size of the buffer through which an event is sent, so that a large event is never all in memory.
 	sendSize = 256 << 10
 	// sendTimeout is the write timeout for a replica.
 	sendTimeout = time.Minute

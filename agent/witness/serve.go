@@ -28,7 +28,7 @@ const (
 	maxDumps     = 16
 	loginTimeout = 5 * time.Second
 	pollEvery    = 50 * time.Millisecond // poll interval for new events
-	// emptyVersion is the server version announced while the log has no file. It supports tagged GTIDs.
+	// emptyVersion is the MySQL version announced to replicas while the log is empty. 8.4 supports tagged GTIDs.
 	emptyVersion = "8.4.0"
 )
 
@@ -84,7 +84,7 @@ func (l *Log) version() string {
 	return version
 }
 
-// servedID returns the server_id that the log announces. A replica refuses a source that has its own server_id.
+// servedID returns the server_id shown to replicas. It must differ from theirs, or they refuse to replicate.
 func (l *Log) servedID() uint32 {
 	if l.cfg.LocalUUID != nil {
 		return l.cfg.ServerID() ^ 1<<30
@@ -92,7 +92,7 @@ func (l *Log) servedID() uint32 {
 	return l.cfg.ServerID()
 }
 
-// closeDumps disconnects all replicas, because the events sent to them may have been removed.
+// closeDumps disconnects all replicas. It is needed when the log is truncated, reset or no longer served.
 func (l *Log) closeDumps() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +107,7 @@ func (l *Log) GetCredential(user string) (server.Credential, bool, error) {
 	return server.Credential{Passwords: []string{password}, AuthPluginName: mysql.AUTH_CACHING_SHA2_PASSWORD}, known && password != "", nil
 }
 
-// OnAuthSuccess does nothing.
+// OnAuthSuccess does nothing; the MySQL protocol library requires the method.
 func (l *Log) OnAuthSuccess(*server.Conn) error { return nil }
 
 // OnAuthFailure logs the rejected login.
@@ -135,7 +135,7 @@ func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
 	return nil
 }
 
-// reader handles the commands that a replica would send to a mysqld.
+// reader answers the queries and commands of one replica, as a source mysqld would.
 type reader struct {
 	server.EmptyHandler
 	l   *Log
@@ -318,8 +318,8 @@ func (d *dump) events(f *os.File, off, end int64) error {
 	return nil
 }
 
-// sendHeartbeat periodically sends a heartbeat. A replica stops its receiver if a heartbeat names an unknown
-// file or a position below its own, so heartbeats that could be wrong are skipped.
+// sendHeartbeat sends a heartbeat if one is due and the replica's file and position are known. A heartbeat with an
+// unknown file or too low a position would stop the replica's receiver thread.
 func (d *dump) sendHeartbeat() error {
 	if d.number == 0 || d.pos > math.MaxUint32 || time.Since(d.beatAt) < heartbeat {
 		return nil

@@ -15,14 +15,14 @@ import (
 
 const (
 	verifyEvery = time.Minute
-	// verifyShare limits verification of a large log to 1/verifyShare of the time.
+	// verifyShare spaces out the checks of a large log: the pause is this many times as long as the last check took.
 	verifyShare = 100
-	// verifyTimeout is how long a seal order waits for the first check of the log's files. The coordinator retries.
+	// verifyTimeout is how long a seal order waits for the log's first check. It then fails, and is sent again.
 	verifyTimeout = 300 * time.Millisecond
 )
 
-// Verified returns an error until all files have been read once. Before that, the position
-// may include transactions that the log has lost.
+// Verified returns an error until every log file has been checked for damage once. Until then, Position may
+// include transactions that can no longer be read.
 func (l *Log) Verified(ctx context.Context) error {
 	select {
 	case <-l.verified:
@@ -33,7 +33,7 @@ func (l *Log) Verified(ctx context.Context) error {
 	return coded.Refused(coded.CodeBusy, "the agent is still verifying its log in %s", l.cfg.Dir)
 }
 
-// verifyLoop reads the whole log after the start, and then from time to time.
+// verifyLoop checks the whole log for damage at startup, and then periodically.
 func (l *Log) verifyLoop(ctx context.Context) {
 	for {
 		began := time.Now()
@@ -50,7 +50,7 @@ func (l *Log) verifyLoop(ctx context.Context) {
 	}
 }
 
-// verify replaces the log if it is damaged. An error means that the check was inconclusive.
+// verify reads the log and replaces it with an empty one if it is damaged. After an error the caller must retry.
 func (l *Log) verify(ctx context.Context) error {
 	l.files.Lock()
 	rewrites := l.rewrites

@@ -26,16 +26,16 @@ import (
 
 const (
 	fileSize = 64 << 20
-	// agentFileSize is the file size when running alongside a mysqld. Small files keep scans short.
+	// agentFileSize is the size of each log file on a node that also runs mysqld. Small files are quick to scan.
 	agentFileSize = 8 << 20
 	// connectPause is the delay between connection attempts.
 	connectPause = 300 * time.Millisecond
-	// followTimeout is how long an order to follow waits for the connection.
+	// followTimeout is how long Follow waits for the connection to the source.
 	followTimeout = 2 * time.Second
 	purgeEvery    = 5 * time.Second
 	// stopTimeout is how long Stop waits for the disk. It must fit in the one second that sealing a replica may take.
 	stopTimeout = 400 * time.Millisecond
-	// resetTimeout is how long it may take to remove all files.
+	// resetTimeout is how long Reset may take to remove the log's files.
 	resetTimeout = 10 * time.Second
 )
 
@@ -48,8 +48,8 @@ type Config struct {
 	// that the source counts the agent and mysqld as one semi-sync replica.
 	ServerID func() uint32
 	Limit    int64 // maximum total size of the files, in bytes
-	// Marks lists directories outside Dir in which the log records how far it is synced. Node is the ID of
-	// the node that those records belong to.
+	// Marks lists directories outside Dir in which the log saves its last synced position, to detect lost data later.
+	// Node is this node's ID, which is saved with that position.
 	Marks []string
 	Node  string
 	// OnLost, if set, is called before a damaged log is replaced.
@@ -62,13 +62,13 @@ type Config struct {
 	Pause func() time.Duration
 	// Password returns the password of a member's replication account.
 	Password func(user string) (password string, known bool)
-	// TLS returns how to verify a source, or nil for a connection without TLS.
+	// TLS returns the TLS configuration for connecting to a source, or nil to connect without TLS.
 	TLS func(ctx context.Context, host string, port int) (*tls.Config, error)
 	Log *slog.Logger
 }
 
 // Log is the copy of the primary's binary log that a witness or a replica's agent stores. Callers must not
-// run two orders on it at once.
+// call the methods that carry out orders, such as Follow, Seal and Reset, concurrently.
 type Log struct {
 	cfg  Config
 	cert tls.Certificate
@@ -93,7 +93,7 @@ type Log struct {
 	run    context.Context // the context passed to Run
 }
 
-// target is the source that an order told the log to follow.
+// target is the source from which the coordinator has ordered this node to receive the binary log.
 type target struct {
 	raftfsm.Source
 	ack bool
@@ -143,7 +143,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Listen serves the log to replicas on port at (0 picks a free port) until end is called.
+// Listen serves the log to replicas until end is called. at is the port to listen on; 0 picks a free port.
 func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(l.cfg.Host, fmt.Sprint(at)))
 	if err != nil {
@@ -184,7 +184,7 @@ func (l *Log) Run(ctx context.Context) error {
 		for wait.Sleep(ctx, purgeEvery) {
 			l.purge()
 			if err := l.marks.Sync(); err != nil {
-				l.cfg.Log.Debug("cannot save how far the agent's copy of the binary log is synced", "err", err)
+				l.cfg.Log.Debug("cannot save the synced position of the agent's copy of the binary log", "err", err)
 			}
 		}
 	})
@@ -230,8 +230,8 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	}
 }
 
-// stop stops the receiver. Afterwards Position includes every transaction that was or may still be acknowledged,
-// even if the receiver is stuck on the disk and has not exited within limit.
+// stop stops the receiver and waits up to limit for it to exit. Even if the receiver is stuck on the disk, it can
+// afterwards acknowledge only transactions that Position includes.
 func (l *Log) stop(limit time.Duration) error {
 	l.mu.Lock()
 	if l.cancel != nil {
@@ -290,8 +290,8 @@ func (l *Log) seal(limit time.Duration) error {
 	return err
 }
 
-// Stop is like Seal, but waits only briefly for the disk. If the sync does not finish in time, Position keeps
-// returning the acknowledged transactions, and Unfit returns an error until Reset is called.
+// Stop is like Seal, but waits only briefly for the disk. If the sync times out, the log is unusable (see Unfit)
+// until Reset is called, but Position still includes every acknowledged transaction.
 func (l *Log) Stop() {
 	l.mu.Lock()
 	sealed := l.sealed
@@ -348,7 +348,7 @@ func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 // Stalled reports whether an operation on the files has not returned for a while.
 func (l *Log) Stalled() bool { return l.files.stalled() }
 
-// Activity returns the time since data last arrived, and the long transaction in transit, if any.
+// Activity returns the time since data last arrived and, if a long transaction is still arriving, its GTID.
 func (l *Log) Activity() (silence time.Duration, long string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -379,7 +379,7 @@ func (l *Log) Unfit() error {
 	case l.seen.broken != "":
 		return errors.New(l.seen.broken)
 	case l.seen.frozen:
-		return errors.New("the last sync timed out")
+		return errors.New("the last sync of the log to disk timed out")
 	case l.full():
 		return fmt.Errorf("the log has grown to %d MB, over the keep_log limit of %d MB", l.seen.size>>20, l.cfg.Limit>>20)
 	}
@@ -389,7 +389,7 @@ func (l *Log) Unfit() error {
 // full reports whether the log exceeds its limit. The caller holds l.mu.
 func (l *Log) full() bool { return l.cfg.Limit > 0 && l.seen.size > l.cfg.Limit }
 
-// Position returns the durable transactions, which include every acknowledged one, and the log's identity.
+// Position returns the GTID set that is synced to disk, which includes all acknowledged commits, and the log's UUID.
 func (l *Log) Position() (set gtid.Set, uuid string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 const (
 	// AskTimeout limits a simple request to an agent.
 	AskTimeout = 3 * time.Second
-	// ReplyMargin is how long an agent may take to reply after its work has timed out.
+	// ReplyMargin is added to the timeout of a request, so that the agent has time to report its own timeout.
 	ReplyMargin = 2 * time.Second
 	// RecoverTimeout limits the agent's work on a request to recover the cluster.
 	RecoverTimeout = 30 * time.Second
@@ -90,7 +90,7 @@ func Recover(ctx context.Context, cfg config.Config, ask api.AskRecover) (api.Re
 	r, err := Ask[api.Recovery](ctx, &cfg, http.MethodPost, api.PathRecover, ask)
 	if err != nil {
 		return r, coded.Unreachable("the agent of this host does not answer: %w", err).
-			WithHint("run this on a surviving host, as root, while its agent runs; name the agent's configuration with --config")
+			WithHint("run this command as root on a surviving host whose agent is running, and give that agent's configuration with --config")
 	}
 	return r, nil
 }

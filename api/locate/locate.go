@@ -28,8 +28,7 @@ const PeersFile = "peers.json"
 // to connect to the agent.
 const NoteFile = "client.toml"
 
-// Note returns the path of the file in which a running agent tells commands how to reach it (NoteFile), or ""
-// if the default runtime directory has no such file.
+// Note returns the path of NoteFile in the default runtime directory, or "" if no agent has written it there.
 func Note() string {
 	c := config.Config{Witness: true} // skips the lookup of mysqld's defaults
 	c.SetDefaults()
@@ -46,10 +45,10 @@ type Options struct {
 	Addr   string // --addr
 }
 
-// Cluster is a cluster that was found.
+// Cluster holds the secret and the addresses that a command needs to connect to a cluster.
 type Cluster struct {
 	Secret string
-	// Addrs lists its agents as host:port, with the value of --addr first.
+	// Addrs lists the cluster's agents as host:port, with the value of --addr first.
 	Addrs []string
 	// Source describes where the settings came from, for display.
 	Source string
@@ -73,7 +72,7 @@ func (c Cluster) Stream() (*http.Client, error) {
 	return wire.StreamClient(id), nil
 }
 
-// Find looks, in this order:
+// Find locates the cluster that a command should connect to. It looks, in this order:
 //
 //  1. at the file named by --config or HA_CONFIG, and nowhere else;
 //  2. for a sandbox on this machine that has the address given by --addr;

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// Stall is how long the peer may read or send nothing before the stream is canceled.
+	// Stall is how long a stream may transfer no data before it is canceled.
 	Stall = time.Minute
 	// Beat is how often a donor reports progress.
 	Beat = 500 * time.Millisecond
 )
 
-// Kinds of messages in a stream, other than its end.
+// Kinds of messages that a sender can put between the data in a stream.
 const (
 	NoteProgress = "progress" // api.BackupProgress
 	NoteError    = "error"    // coded.Error
@@ -104,7 +104,7 @@ func (r *Reader) Close() {
 	}
 }
 
-// Because adds to an error the reason why the stream was canceled, if it was.
+// Because returns err, preceded by the cause of the cancellation if the stream was canceled.
 func (r *Reader) Because(err error) error {
 	if cause := context.Cause(r.ctx); cause != nil {
 		return fmt.Errorf("%w (%w)", cause, err)

@@ -14,8 +14,8 @@ type Pace struct {
 	done  int64
 }
 
-// Wait blocks until the bytes counted so far are within the limit, then counts n more.
-// Unused capacity does not accumulate.
+// Wait is called before sending n bytes, and sleeps as long as needed to keep the rate within Limit.
+// An idle period does not allow a burst afterwards.
 func (p *Pace) Wait(ctx context.Context, n int) error {
 	if p.Limit <= 0 {
 		return ctx.Err()

@@ -42,10 +42,10 @@ type Source interface {
 type Config struct {
 	Dir    string
 	Source Source
-	// Safe returns the transactions that the cluster can no longer lose. settled is true if no change of
-	// primary is in progress, so the set is complete. changed is closed when set or settled may have changed.
+	// Safe returns the transactions that no failover can lose any more. settled is false during a change of
+	// primary, when the set may be incomplete. The channel changed is closed when either result may have changed.
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
-	// Primary, if set, returns the last report of a primary that holds its lease; nil if there is none.
+	// Primary, if set, returns the primary's latest report, or nil if no primary holds a valid lease.
 	Primary func(context.Context) *raftfsm.Report
 	// Unlogged, if set, returns when data was last written without the binary log (sql_log_bin=0).
 	// It returns the current time while such a load is running, and zero if there never was one.
@@ -68,7 +68,7 @@ type Archive struct {
 	store *logstore.Store // nil until the directory is opened
 	safe  gtid.Set
 	meter xtra.Meter
-	// large is the size of the last transaction if it is at least as large as a whole log file, and otherwise 0.
+	// large is the size of the last transaction if that transaction alone filled a log file, and otherwise 0.
 	large int64
 
 	mu     sync.Mutex
@@ -243,7 +243,7 @@ func (a *Archive) reserve(length int64) error {
 // diskFull rewrites an out-of-space error without byte counts, so that its text stays constant and is logged only once.
 func (a *Archive) diskFull(err error) error {
 	if errors.Is(err, xtra.ErrNoSpace) {
-		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when space is free", xtra.ErrNoSpace, a.cfg.Dir)
+		err = fmt.Errorf("%w in %s: archiving is paused so as not to fill the disk, and resumes when space is freed", xtra.ErrNoSpace, a.cfg.Dir)
 	}
 	return failed(err)
 }

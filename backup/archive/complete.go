@@ -46,15 +46,15 @@ func (a *Archive) recordComplete(ctx context.Context) {
 		if st.Code == "" && !st.Has.IsEmpty() && st.Has.Equal(had) {
 			r = a.cfg.Primary(ctx)
 		}
-		// The primary's reports have no timestamp, but report n+2 was started after report n was received.
-		// The GTID sets must be equal: a primary with fewer transactions was reset, and reuses GTID numbers.
+		// Reports have no timestamp, but one that is two numbers later than earlier must be newer than earlierAt.
+		// Require equal GTID sets, because a primary with fewer transactions has been reset and reuses GTID numbers.
 		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
 			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
 			if err == nil {
 				err = fsutil.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
 			}
 			if err != nil {
-				a.cfg.Log.Debug("cannot record that the idle archive is complete", "err", err)
+				a.cfg.Log.Debug("cannot record that the archive has all of the primary's transactions", "err", err)
 			}
 		}
 		had, earlier, earlierAt = st.Has, r, time.Now()

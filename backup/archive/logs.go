@@ -27,7 +27,7 @@ type Logs interface {
 	Names(ctx context.Context) ([]string, error)
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	Remove(ctx context.Context, name string) error
-	// End returns the archive's GTID set and time at the end of a file. The set is empty if unknown.
+	// End returns the GTID set and the commit time that a file ends with. The set is empty if it is unknown.
 	End(ctx context.Context, name string) (gtid.Set, time.Time, error)
 	Complete(ctx context.Context) (Complete, error)
 	Unlogged(ctx context.Context) ([]Span, error)
@@ -136,8 +136,8 @@ func (d Dir) ID() (string, error) {
 // written, and the file before it may be in the middle of compression.
 const minFiles = 2
 
-// Prune removes the leading files that no backup needs and returns their names. It removes the
-// oldest first, so that an interruption leaves no gap.
+// Prune removes the oldest log files that no backup needs, and returns their names. It removes them in order, so
+// that an interruption leaves no gap.
 func Prune(ctx context.Context, l Logs, backups []schedule.Backup) ([]string, error) {
 	names, err := l.Names(ctx)
 	if err != nil {

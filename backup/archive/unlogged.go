@@ -28,8 +28,8 @@ type Span struct {
 	To   time.Time `json:"to"`
 }
 
-// Unlogged returns the periods in which data bypassed the binary log, oldest first. A restore can pass
-// the start of such a period only if its backup began after the period ended.
+// Unlogged returns the periods in which data was written with sql_log_bin=0, oldest first. Binary logs cannot be
+// replayed across such a period, so restoring to a later time needs a backup that began after the period.
 func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 	text, err := os.ReadFile(filepath.Join(string(d), unloggedFile))
 	if errors.Is(err, fs.ErrNotExist) {
