@@ -82,10 +82,10 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 }
 
-// recordEventsTimeout limits recording which scheduled events are disabled, just before a switchover.
+// recordEventsTimeout is how long a primary may take, just before a switchover, to record its disabled events.
 const recordEventsTimeout = 200 * time.Millisecond
 
-// recordDisabledEvents records the disabled scheduled events for the next primary, while this one can write.
+// recordDisabledEvents records which scheduled events are disabled, so that the next primary leaves them disabled.
 func (e *executor) recordDisabledEvents(ctx context.Context) {
 	if e.tokens.Now().Role != lease.RolePrimary || !e.sup.IsUp() {
 		return
@@ -127,7 +127,7 @@ func (e *executor) killBlockers(ctx context.Context) (stop func()) {
 	go func() {
 		defer close(done)
 		for pause := blockersAfter; wait.Sleep(ctx, pause); pause = blockersEvery {
-			e.log.Warn("replication is slow: killing client sessions that may block it")
+			e.log.Warn("a change of primary is waiting for this replica: killing client sessions that may be blocking replication")
 			e.fence.DisconnectClients(ctx)
 		}
 	}()
@@ -140,7 +140,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
-	// The steps run in parallel because clients are waiting.
+	// Get the lease, stop replication and enable semi-sync in parallel, to keep the write outage short.
 	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		if err := e.requestGrant(all, o.Token.Epoch); err != nil {
@@ -150,7 +150,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	})
 	group.Go(func() error { return e.sealAfter(all, o.Await) })
 	group.Go(func() error {
-		// Catch up first: once semi-sync is on, applied transactions wait for acknowledgements too.
+		// Apply the old primary's last transactions before enabling semi-sync, which would make the applier wait.
 		if err := e.catchUp(all, o.Await); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return err
 	}
 	e.obs.ReportNow(ctx)
-	// Killing read locks comes last, so that it does not delay the first writes after a normal failover.
+	// Sessions that hold read locks are killed last, so that looking for them does not delay the first writes.
 	if ids, err := e.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
 		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids, "err", err)
 	}
@@ -186,7 +186,7 @@ func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	case err != nil:
 		return coded.Refused(coded.CodeNoGrant, "cannot get the primary's lease from the coordinator: %w", err)
 	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
-		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
+		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d was granted to this node (the coordinator's reply: epoch %d, primary %q, lease %s)", epoch, g.Epoch, g.Primary, g.Lease)
 	case e.lease.Held() != epoch:
 		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d had already expired when the coordinator's reply arrived", epoch)
 	}
@@ -221,8 +221,8 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	return nil
 }
 
-// barrier commits a test row on the new primary. Once the row is acknowledged, the acknowledging replicas have
-// all earlier transactions too. So only members of the ack set may be connected with semi-sync, before and after.
+// barrier commits one row on the new primary. A replica that acknowledges that row has all earlier transactions too.
+// Before and after the commit, barrier checks that every connected semi-sync replica is in the ack set.
 func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	st, err := e.md.Status(ctx)
 	if err != nil {
@@ -246,9 +246,8 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	if err := e.md.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
 		return err
 	}
-	// A transaction that was committing when semi-sync was enabled is counted as unacknowledged when
-	// it completes (seen on 9.7.4). All such transactions are complete now, and the replicas that
-	// acknowledged the barrier have them.
+	// Reset the count of unacknowledged commits after this check. MySQL (seen on 9.7.4) also counts the commits
+	// that were in progress when semi-sync was enabled, but the acknowledged barrier shows that replicas have them.
 	if err := e.checkAckers(ctx, o.Allowed); err != nil {
 		return err
 	}
@@ -256,8 +255,8 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// checkAckers verifies that only allowed replicas can have acknowledged, and that the server waits for
-// them. If MySQL has turned semi-sync off by itself, a committed row may exist nowhere else.
+// checkAckers returns an error if a semi-sync replica outside the ack set is connected, or if MySQL has fallen back
+// to asynchronous replication. In either case, a committed row may be missing from the ack set.
 func (e *executor) checkAckers(ctx context.Context, allowed []string) error {
 	st, err := e.md.Status(ctx)
 	switch strays := strays(&st, allowed); {
@@ -335,7 +334,7 @@ func (e *executor) depose(ctx context.Context) error {
 		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
 			return err
 		}
-		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("the server must replicate from another primary: %w", err)); killed != nil {
+		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("this former primary must become a replica, but cannot be made read-only: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
 		e.fence.Disarm(gen)
@@ -379,7 +378,8 @@ func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	return nil
 }
 
-// ensureAccount creates one replication account in the way that the order asks for.
+// ensureAccount creates a replication account, on this server only if o.Here is set. With o.Again, it writes the
+// account to the binary log again, for replicas that lack it.
 func (e *executor) ensureAccount(ctx context.Context, o raftfsm.Order, user, password string) error {
 	switch {
 	case o.Here:
@@ -442,7 +442,7 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 	done, err := e.md.TruncateBinlog(ctx, o.Keep)
 	switch {
 	case errors.Is(err, mysqlctl.ErrNoTruncation):
-		e.log.Warn("binary log not truncated", "why", err)
+		e.log.Warn("cannot remove the unacknowledged transactions from the former primary's binary log", "why", err)
 		return nil
 	case err != nil:
 		return err

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// refillTimeout is how long a start of mysqld waits for the rows of its MEMORY tables.
+	// refillTimeout is how long the agent waits for the primary to send the rows of the MEMORY tables.
 	refillTimeout = 3 * time.Second
-	// unfilledEvery is how often to check whether the tables are still empty.
-	// refillMaxPause is the longest interval between two requests for their rows.
+	// unfilledEvery is how often to check whether a replica's MEMORY tables still need to be refilled.
+	// refillMaxPause is the longest interval between two requests to the primary for their rows.
 	unfilledEvery  = 2 * time.Second
 	refillMaxPause = 10 * time.Minute
 	// maxRefillRestarts limits how often mysqld is restarted to refill its MEMORY tables, since a failure may repeat.
@@ -47,7 +47,7 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	n.md.RefillNext(rows)
 }
 
-// mayRestart reports whether mysqld can be spared for a restart.
+// mayRestart reports whether mysqld can restart without disturbing a rebuild, a backup or the primary's commits.
 func (n *Node) mayRestart(ctx context.Context) bool {
 	if n.rebuild.Active() || n.cfg.BackingUp != nil && n.cfg.BackingUp() {
 		return false

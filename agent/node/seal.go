@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// sealTimeout limits one attempt to stop a server from acknowledging.
+	// sealTimeout is the time limit for one attempt to stop the replication I/O thread and read the GTID set.
 	sealTimeout = time.Second
-	// sealKillAfter is how long a responsive server may fail to seal while a failover waits for it.
+	// sealKillAfter is how long a failover retries sealing a server that still answers, before mysqld is killed.
 	sealKillAfter = 5 * time.Second
 	sealRetry     = 50 * time.Millisecond // between two attempts
 	// readOnlyTimeout limits one attempt to make a primary read-only. It exceeds one second, because commits
@@ -33,12 +33,12 @@ const (
 	// awaitTimeout is how long the target of a switchover may take to receive and apply the
 	// old primary's last transactions.
 	awaitTimeout = time.Second
-	// disconnectDelay is how long after a switchover the old primary's clients are disconnected at the latest.
-	// The delay lets the new primary become writable first, so that the clients do not reconnect to the old one.
+	// disconnectDelay is the longest wait, after a switchover, before the old primary's clients are disconnected.
+	// It lets the new primary become writable first, so that the clients do not reconnect to the old one.
 	disconnectDelay = 300 * time.Millisecond
 )
 
-var errDumping = errors.New("mysqld has crashed, and the failover cannot wait for the core file")
+var errDumping = errors.New("mysqld has crashed, and the failover cannot wait while it writes its core file")
 
 // seal stops this node from acknowledging, and answers with its final GTID set (rule R3 in docs/design/safety.md).
 // The seal survives a restart, because mysqld always starts read-only and without replication.
@@ -163,8 +163,8 @@ func answerPosition(a *raftfsm.Answer, pos mysqlctl.Position) {
 	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received, pos.ServerUUID, true
 }
 
-// sealPrimary makes the server read-only, with no commit in flight. Only SIGKILL ends a waiting commit
-// without reporting success to its client.
+// sealPrimary makes the primary read-only, with no commit in progress. If that fails, it kills mysqld, because
+// only SIGKILL ends a commit that waits for an acknowledgement without reporting success to the client.
 func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	gen := e.fence.Armed()
 	reason := supervisor.KillNotFenced
@@ -261,7 +261,7 @@ func (e *executor) blockers(ctx context.Context) string {
 }
 
 // finishDemotion records that the former primary is now read-only. It disconnects the clients in the background,
-// after the delay within, so that the answer to the coordinator does not wait.
+// after the given delay, so that the answer to the coordinator is not held up.
 func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)

@@ -35,10 +35,10 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	switch {
 	case err == nil && st.SuperReadOnly:
-		// super_read_only also reads 1 while a SET of it is still waiting. That cannot be the case here,
-		// because the previous agent's sessions have been killed.
+		// The server is read-only. A SET super_read_only that is still blocked would look the same, but no such
+		// statement can exist, because the previous agent's sessions have been killed.
 	case err != nil && role != lease.RolePrimary:
-		// mysqld may be in crash recovery. A poll checks it once it answers.
+		// mysqld may be in crash recovery. Once it answers, the regular polls fence it if it is writable.
 	case left > 0:
 		n.fence.Arm()
 		n.log.Info("mysqld stays the primary after the agent's restart, because its lease is still valid", "epoch", epoch, "left", left)
@@ -77,7 +77,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	}
 	if !ok {
 		if n.tokens.Now().Role == lease.RolePrimary {
-			return errors.New("the data directory of this former primary is empty")
+			return errors.New("the data directory of this former primary is empty, so mysqld is not started")
 		}
 		if err := n.md.Initialize(ctx); err != nil {
 			return supervisor.StartFailed(err)
@@ -115,8 +115,8 @@ func (n *Node) onExit(expected bool) {
 	n.Trigger()
 }
 
-// inMaintenance reports whether the node is under maintenance. A deposed primary can be put under
-// maintenance while it is cut off and still writable: it is fenced first.
+// inMaintenance reports whether the node is under maintenance. It returns false until a server that this agent made
+// writable has been fenced, because maintenance may begin while a replaced primary is unreachable and still writable.
 func (p *parts) inMaintenance() bool {
 	return p.cfg.InMaintenance != nil && p.cfg.InMaintenance() && !p.fence.Served()
 }

@@ -31,8 +31,8 @@ func (n *Node) KillAndKeepDown(ctx context.Context, reason supervisor.KillReason
 	return nil
 }
 
-// StopMysqld shuts mysqld down cleanly. It must not be called on a primary from which a failover is possible.
-// mysqld stays down until StartMysqld. If by names who stopped it, that also holds across agent restarts.
+// StopMysqld shuts mysqld down cleanly and keeps it down until StartMysqld. Do not call it on a primary that has
+// replicas to fail over to. If by (the operator's name) is set, mysqld also stays down when the agent restarts.
 func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	if n.md == nil {
 		return errors.New("this node has no mysqld")
@@ -52,7 +52,7 @@ func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	return nil
 }
 
-// StopForShutdown is StopMysqld for a host that is stopping: the next agent starts mysqld again.
+// StopForShutdown shuts mysqld down cleanly because the host is stopping. mysqld starts again with the agent.
 func (n *Node) StopForShutdown(ctx context.Context) error {
 	if err := n.StopMysqld(ctx, ""); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 // This file holds the steps that the target of a switchover runs.
 
 const (
-	// caughtUpWithin is the time in which an applier without lag executes everything received: about one commit.
+	// caughtUpWithin is the time within which a replica must apply everything received to count as caught up.
 	caughtUpWithin = 20 * time.Millisecond
-	// readyWithin is the longest time that a switchover target gets to catch up. The coordinator waits 10 s for it.
+	// readyWithin is how long a switchover target may take to catch up. It is below the coordinator's 10 s timeout.
 	readyWithin = 8 * time.Second
 )
 
@@ -34,8 +34,8 @@ func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 	return context.Cause(ctx)
 }
 
-// reduceLag waits for as long as the applier gains on the primary. Clients have to wait for any lag that
-// remains when the primary becomes read-only.
+// reduceLag waits until the replica's lag stops shrinking. Any lag that remains when the primary becomes
+// read-only lengthens the write outage.
 func (e *executor) reduceLag(ctx context.Context) {
 	for before := readyWithin; ; {
 		began := time.Now()

@@ -21,7 +21,7 @@ const (
 // mysqld is the agent's own, has exited, or serves as the primary.
 func (n *Node) restartUnmanaged(ctx context.Context) {
 	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.StartedByAgent() && !n.fence.IsOpen(); {
-		// A server that refuses the agent's login belongs to the cluster only if the stored role is replica.
+		// If mysqld refuses the agent's login, restart it only if this node is known to be a replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
 		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !wait.Sleep(ctx, unmanagedRetry) {
 			return
@@ -29,8 +29,7 @@ func (n *Node) restartUnmanaged(ctx context.Context) {
 	}
 }
 
-// terminateUnmanaged shuts the server down and has it started again. It returns false if that is not safe
-// yet.
+// terminateUnmanaged shuts mysqld down so that the supervisor restarts it. It returns false if that is not safe yet.
 func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 	up := n.sup.IsUp()
 	if up { // skip the lock if mysqld is not up, because an order may hold the lock while it waits for mysqld
@@ -50,7 +49,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 		}
 	}
 	n.log.Warn("mysqld was not started by the agent: restarting it with the settings that ha needs", "pid", n.md.PID())
-	// A former primary needs no order for this start: its last transactions are recovered already.
+	// Allow the restart even on a former primary: this mysqld has already been through crash recovery.
 	n.sup.ExpectRestart()
 	ctx, cancel := context.WithTimeout(ctx, unmanagedShutdown)
 	defer cancel()

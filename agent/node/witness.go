@@ -84,7 +84,7 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 func (e *executor) checkEpoch(ctx context.Context, epoch uint64) error {
 	g, err := e.obs.RequestGrant(ctx)
 	if err != nil {
-		return coded.Refused(coded.CodeNoGrant, "check whether epoch %d is current: %w", epoch, err)
+		return coded.Refused(coded.CodeNoGrant, "cannot ask the coordinator whether epoch %d is current: %w", epoch, err)
 	}
 	if g.Epoch != epoch {
 		return coded.Refused(coded.CodeNoGrant, "the order is for epoch %d, but the current epoch is %d", epoch, g.Epoch)

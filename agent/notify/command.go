@@ -16,7 +16,7 @@ type Command []string
 // Name returns the channel's configuration key.
 func (Command) Name() string { return "command" }
 
-// maxOutput is how many bytes of output or response an error includes.
+// maxOutput is how many bytes of a command's output or a webhook's response are quoted in an error.
 const maxOutput = 200
 
 // Send runs the command and kills it when ctx ends.

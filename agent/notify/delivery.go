@@ -14,7 +14,7 @@ import (
 type Delivery struct {
 	Channel string
 	Self    string // id of the agent
-	// ClaimTimeout is how long another agent's claim on a message is respected.
+	// ClaimTimeout is how long to wait for another agent to send a message that it has claimed, before taking over.
 	ClaimTimeout time.Duration
 
 	created int64     // creation time of the Outbox, which identifies it
@@ -29,7 +29,7 @@ type Delivery struct {
 // Step is the next action of a [Delivery].
 type Step int
 
-// The steps.
+// The actions that [Delivery.Next] can return.
 const (
 	StepWait  Step = iota // there is nothing to do now
 	StepClaim             // claim the message
@@ -80,7 +80,7 @@ func (d *Delivery) Next(now time.Time, b *Outbox, active bool) (Step, QueuedMess
 	return StepClaim, msg
 }
 
-// Ended records the result of an attempt and reports whether the message was dropped.
+// Ended records the result of an attempt to send msg, and reports whether msg is dropped instead of retried.
 func (d *Delivery) Ended(now time.Time, msg QueuedMessage, err error) (dropped bool) {
 	if d.at != msg.Number {
 		d.at, d.tries = msg.Number, 0

@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// queueChanges queues a message for each primary change since the last call, unless it is over an hour old.
+// queueChanges queues a message for each new failover or switchover, except those that are over an hour old.
 func (b *Outbox) queueChanges(now time.Time, s *raftfsm.State, from api.Severity) {
 	if last := s.LastEvent(); b.By == "" || b.Event > last { // the first call, or a different event history
 		b.Event = last

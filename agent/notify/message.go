@@ -1,5 +1,5 @@
-// Package notify sends notifications about issues, their resolution and primary changes. Each is sent
-// once, even if the coordinator changes.
+// Package notify sends a notification when an issue appears or is resolved, and when the primary changes. Each
+// notification is sent once, even if the coordinator changes.
 package notify
 
 import (
@@ -13,10 +13,10 @@ import (
 	"ha/api"
 )
 
-// Event is what a message is about.
+// Event is the kind of occurrence that a notification reports.
 type Event string
 
-// The events.
+// The kinds of notification.
 const (
 	Appeared   Event = "appeared"   // a new issue has appeared in `ha status`
 	Gone       Event = "gone"       // the issue is resolved
@@ -39,7 +39,7 @@ type Message struct {
 	Since    time.Time    `json:"since"`
 	Until    *time.Time   `json:"until,omitempty"` // when the issue was resolved
 	Primary  string       `json:"primary"`         // the current primary, or "" if there is none
-	// Former and Outage are set for a primary change.
+	// Former (the previous primary) and Outage are set only for a failover or switchover.
 	Former  string `json:"former_primary,omitempty"`
 	Outage  int64  `json:"outage_ms,omitempty"` // duration of the write outage
 	Cluster string `json:"cluster"`             // the cluster's ID

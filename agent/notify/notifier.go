@@ -17,7 +17,7 @@ import (
 // Store stores an [Outbox].
 type Store interface {
 	Read() Outbox
-	// Change may call change again after a concurrent update.
+	// Change applies change to the Outbox and saves it. After a concurrent update, change may be called again.
 	Change(ctx context.Context, change func(*Outbox)) error
 }
 
@@ -27,10 +27,10 @@ type Channel interface {
 	Send(context.Context, Message) error
 }
 
-// Source pairs a source of issues with the store for its notifications.
+// Source combines a function that polls for issues with the Store that holds the notifications about them.
 type Source struct {
 	Store Store
-	// Poll returns the current status, or false if another agent is responsible for sending.
+	// Poll returns the current status, or false if another agent is responsible for sending these notifications.
 	Poll   func(context.Context) (Snapshot, bool)
 	active atomic.Bool
 	last   atomic.Pointer[Snapshot]
@@ -40,7 +40,7 @@ type Source struct {
 type Snapshot struct {
 	Issues  []api.Issue
 	Primary string
-	// Health and Outlook come from the status, and are empty if this agent does not know it.
+	// Health and Outlook are copied from `ha status`. They are empty if this agent does not know the cluster's status.
 	Health  api.Health
 	Outlook string
 	// State supplies the events from which changes of primary are detected. If it is nil, no change is reported.
@@ -94,9 +94,9 @@ const (
 	pollEvery    = time.Second
 	deliverEvery = 500 * time.Millisecond
 	storeTimeout = 5 * time.Second
-	// claimGrace is the time, beyond the send timeout, that an agent has to record a message's result.
+	// claimGrace is the time that an agent gets, after the send timeout, to record that it has sent a message.
 	claimGrace = 2 * storeTimeout
-	// toleratedFailures is how many failures are tolerated before the status reports them.
+	// toleratedFailures is how often in a row sending or saving may fail before `ha status` shows a problem.
 	toleratedFailures = 2
 )
 
@@ -243,9 +243,9 @@ func (n *Notifier) clearErrors(src *Source) {
 	maps.DeleteFunc(n.failures, func(at origin, _ failure) bool { return at.source == src })
 }
 
-// Failures returns the current delivery errors. If there is only one channel, its error expires after an hour,
-// because the channel may have recovered and have nothing to send for weeks. With several channels errors do
-// not expire, because the working channel would then wrongly announce that the problem is resolved.
+// Failures returns the current delivery errors. With one channel, an error expires after an hour, because weeks may
+// pass before another message shows that the channel works again. With several channels errors never expire,
+// because a working channel would then wrongly announce that the problem is resolved.
 func (n *Notifier) Failures() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

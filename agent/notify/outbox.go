@@ -18,14 +18,14 @@ type Outbox struct {
 	// Event is the index of the last cluster event processed.
 	Event uint64 `json:"event,omitempty"`
 	By    string `json:"by,omitempty"` // ID of the agent responsible for sending
-	// Busy is the rate limiter's state: the time, in Unix milliseconds, at which a full burst is allowed again.
+	// Busy is when the rate limit will again allow a full burst of messages, in Unix milliseconds.
 	Busy     int64               `json:"busy,omitempty"`
 	Reported []Reported          `json:"told,omitempty"`
 	Waiting  []QueuedMessage     `json:"waiting,omitempty"`
 	Channels map[string]Progress `json:"ways,omitempty"`
 }
 
-// Reported is a reported issue that is still open or was resolved within the last hour.
+// Reported is an issue for which a notification was queued. It is kept for an hour after the issue is resolved.
 type Reported struct {
 	Code     string       `json:"code"`
 	Node     string       `json:"node,omitempty"`
@@ -42,7 +42,7 @@ type QueuedMessage struct {
 	Message
 }
 
-// Progress is the delivery position of one channel.
+// Progress records which messages one channel has delivered, and which one it is sending.
 type Progress struct {
 	Done uint64 `json:"done"` // the last message delivered or dropped
 	// Taken is the number of the message that is being sent, and By is the ID of the agent that is sending it.
@@ -55,7 +55,7 @@ const (
 	maxWaiting  = 32
 	maxReported = 64
 	maxText     = 60 << 10 // size of the encoded Outbox
-	// quietPeriod is how long an issue must be absent before it counts as new.
+	// quietPeriod is how long a resolved issue is remembered. If it returns later, it counts as a new issue.
 	quietPeriod = time.Hour
 	// The rate limit allows 20 messages at once (burst), and after that one message every 30 seconds (pace).
 	burst = 20
@@ -132,7 +132,7 @@ func (b *Outbox) add(now time.Time, m Message) {
 	}
 }
 
-// open registers the configured channels. A new channel starts with the next message.
+// open registers the configured channels. A newly added channel gets only the messages that are queued later.
 func (b *Outbox) open(now time.Time, channels []string) {
 	if b.Created == 0 {
 		b.Created = now.UnixMilli()

@@ -30,8 +30,8 @@ const (
 	notifyShared = "notify-cluster.json"
 )
 
-// NewService returns the component that sends notifications, or nil if none are configured. The coordinator
-// sends the cluster's notifications. If it cannot, each agent sends a notification about that.
+// NewService returns the component that sends notifications, or nil if none are configured. Normally only the
+// coordinator sends them. If there is no coordinator, or it sends none, each agent sends a notification about that.
 func NewService(env *component.Env, conn *cluster.Conn) component.Component {
 	svc := &service{Env: env, conn: conn}
 	n := &svc.Config.Notify

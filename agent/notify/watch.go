@@ -9,8 +9,8 @@ import (
 	"ha/api"
 )
 
-// Watch decides when an issue has lasted, or been absent, long enough to report. It is local to an agent
-// and is reset when that agent becomes responsible for sending.
+// Watch decides when an issue has lasted long enough to be reported, or has been gone long enough to count as
+// resolved. Its timers are local to the agent, and restart when the agent becomes the coordinator.
 type Watch struct {
 	After time.Duration
 	From  api.Severity // minimum severity to report
@@ -26,14 +26,14 @@ type observation struct {
 	api.Issue
 	rank  int // current severity; 0 if the issue is absent
 	since time.Time
-	// worse accumulates the time for which the issue is more severe than last reported, and decreases otherwise.
-	// An issue that keeps flapping is thus reported, but a brief occurrence is not.
+	// worse grows while the issue is more severe than last reported, and shrinks otherwise. The issue is reported when
+	// worse reaches Watch.After, so an issue that keeps returning is reported, but a single brief one is not.
 	worse time.Duration
 	gone  time.Duration // how long the issue has been absent
 }
 
 const (
-	// longestStep limits how much time may count between two polls, because a stalled agent observes nothing meanwhile.
+	// longestStep is the most that one poll adds to an issue's duration, in case the agent was stalled meanwhile.
 	longestStep     = 5 * time.Second
 	maxResolveDelay = 15 * time.Minute
 )
@@ -69,7 +69,7 @@ func (w *Watch) Poll(now time.Time, issues []api.Issue, b *Outbox) {
 	}
 }
 
-// update adds the time since the last poll to how long the issue has been present or absent, but only if both polls agree.
+// update adds step, the time since the last poll, to the issue's timers, unless its state has just changed.
 func (s *observation) update(is api.Issue, here bool, known int, now time.Time, step, after time.Duration) {
 	before := s.rank
 	s.rank = 0

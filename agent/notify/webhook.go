@@ -95,7 +95,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	return classify(resp, fmt.Errorf("%s: %s%s", where, resp.Status, output))
 }
 
-// classify uses the HTTP status to mark err with whether and when the request should be retried.
+// classify adds to err what the HTTP response means for retries: a rejected message, or a requested delay.
 func classify(resp *http.Response, err error) error {
 	a := answerError{error: err}
 	switch resp.StatusCode {

@@ -15,7 +15,7 @@ const (
 	// maxBytes and maxFiles limit the bytes and files per purge, because purging takes server locks.
 	maxBytes = 10 << 30
 	maxFiles = 200
-	// The purger tries to keep 1/reserveShare of the file system free, but no more than maxReserve bytes.
+	// The free space to maintain is the file system's size divided by reserveShare, but at most maxReserve bytes.
 	reserveShare = 20
 	maxReserve   = 10 << 30
 	// minFree is the free space that PURGE BINARY LOGS needs. On a full disk the statement hangs, and blocks
@@ -30,7 +30,7 @@ type Holder struct {
 	Archive bool     // true for the archive, which cannot get missing transactions from anywhere else
 }
 
-// facts are the inputs of decide.
+// facts holds what decide needs to know to choose the binary logs to purge.
 type facts struct {
 	now        time.Time
 	retention  time.Duration // binlog_expire_logs_seconds
@@ -41,7 +41,7 @@ type facts struct {
 // missing returns how many bytes must be freed to restore the reserve of free space.
 func (f *facts) missing() int64 { return min(f.size/reserveShare, maxReserve) - f.free }
 
-// verdict is the result of decide.
+// verdict describes which binary logs to purge, and why the others are kept.
 type verdict struct {
 	n     int      // number of files to purge, oldest first
 	early bool     // some files are purged before they expire, because the disk is nearly full

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// Every is the default interval between checks.
+	// Every is the default interval between checks for binary logs to purge.
 	Every   = 10 * time.Second
 	timeout = 5 * time.Second // time limit for one check and purge
 )
@@ -37,7 +37,7 @@ type Config struct {
 	Server      Server
 	Holders     func() []Holder
 	RecordEvent func(text string) // adds a cluster event when logs are purged that may still be needed
-	// HandsOff, if set, reports whether an operator has taken control of the server.
+	// HandsOff, if set, reports whether the node is under maintenance, in which case nothing is purged.
 	HandsOff func() bool
 	Every    time.Duration // interval between checks; 0 means the constant Every
 	Log      *slog.Logger
@@ -64,7 +64,7 @@ func (p *Purger) Problem() string {
 	return p.problem
 }
 
-// Run purges until ctx ends.
+// Run periodically purges binary logs until ctx ends.
 func (p *Purger) Run(ctx context.Context) {
 	tick := time.NewTicker(p.cfg.Every)
 	defer tick.Stop()
@@ -133,7 +133,7 @@ func (p *Purger) setProblem(held string, err error) {
 	p.problem = held
 }
 
-// purge removes all of the files but the last.
+// purge removes the given binary logs, except the last one in the list.
 func (p *Purger) purge(ctx context.Context, files []mysqlctl.Binlog, v verdict, f facts) error {
 	to := files[len(files)-1].Name
 	if err := p.cfg.Server.PurgeTo(ctx, to); err != nil {

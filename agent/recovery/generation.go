@@ -18,8 +18,8 @@ import (
 )
 
 // Hosts that `ha recover` excluded may return with their old data and form a majority of the old Raft group. To
-// prevent that, each agent announces the latest recovery that it knows of, and queries agents that know of a later
-// one. An agent that learns that it was excluded kills mysqld and exits.
+// prevent that, each agent announces through gossip the latest recovery that it knows of, and fetches the details
+// of any later one. An agent that learns that it was excluded kills mysqld and exits.
 
 // generationInterval is the interval between checks whether another agent knows of a newer run of `ha recover`.
 const generationInterval = time.Second

@@ -51,7 +51,7 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 // ErrRestart stops an agent whose Raft group has to be formed again. The caller starts a new agent.
 var ErrRestart = coded.Failed("the agent has to restart to form a new Raft group").WithHint("start the agent again")
 
-// Recover serves `ha recover`. A refusal is returned in the reply, together with the findings.
+// Recover serves `ha recover`. If the recovery is refused, the reply holds the reason and the hosts that were found.
 func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recovery, error) {
 	ctx, cancel := context.WithTimeout(ctx, local.RecoverTimeout)
 	defer cancel()
@@ -83,7 +83,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 			now, err := rpc.Call[api.Survivor](ctx, svc.HTTP, m.Address, api.PathSurvivor, api.AskSurvivor{By: svc.ID})
 			if err != nil {
 				svc.conn.Raft.ReleasePromise(string(svc.ID))
-				return coded.Busy("%s no longer answers: %w", m.Name, err).WithHint("run `ha recover` again")
+				return coded.Busy("the agent of %s stopped answering before the recovery could begin: %w", m.Name, err).WithHint("run `ha recover` again")
 			}
 			_ = svc.conn.Raft.Learn(now.Lineage) // an earlier recovery may not have reached this host
 			if now.Busy != "" {
@@ -155,7 +155,7 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	return s, nil
 }
 
-// coordinating returns the coordinator's node ID, or "". It ignores this node if it has just lost its majority.
+// coordinating returns the coordinator's node ID, or "". If that is this node, it first verifies its leadership.
 func (svc *Service) coordinating(ctx context.Context) raftfsm.NodeID {
 	id, _ := svc.conn.Raft.Leader()
 	if id == string(svc.ID) {

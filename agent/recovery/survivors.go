@@ -92,7 +92,7 @@ func (r *survey) ask(ctx context.Context, members []raftfsm.Member, req api.AskS
 const (
 	// probeTimeout is the timeout for probing a host that is declared lost.
 	probeTimeout = 2 * time.Second
-	// gossipGrace is the additional time for which gossip may consider a dead host alive.
+	// gossipGrace is how long to wait for gossip to notice that a host whose ports do not answer is dead.
 	gossipGrace = 10 * time.Second
 )
 
@@ -117,7 +117,7 @@ func (svc *Service) probeHost(ctx context.Context, m raftfsm.Member) string {
 	defer cancel()
 	for svc.gossips(m.ID) {
 		if wait.For(limited, 100*time.Millisecond) != nil {
-			return "another host sees its agent in gossip"
+			return "its agent still takes part in gossip, as seen"
 		}
 	}
 	return ""
@@ -203,7 +203,7 @@ func (r *survey) refusal() *coded.Error {
 		return coded.Refused(coded.CodeRemoved, "%s was removed from the cluster", r.svc.Config.Name).WithHint("%s", cluster.RemovedHint)
 	case len(r.older) > 0:
 		return coded.Refused(coded.CodeOldRelease, "the agents of %s run an earlier release, which does not support recovery", strings.Join(r.older, ", ")).
-			WithHint("install this host's release there and restart those agents; mysqld keeps running meanwhile")
+			WithHint("upgrade ha on those hosts to the release that this host runs, and restart their agents; mysqld keeps running meanwhile")
 	}
 	for _, s := range r.up {
 		if s.Leader == s.Node { // trust only an agent's claim about itself, because its view of others may be out of date
@@ -242,7 +242,7 @@ func compareLogs(a, b raftnode.Stored) int {
 	return 0
 }
 
-// checkConfirmed checks that the operator confirmed exactly the lost hosts.
+// checkConfirmed checks that the operator named every lost host, and no other host, with --lost.
 func (r *survey) checkConfirmed(lost []string) *coded.Error {
 	for _, name := range lost {
 		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, name)
@@ -260,7 +260,7 @@ func (r *survey) checkConfirmed(lost []string) *coded.Error {
 		}
 	}
 	if len(missing) > 0 {
-		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", names(missing)).
+		return coded.Refused(coded.CodeUnnamed, "these hosts do not answer, but were not confirmed as lost: %s", names(missing)).
 			WithHint("make sure that every lost host is powered off and stays off, then name each one with --lost NODE")
 	}
 	return nil
@@ -272,7 +272,7 @@ type unknownEpoch struct {
 	primary raftfsm.NodeID
 }
 
-// laterEpoch returns an epoch that is newer than this host's state, if a surviving agent has received an order from one.
+// laterEpoch returns the newest epoch that a surviving agent has seen in an order but this host's state lacks, or nil.
 func (r *survey) laterEpoch() *unknownEpoch {
 	var later *unknownEpoch
 	for _, s := range r.up {
@@ -359,7 +359,7 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	case r.isUp(r.lastEpoch().primary):
 		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again", doc.Primary, doc.Epoch))
 	case doc.Closes:
-		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed: the best replica becomes the primary", doc.Epoch, doc.Primary))
+		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed without losing acknowledged commits: the best replica becomes the primary", doc.Epoch, doc.Primary))
 	}
 	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` continues without those rows", doc.Epoch))
 }

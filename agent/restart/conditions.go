@@ -84,7 +84,7 @@ type Verdict struct {
 func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	s := &c.State
 	wanted, primary := s.KPolicy(), id == s.Primary
-	// A member that is expected to acknowledge counts even if it has not connected yet, as happens after a switchover.
+	// A member of the ack set is needed even if it has not connected to the primary yet, as after a switchover.
 	_, acker := s.Acker(id)
 	if own := c.Reports[id]; c.primary() == nil || wanted == 0 || !primary && (!acker || own != nil && own.Mysqld != raftfsm.MysqldRunning) {
 		return Verdict{}
@@ -112,16 +112,16 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	case left >= wanted:
 		return Verdict{}
 	case s.Policy.Availability == raftfsm.Strict:
-		v.Warning = fmt.Sprintf("too few replicas acknowledge while %s is down: writes wait until it is back", s.Name(id))
+		v.Warning = fmt.Sprintf("too few replicas acknowledge commits while %s is down: writes wait until it is back", s.Name(id))
 	case left <= 0:
-		v.Warning = fmt.Sprintf("no replica acknowledges while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", s.Name(id))
+		v.Warning = fmt.Sprintf("no replica acknowledges commits while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", s.Name(id))
 	default:
 		v.Warning = fmt.Sprintf("only %d of the %d required replicas acknowledge commits while %s is down", left, wanted, s.Name(id))
 	}
 	return v
 }
 
-// Duties are what a member did for the cluster before a restart.
+// Duties records the tasks that a member had before a restart, such as replicating and acknowledging commits.
 type Duties struct {
 	id      raftfsm.NodeID
 	serves  bool     // the member was the primary or a running replica
@@ -165,7 +165,7 @@ func (c Cluster) Missing(d Duties) string {
 	}
 	for _, addr := range d.readers {
 		if !c.held(addr) {
-			return "no node holds the readers' address " + addr + " yet"
+			return "no node holds the virtual IP for reads " + addr + " yet"
 		}
 	}
 	return ""

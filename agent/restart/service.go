@@ -38,10 +38,10 @@ type Service struct {
 	mu    sync.Mutex
 	jobID string
 	now   api.MysqldDone
-	// previousID and previous describe the previous job.
+	// previousID and previous hold the ID and result of the previous request, whose client may still be polling.
 	previousID string
 	previous   api.MysqldDone
-	// interrupt ends the job early. It is set only while the job waits for the restarted node to resume its tasks.
+	// interrupt ends the current request early. It is set only while waiting for mysqld to resume replicating.
 	interrupt func()
 	done      chan struct{} // closed when the job has ended
 }
@@ -51,8 +51,8 @@ const (
 	switchoverTimeout = 20 * time.Second
 	// handOverInterval is the interval at which a primary that is about to stop repeats its request for a switchover.
 	handOverInterval = 500 * time.Millisecond
-	// slotLength is the length of each replica's time slot for restarting its mysqld automatically. The
-	// restart has to begin in the first half.
+	// slotLength is the length of the time slots in which replicas take turns to restart mysqld automatically.
+	// A replica may begin its restart only in the first half of its slot.
 	slotLength = 10 * time.Second
 )
 
@@ -116,7 +116,7 @@ func (svc *Service) nodeWithMysqld() (*component.LocalNode, error) {
 	return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
 }
 
-// handleRequest starts the requested job once, and returns its progress on repeated requests.
+// handleRequest begins to start, stop or restart mysqld. If the request is repeated, it only returns the progress.
 func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
 	if ask.Node != string(svc.ID) {
 		return api.MysqldDone{}, coded.Failed("%s received a request that is meant for node %s", svc.Config.Name, ask.Node)
@@ -145,7 +145,7 @@ func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.Mys
 		}
 		svc.previousID, svc.previous = svc.jobID, svc.now
 		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "starting the request"}
-		svc.Log.Info("operator request for mysqld", "what", ask.Do, "by", ask.By)
+		svc.Log.Info("an operator asked to start, stop or restart mysqld", "what", ask.Do, "by", ask.By)
 		svc.done = make(chan struct{})
 		go svc.do(n, ask)
 	}
@@ -154,12 +154,12 @@ func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.Mys
 	return now, nil
 }
 
-// do runs the job, whether or not a client is waiting.
+// do starts, stops or restarts mysqld as requested. It continues even if the client disconnects.
 func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 	err := svc.run(context.Background(), n, ask)
 	svc.stopping.Store(false)
 	if err != nil {
-		svc.Log.Warn("operator request for mysqld failed", "what", ask.Do, "err", err)
+		svc.Log.Warn("the requested start, stop or restart of mysqld failed", "what", ask.Do, "err", err)
 	}
 	svc.set(func(d *api.MysqldDone) {
 		d.Done, d.Doing, svc.interrupt = true, "", nil

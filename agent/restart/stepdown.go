@@ -40,7 +40,7 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 	if err := n.KillAndKeepDown(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
 		return api.StepDownReply{}, fmt.Errorf("the switchover failed (%w), and mysqld could not be killed: %w", why, err)
 	}
-	svc.Log.Warn("stepped down by killing mysqld, which stays down", "why", why)
+	svc.Log.Warn("the switchover failed, so the primary's mysqld was killed and will stay down", "why", why)
 	svc.conn.LeaveLeadership(ctx)
 	return api.StepDownReply{Done: api.StepDownKilled, Why: why.Error()}, nil
 }
@@ -91,7 +91,7 @@ func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, 
 		return struct{}{}, errors.New("the agent is starting")
 	}
 	if s := svc.Cluster.State(); len(s.DataMembers()) > 1 && n.MayBeWritable() {
-		return struct{}{}, errors.New("mysqld may be serving as the primary")
+		return struct{}{}, errors.New("mysqld was not stopped, because it may be serving as the primary")
 	}
 	svc.Log.Info("stopping mysqld for a shutdown of this host")
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.CleanStopTimeout)

@@ -24,7 +24,7 @@ const (
 	// ackerTimeout is how long a stop waits for another replica to resume acknowledging commits. It is also how
 	// long a start waits for this node to acknowledge them.
 	ackerTimeout = time.Minute
-	// ackerGrace is how long a stop keeps waiting for a replica that briefly fails to answer or has a transient problem.
+	// ackerGrace is how long stopping mysqld still waits for another replica that has briefly become unavailable.
 	ackerGrace = 10 * time.Second
 	// dutiesTimeout is how long a restarted node may take to resume replicating and acknowledging commits.
 	dutiesTimeout = 10 * time.Minute
@@ -41,7 +41,7 @@ func (svc *Service) restartView(ctx context.Context) Cluster {
 	var wg sync.WaitGroup
 	for _, m := range svc.Cluster.State().Members {
 		wg.Go(func() {
-			// Ask in this order, so that a stop that has just finished shows in the report. Older agents answer 404.
+			// Fetch the report last, so that it shows a stop that just finished. Older agents fail the first call.
 			stopping, _ := rpc.Call[api.MysqldStopping](ctx, svc.HTTP, m.Address, api.PathMysqld, nil)
 			self, err := rpc.Call[api.Self](ctx, svc.HTTP, m.Address, api.PathSelf, nil)
 			if err != nil || self.Node != m.ID {
@@ -110,8 +110,8 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 	}
 }
 
-// awaitDuties waits until the function lacks returns "", which means that the node is back in service. Another
-// request may interrupt the wait.
+// awaitDuties waits until the restarted node is back in service, which is when the callback lacks returns "".
+// A new request to start or stop mysqld may interrupt the wait.
 func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks func(Cluster) string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -20,7 +20,7 @@ const (
 	busyProbeEvery = 10 * time.Second
 )
 
-// RunDiskProbes tests the disk periodically. A stalled disk blocks only this loop.
+// RunDiskProbes periodically tests a write to mysqld's disk. It runs on its own, so a stalled disk delays no report.
 func (o *Observer) RunDiskProbes(ctx context.Context) error {
 	var executed gtid.Set
 	var probed time.Duration

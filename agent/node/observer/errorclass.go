@@ -5,7 +5,7 @@ import (
 	"ha/raftfsm"
 )
 
-// classifyErrors sets the classes of the errors in a report.
+// classifyErrors adds to a report the cause of each of its startup, I/O thread and SQL thread errors.
 func classifyErrors(r *raftfsm.Report) {
 	if e := r.StartError; e != nil {
 		cause, subject := flavor.StartCause(e.Text)

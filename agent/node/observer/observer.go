@@ -30,7 +30,7 @@ const (
 	// pausedAfter is how late a report must be for the agent to conclude that its own process was paused or
 	// short of CPU. The pause does not count as time during which mysqld failed to answer.
 	pausedAfter = 2 * Heartbeat
-	// maxSends reports may be in flight at once, so that a dead coordinator does not block the next one.
+	// maxSends is how many reports may await a reply at once, so that a dead coordinator does not block reporting.
 	maxSends = 4
 	// RefreshEvery is how often the observer rereads values that rarely change, such as accounts and the cluster ID.
 	RefreshEvery = 10 * time.Second
@@ -61,13 +61,13 @@ type Config struct {
 	Log        *slog.Logger
 	DataDir    string // the agent's data directory, not mysqld's
 
-	// InMaintenance reports whether the periodic checks are suspended.
+	// InMaintenance reports whether the node is under maintenance, which suspends the periodic checks.
 	InMaintenance func() bool
 	// NewReport returns a report with everything that does not come from polling mysqld.
 	NewReport func() raftfsm.Report
-	// FillWitness, if set, adds the state of a witness's log. It runs under the observer's lock.
+	// FillWitness, if set, adds the state of a witness's binary log to a report. It runs under the observer's lock.
 	FillWitness func(*raftfsm.Report)
-	// Send delivers a report to the coordinator and returns its grant.
+	// Send delivers a report to the coordinator and returns the reply, which may renew this node's lease.
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
 	// OnReplicaLeftovers is called when a writable server still has the settings of a replica.
 	OnReplicaLeftovers func()
@@ -86,7 +86,7 @@ type Observer struct {
 
 	checks  checks
 	trigger chan struct{} // send a report now
-	// writable is the time until which a poll may find the server writable without arming the fence.
+	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
 
 	mu             sync.Mutex
@@ -137,7 +137,7 @@ func New(cfg Config) *Observer {
 		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
-// Invalidate drops the results of earlier polls, because the process or its data have changed.
+// Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.
 func (o *Observer) Invalidate() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -258,8 +258,8 @@ func (o *Observer) poll(ctx context.Context) {
 	}
 }
 
-// recordRefusal records whether mysqld rejected a poll, which shows that it is not hung. A hung server can also
-// run out of connections, so after a timeout only a rejected login of the agent's account counts.
+// recordRefusal records whether mysqld refused a poll's connection, which shows that it is not hung. Once a poll has
+// timed out, only a rejected login shows that, because a hung server can also refuse with "too many connections".
 func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 	o.refused = nil
 	switch {
@@ -273,8 +273,8 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 	}
 }
 
-// silence returns how long mysqld has not answered, if that is long enough to count as hung. Idle time
-// without a poll does not count.
+// silence returns how long mysqld has failed to answer a poll, or 0 if that is too short to count as a hang.
+// Time during which no poll was waiting for an answer is not counted.
 func (o *Observer) silence(now, upSince time.Duration) time.Duration {
 	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > nodeutil.QueryTimeout {
 		return silent
@@ -282,7 +282,7 @@ func (o *Observer) silence(now, upSince time.Duration) time.Duration {
 	return 0
 }
 
-// Hangs reports whether mysqld runs and does not answer.
+// Hangs reports whether the mysqld process is running but does not answer queries.
 func (o *Observer) Hangs() bool {
 	if state, _ := o.sup.State(); state == raftfsm.MysqldHung {
 		return o.sup.RefusedFromStart() == nil
@@ -298,7 +298,7 @@ func (o *Observer) silentFor() time.Duration {
 	return o.silence(o.clock.Boottime(), upSince)
 }
 
-// lockedEvery is how often a replica checks whether accounts are still locked.
+// lockedEvery is how often a replica with locked replication accounts checks whether they have been unlocked.
 const lockedEvery = time.Second
 
 // pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.

@@ -7,16 +7,16 @@ import (
 	"ha/raftfsm"
 )
 
-// receiving tracks a replica's progress in receiving one large transaction, which is slow when every event is
-// synced (80 MB take 10 s). Small transactions do not count as progress, because receiving them does not
-// show that they are acknowledged.
+// receiving tracks a replica's progress in receiving one large transaction, which can take many seconds when the
+// relay log is synced after every event. Small transactions are ignored, because a replica may keep receiving
+// them even though its acknowledgements do not reach the primary.
 type receiving struct {
 	seen time.Duration // time of the last poll
 	gtid string        // the transaction being received at the last poll
 	at   time.Duration // when more of an already started transaction last arrived
 }
 
-// update records the result of a poll.
+// update records whether a poll shows that more of the same transaction has arrived since the previous poll.
 func (r *receiving) update(c *mysqlctl.ReplicaStatus, now time.Duration) {
 	if c == nil {
 		r.gtid, r.at = "", 0

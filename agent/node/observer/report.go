@@ -24,7 +24,7 @@ const (
 	silenceMax   = 2 * time.Second
 )
 
-// sourceSilent reports whether the source has just fallen silent.
+// sourceSilent reports whether the replication source has sent nothing for between minSilence and silenceMax.
 func (o *Observer) sourceSilent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -32,10 +32,10 @@ func (o *Observer) sourceSilent() bool {
 	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > minSilence && c.HeartbeatAge < silenceMax
 }
 
-// AlertFor is how long after a call of Alert the node does not use the slower idle report interval.
+// AlertFor is how long [Observer.Alert] keeps an idle node from reducing the frequency of its reports.
 const AlertFor = time.Second
 
-// Alert makes the observer poll and report at once, and suspends the slower idle reporting for AlertFor.
+// Alert makes the observer poll and report at once, and keep reporting at the full rate for AlertFor.
 // The coordinator asks for this when it has lost contact with a node.
 func (o *Observer) Alert() {
 	o.mu.Lock()
@@ -98,8 +98,8 @@ func (o *Observer) push(ctx context.Context) {
 	}
 	r, at := o.report()
 	if r.Mysqld == raftfsm.MysqldRunning && r.ServerUUID == "" {
-		// No poll has succeeded since mysqld or the agent started, so the report would wrongly show
-		// that commits wait for no replica. If no answer comes, mysqld soon counts as hung.
+		// Skip this report. Without a successful poll of mysqld, it would wrongly show semi-sync as disabled.
+		// If the polls keep failing, a later report shows mysqld as hung.
 		<-o.slots
 		return
 	}
@@ -144,7 +144,7 @@ func (o *Observer) RequestGrant(ctx context.Context) (raftfsm.Grant, error) {
 	return o.send(ctx, r, at)
 }
 
-// FreshPoll is how long ReportNow waits for its poll.
+// FreshPoll is how long [Observer.ReportNow] waits for mysqld's status before it sends the report anyway.
 const FreshPoll = 200 * time.Millisecond
 
 // ReportNow polls mysqld and sends a report. A new primary calls it before it answers the promote order. Otherwise
@@ -169,7 +169,7 @@ func (o *Observer) LastReport() raftfsm.Report {
 	return o.last
 }
 
-// report builds a report, and returns the current time, from which a lease in the coordinator's reply is counted.
+// report builds a report and returns it with its creation time. A lease granted in reply runs from that time.
 func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	r := o.cfg.NewReport()
 	var stateErr error
@@ -277,7 +277,7 @@ func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration)
 	}
 }
 
-// fill copies a status into a report.
+// fill copies mysqld's status into a report.
 func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Version, r.ServerUUID = st.Version, st.ServerUUID
 	r.ReadOnly, r.SuperReadOnly = st.ReadOnly, st.SuperReadOnly

@@ -8,11 +8,11 @@ import (
 	"ha/raftfsm"
 )
 
-// tablespaceRetry is the pause after a check that has failed, or has confirmed a problem.
+// tablespaceRetry is the delay before tablespaces are checked again after an error or a confirmed problem.
 const tablespaceRetry = 30 * time.Second
 
-// tablespaceCheck looks for tablespaces that mysqld could not open. mysqld opens them when it starts, so after
-// one check without a finding, the same process is not checked again.
+// tablespaceCheck looks for tablespaces that mysqld could not open. mysqld opens them only at startup, so once
+// a check finds them all readable, it is not repeated until mysqld restarts.
 type tablespaceCheck struct {
 	pid       int
 	due       time.Duration

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// CleanEvery is how often the directories next to the data directory are checked.
+	// CleanEvery is how often the agent looks for leftovers of rebuilds and measures the free disk space.
 	CleanEvery = 10 * time.Second
 	// sizeEvery is the longest interval between two measurements of the data directory's size. It is measured
 	// earlier if the free space changes by sizeMoved. Measuring may use at most 1/sizeShare of the time.
@@ -77,7 +77,7 @@ func (r *diskSpace) fill(rep *raftfsm.Report) {
 // FillSpace adds to a report what is known about the data directory and its disk.
 func (rb *Rebuilder) FillSpace(r *raftfsm.Report) { rb.space.fill(r) }
 
-// Blank reports whether the data directory has had no schemas so far.
+// Blank reports whether every check so far has found the data directory without user schemas.
 func (rb *Rebuilder) Blank() bool {
 	rb.space.mu.Lock()
 	defer rb.space.mu.Unlock()
@@ -108,7 +108,7 @@ func (rb *Rebuilder) findUncloned(ctx context.Context) {
 	rb.space.set(&rb.space.uncloned, abbreviateTables(tables))
 }
 
-// tablesNamed is how many tables a report names.
+// tablesNamed is the maximum number of table names that abbreviateTables lists.
 const tablesNamed = 5
 
 // abbreviateTables lists the first few tables and counts the rest.
@@ -119,7 +119,8 @@ func abbreviateTables(tables []string) string {
 	return strings.Join(tables, ", ")
 }
 
-// RunCleanup removes leftovers of rebuilds and obsolete old data, and measures the free space.
+// RunCleanup periodically removes leftovers of rebuilds and replaced data that are no longer needed. It also
+// measures the free disk space.
 func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 	lastErr := ""
 	for {
@@ -142,7 +143,7 @@ func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 
 // clean removes the files that earlier rebuilds left. It runs only while mysqld is up and no rebuild is active.
 func (rb *Rebuilder) clean(ctx context.Context) error {
-	// Delete in steps, because commits use the same disk. Stop if a rebuild begins: it removes the rest itself.
+	// Pause between deletions, so that commits are not slowed. Stop if a rebuild begins, which deletes the rest.
 	more := func() bool {
 		rb.measure()
 		return !rb.Active() && wait.Sleep(ctx, xtra.FreePause)
@@ -205,7 +206,7 @@ func (rb *Rebuilder) noCopy() string {
 	if err := rb.place.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err.Error()
 	}
-	// This mirrors what clearEarlierOldData does during a swap.
+	// A swap must set aside the data that the previous rebuild replaced, so check now that this is possible.
 	if old, there := rb.place.Replaced(); there && !rb.mayRemove(old) {
 		if err := rb.place.MayKeep(); err != nil {
 			return err.Error()

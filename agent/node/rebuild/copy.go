@@ -34,9 +34,9 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 	}), cleanUp, nil
 }
 
-// cloner returns the function that runs CLONE. It uses a temporary server if the node's own does not
-// start, if its data are removed first, or if the copy must go inside its data directory: CLONE refuses
-// to write inside the data directory of the server that runs it.
+// cloner returns the function that runs CLONE. CLONE runs on a temporary server if the node's own mysqld does not
+// start, if the rebuild is in place, or if the data directory is a mount point. In the last case the copy is
+// stored inside the data directory, and a server refuses to clone into its own data directory.
 func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	by, own, cleanUp := Cloner(rb.md), true, func() {}
 	err := errors.New("an in-place rebuild removes the server's data before copying")
@@ -134,7 +134,7 @@ func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
 		}
 		cancel()
 		if err != nil {
-			rb.log.Warn("cannot kill the temporary server of an earlier agent", "err", err)
+			rb.log.Warn("cannot kill a temporary mysqld that was left running before the agent restarted", "err", err)
 		}
 	}
 }
@@ -154,8 +154,8 @@ func (rb *Rebuilder) upForCopy(ctx context.Context) error {
 	return errors.Join(errStillStarting, rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting))
 }
 
-// holdForCopy keeps mysqld from starting on data that will be replaced. It kills a start that has
-// taken too long.
+// holdForCopy keeps mysqld from starting on data that will be replaced. If mysqld has been starting for longer
+// than the start timeout, it is killed.
 func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
 	if rb.sup.StartingFor() > rb.cfg.StartTimeout {
 		if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting); err != nil {
@@ -165,8 +165,8 @@ func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
 	return rb.sup.Hold(ctx)
 }
 
-// holdAndEmpty calls holdForCopy, and deletes the node's data if the rebuild is in place. Unless it fails, the
-// caller must release the supervisor.
+// holdAndEmpty keeps mysqld from starting, and deletes the node's data if the rebuild is in place. If it succeeds,
+// the caller must call Supervisor.Release later.
 func (rb *Rebuilder) holdAndEmpty(ctx context.Context, o raftfsm.Order) error {
 	err := rb.holdForCopy(ctx)
 	if err == nil && o.InPlace {
@@ -177,8 +177,8 @@ func (rb *Rebuilder) holdAndEmpty(ctx context.Context, o raftfsm.Order) error {
 	return err
 }
 
-// endAbandonedClone kills mysqld if err shows that its CLONE cannot be cancelled otherwise, because that
-// statement would block every later clone.
+// endAbandonedClone kills mysqld if err shows that a cancelled CLONE statement is still running, because that
+// statement would block every later CLONE.
 func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
 	if !errors.Is(err, mysqlctl.ErrAbandoned) {
 		return err

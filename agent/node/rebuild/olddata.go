@@ -9,13 +9,12 @@ import (
 	"ha/xtra"
 )
 
-// reasonToKeep returns why the data that a rebuild replaced may hold rows that the new data lack despite equal
-// GTID sets, or "". Such old data are removed only after the new data have been compared with the primary,
-// and never if a difference is known.
+// reasonToKeep returns why the data that a rebuild replaced must be kept, or "". They may hold rows that were never
+// in a binary log, so they are kept until the new data match the primary, and for good if a difference is known.
 func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 	why := knownDifference(p, old)
 	if why == "" && AwaitsComparison(p.DataDir) {
-		why = "some of their rows may be in no binary log: the old data are removed once the rebuilt server is verified to match the primary"
+		why = "the old data are kept because some of their rows may be in no binary log; they are removed once the rebuilt server is verified to match the primary"
 	}
 	if why != "" {
 		why += "; if you do not need the old data: rm -r " + p.Old()

@@ -76,7 +76,7 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	}
 }
 
-// cloned records the progress of CLONE, whose threads may work for long without receiving data.
+// cloned records the progress of CLONE. Work by its threads counts as progress even if no data arrive.
 func (w *copyWatch) cloned(p mysqlctl.CloneProgress) {
 	if p.Work != w.last.Work {
 		w.moved = w.rb.clock.Boottime()

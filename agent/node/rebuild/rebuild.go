@@ -63,7 +63,7 @@ type Server interface {
 	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
 	// PassLogLocations makes the copied data in the directory "to" use the same log locations as the current data.
 	PassLogLocations(to string) error
-	// DropLogs removes the logs that belong to the data in dir but are stored elsewhere.
+	// DropLogs removes the log files that belong to the data directory dir but are stored outside it.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
 }
 
@@ -86,7 +86,7 @@ type Config struct {
 	// OnReplaced is called when the data have been replaced or removed.
 	OnReplaced func()
 
-	// The optional callbacks are described in node.Config.
+	// The following callbacks are optional. They are documented in node.Config.
 	Scratch       func(dataDir string) Cloner
 	Stream        func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
 	AwaitArchived func(ctx context.Context, set gtid.Set)
@@ -154,7 +154,7 @@ func (rb *Rebuilder) Active() bool {
 	return rb.running
 }
 
-var errEnded = errors.New("the rebuild was ended")
+var errEnded = errors.New("the rebuild was cancelled")
 
 // Stop cancels the rebuild and waits until it has ended, or until ctx ends.
 func (rb *Rebuilder) Stop(ctx context.Context) error {
@@ -241,7 +241,7 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 		rb.log.Warn("rebuild failed", "lease", o.Lease, "err", err)
 		if rb.cfg.RunContext() != nil { // remove the partial copy, which may fill the disk, unless the agent is stopping
 			if err := rb.discard(); err != nil {
-				rb.log.Warn("leftovers of the rebuild not removed", "err", err)
+				rb.log.Warn("cannot remove the partial copy that the failed rebuild left", "err", err)
 			}
 		}
 	} else {

@@ -18,8 +18,7 @@ import (
 	"ha/xtra"
 )
 
-// stopTimeout limits the clean shutdown before a swap, after which mysqld is killed. The old data are
-// kept either way.
+// stopTimeout is how long mysqld may take to shut down before its data directory is replaced. It is then killed.
 const stopTimeout = 20 * time.Second
 
 // archiveTimeout is how long a rebuild waits for the old data's last transactions to reach the binary log archive.
@@ -132,7 +131,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	return rb.tokens.SetRole(o.Token, lease.RoleNone)
 }
 
-// awaitArchived gives the binary log archive time to fetch the transactions in held before the data are replaced.
+// awaitArchived waits until the binary log archive has the given transactions, or until archiveTimeout passes.
 func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	if rb.cfg.AwaitArchived == nil {
 		return
@@ -142,7 +141,7 @@ func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	rb.cfg.AwaitArchived(ctx, held)
 }
 
-// lastPosition stops receiving from the source and returns all transactions that the server has.
+// lastPosition stops the replication I/O thread and returns the GTIDs that the server has executed or received.
 func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	if !rb.sup.IsUp() {
 		return gtid.Set{}, errors.New("mysqld is not running")
@@ -153,7 +152,7 @@ func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	return position.All(), err
 }
 
-// lastOnDisk reads from the files all transactions that a stopped server has executed or received.
+// lastOnDisk reads a stopped server's executed and received GTIDs from its log files.
 func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	if ok, err := rb.md.Initialized(); err == nil && !ok {
 		return gtid.Set{}, nil // there are no data
@@ -177,7 +176,7 @@ func (rb *Rebuilder) clearEarlierOldData() error {
 		_, err := rb.md.DropLogs(rb.place.Old(), nil)
 		return err
 	}
-	rb.log.Warn("keeping replaced data that may hold rows found nowhere else", "position", old.Position, "known", old.Known)
+	rb.log.Warn("keeping the data that the previous rebuild replaced, because they may hold rows that exist nowhere else", "position", old.Position, "known", old.Known)
 	return rb.place.KeepOld()
 }
 
@@ -228,7 +227,7 @@ func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	if err := rb.mayReplace(o.Token.Epoch); err != nil {
 		return err
 	}
-	if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errors.New("mysqld is running on an unusable copy")); err != nil {
+	if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errors.New("mysqld is running on an unusable copy of the donor's data")); err != nil {
 		return err
 	}
 	rb.log.Warn("the data copied from the donor are unusable: restoring the old data")
@@ -260,7 +259,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // only warn: an in-place rebuild often runs on a full disk
-		rb.log.Warn("cannot save the persisted variables: they are removed with the data", "err", err)
+		rb.log.Warn("cannot save the SET PERSIST variables: they will be lost when the rebuild deletes the data directory", "err", err)
 	}
 	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
 	if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
@@ -271,8 +270,8 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	return errors.Join(err, rb.tokens.SetRole(o.Token, lease.RoleNone))
 }
 
-// passLogLocations gives the copy the current log locations before the swap. If that fails, for example
-// because the log disk is gone, the copy uses the locations in my.cnf.
+// passLogLocations makes the copied data use the same log directories as the data that they replace. If that
+// fails, for example because the log disk is gone, the rebuilt server uses the locations in my.cnf.
 func (rb *Rebuilder) passLogLocations() {
 	if err := rb.md.PassLogLocations(rb.place.WorkDir(".new")); err != nil {
 		rb.log.Warn("cannot keep the current log locations: the rebuilt server uses the locations in my.cnf", "err", err)

@@ -13,10 +13,10 @@ import (
 // This file is the only place that sends SIGKILL to a member's mysqld. A kill costs a crash recovery
 // and a cold cache, so it needs one of the reasons below. A slow statement or a refused login is not a reason.
 
-// KillTimeout is how long a killed mysqld may take to free its memory.
+// KillTimeout is how long to wait for mysqld to exit after SIGKILL. Freeing a large buffer pool takes time.
 const KillTimeout = 10 * time.Second
 
-// PoisonTimeout limits the attempt, just before a primary is killed, to keep it from returning OK for commits.
+// PoisonTimeout is the time limit for poisoning a primary (blocking its waiting commits) just before it is killed.
 const PoisonTimeout = 100 * time.Millisecond
 
 // Killable is a server process that can be sent SIGKILL.
@@ -25,20 +25,20 @@ type Killable interface {
 	Kill(ctx context.Context) error
 }
 
-// KillReason identifies the guarantee that requires a kill. docs/design/safety.md explains each one.
+// KillReason states why the agent kills mysqld. docs/design/safety.md explains each reason.
 type KillReason string
 
 // The reasons for which the agent may kill mysqld.
 const (
 	// KillNotFenced is for a primary that must stop accepting writes but cannot be made read-only.
 	KillNotFenced KillReason = "not-fenced"
-	// KillNotSealed is for a server that holds up a failover because it cannot stop and report its final GTID set.
+	// KillNotSealed is for a server that delays a failover by failing to stop replicating or report its GTID set.
 	KillNotSealed KillReason = "not-sealed"
 	// KillShutdown is for a primary whose mysqld or host is stopping.
 	KillShutdown KillReason = "shutdown"
 	// KillGivenUp is for a node that was left out when `ha recover` re-formed the cluster.
 	KillGivenUp KillReason = "given-up"
-	// KillHung is for a mysqld that has long stopped answering, with a statement of the agent stuck in it.
+	// KillHung is for a mysqld that has not answered for a long time, and in which one of the agent's statements hangs.
 	KillHung KillReason = "hung"
 	// KillCrashed is for a mysqld that has crashed and is writing its core file.
 	KillCrashed KillReason = "crashed"
@@ -56,8 +56,7 @@ const KillMessage = "killing mysqld"
 
 var errMaintenance = errors.New("mysqld is not killed: the node is under maintenance")
 
-// KillFor kills mysqld with SIGKILL and waits until it is gone. The kill becomes an event, with the reason
-// and the cause.
+// KillFor kills mysqld with SIGKILL and waits until it has exited. The kill is recorded as a cluster event.
 func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error) error {
 	pid := s.md.PID()
 	if pid == 0 {
@@ -131,7 +130,7 @@ func sendKill(ctx context.Context, md Killable) error {
 	return md.Kill(ctx)
 }
 
-// killText returns the event's text. It includes the time, because the event may be recorded much later.
+// killText returns the text of a kill's cluster event. It includes the time, since recording may be delayed.
 func killText(pid int, reason KillReason, cause error) string {
 	why := strings.ReplaceAll(cause.Error(), "\n", "; ")
 	return fmt.Sprintf("mysqld was killed (%s) at %s, process %d: %s", reason, time.Now().UTC().Format(time.RFC3339), pid, why)

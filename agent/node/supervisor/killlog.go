@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// killFilePrefix starts the name of each file that holds a kill of mysqld not yet recorded as a cluster event.
+	// killFilePrefix is the name prefix of the files that describe kills of mysqld not yet sent to the coordinator.
 	killFilePrefix = "killed-"
 	// recordPause is the delay before each attempt to record a kill, so that recording does not slow the failover.
 	recordPause = time.Second
-	// maxUnrecorded kills are kept while no coordinator answers. Later ones are in the log only.
+	// maxUnrecorded is how many kills may be queued for the coordinator. Further kills appear only in the agent's log.
 	maxUnrecorded = 100
-	// saveWait is how long a stopping agent waits for a kill to be written to disk.
+	// saveWait is how long a stopping agent waits for the record of a kill to be written to disk.
 	saveWait = time.Second
 )
 
@@ -47,7 +47,7 @@ func killFile(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("%s%020d", killFilePrefix, time.Now().UnixNano()))
 }
 
-// openKillLog reads the kills that earlier agents could not record.
+// openKillLog loads the records of kills that were not sent to the coordinator before the agent last stopped.
 func openKillLog(dir string, log *slog.Logger) *killLog {
 	k := &killLog{dir: dir, log: log, wake: make(chan struct{}, 1)}
 	saved := make(chan struct{})
@@ -67,8 +67,8 @@ func openKillLog(dir string, log *slog.Logger) *killLog {
 	return k
 }
 
-// add queues a kill, and returns false if that process was killed already. It does not wait for the
-// disk, which may hang.
+// add queues the record of a kill, and returns false if the same process was already killed. The record is written
+// in the background, because the disk may hang.
 func (k *killLog) add(pid int, text string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -84,7 +84,7 @@ func (k *killLog) add(pid int, text string) bool {
 	go func() {
 		defer close(u.saved)
 		if err := fsutil.WriteDurably(u.file, u.text); err != nil {
-			k.log.Warn("cannot save the record of a kill: the event is lost if the agent stops before reporting it", "err", err)
+			k.log.Warn("cannot save the record that mysqld was killed: the event is lost if the agent stops before reporting it", "err", err)
 		}
 	}()
 	wait.Signal(k.wake)
@@ -132,7 +132,7 @@ func (k *killLog) run(ctx context.Context, record func(context.Context, string) 
 	return ctx.Err()
 }
 
-// flush waits a moment for the files that are still being written.
+// flush waits up to saveWait for the records of kills to be written to disk.
 func (k *killLog) flush() {
 	k.mu.Lock()
 	queue := k.queue
@@ -153,5 +153,5 @@ func (s *Supervisor) RecordKills(ctx context.Context, record func(context.Contex
 	return s.kills.run(ctx, record)
 }
 
-// Flush waits briefly until the kills that are not recorded yet are on disk.
+// Flush waits briefly until the records of kills that the coordinator has not received are saved on disk.
 func (s *Supervisor) Flush() { s.kills.flush() }

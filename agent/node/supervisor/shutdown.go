@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// StopReportedFor is how long reports mention an external shutdown of mysqld.
+	// StopReportedFor is how long the node reports a problem after something other than the agent shut mysqld down.
 	StopReportedFor = time.Minute
 	// shutdownPoisonTimeout limits the attempt to keep a stopping primary from returning OK for waiting commits.
 	// Without a connected semi-sync replica, mysqld returns OK 2 ms after the shutdown request.
 	shutdownPoisonTimeout = 20 * time.Millisecond
-	// shutdownReplyDelay is the time that mysqld gets before the kill to answer the client that requested the shutdown.
+	// shutdownReplyDelay delays the kill of a stopping primary, so that the client that sent SHUTDOWN gets its reply.
 	shutdownReplyDelay = 2 * time.Millisecond
 )
 
@@ -32,7 +32,6 @@ type stopped struct {
 	unacked    bool   // that shutdown completed unacknowledged commits
 }
 
-// update runs f under the lock.
 func (s *stopped) update(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,8 +119,8 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 	return ctx.Err()
 }
 
-// RecordReplicaStopped records that mysqld was stopped, if it is a replica. Its source may complete
-// unacknowledged commits after that, which this node cannot see.
+// RecordReplicaStopped records that a replica's mysqld was stopped. The coordinator needs to know, because the
+// primary may afterwards complete commits that this replica never received.
 func (s *Supervisor) RecordReplicaStopped() {
 	if s.tokens.Now().Role == lease.RoleReplica {
 		s.stopped.update(func() { s.stopped.asReplica = true })

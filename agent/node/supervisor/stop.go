@@ -38,8 +38,8 @@ func (s *Supervisor) StoppedBy() string {
 	return cmp.Or(strings.TrimSpace(string(text)), "somebody")
 }
 
-// Stop shuts mysqld down cleanly and keeps it down. If by names who stopped it, mysqld also stays down across
-// agent restarts. beforeStop is called after any start in progress has ended.
+// Stop shuts mysqld down cleanly and keeps it down. If by (the operator's name) is set, mysqld also stays down when
+// the agent restarts. beforeStop is called just before the shutdown, once mysqld is no longer starting.
 func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) error {
 	kept, down := s.StoppedBy() != "", false
 	s.change(func() { down, s.down, s.ordered = s.down, true, false })
@@ -96,7 +96,7 @@ func (s *Supervisor) AllowStart() (failed uint64) {
 	return failed
 }
 
-// AwaitUp waits until mysqld runs. It gives up after two failed starts, counted from the number that AllowStart returned.
+// AwaitUp waits until mysqld runs, or until two more starts have failed. before is the result of AllowStart.
 func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 	for {
 		s.mu.Lock()
@@ -151,7 +151,7 @@ func (s *Supervisor) stoppedProblem() (raftfsm.Problem, bool) {
 	return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
 }
 
-// errKeptDown is returned for a start while mysqld is kept down.
+// errKeptDown is returned on an attempt to start a mysqld that must stay stopped.
 var errKeptDown = errors.New("mysqld is kept down: an operator stopped it, or this host is shutting down")
 
 // StopForReplace shuts down a mysqld whose data will be replaced, and kills it after timeout.

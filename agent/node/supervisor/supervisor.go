@@ -34,7 +34,7 @@ type Server interface {
 	Killable
 	Adopt(ctx context.Context) (found bool, err error) // connects to a server that already runs
 	KillOwnSessions(ctx context.Context) error
-	// Starting returns a context for a start, which may outlast d while the server makes progress.
+	// Starting returns a context for starting mysqld. Its timeout d is extended while the server makes progress.
 	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 
 	Alive() bool
@@ -68,7 +68,7 @@ type Config struct {
 	AfterStart func()
 	// OnAdopt is called when the agent has connected to a mysqld that was already running, before IsUp returns true.
 	OnAdopt func()
-	// OnDead is called when mysqld is dead, and OnExit when its process is gone.
+	// OnDead is called as soon as mysqld has stopped working, and OnExit when its process has finished exiting.
 	OnDead func()
 	OnExit func(expected bool)
 	// Trigger makes the node send a report to the coordinator at once.
@@ -122,7 +122,7 @@ func (s *Supervisor) change(f func()) {
 	s.changed = make(chan struct{})
 }
 
-// State returns the state of mysqld, without regard to whether it answers now.
+// State returns the state of the mysqld process as the supervisor last saw it. It does not query mysqld.
 func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,8 +141,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 	return raftfsm.MysqldStarting, s.err
 }
 
-// RefusedFromStart returns the error with which a running mysqld has refused every login of this agent, or
-// nil.
+// RefusedFromStart returns the login error if mysqld is running but has never accepted this agent's login, or nil.
 func (s *Supervisor) RefusedFromStart() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +151,7 @@ func (s *Supervisor) RefusedFromStart() error {
 	return s.err
 }
 
-// StartingFor returns how long the current start has lasted, or 0 if there is none.
+// StartingFor returns how long mysqld has been starting, or 0 if it is not starting.
 func (s *Supervisor) StartingFor() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +161,7 @@ func (s *Supervisor) StartingFor() time.Duration {
 	return s.clock.Boottime() - s.began
 }
 
-// IsUp reports whether mysqld runs and has answered once.
+// IsUp reports whether mysqld is running and has answered at least one query since it started.
 func (s *Supervisor) IsUp() bool {
 	state, _ := s.State()
 	return state == raftfsm.MysqldRunning
@@ -176,8 +175,8 @@ func (e startError) Unwrap() error { return e.error }
 // StartFailed marks err as a failure to initialize or start mysqld, for [ReportError].
 func StartFailed(err error) error { return startError{err} }
 
-// ReportError records in a report why mysqld is not running. While mysqld is starting, err describes the
-// previous failed start, unless it is ErrExited.
+// ReportError records in a report why mysqld is not running. If mysqld is starting, any err other than ErrExited
+// is reported as the reason why the previous attempt to start it failed.
 func ReportError(r *raftfsm.Report, err error) {
 	r.MysqldErr = err.Error()
 	failed := errors.As(err, new(startError))
@@ -189,7 +188,7 @@ func ReportError(r *raftfsm.Report, err error) {
 	}
 }
 
-// unmanagedError is the process ID of a mysqld that was running before its agent.
+// unmanagedError reports a running mysqld that the agent did not start. Its value is the process ID.
 type unmanagedError int
 
 func (e unmanagedError) Error() string {
@@ -265,7 +264,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// waitFor waits for a wake-up, for ch, or for d (forever if 0). It returns true if it was woken.
+// waitFor waits for a signal on s.wake or ch, for at most d (0 means no limit). It returns true for s.wake only.
 func (s *Supervisor) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
 	var after <-chan time.Time
 	if d > 0 {
@@ -298,7 +297,7 @@ func (s *Supervisor) mayStart() bool {
 	return !s.held && !s.down && (s.ordered || role != lease.RolePrimary)
 }
 
-// exited records that mysqld has exited. No backoff follows if it was up for long, or if the agent stopped it.
+// exited records that mysqld has exited, and returns the updated count of crashes, which sets the restart delay.
 func (s *Supervisor) exited(fails int) int {
 	now := s.clock.Boottime()
 	var wanted bool
@@ -317,7 +316,7 @@ func (s *Supervisor) exited(fails int) int {
 	return fails
 }
 
-// start makes one attempt, and returns false if it failed.
+// start makes one attempt to start mysqld, and returns false if it failed.
 func (s *Supervisor) start(ctx context.Context) bool {
 	held := false
 	s.change(func() {
@@ -437,7 +436,7 @@ func (s *Supervisor) Release() {
 	wait.Signal(s.wake)
 }
 
-// UpSince returns when mysqld was started or found, on the boot clock.
+// UpSince returns when the agent started mysqld or found it running, as time since the host booted.
 func (s *Supervisor) UpSince() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -457,7 +456,7 @@ func (s *Supervisor) IsDead() bool {
 	}
 }
 
-// CheckDead checks whether an unresponsive mysqld has died. Some kernels give no notice until the process is gone.
+// CheckDead checks whether an unresponsive mysqld has died, which some kernels report only once it has fully exited.
 func (s *Supervisor) CheckDead() {
 	if !s.IsDead() {
 		s.md.CheckDead()
