@@ -12,7 +12,7 @@ const DefaultHTTPPort = 8802
 type HTTP struct {
 	Listen     string `toml:"listen"`      // host:port
 	AgentCheck string `toml:"agent_check"` // host:port for HAProxy's agent-check
-	// TokenFile contains the token that all routes except health checks require.
+	// TokenFile is the file with the access token that all HTTP requests except health checks must present.
 	TokenFile   string `toml:"token_file"`
 	Certificate string `toml:"certificate"` // PEM file; setting it together with Key enables HTTPS
 	Key         string `toml:"key"`
@@ -55,7 +55,7 @@ func (c *Config) checkHTTP(f *problems) {
 	}
 }
 
-// Token reads TokenFile. It returns "" if none is configured.
+// Token returns the HTTP access token from TokenFile, or "" if no such file is configured.
 func (h *HTTP) Token() (string, error) {
 	if h.TokenFile == "" {
 		return "", nil

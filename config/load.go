@@ -14,8 +14,8 @@ import (
 	"ha/coded"
 )
 
-// Load reads a configuration file. Relative paths in it are resolved against its directory.
-// Every error has exit code 2 and names the file. Unknown keys are errors, with a suggestion.
+// Load reads a configuration file, and resolves relative paths against the file's directory. Every error
+// has exit code 2 and names the file. An unknown key is an error that suggests the most similar known key.
 func Load(path string) (Config, error) {
 	c, err := LoadPartial(path)
 	if err != nil {
@@ -60,7 +60,7 @@ func LoadPartial(path string) (Config, error) {
 	return c, nil
 }
 
-// secretText matches a secret or webhook URL in a line that a parse error may quote.
+// secretText matches a secret or webhook URL, so that it can be hidden when a parse error quotes its line.
 var secretText = regexp.MustCompile(`(\b(?:secret|webhook)\s*=\s*)\S.*`)
 
 // resolve makes the file's relative paths absolute.
@@ -75,7 +75,7 @@ func (c *Config) resolve(dir string) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
-	// A bare name is looked up in PATH.
+	// Leave a mysqld name without a slash unchanged, because it is looked up in PATH later.
 	if m := &c.MySQL.Mysqld; strings.Contains(*m, "/") && !filepath.IsAbs(*m) {
 		*m = filepath.Join(dir, *m)
 	}
@@ -121,7 +121,7 @@ func configKeys(t reflect.Type, prefix string) []string {
 	return keys
 }
 
-// Nearest returns the candidate that word is probably a misspelling of, or "".
+// Nearest returns the candidate whose spelling is closest to word, or "" if none is similar.
 func Nearest(word string, candidates []string) string {
 	best, bestDistance := "", len(word)/3+1
 	word = normalize(word)

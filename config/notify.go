@@ -120,7 +120,7 @@ func (n *Notify) URL() (*url.URL, error) {
 // headerName matches a valid HTTP header name (RFC 9110).
 var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 
-// Headers reads the headers to send with each message, in the format of curl -H @FILE.
+// Headers reads the webhook's HTTP headers from HeadersFile, which has one "Name: value" per line.
 func (n *Notify) Headers() (http.Header, error) {
 	h := http.Header{}
 	if n.HeadersFile == "" {
@@ -149,10 +149,10 @@ func (n *Notify) Headers() (http.Header, error) {
 	return h, nil
 }
 
-// missingFileHint is the advice for a file that does not exist.
 const missingFileHint = "correct the path, or write the file"
 
-// readPrivate reads a file that holds a credential. missing is the advice if it does not exist.
+// readPrivate reads a file that holds a credential, and fails if all users may access it. If the file does
+// not exist, the error ends with the advice in missing.
 func readPrivate(path, missing string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -163,7 +163,7 @@ func readPrivate(path, missing string) ([]byte, error) {
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: run as its owner, or change its permissions", path, Cause(err))
+		return nil, fmt.Errorf("%s: %w: run ha as the file's owner, or change the file's permissions", path, Cause(err))
 	}
 	return b, nil
 }

@@ -33,7 +33,7 @@ func (c *Config) savedPaths() (p Paths) {
 	return p
 }
 
-// setPaths fills in the paths that are not configured.
+// setPaths fills in the socket, pid file and error log paths that are not configured, from p or with defaults.
 func (m *MySQL) setPaths(p Paths) {
 	parent := filepath.Dir(m.DataDir) // default to the parent directory, because a rebuild replaces the data directory
 	if m.Socket == "" {

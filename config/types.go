@@ -52,7 +52,7 @@ func checkTypes(t reflect.Type, table map[string]any, prefix string, report func
 		case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct:
 			tables, ok := listOf[map[string]any](value)
 			if !ok {
-				report(key, "a list of tables: write [["+key+"]] above each")
+				report(key, "a list of tables: write [["+key+"]] above each entry")
 			}
 			for _, inner := range tables {
 				checkTypes(t.Elem(), inner, key+".", report)
@@ -65,7 +65,7 @@ func checkTypes(t reflect.Type, table map[string]any, prefix string, report func
 	}
 }
 
-// wrongValue describes the expected value, or returns "" if value fits the type.
+// wrongValue returns "" if value fits the type t. Otherwise it describes what kind of value is expected.
 func wrongValue(t reflect.Type, name string, value any) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()

@@ -22,7 +22,7 @@ func Lookup(name string) (Account, error) {
 	return Account{u.UID, u.GID}, err
 }
 
-// May reports whether a file's mode grants the account all of rights (4 read, 2 write, 1 execute).
+// May reports whether a file's mode gives the account all the requested rights (4 read, 2 write, 1 execute).
 func (a Account) May(info fs.FileInfo, rights fs.FileMode) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	perm := info.Mode().Perm()
@@ -37,8 +37,8 @@ func (a Account) May(info fs.FileInfo, rights fs.FileMode) bool {
 	return perm&rights == rights
 }
 
-// canReach reports whether the account can traverse all existing directories above path.
-// It does not check own, the agent's data directory, because the agent grants access to that later.
+// canReach reports whether the account can traverse all existing directories above path. It skips the
+// agent's data directory (the parameter own), because the agent grants access to that directory later.
 func (a Account) canReach(path, own string) bool {
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && dir != own && !a.May(info, 1) {
@@ -50,8 +50,8 @@ func (a Account) canReach(path, own string) bool {
 	}
 }
 
-// mysqldUser returns the user to run mysqld as if the agent is root and mysql.user is not set.
-// For existing data it returns the owner, even if that is root. For new data it returns
+// mysqldUser chooses mysqld's operating system user when the agent runs as root and mysql.user is not set.
+// For existing data it returns their owner, even if that is root. For new data it returns
 // DefaultMySQLUser, if that user exists and can reach the data directory.
 func (c *Config) mysqldUser() string {
 	dir := c.MySQL.DataDir

@@ -47,9 +47,8 @@ func (f *problems) add(key, format string, args ...any) {
 	*f = append(*f, key+": "+fmt.Sprintf(format, args...))
 }
 
-// Validate checks the configuration. It returns one error, with exit code 2, that lists every
-// problem and how to fix it.
-// Call [Config.SetDefaults] first.
+// Validate checks the configuration. It returns one error, with exit code 2, that lists every problem and
+// how to fix it. Call [Config.SetDefaults] first.
 func (c *Config) Validate() error {
 	var f problems
 	c.checkNode(&f)
@@ -120,14 +119,14 @@ func (c *Config) checkNode(f *problems) {
 		f.add("delay", "%s is not a valid replication delay: use whole seconds, up to %s", c.Delay, maxDelay)
 	}
 	if c.Acknowledge && !c.Witness {
-		f.add("acknowledge", "applies only to a witness: a replica acknowledges anyway; remove this key, or set witness = true")
+		f.add("acknowledge", "applies only to a witness, because a replica acknowledges commits without this setting: remove this key, or set witness = true")
 	}
 	if n, err := size.Parse(c.KeepLog); err != nil || n < minLog {
 		f.add("keep_log", "%q is not a size of at least 1 GB: the binary log that a witness stores grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
 	}
 	for _, d := range [][2]string{{"data_dir", c.DataDir}, {"runtime_dir", c.RuntimeDir}} {
 		if info, err := os.Stat(d[1]); err == nil && !info.IsDir() {
-			f.add(d[0], "%s is not a directory: move it away or name another", d[1])
+			f.add(d[0], "%s is not a directory: move it away or choose another path", d[1])
 		}
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
@@ -159,7 +158,7 @@ func (c *Config) checkSecret(f *problems) {
 	}
 }
 
-// ReadSecret loads Secret from SecretFile, and moves the path to SecretPath.
+// ReadSecret loads the cluster's secret from SecretFile. It then clears SecretFile, and keeps the path in SecretPath.
 func (c *Config) ReadSecret() error {
 	if c.SecretFile == "" || c.Secret != "" {
 		return nil
@@ -210,7 +209,7 @@ func (m *MySQL) check(c *Config, f *problems) {
 		f.add("mysql.port", "%d is not a port: use 1 to 65535", m.Port)
 	}
 	if _, port, err := net.SplitHostPort(c.Listen); err == nil && port == strconv.Itoa(m.Port) && hostOf(c.Listen) == m.Host {
-		f.add("mysql.port", "%d is the agent's own port: change one of the two", m.Port)
+		f.add("mysql.port", "%d is the agent's own port: change either mysql.port or the port in listen", m.Port)
 	}
 	if m.User != "" && os.Geteuid() != 0 {
 		f.add("mysql.user", "only root can start mysqld as another user: remove this key")

@@ -33,7 +33,7 @@ func (v *Variables) UnmarshalTOML(value any) error {
 	return nil
 }
 
-// List returns validated variables under their canonical names, sorted by name.
+// List returns the variables under their canonical names, sorted by name. They must have passed validation.
 func (v Variables) List() []mysqlctl.Variable {
 	var out []mysqlctl.Variable
 	for name, value := range v {

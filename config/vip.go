@@ -9,7 +9,7 @@ import (
 // VIP is one virtual IP.
 type VIP struct {
 	Address string `toml:"address"`
-	// Interface defaults to the interface whose network contains Address, else the one that routes to it.
+	// Interface is the network interface for Address. The default is chosen by subnet or, failing that, by route.
 	Interface string `toml:"interface"`
 	// Role selects the node that holds the IP: "primary" (the default), or "reader" for one healthy replica.
 	Role string `toml:"role"`
@@ -32,7 +32,7 @@ func (c *Config) checkVIPs(f *problems) {
 			continue
 		}
 		if key, ok := ownAddress(own, a); ok {
-			f.add("vip.address", "%s is a host's own address (%s): a virtual IP moves, so choose one that no host has", a, key)
+			f.add("vip.address", "%s is a host's own address (%s): a virtual IP moves between hosts, so choose an unused address", a, key)
 		}
 		if seen[a.String()] {
 			f.add("vip.address", "%s appears twice: remove one", a)

@@ -8,7 +8,7 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Warning is a warning about a value that is accepted but probably a mistake.
+// Warning describes a configuration value that is accepted but probably a mistake.
 type Warning struct {
 	Where string // line and column
 	Text  string // includes the key
@@ -46,12 +46,12 @@ func Warnings(path string) []Warning {
 		}
 	}
 	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && info.Mode().Perm()&0o007 != 0 {
-		warn("notify.webhook", "is readable by all users of this host, who can then post to it", "chmod 600 "+path+", or move the URL to notify.webhook_file")
+		warn("notify.webhook", "is readable by all users of this host, so any of them can post to the webhook", "chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
 	c.Backup.warnings(warn)
 	if c.MySQL.User != "" {
 		if _, err := Lookup(c.MySQL.User); err != nil {
-			warn("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or name the owner of the data")
+			warn("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or set mysql.user to the owner of the data directory")
 		}
 	}
 	for _, p := range []struct{ key, value string }{

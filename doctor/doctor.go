@@ -29,7 +29,7 @@ type Host struct {
 	Locked func(file string) (pid int, locked bool)
 }
 
-// finding is a problem with an optional automatic fix.
+// finding is a problem that a check has found, with an optional automatic fix.
 type finding struct {
 	code, text, do string
 	// fix applies the remedy and describes what it did. It is nil if the operator has to act.

@@ -26,7 +26,7 @@ func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []find
 		places = append(places, "this agent's log "+own)
 	}
 	if n, err := s.ReceivingAgents(ctx); err == nil && n > 0 {
-		places = append(places, "the data_dir of the agents or witnesses that receive from this server")
+		places = append(places, "the data_dir of the agents or witnesses that receive this server's binary log")
 	}
 	if len(places) == 0 {
 		return nil

@@ -48,7 +48,7 @@ func (h *Host) mysqlUnits() (out []finding) {
 // disable removes the unit's link, as systemctl disable does. A running mysqld is not affected.
 func disable(link string) (string, error) {
 	if info, err := os.Lstat(link); err != nil || info.Mode()&os.ModeSymlink == 0 {
-		return "", fmt.Errorf("%s is not a link to a unit", link)
+		return "", fmt.Errorf("%s is not a symbolic link, so ha cannot disable the service by removing it", link)
 	}
 	if err := os.Remove(link); err != nil {
 		return "", err
@@ -83,7 +83,7 @@ func (h *Host) mysqld() (pid int, ours bool) {
 	return pid, mysqlctl.StartedFor(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), h.Mysqld.Socket)
 }
 
-// ExistingMysqld looks for a mysqld on this host's data directory, and reports whether an agent started it.
+// ExistingMysqld finds the mysqld that uses the configured data directory, and reports whether an agent started it.
 func (h *Host) ExistingMysqld() (pid int, unit string, ours bool) {
 	pid, ours = h.mysqld()
 	if pid == 0 {
@@ -102,7 +102,7 @@ func (h *Host) unmanagedMysqld() []finding {
 	if unit != "" {
 		who += ", started by " + unit
 	}
-	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), and no agent has started it", do: do}}
+	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), but it was not started by an agent", do: do}}
 }
 
 // unitOf returns the systemd service that a process belongs to.
@@ -115,7 +115,7 @@ func (h *Host) unitOf(pid int) string {
 	return ""
 }
 
-// appArmor reports a profile that denies mysqld access to its data.
+// appArmor reports an AppArmor profile that denies mysqld access to its data.
 func (h *Host) appArmor() []finding {
 	const profile, local = "/etc/apparmor.d/usr.sbin.mysqld", "/etc/apparmor.d/local/usr.sbin.mysqld"
 	if !strings.Contains(h.read("/sys/kernel/security/apparmor/profiles"), "mysqld (enforce)") {
@@ -143,8 +143,8 @@ func (h *Host) appArmor() []finding {
 		}}}
 }
 
-// resolveLinks resolves symbolic links in path, as AppArmor does. The last elements may be missing:
-// /var/run links to /run, and a service's directory exists only while the service runs.
+// resolveLinks resolves symbolic links in path (such as /var/run), as AppArmor does. The end of the path
+// need not exist, because a service's directory under /run exists only while the service runs.
 func resolveLinks(path string) string {
 	if to, err := filepath.EvalSymlinks(path); err == nil || path == filepath.Dir(path) {
 		return to

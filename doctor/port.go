@@ -62,7 +62,7 @@ func (h *Host) address() []finding {
 	return []finding{{code: coded.CodeIPv6Donor, text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not accept: no other node can be cloned from this one"}}
 }
 
-// mayRead reports whether this process can determine if mysqld has the file open.
+// mayRead reports whether this process may read a file in the data directory, which it needs to see mysqld's lock.
 func (h *Host) mayRead(name string) bool {
 	f, err := os.Open(filepath.Join(h.Config.MySQL.DataDir, name))
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// fewFiles is an open files limit too low for a server with many tables and connections.
+// fewFiles is the open files limit below which a server with many tables and connections may run out of files.
 const fewFiles = 8000
 
 // process checks mysqld's resource limits and swap use, and the kernel's features.
@@ -36,7 +36,7 @@ func (h *Host) process() (out []finding) {
 	return out
 }
 
-// openFiles returns the open files limit of mysqld, or of a mysqld started by this process.
+// openFiles returns the open files limit of the running mysqld or, if there is none, this process's hard limit.
 func (h *Host) openFiles(pid int) uint64 {
 	for line := range strings.Lines(h.read(fmt.Sprintf("/proc/%d/limits", pid))) {
 		if rest, ok := strings.CutPrefix(line, "Max open files"); ok && pid != 0 {

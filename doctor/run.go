@@ -21,7 +21,7 @@ import (
 // agentCheckTimeout is how long the agent may take to check its mysqld. Each query has its own timeout.
 const agentCheckTimeout = 2 * time.Minute
 
-// NewHost returns this host as seen by an agent with the configuration c, which was read from file.
+// NewHost returns a Host for checking this machine against the configuration c, which was read from file.
 func NewHost(c *config.Config, file string) *Host {
 	if p, decides := host.InitialPaths(context.Background(), c, slog.New(slog.DiscardHandler)); decides {
 		c.ApplyPaths(p) // the agent will choose the same paths

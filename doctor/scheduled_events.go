@@ -10,8 +10,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// idleEvents warns if event_scheduler is off, so that enabled events would not run if this server were the
-// primary. MySQL does not replicate that variable, so a switchover may stop the events.
+// idleEvents warns if event_scheduler is off although there are enabled scheduled events. MySQL does not
+// replicate that variable, so the events would stop running after a switchover to this server.
 func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })
 	if byRole || h.Config.Role == config.RoleFollower {

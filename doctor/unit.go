@@ -21,7 +21,7 @@ var requiredSettings = []struct {
 	{"Restart", []string{"always", "on-failure"}, "an agent that exits stays down, and its mysqld stops serving when the lease expires"},
 }
 
-// unitFile checks the agent's systemd unit, if any, and that the unit that moves the primary away at host shutdown is enabled.
+// unitFile checks the settings of the agent's systemd unit, if any, and that ha-step-down.service is enabled.
 func (h *Host) unitFile() (out []finding) {
 	file, set := h.unit("ha.service")
 	if file == "" || !strings.Contains(set["ExecStart"], " agent") {

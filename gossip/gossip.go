@@ -39,7 +39,7 @@ type Config struct {
 	// once a second, and any of those agents that is not a live peer is contacted. This is needed because
 	// memberlist does not reconnect by itself after a network partition. May be nil.
 	Seeds func() []string
-	// Logger receives peer changes as info and problems as warnings. May be nil.
+	// Logger logs changes in the state of peers at level info, and problems at level warn. May be nil.
 	Logger *slog.Logger
 
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error) // replaces DNS in tests
@@ -47,10 +47,10 @@ type Config struct {
 
 const keySize = 32
 
-// label is added to every memberlist message, so that messages from other programs are ignored.
+// label is added to every memberlist message, so that the agent can ignore messages from other programs.
 const label = "ha"
 
-// streamTimeout is the timeout of each exchange over a stream.
+// streamTimeout is the timeout of each TCP exchange with a peer.
 const streamTimeout = 2 * time.Second
 
 // memberlistConfig returns settings that detect a dead peer in about 4 s instead of the default 6 s.
@@ -181,7 +181,7 @@ func (g *Gossip) SetMeta(m Meta) error {
 		return err
 	}
 	if m.ID != g.cfg.Meta.ID {
-		return fmt.Errorf("%w: the node id %s cannot become %s", ErrMeta, g.cfg.Meta.ID, m.ID)
+		return fmt.Errorf("%w: cannot change the node id from %s to %s", ErrMeta, g.cfg.Meta.ID, m.ID)
 	}
 	g.update.Lock()
 	defer g.update.Unlock()
@@ -195,7 +195,7 @@ func (g *Gossip) SetMeta(m Meta) error {
 	return nil
 }
 
-// Stop stops without notifying peers, which see the agent as dead. It may be called more than once.
+// Stop ends gossip without notifying the peers, so they see this agent as dead. It may be called more than once.
 func (g *Gossip) Stop() error {
 	var err error
 	g.stopOnce.Do(func() {

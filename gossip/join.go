@@ -15,7 +15,7 @@ import (
 
 const (
 	rejoinInterval = time.Second
-	// skipFor is how long a redundant address is not contacted. An address is redundant if it belongs to
+	// skipFor is how long the rejoin loop skips a redundant seed address. An address is redundant if it belongs to
 	// this host, or to a peer or seed that is already reachable at another address.
 	skipFor = 30 * time.Second
 )
@@ -124,8 +124,8 @@ type rejoiner struct {
 func (r *rejoiner) pass() {
 	alive := r.g.aliveAddrs()
 	if due := r.g.duplicatesDue(); len(due) > 0 {
-		// Check whether another agent still uses this agent's ID. If that address was only this agent's old
-		// one, the peers that rejected this agent as a duplicate must be contacted again.
+		// Contact each address at which this agent's ID was seen, to check whether a duplicate is still there. Contact
+		// the live peers too: they may have rejected this agent because they remembered its old address.
 		r.g.contact(r.g.ctx, slices.AppendSeq(due, maps.Keys(alive)))
 	}
 	if r.g.cfg.Seeds == nil {
@@ -147,7 +147,7 @@ func (r *rejoiner) pass() {
 	wg.Wait()
 }
 
-// missing returns the addresses of a seed that are neither alive nor skipped.
+// missing returns the addresses of a seed that have no live peer, except those recently found to be redundant.
 func (r *rejoiner) missing(seed string, alive map[netip.AddrPort]bool) []netip.AddrPort {
 	var list []netip.AddrPort
 	for _, a := range r.resolved[seed] {
@@ -174,8 +174,8 @@ func (r *rejoiner) join(seed string, alive map[netip.AddrPort]bool, mu *sync.Mut
 	errs := r.g.contact(ctx, targets)
 	mu.Lock()
 	defer mu.Unlock()
-	// A seed is reachable if any one of its addresses is: "localhost" has two, and only one may answer.
-	// Its other addresses are contacted rarely, because gossip finds any agents there anyway.
+	// A seed is reachable if any one of its addresses answers ("localhost" has two). Its other addresses are
+	// then skipped for a while, because gossip finds any agents at those addresses anyway.
 	ok := slices.ContainsFunc(r.resolved[seed], func(a netip.AddrPort) bool { return alive[a] }) ||
 		slices.Contains(errs, nil)
 	if ok {
@@ -186,15 +186,15 @@ func (r *rejoiner) join(seed string, alive map[netip.AddrPort]bool, mu *sync.Mut
 	r.logChange(seed, ok, errors.Join(append(errs, err)...))
 }
 
-// logChange logs when a seed starts or stops failing.
+// logChange logs when a seed becomes unreachable, and when it is reachable again.
 func (r *rejoiner) logChange(seed string, ok bool, err error) {
 	switch {
 	case ok && r.failing[seed]:
 		delete(r.failing, seed)
-		r.g.cfg.Logger.Info("gossip: seed answers", "seed", seed)
+		r.g.cfg.Logger.Info("gossip: seed answers again after it was unreachable", "seed", seed)
 	case !ok && !r.failing[seed] && r.g.ctx.Err() == nil:
 		r.failing[seed] = true
-		r.g.cfg.Logger.Warn("gossip: seed does not answer", "seed", seed, "err", err)
+		r.g.cfg.Logger.Warn("gossip: seed does not answer (a seed is a cluster member, or an agent listed in join)", "seed", seed, "err", err)
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// logWriter adapts memberlist's log lines ("[WARN] memberlist: …") to slog. Lines about peers joining
-// and leaving become debug, because this package logs those itself. Each other kind of warning is
-// logged at most once a minute, because any host can trigger them.
+// logWriter adapts memberlist's log lines ("[WARN] memberlist: …") to slog. Lines about peers joining and
+// leaving get level debug, because this package logs those changes itself. Other warnings are limited to one
+// of each kind per minute, because any host on the network can trigger them.
 type logWriter struct {
 	to   *slog.Logger
 	mu   sync.Mutex
@@ -49,7 +49,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// kind returns the first three words of msg, which group similar lines.
+// kind returns the first three words of msg. Log lines that share them count as the same kind of warning.
 func kind(msg string) string {
 	words := strings.Fields(msg)
 	return strings.Join(words[:min(3, len(words))], " ")

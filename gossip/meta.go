@@ -16,7 +16,7 @@ type Meta struct {
 	Cluster string `json:"c,omitempty"` // cluster id; empty until the agent belongs to one
 	Version string `json:"v,omitempty"` // version of the ha program
 	Witness bool   `json:"w,omitempty"` // true if the node has no MySQL server
-	// Generation identifies the latest recovery from a lost Raft majority that the agent knows of. It is empty if there was none.
+	// Generation identifies the last recovery from a lost Raft majority, or is empty if the agent knows of none.
 	Generation string `json:"r,omitempty"`
 	// MACs lists, separated by spaces, the MAC addresses with which the agent announces virtual IPs.
 	MACs string `json:"m,omitempty"`

@@ -58,7 +58,7 @@ func (g *Gossip) foreign(m Meta) bool {
 	return m.Cluster != "" && g.meta.Cluster != "" && m.Cluster != g.meta.Cluster
 }
 
-// Conflict delivers a message when another live agent uses this node ID, as after copying a data directory.
+// Conflict returns a channel that reports another live agent with this node's ID, as after a data directory is copied.
 func (g *Gossip) Conflict() <-chan string { return g.conflict }
 
 // updatePeer records a memberlist event for a peer.
@@ -92,7 +92,7 @@ func (g *Gossip) report(old, p *peer, foreign bool) {
 	came := p.Alive && (old == nil || !old.Alive)
 	switch {
 	case foreign && (came || old != nil && old.Cluster != p.Cluster):
-		log.Warn("gossip: peer of another cluster", "cluster", p.Cluster)
+		log.Warn("gossip: peer of another cluster found: it uses the same secret as this cluster", "cluster", p.Cluster)
 	case foreign:
 	case came:
 		log.Info("gossip: peer is alive")
@@ -101,8 +101,8 @@ func (g *Gossip) report(old, p *peer, foreign bool) {
 	}
 }
 
-// duplicateGrace is how long a duplicate ID must persist to count as a conflict. A host that has just
-// changed its address briefly sees its old address as a duplicate.
+// duplicateGrace is how long another address must use this agent's ID before that counts as a conflict.
+// After a host changes its address, its peers briefly still know the ID at the old address.
 const duplicateGrace = 2 * time.Second
 
 // recordDuplicate records that an agent at another address uses this agent's ID.
@@ -123,7 +123,7 @@ func (g *Gossip) recordDuplicate(n *memberlist.Node) {
 	}
 }
 
-// duplicatesDue returns the addresses at which this agent's ID was seen and that should be checked again. It forgets old sightings.
+// duplicatesDue returns the other addresses that used this agent's ID and are due for a recheck. It drops old entries.
 func (g *Gossip) duplicatesDue() []netip.AddrPort {
 	g.mu.Lock()
 	defer g.mu.Unlock()

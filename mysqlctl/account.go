@@ -47,8 +47,8 @@ func (s *accountManager) grant(ctx context.Context, user string, grants []string
 	return nil
 }
 
-// ensureUser creates the account, or resets its password if that is wrong. If the parameter ours is
-// true, it also exempts the account from resource limits and requires TLS where the server supports it.
+// ensureUser creates the account, or resets its password if that is wrong. For an account of ha (ours is
+// true), it also removes resource limits and requires TLS if the server supports it.
 func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
 	fl := s.conn.flavor()
 	exists, _, err := fl.Account(ctx, s.conn.read, user)
@@ -78,8 +78,8 @@ func (s *accountManager) ensureUser(ctx context.Context, user, password string, 
 	return !exists, nil
 }
 
-// login reports whether the password is correct. MySQL reports an account as locked only after a
-// correct password. TLS is used for accounts that require it; the socket itself is safe.
+// login tests a password by logging in. An "account is locked" error counts as success, because MySQL
+// checks the password first. TLS is used only because some accounts require it, so no certificate is verified.
 func (s *accountManager) login(ctx context.Context, user, password string) (bool, error) {
 	cfg := conn.NewConfig("unix", s.cfg.Socket, user, password)
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true}
@@ -101,8 +101,8 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 }
 
 // LockAccount locks or unlocks 'user'@'%' without writing to the binary log. Existing sessions stay
-// connected (see KillDump). It takes 15 ms, even while commits wait. MySQL cannot change the lock on a
-// read-only server (ErrReadOnly, unless it is already as wanted), so unlock after OpenWrites.
+// connected (see KillDump). It takes 15 ms, even while commits wait for acknowledgements. A read-only
+// server cannot change a lock and returns ErrReadOnly, so call OpenWrites before unlocking.
 func (s *accountManager) LockAccount(ctx context.Context, user string, locked bool) error {
 	fl := s.conn.flavor()
 	exists, is, err := fl.Account(ctx, s.conn.read, user)
@@ -110,7 +110,7 @@ func (s *accountManager) LockAccount(ctx context.Context, user string, locked bo
 	case err != nil:
 		return err
 	case !exists && !locked:
-		return fmt.Errorf("unlock account: there is no '%s'@'%%'", user)
+		return fmt.Errorf("unlock account: '%s'@'%%' does not exist", user)
 	case !exists, is == locked:
 		return nil // a missing account cannot log in either
 	}

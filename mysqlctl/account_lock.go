@@ -14,9 +14,8 @@ func (s *accountManager) LockedAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.LockedAccounts)
 }
 
-// ReplicationAccounts returns, sorted, the replication accounts that can be used: unlocked, free of
-// the server's limits, and with all privileges. Creating one takes several commits and may be
-// interrupted between them.
+// ReplicationAccounts returns the sorted names of the usable replication accounts: unlocked, without resource
+// limits, and with all required privileges. An account can be incomplete if its creation was interrupted.
 func (s *accountManager) ReplicationAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.UsableAccounts)
 }
@@ -27,9 +26,9 @@ func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.
 	return append([]string{}, users...), err
 }
 
-// UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary log, on its
-// replicas, which is the only way to unlock on a read-only server. It waits for acknowledgements like
-// any commit, and returns ErrReadOnly if this server is read-only.
+// UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary log, on its replicas.
+// A read-only replica can unlock an account in no other way. The statement waits for acknowledgements like
+// any commit. It returns ErrReadOnly if this server is read-only.
 func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) error {
 	if err := s.conn.commit(ctx, s.conn.flavor().SetLocked(user, false)); err != nil {
 		return fmt.Errorf("unlock account %s everywhere: %w", user, readOnly(err))
@@ -40,7 +39,7 @@ func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) erro
 // LockedOut is a group of accounts whose authentication plugin is not active.
 type LockedOut = flavor.LockedOut
 
-// LockedOutAccounts groups the unlocked accounts that cannot log in by their inactive plugin.
+// LockedOutAccounts returns the unlocked accounts whose authentication plugin is not active, grouped by plugin.
 func (s *accountManager) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
 	return s.conn.flavor().LockedOutAccounts(ctx, s.conn.read)
 }

@@ -32,14 +32,14 @@ func (s *accountManager) LogReplicationAccount(ctx context.Context, user, passwo
 	return nil
 }
 
-// errLongApply means that restoring super_read_only would have to wait for the applier.
+// errLongApply means that super_read_only is left on, because turning it back on would wait for a long transaction.
 var errLongApply = errors.New("the applier is applying a long transaction")
 
 // refenceTimeout is the timeout of the statement that turns super_read_only back on.
 const refenceTimeout = 5 * time.Second
 
-// EnsureLocalAccount creates a replication account on this replica only, because its source lacks the
-// account. Meanwhile super_read_only is off, so users who are exempt from read_only could write.
+// EnsureLocalAccount creates a replication account on this replica only, for when its source lacks the account.
+// It turns super_read_only off briefly, so users who are exempt from read_only could write during that time.
 func (s *accountManager) EnsureLocalAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {

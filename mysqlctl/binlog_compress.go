@@ -31,7 +31,7 @@ func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
 		err = s.conn.exec(ctx, fmt.Sprintf("SET GLOBAL %s = %t", fl.Name(flavor.BinlogCompressionEnabled), on))
 	}
 	if err != nil {
-		return fmt.Errorf("compress the binary log: %w", err)
+		return fmt.Errorf("configure binary log compression: %w", err)
 	}
 	return nil
 }

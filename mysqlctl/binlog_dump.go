@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// dumpServerID is the server_id that Dump presents to the server.
+	// dumpServerID is the server_id with which Dump connects to mysqld as a replica.
 	dumpServerID = 1<<32 - 2
 	// dumpHeartbeat is how often the server sends a heartbeat on an idle binary log stream.
 	dumpHeartbeat = time.Second

@@ -23,8 +23,8 @@ import (
 // ErrLogLocation means that the path of a binary or relay log cannot be used. The wrapping error says how to fix that.
 var ErrLogLocation = errors.New("cannot be used")
 
-// logLocation locates a binary or relay log, whose files are Base.000001 and so on. Paths inside the
-// data directory are relative, so that they survive renaming it.
+// logLocation holds the paths of a binary or relay log, whose files are Base.000001 and so on. Paths inside
+// the data directory are relative, so that they stay valid when the directory is renamed.
 type logLocation struct {
 	Base  string `json:"base"`
 	Index string `json:"index"`
@@ -35,14 +35,14 @@ type logLocation struct {
 // outside reports whether the log is outside the data directory.
 func (p logLocation) outside() bool { return filepath.IsAbs(p.Base) || filepath.IsAbs(p.Index) }
 
-// owner identifies the data directory that an external log belongs to. It is stored next to the log's index file.
+// owner identifies the data directory that a log stored elsewhere belongs to. It is saved next to the log's index.
 type owner struct {
 	ID  string `json:"id"`
 	Dir string `json:"dir"`
 }
 
-// A log outside the data directory is found through its index. When the data are replaced, the old
-// index is renamed and its files stay in place: mysqld gives new files higher numbers.
+// These files record which data directory a log stored elsewhere belongs to. When the data are replaced, only
+// the old index is renamed. The old log files can stay, because mysqld gives new files higher numbers.
 func ownerFile(index string) string            { return index + ".ha" }
 func quarantinedIndex(index, id string) string { return index + ".of-" + id }
 
@@ -140,7 +140,7 @@ func (s *dataFiles) indexOf(p logLocation, id string) string {
 	return index
 }
 
-// lastWritten returns the modification time of the last existing file, or the zero time.
+// lastWritten returns the modification time of the last of files that exists, or the zero time.
 func lastWritten(files []string, err error) (at time.Time) {
 	if err != nil {
 		return at
@@ -153,8 +153,8 @@ func lastWritten(files []string, err error) (at time.Time) {
 	return at
 }
 
-// claim makes the data directory with this ID the owner of the external log at p. It renames an index
-// that belongs to another data directory, and restores this directory's index if that was renamed earlier.
+// claim records the data directory with this ID as the owner of the log at p, which lies outside it. It renames
+// another owner's index file out of the way, and restores this owner's index file if that was renamed earlier.
 func (s *dataFiles) claim(p logLocation, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
@@ -166,13 +166,13 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 	switch {
 	case now.ID == id:
 	case s.ownerIsElsewhere(now):
-		return fmt.Errorf("%w: the log belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogLocation, now.Dir)
+		return fmt.Errorf("%w: the log belongs to another server, whose data directory is %s; change log_bin and relay_log on one of the two servers", ErrLogLocation, now.Dir)
 	case p.Take == takesLog && now.ID != "":
-		return fmt.Errorf("%w: the log was written for other data in %s. If it does belong to the current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
+		return fmt.Errorf("%w: the log belongs to the data that %s held earlier. If it also matches this server's current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
 	case p.Take == "" && !fsutil.Exists(quarantinedIndex(index, id)):
 		return fmt.Errorf("%w: the log is missing. Mount its disk or restore its files; if they are lost, run rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && fsutil.Exists(index):
-		return fmt.Errorf("%w: a log with an unknown owner already exists at that path. If another mysqld writes it, give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogLocation, index)
+		return fmt.Errorf("%w: a log of an unknown server already exists at that path. If another mysqld writes it, change log_bin and relay_log on one of the two servers; if not, move %s and the files that it lists away", ErrLogLocation, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
 			return err
@@ -231,7 +231,7 @@ func (s *dataFiles) quarantineIndex(index, id string) error {
 
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)
 
-// dropLog removes the files of a log, and its index last.
+// dropLog removes the files of a binary or relay log, and then its index file.
 func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done bool, err error) {
 	index := s.indexOf(p, id)
 	files, err := s.logFiles(index)
@@ -257,7 +257,7 @@ func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done b
 	return true, nil
 }
 
-// writable returns an error if mysqld evidently cannot write to dir.
+// writable returns an error if dir is missing, or its permissions keep mysqld from writing to it.
 func (s *dataFiles) writable(dir string) error {
 	who := cmp.Or(s.cfg.User, "the agent's user")
 	var st unix.Stat_t
@@ -275,7 +275,7 @@ func (s *dataFiles) writable(dir string) error {
 	return fmt.Errorf("%w: %s may not write into %s. Change its owner (chown)", ErrLogLocation, who, dir)
 }
 
-// mayWrite checks a directory's mode bits for a mysqld that runs as another user.
+// mayWrite reports whether a directory's mode bits let mysqld's user write, if that user is not the agent's.
 func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return true

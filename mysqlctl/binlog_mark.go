@@ -12,11 +12,11 @@ import (
 	"ha/internal/platform"
 )
 
-// BinlogMark identifies one binary log file by more than its name, because RESET BINARY LOGS AND GTIDS
-// creates a new file with the same name.
+// BinlogMark identifies one binary log file by its path, creation time and size. The path alone is not enough,
+// because RESET BINARY LOGS AND GTIDS creates a new file with the same name.
 type BinlogMark struct {
 	Path string `json:"path"`
-	// Created is an opaque form of the file's creation time, with a resolution of one second.
+	// Created encodes the file's creation time to the second. It is meant only to be compared for equality.
 	Created string `json:"created"`
 	Size    int64  `json:"size"`
 }

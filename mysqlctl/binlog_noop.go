@@ -65,10 +65,10 @@ func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, err
 // maxGaps is the largest number of empty transactions that one call of FillGaps commits.
 const maxGaps = 100
 
-// FillGaps commits an empty transaction for each of the first maxGaps GTIDs in set, which must be
-// no-op transactions, so that all executed sets become equal again. The caller must know that this is
-// the writable primary, because a read-only server accepts them too. Executed GTIDs are skipped. Each
-// commit waits for acknowledgements.
+// FillGaps commits an empty transaction for each of the first maxGaps GTIDs in set, unless it is executed already.
+// The GTIDs must be those of no-op transactions on replicas; afterwards the primary has them too. The caller
+// must check that this server is the writable primary, because a read-only server also accepts empty
+// transactions. Each commit waits for acknowledgements.
 func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	gaps := set.Each(maxGaps)
 	if len(gaps) == 0 {
@@ -86,8 +86,8 @@ const noOpServerID = dumpServerID - 7
 
 var errAllSeen = errors.New("all transactions were seen")
 
-// dumpNoOps is binlog.ReadNoOps for encrypted logs: the running server decrypts them and sends only
-// the requested transactions.
+// dumpNoOps finds the no-op transactions in encrypted binary logs. It asks the running server, which decrypts
+// the logs and sends only the requested transactions.
 func (s *binaryLogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)

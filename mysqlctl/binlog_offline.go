@@ -21,8 +21,8 @@ import (
 // nor in their Previous_gtids.
 const baseFile = ".ha_gtid_base"
 
-// base is the content of baseFile. Data identifies the data files that the GTID set describes, because
-// restoring a backup into the same directory leaves the old baseFile in place.
+// base is the content of baseFile. The field Data (see dataMark) reveals that the file is out of date after a
+// backup has been restored into the same directory.
 type base struct {
 	Data     string   `json:"data"`
 	Executed gtid.Set `json:"executed"`
@@ -64,7 +64,7 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 	var b base
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return gtid.Set{}, fmt.Errorf("%w: ha has not started this server yet", binlog.ErrUnreadable)
+		return gtid.Set{}, fmt.Errorf("%w: ha has not started this server yet, so it has no record of its GTIDs", binlog.ErrUnreadable)
 	}
 	if err != nil {
 		return gtid.Set{}, err
@@ -77,16 +77,16 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 		return gtid.Set{}, err
 	}
 	if mark != b.Data {
-		return gtid.Set{}, fmt.Errorf("%w: the data were replaced since ha last started this server", binlog.ErrUnreadable)
+		return gtid.Set{}, fmt.Errorf("%w: the data directory was replaced after ha last started this server", binlog.ErrUnreadable)
 	}
 	return b.Executed, nil
 }
 
-// OfflinePosition reads from disk what the server would have executed if it were started now: the
-// set at its last start plus every complete transaction in the last binary log. That includes
-// transactions that waited for an acknowledgement, which recovery commits, but not a partly written
-// one, which recovery drops. It returns ErrRunning while mysqld runs, and ErrUnreadable if the log is
-// encrypted or damaged or the last start is unknown; only starting the server gives the answer then.
+// OfflinePosition reads from disk the gtid_executed that the stopped server would have after a start: the set
+// at its last start plus every complete transaction in the last binary log. That includes transactions that
+// were waiting for an acknowledgement, because crash recovery commits them. It returns ErrRunning while mysqld
+// runs. It returns ErrUnreadable if the log is encrypted or damaged, or the set at the last start is unknown.
+// In that case the server must be started to learn its position.
 func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", ErrRunning)
@@ -106,8 +106,8 @@ func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	return set.Union(found), nil
 }
 
-// OfflineReceived reads from disk the complete transactions, executed or not, that the server has
-// received since its channel was created.
+// OfflineReceived reads from the relay log the GTIDs of the complete transactions, executed or not, that the
+// stopped server has received since its replication channel was created.
 func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", ErrRunning)

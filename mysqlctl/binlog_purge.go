@@ -79,16 +79,16 @@ func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, e
 	return set, nil
 }
 
-// TakePurging disables the server's automatic purging of binary logs and returns the configured
-// retention; 0 means forever. Before 8.0.29 it returns ErrUnsupported and the server keeps purging.
-// It returns ErrBusy if an earlier statement is stuck, so that no more pile up: a PURGE on a full
-// disk hangs and ignores KILL.
+// TakePurging disables the server's automatic purging of binary logs, so that ha can purge them itself. It
+// returns the configured retention; 0 means forever. Before MySQL 8.0.29 it returns ErrUnsupported and the
+// server keeps purging. It returns ErrBusy if an earlier statement is stuck, as a PURGE on a full disk is
+// even after KILL, so that the caller sends no further ones.
 func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
 	fl := s.conn.flavor()
 	r, err := fl.Retention(ctx, s.conn.read, s.cfg.Account.User)
 	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
 	case err != nil:
-		return 0, fmt.Errorf("retention of binary logs: %w", err)
+		return 0, fmt.Errorf("read the retention of binary logs: %w", err)
 	case r.Stuck != "":
 		return 0, fmt.Errorf("%w: %s", ErrBusy, r.Stuck)
 	case !r.Switchable:

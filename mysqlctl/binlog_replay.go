@@ -13,11 +13,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// ReplayServerID is the server_id for a server that replays logs: mysqld skips events that carry
-// its own server_id.
+// ReplayServerID is the server_id of a server that replays logs. It must differ from every server_id in those
+// logs, because mysqld skips events that carry its own.
 const ReplayServerID = 1<<32 - 1
 
-// Replayed is the result of PrepareReplay.
+// Replayed describes the logs that PrepareReplay has copied for replay.
 type Replayed struct {
 	Set     gtid.Set  // the executed set after the replay
 	Files   int       // number of logs to replay
@@ -109,7 +109,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
-			return fmt.Errorf("replay: %w: the thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Minus(st.Executed))
+			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Minus(st.Executed))
 		}
 		if st.Executed.Contains(want) {
 			break

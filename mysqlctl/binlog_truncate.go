@@ -25,7 +25,7 @@ const (
 	cutCopies = 2          // how many files with truncated transactions are kept
 )
 
-// Truncation describes what TruncateBinlog removed from a binary log. An empty Removed means no change.
+// Truncation describes what TruncateBinlog removed from a binary log. If Removed is empty, the log is unchanged.
 type Truncation struct {
 	Removed      gtid.Set `json:"removed"`
 	Transactions int      `json:"transactions"`
@@ -33,8 +33,8 @@ type Truncation struct {
 	Torn  bool   `json:"torn"`
 	File  string `json:"file"`  // the binary log
 	Bytes int64  `json:"bytes"` // bytes removed
-	// Copy is the path of a file that holds the truncated log's header and the removed bytes. mysqlbinlog
-	// can read it, and appending it without the header restores the log. The two newest such files are kept.
+	// Copy is the path of a file that holds the log's header and the removed bytes. mysqlbinlog can read it. To
+	// undo the truncation, append the removed bytes to the log. The two newest such files are kept.
 	Copy string `json:"copy"`
 }
 
@@ -95,7 +95,7 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 		return Truncation{}, refuseUnreadable(err)
 	}
 	if lacking := base.Minus(keep); !lacking.IsEmpty() {
-		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it", ErrNoTruncation, lacking)
+		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it, so those transactions cannot be rolled back", ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {
@@ -208,7 +208,7 @@ func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, saved string) error {
 	return fsutil.SyncDir(filepath.Dir(saved))
 }
 
-// pruneCopies deletes old files of truncated transactions. It keeps cutCopies files, including the file last.
+// pruneCopies deletes old files of truncated transactions. It keeps cutCopies files, including the one just saved.
 func pruneCopies(last string) {
 	names, err := filepath.Glob(filepath.Join(filepath.Dir(last), cutPrefix+"*"))
 	if err != nil {
@@ -243,9 +243,9 @@ func schemaDir(name string) string {
 	return b.String()
 }
 
-// removeOrphanSchemaDirs cleans up after a truncated CREATE DATABASE. Before MySQL 9 its directory
-// remains, so the next CREATE DATABASE of that name fails and stops the applier. Only an empty
-// directory without a schema is removed.
+// removeOrphanSchemaDirs removes the empty directory that a CREATE DATABASE leaves behind, before MySQL 9, when
+// it is cut off the binary log. That directory would make the next CREATE DATABASE of the same name fail and stop
+// the applier. A directory is removed only if the server has no schema of that name.
 func (s *binaryLogs) removeOrphanSchemaDirs(ctx context.Context) {
 	s.orphanMu.Lock()
 	names := s.orphanSchemas

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Accepts reports whether a connection to addr reaches one of the listeners.
+// Accepts reports whether a connection to addr would be accepted by a socket that is bound to one of listeners.
 func Accepts(listeners []netip.Addr, addr netip.Addr) bool {
 	return slices.ContainsFunc(listeners, func(l netip.Addr) bool {
 		return l == addr || l == netip.IPv6Unspecified() || l.IsUnspecified() && addr.Is4()
@@ -28,7 +28,7 @@ func Listeners(files ...string) map[int][]netip.Addr {
 			continue
 		}
 		for lines := bufio.NewScanner(f); lines.Scan(); {
-			// sl local_address rem_address st ...
+			// The columns are: entry number, local address, remote address, state (0A means listening).
 			words := strings.Fields(lines.Text())
 			if len(words) < 4 || words[3] != "0A" {
 				continue

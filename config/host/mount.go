@@ -14,11 +14,11 @@ import (
 	"ha/raftnode"
 )
 
-// fstab lists the configured mounts.
+// fstab is the file that lists the file systems to mount at boot.
 const fstab = "/etc/fstab"
 
-// CheckMounted returns an error if path should be on a disk that is not mounted. A host boots without
-// a disk that has "nofail" in /etc/fstab, and mounting it later would hide any files created meanwhile.
+// CheckMounted returns an error if path belongs on a disk that is not mounted. This can happen if the disk has
+// "nofail" in /etc/fstab. Files created at path now would be hidden as soon as the disk is mounted.
 func CheckMounted(path string) error {
 	path = ResolveLinks(path)
 	now, err := MountPoints()
@@ -90,8 +90,8 @@ func MissingDisk(c *config.Config) error {
 	return nil
 }
 
-// RecordMount writes a marker file next to path, or next to its parent, if that directory is a mount
-// point. The marker lets [CheckMounted] notice later that the disk is not mounted.
+// RecordMount creates a marker file next to the mount point, if path or its parent directory is one.
+// The marker lets [CheckMounted] notice later that the disk is not mounted.
 func RecordMount(path string) {
 	now, err := MountPoints()
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 // AgentAccount is the agents' own MySQL account, local to each server.
 const AgentAccount = "ha_agent"
 
-// ProbeTimeout limits a run of the mysqld binary that prints its version or options.
+// ProbeTimeout is the timeout for running the mysqld binary only to print its version or options.
 const ProbeTimeout = 5 * time.Second
 
 // MysqldConfig returns the paths, address, options and account with which this node's mysqld is run.
@@ -58,7 +58,7 @@ func ServerID(c *config.Config, node string) uint32 {
 // configuration. It is in the agent's data directory, because a rebuild replaces MySQL's data directory.
 const InheritedFile = "inherited.json"
 
-// ReadInheritance reads [InheritedFile]. A missing file is not an error.
+// ReadInheritance reads the mysqld settings that `ha takeover` saved in [InheritedFile]. The file may be missing.
 func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
 	text, err := os.ReadFile(filepath.Join(c.DataDir, InheritedFile))
 	if err == nil {
@@ -70,7 +70,7 @@ func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
 	return in, err
 }
 
-// WriteInheritance writes [InheritedFile].
+// WriteInheritance saves, in [InheritedFile], the settings of a mysqld that `ha takeover` hands to the agent.
 func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 	text, err := json.MarshalIndent(in, "", " ")
 	if err == nil {
@@ -82,8 +82,8 @@ func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 	return nil
 }
 
-// Inherit returns run with mysqld's report_host and bind_address set, and with the options that
-// `ha takeover` saved from the previously running mysqld.
+// Inherit returns a copy of the mysqld configuration run, to which it adds report_host, bind_address and
+// the options that `ha takeover` saved from the previously running mysqld.
 func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mysqlctl.Config {
 	run.ReportHost, run.BindAddress, run.Inherited = c.MySQL.Host, cmp.Or(c.MySQL.BindAddress, in.BindAddress), in.Options
 	return run
@@ -93,7 +93,7 @@ func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mys
 func SourceError(err error) error {
 	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
 		return coded.Refused(coded.CodeNoGTIDs, "%w: failover to another replica requires GTIDs", err).
-			WithHint("switch gtid_mode to ON on all servers, step by step while they run (OFF_PERMISSIVE, ON_PERMISSIVE, ON), and try again")
+			WithHint("set gtid_mode to OFF_PERMISSIVE on all servers, then to ON_PERMISSIVE, then to ON (no restart is needed), and try again")
 	}
 	return coded.Failed("read this replica's source settings: %w", err)
 }

@@ -31,14 +31,14 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PathsFile), append(text, '\n'), 0o600))
 	}
 	if err != nil { // keep the default paths, because the agent's next start could not find the chosen ones
-		log.Warn("mysqld's socket, pid file and error log are next to its data, not at the paths in my.cnf", "err", err)
+		log.Warn("cannot save the paths from my.cnf: placing mysqld's socket, pid file and error log next to its data directory", "err", err)
 		return
 	}
 	c.ApplyPaths(p)
 }
 
-// InitialPaths returns the socket, pid file and error log paths that [SavePaths] would choose. decides is
-// false if there is nothing to choose, for example because the agent has run before.
+// InitialPaths returns the socket, pid file and error log paths that [SavePaths] would choose. The boolean
+// is false if there is nothing to choose, for example because the agent has run before.
 func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p config.Paths, decides bool) {
 	m := &c.MySQL
 	if c.Witness || m.DefaultsFile == "" && !c.IsSystemAgent() || !m.Found.Socket && !m.Found.PidFile && !m.Found.LogFile {
@@ -58,11 +58,11 @@ func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p co
 		socket, pidFile, logFile = cmp.Or(socket, s), cmp.Or(pidFile, p), cmp.Or(logFile, l)
 	}
 	if err != nil {
-		log.Warn("cannot determine where clients expect mysqld's socket: placing it next to the data", "err", err)
+		log.Warn("cannot determine where clients expect mysqld's socket: placing it next to the data directory", "err", err)
 		return p, false
 	}
 	if _, ours := LockedBy(filepath.Join(m.DataDir, "ibdata1")); !ours && answersAt(socket) {
-		log.Warn("another mysqld uses the default socket: placing this server's socket next to its data", "socket", socket)
+		log.Warn("another mysqld uses the default socket: placing this server's socket next to its data directory", "socket", socket)
 		return p, true
 	}
 	inside := func(path string) bool { return path != "" && config.Within(m.DataDir, path) }
@@ -92,8 +92,7 @@ func answersAt(socket string) bool {
 	return err == nil
 }
 
-// LinkSocket creates a symlink to mysqld's socket at the path in the data directory where my.cnf tells
-// clients to look for it.
+// LinkSocket creates a symlink to mysqld's socket if my.cnf tells clients to look for it in the data directory.
 func LinkSocket(m *config.MySQL) error {
 	link := m.SocketLink
 	if !strings.HasPrefix(link, "/") {

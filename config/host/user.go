@@ -74,8 +74,8 @@ func PrepareDirs(c *config.Config) error {
 	return nil
 }
 
-// RootStatements returns the SQL that lets only the agent's operating system user log in as
-// root@localhost, without a password.
+// RootStatements returns the SQL that switches root@localhost to auth_socket. After that, only the agent's
+// operating system user can log in as root, and needs no password.
 func RootStatements() (string, error) {
 	u, err := osuser.LookupID(os.Getuid())
 	if err != nil {

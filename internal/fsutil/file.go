@@ -42,8 +42,8 @@ func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	return Install(f, path, text, f.Chmod(mode))
 }
 
-// Install writes text to the new temporary file f, closes f and durably renames it to path. If the caller failed
-// to set the mode or owner of f, it passes that error as prepared. After that or any other error, f is removed.
+// Install writes text to the new temporary file f, closes f and durably renames it to path. The parameter
+// prepared is the caller's error, if any, from setting f's mode or owner. On any error, Install removes f.
 func Install(f *os.File, path string, text []byte, prepared error) error {
 	_, err := f.Write(text)
 	if err = errors.Join(prepared, err, f.Sync(), f.Close()); err == nil {

@@ -14,7 +14,7 @@ type Usage struct {
 	ReadOnly           bool
 }
 
-// UsageOf describes the file system of dir. An error is the bare errno of statfs.
+// UsageOf returns the size and free space of dir's file system. It returns errors from statfs unwrapped.
 func UsageOf(dir string) (Usage, error) {
 	const readOnly = 1 // ST_RDONLY on Linux, MNT_RDONLY on macOS
 	var st unix.Statfs_t

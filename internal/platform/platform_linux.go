@@ -19,7 +19,7 @@ const (
 	RenameExchange = unix.RENAME_EXCHANGE
 )
 
-// These are the system calls of the same names.
+// These variables expose the Linux system calls fdatasync, pidfd_open and pidfd_getfd.
 var (
 	Fdatasync  = unix.Fdatasync
 	PidfdOpen  = unix.PidfdOpen
@@ -116,7 +116,7 @@ func BirthTime(f *os.File) (sec int64, ok bool) {
 	return st.Btime.Sec, err == nil && st.Mask&unix.STATX_BTIME != 0
 }
 
-// FileID identifies a file by its inode number and creation time. IDs are stored on disk.
+// FileID identifies a file by its inode number and creation time. IDs are stored on disk, so keep the format.
 func FileID(path string) (string, error) {
 	var st unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pipeWait limits the wait for output from a command's background processes.
+// pipeWait is how long Run waits, after a command exits, for its background processes to close their output.
 const pipeWait = time.Second
 
 // Run runs a program in its own process group, which is killed when ctx is done. env is added to

@@ -8,14 +8,14 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// everyHour has the bits of all 24 hours in a cron.SpecSchedule.
+// everyHour is the Hour bit mask of a cron.SpecSchedule that runs in all 24 hours.
 const everyHour = 1<<24 - 1
 
-// wallClock runs a schedule once for each matching time of day, also when daylight saving
-// time begins or ends. The cron library drops a skipped time and fires twice on a repeated one.
+// wallClock is a schedule that fires once for each matching time of day, even when daylight saving time begins
+// or ends. The cron library alone would miss a time that the clocks skip, and fire twice at one that they repeat.
 type wallClock struct{ spec cron.SpecSchedule }
 
-// byWallClock wraps a schedule in a wallClock, unless it runs every hour and so should follow elapsed time.
+// byWallClock wraps a schedule in a wallClock. Hourly schedules stay unchanged, so they keep their even intervals.
 func byWallClock(s cron.Schedule) cron.Schedule {
 	if spec, ok := s.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
 		return wallClock{*spec}
@@ -23,7 +23,7 @@ func byWallClock(s cron.Schedule) cron.Schedule {
 	return s
 }
 
-// Next evaluates the schedule in UTC, where every time of day exists exactly once.
+// Next returns the first scheduled time after last. It treats local time as UTC, which has no daylight saving.
 func (w wallClock) Next(last time.Time) time.Time {
 	zone := w.spec.Location
 	w.spec.Location = time.UTC
@@ -37,8 +37,8 @@ func (w wallClock) Next(last time.Time) time.Time {
 	}
 }
 
-// instant returns the moment at which clocks in zone first show the time wall. A time that daylight
-// saving skips is moved forward by the length of the skipped period.
+// instant converts the local clock reading wall to the first moment at which clocks in zone show it. If
+// daylight saving time skips that reading, the result is later by the length of the skipped period.
 func instant(wall time.Time, zone *time.Location) time.Time {
 	before, after := offsetAt(wall.Add(-Day), zone), offsetAt(wall.Add(Day), zone)
 	for _, offset := range []time.Duration{before, after} {

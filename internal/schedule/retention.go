@@ -11,7 +11,7 @@ import (
 type Backup struct {
 	Name string
 	Set  gtid.Set // the transactions that it contains
-	// At is when the backup completed, by the clock of the host that applies retention.
+	// At is when the backup completed, by the clock of the host that deletes expired backups.
 	At time.Time
 }
 
@@ -26,8 +26,8 @@ func Earlier(a, b Backup) bool {
 	}
 }
 
-// Expired returns the backups that may be deleted. It keeps the newest backup that is at least keep old
-// and all later backups, so that any moment within the last keep can be restored.
+// Expired returns the backups that may be deleted, given the retention period keep. To restore any moment of
+// that period, the newest backup from before the period and all later backups must stay.
 func Expired(all []Backup, now time.Time, keep time.Duration) []Backup {
 	var base *Backup
 	for i, c := range all {

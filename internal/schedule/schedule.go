@@ -41,14 +41,14 @@ func ParsePlan(text string) (Plan, error) {
 	return Plan{byWallClock(times)}, nil
 }
 
-// Next returns when the next backup is due, given the time of the last. Several missed backups count as one.
+// Next returns when the backup after the one at last is due. If several were missed, only one is made up.
 // The schedule uses this host's time zone, regardless of the zone of last.
 func (p Plan) Next(last time.Time) time.Time { return p.times.Next(last.Local()) }
 
 // units are the duration units that time.ParseDuration lacks.
 var units = map[string]time.Duration{"d": Day, "w": 7 * Day}
 
-// maxSpan is about a hundred years.
+// maxSpan is the longest duration that ParseSpan accepts, about a hundred years.
 const maxSpan = 36500 * Day
 
 // ParseSpan parses a duration of at least one second, such as 14d, 2w or 36h.

@@ -7,7 +7,7 @@ import (
 )
 
 // Beat is the interval at which an idle agent wakes up. All periodic work shares these wakeups (beats),
-// because each separate timer that fires five times a second adds a tenth to the idle CPU usage.
+// because each separate timer at this rate would raise the agent's idle CPU usage by about 10%.
 const Beat = 200 * time.Millisecond
 
 var (
@@ -15,20 +15,20 @@ var (
 	phase atomic.Int64 // the time from began to a beat
 )
 
-// Align shifts the shared wakeups so that they coincide with the caller's own timer, which must fire
+// Align makes the wakeups that all periodic work shares coincide with the caller's own timer, which must fire
 // once per [Beat].
 func Align() { phase.Store(int64(time.Since(began) + settle)) }
 
-// settle is how long the caller of Align is expected to keep the process busy.
+// settle delays the shared wakeups slightly, so that the caller of Align can finish its own work first.
 const settle = time.Millisecond
 
-// sinceBeat returns the time between now+d and the last shared wakeup (see Beat) before it.
+// sinceBeat returns how long after a shared wakeup (see Beat) a sleep of length d would end.
 func sinceBeat(d time.Duration) time.Duration {
 	return ((time.Since(began)-time.Duration(phase.Load())+d)%Beat + Beat) % Beat
 }
 
-// Next returns the time until the next shared wakeup (see [Beat]). It skips a wakeup that is imminent,
-// because Align shifts wakeups slightly and the same wakeup must not happen twice.
+// Next returns the time until the next shared wakeup (see [Beat]). It skips a wakeup that is very close, because
+// that may be the one that just woke the caller, moved slightly by Align.
 func Next() time.Duration {
 	next := Beat - sinceBeat(0)
 	if next < Beat/4 {
@@ -37,7 +37,7 @@ func Next() time.Duration {
 	return next
 }
 
-// Within returns the time until the last shared wakeup (see [Beat]) that is at most d away, or 0 if there is none.
+// Within shortens d so that a sleep of that length ends at a shared wakeup (see [Beat]). The result may be 0.
 func Within(d time.Duration) time.Duration { return max(d-sinceBeat(d), 0) }
 
 // About rounds d so that a sleep of that length ends at the nearest shared wakeup (see [Beat]).

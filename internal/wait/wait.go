@@ -30,7 +30,7 @@ func Backoff(n int, first, limit time.Duration) time.Duration {
 	return min(first<<min(n-1, 10), limit)
 }
 
-// Signal wakes the reader of a channel of capacity one, unless a signal is already pending.
+// Signal sends on ch, a channel of capacity one, without blocking. It does nothing if a signal is already pending.
 func Signal(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:

@@ -7,7 +7,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// Builder builds events that no server has logged.
+// Builder builds the binary log events that ha generates itself, such as heartbeats and Rotate events.
 type Builder struct {
 	ServerID  uint32
 	Checksums bool // events end with a CRC32
@@ -37,7 +37,7 @@ func (b Builder) size(body []byte) uint32 {
 	return uint32(headerSize + len(body))
 }
 
-// event builds an event that ends at the position end.
+// event builds a binary log event. The parameter end is the log position just after the event.
 func (b Builder) event(timestamp uint32, kind replication.EventType, end uint32, flags uint16, body []byte) []byte {
 	e := binary.LittleEndian.AppendUint32(nil, timestamp)
 	e = append(e, byte(kind))

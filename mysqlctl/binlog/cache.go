@@ -12,11 +12,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// reads caches the GTID sets read from log files. Reading a log that ends in a transaction of gigabytes
-// takes so long that the request for the server's position times out. A retry then finds the cached result.
+// reads caches the GTID sets read from log files. A request for the server's position can time out while a log
+// with a huge last transaction is being read. The cache lets the retry use the result of that read.
 var reads readCache
 
-// readCache avoids reading an unchanged log twice. It has room for one binary log and one relay log.
+// readCache remembers the GTID sets of the last two logs read, which is enough for a binary log and a relay log.
 type readCache struct {
 	calls singleflight.Group
 

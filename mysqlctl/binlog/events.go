@@ -40,11 +40,11 @@ type Decoder struct {
 	sum       uint32 // CRC32 of the current event so far
 }
 
-// NewDecoder returns a decoder for a new connection, which starts with a Format_description event.
+// NewDecoder returns a decoder for a new binary log stream.
 func NewDecoder() *Decoder { return &Decoder{parser: replication.NewBinlogParser()} }
 
-// Read classifies a piece of an event. wanted is false for events that only mark the start or end of a
-// binary log file on the source. A wrong checksum is reported with the event's last piece.
+// Read decodes an event, or one piece of a large event. wanted is false for events that only mark the start or
+// end of a binary log file on the source. Read detects a wrong checksum when it gets the event's last piece.
 func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	sent.Raw = p.Raw
 	if p.First {
@@ -61,7 +61,7 @@ func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	return sent, e.wanted, nil
 }
 
-// begin classifies an event by its header. The events that it parses are small and come in one piece.
+// begin classifies an event by its header. It parses only small events, which always arrive in one piece.
 func (e *Decoder) begin(sent *Event) error {
 	switch replication.EventType(sent.Raw[4]) {
 	case replication.FORMAT_DESCRIPTION_EVENT:
@@ -88,8 +88,8 @@ func (e *Decoder) begin(sent *Event) error {
 	return nil
 }
 
-// check adds a piece to the event's checksum. The stored checksum at the end of the event may be split
-// across two pieces, so it is not extracted. Instead it is hashed too, which gives a fixed value if the event is intact.
+// check adds a piece to the event's CRC32, and verifies the result at the last piece. The CRC32 of an intact
+// event including its stored checksum is a constant, so a checksum that spans two pieces needs no special case.
 func (e *Decoder) check(p Piece) error {
 	const whole = 0x2144df1c
 	e.sum = crc32.Update(e.sum, crc32.IEEETable, p.Raw)

@@ -16,7 +16,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Head describes the start of a binary log.
+// Head holds what the first events of a binary log record: the earlier GTIDs and the first commit time.
 type Head struct {
 	Before gtid.Set  // the GTIDs in earlier logs
 	First  time.Time // commit time of the first transaction, or zero if there is none
@@ -122,7 +122,7 @@ func IsEncrypted(name string) bool {
 	return err == nil && bytes.Equal(magic, encryptedMagic)
 }
 
-// maxFormatSize is larger than any Format_description event.
+// maxFormatSize is an upper bound on the size of a valid Format_description event.
 const maxFormatSize = 256 << 10
 
 // ReadFormat returns the Format_description event of a log.

@@ -29,8 +29,8 @@ const (
 	flagsOffset    = 17 // offset of the flags in an event header
 	inUse          = 1  // header flag: the file is open, or was when mysqld died
 	windowSize     = 1 << 20
-	// verifyTail is how many bytes at the end of a file have their checksums verified. Earlier data
-	// are trusted because mysqld went on writing after them.
+	// verifyTail is the number of bytes at the end of a file in which the reader verifies checksums. A crash
+	// can damage only the last writes, so the earlier part of the file is trusted.
 	verifyTail = 16 << 20
 )
 
@@ -317,7 +317,7 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 	return last, nil
 }
 
-// onlyZeros reports whether the file has only zeros from off on, as unsynced data may after a power loss.
+// onlyZeros reports whether all bytes from offset off to the end of the file are zero, as after a power loss.
 func (r *binlogReader) onlyZeros(off int64) bool {
 	for off < r.size {
 		rest, err := r.at(off, int(min(windowSize, r.size-off)))
@@ -354,7 +354,7 @@ func (r *binlogReader) findEnd(off int64) (int64, error) {
 	}
 }
 
-// keepsOpen reports whether a transaction is still open after a statement.
+// keepsOpen reports whether a logged statement, such as BEGIN or SAVEPOINT, leaves its transaction open.
 func keepsOpen(query string) bool {
 	for _, word := range []string{"BEGIN", "XA START", "XA END", "SAVEPOINT", "ROLLBACK TO"} {
 		if strings.HasPrefix(query, word) {
@@ -400,8 +400,8 @@ func (r *binlogReader) query(e event) (string, error) {
 	return "", err
 }
 
-// loneStatement returns the event after a transaction's GTID event. lone reports whether it is a Query
-// event and ends the transaction, as with DDL.
+// loneStatement returns the event that follows a transaction's GTID event. lone is true if that is a Query
+// event and the transaction has no further events, as with DDL.
 func (r *binlogReader) loneStatement(t transaction) (e event, lone bool, err error) {
 	if e, err = r.header(t.off); err == nil {
 		e, err = r.header(e.end())
@@ -457,8 +457,8 @@ func (c *gtidCollector) addPrevious(body []byte) error {
 	if len(body) < 8 {
 		return bad
 	}
-	// The last of the first eight bytes is the format: 0 without tags, 1 with tags. With tags, the first
-	// byte repeats the format, and the six bytes between are the number of sources.
+	// Byte 7 is the format: 0 without GTID tags, 1 with tags. Without tags, bytes 0 to 7 are the number of
+	// UUIDs. With tags, byte 0 repeats the format, and only bytes 1 to 6 are that number.
 	head := binary.LittleEndian.Uint64(body)
 	tagged := body[7] == 1
 	sources := head

@@ -17,9 +17,9 @@ import (
 )
 
 var (
-	// ErrGap means that transactions are missing between the data and the binary logs.
+	// ErrGap means that the binary logs to replay lack transactions that the restored data also lack.
 	ErrGap = errors.New("transactions are missing")
-	// ErrPastTarget means that the data already contain a transaction that the replay must exclude.
+	// ErrPastTarget means that the restored data already contain the transaction before which the replay must stop.
 	ErrPastTarget = errors.New("already contained in the data")
 )
 
@@ -39,9 +39,9 @@ const copyStep = 4 << 20
 
 var errReached = errors.New("reached")
 
-// MissingBefore describes the transactions that are missing between the restored data (have) and the first
-// transaction of each server in a binary log (found), or returns "". Previous_gtids cannot show such a gap on
-// a cloned server, whose initial data are in no log. filled holds empty transactions, which are ignored.
+// MissingBefore describes a gap between the restored data (have) and the transactions in a binary log (found),
+// or returns "". It ignores the empty transactions in filled. Checking Previous_gtids is not enough, because
+// on a cloned server that event omits the transactions that came with the clone.
 func MissingBefore(have, found, filled, logged gtid.Set) string {
 	for _, uuid := range found.UUIDs() {
 		first := found.Minus(filled).Only(uuid).Each(1)
@@ -61,9 +61,9 @@ func MissingBefore(have, found, filled, logged gtid.Set) string {
 	return ""
 }
 
-// CopyUntil copies a binary log for replay, and stops at until. It writes nothing if the restored data (have)
-// already contain all the transactions. before is the GTID set after the earlier logs are replayed. torn reports
-// that the log ends within a transaction. last is set to the commit time of the last transaction to replay.
+// CopyUntil copies a binary log for replay, up to the stop point until. It writes nothing if the restored data
+// (have) contain the whole log. The parameter before is the executed set after replaying the earlier logs. It sets
+// *last to the commit time of the last transaction copied. torn is true if the log ends within a transaction.
 func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
 	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
@@ -130,7 +130,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	if err != nil {
 		return found, filled, false, false, err
 	}
-	// Omit the closing Rotate event, which names the next file of another server.
+	// Omit the closing Rotate event, because it names a file of the server that wrote the log.
 	for off, size := int64(0), max(end, r.head); off < size && err == nil; off += copyStep {
 		if err = ctx.Err(); err == nil {
 			_, err = io.Copy(out, io.NewSectionReader(in, off, min(copyStep, size-off)))
@@ -139,10 +139,9 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	return found, filled, reached, torn, errors.Join(err, out.Close())
 }
 
-// WriteEnd creates a relay log without transactions, to follow the relay log last. It has last's format
-// description, and a Rotate event. MySQL 8.4 checks relay logs from the newest backwards, and removes one that
-// begins with an empty or nontransactional transaction. The check stops at a Rotate event, so it leaves alone
-// all logs before this one.
+// WriteEnd creates a final relay log that holds only a format description (copied from the log named last) and
+// a Rotate event. This protects the earlier relay logs: MySQL 8.4 checks relay logs from the newest backwards
+// and removes one that begins with an empty or nontransactional transaction, but it stops at a Rotate event.
 func WriteEnd(last, name string) error {
 	format, err := ReadFormat(last)
 	if err != nil {

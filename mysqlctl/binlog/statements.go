@@ -10,8 +10,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// ReadStatements calls each for every DDL statement in a binary log, with its default schema and its
-// time in Unix seconds. It returns when the file was last written.
+// ReadStatements calls the function each for every DDL statement in a binary log, with the statement's default
+// schema and Unix time. It returns the file's modification time.
 func ReadStatements(ctx context.Context, file string, each func(schema, query string, at int64)) (written time.Time, err error) {
 	f, err := os.Open(file)
 	if err != nil {

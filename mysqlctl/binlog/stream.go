@@ -24,7 +24,7 @@ const (
 	// firstEventTimeout is how long a source may take to send the first event. The source may have to open
 	// many binary logs, newest first, to find the starting point.
 	firstEventTimeout = 10 * time.Minute
-	// semiMagic starts the semi-sync header of a packet.
+	// semiMagic is the first byte of a packet's semi-sync header.
 	semiMagic = 0xef
 )
 
@@ -99,7 +99,7 @@ type Stream struct {
 	begins  bool // no event has arrived yet
 }
 
-// Piece is an event, or a part of a large one.
+// Piece is a complete binary log event, or one part of an event that is too large to hold in memory at once.
 type Piece struct {
 	Raw      []byte // the bytes of the piece, which the handler may keep
 	First    bool   // Raw starts with the event's header
@@ -141,7 +141,7 @@ func (s *Stream) extendDeadline() error {
 	return s.c.SetReadDeadline(time.Now().Add(silence))
 }
 
-// splitter splits an event into pieces as it arrives.
+// splitter splits a large binary log event into pieces while it is being received, to limit memory use.
 type splitter struct {
 	s        *Stream
 	handle   func(Piece) error
@@ -212,7 +212,7 @@ func (t *splitter) begin(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Acknowledge tells the source that this host has durably stored its binary log up to file and pos.
+// Acknowledge tells the source that this host has durably stored the source's binary log up to file and pos.
 func (s *Stream) Acknowledge(file string, pos uint64) error {
 	p := append(make([]byte, 4, 64), semiMagic)
 	p = binary.LittleEndian.AppendUint64(p, pos)

@@ -14,8 +14,8 @@ func correctTaggedNumber(parsed replication.Event, raw []byte) {
 	if !tagged {
 		return
 	}
-	// These integers precede the transaction number: three for the header, the field ID and value of the
-	// flags, the field ID and 16 bytes of the UUID, and the field ID of the number itself.
+	// Skip the 23 integers that precede the transaction number: the header (3), the flags with their field ID (2),
+	// the UUID with its field ID (17), and the field ID of the number (1).
 	const before = 3 + 2 + 17 + 1
 	body := raw[headerSize:]
 	var value uint64

@@ -18,7 +18,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// maxGTIDEventSize is larger than any GTID event. An incomplete event that claims a larger size is corrupt.
+// maxGTIDEventSize is an upper bound on the size of a GTID event. A header that claims more is corrupt.
 const maxGTIDEventSize = 4096
 
 // createsDatabase matches CREATE DATABASE, also after leading comments.
@@ -36,7 +36,8 @@ type Tail struct {
 	Databases    []string // the databases that the transactions in the tail create
 }
 
-// ReadTail finds the transactions in a file that are not in keep. It fails only if it cannot read the file.
+// ReadTail finds the transactions in a binary log that are not in the set keep. If they cannot be cut off
+// safely, the reason is in Tail.Refused. An error means that the file cannot be read.
 func ReadTail(ctx context.Context, name string, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
@@ -145,7 +146,7 @@ func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, t
 		if memory, err := r.changesMemory(trx, inMemory); memory || err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("ends in %.10q without an XID, so in crash recovery it is not rolled back", q.Query), nil
+		return fmt.Sprintf("ends in %.10q without an XID, so crash recovery would not roll it back", q.Query), nil
 	case replication.TRANSACTION_PAYLOAD_EVENT:
 		kind, err := r.lastCompressedEvent(last)
 		if err != nil {
@@ -289,7 +290,7 @@ func packedInt(r io.ByteReader) (uint64, error) {
 	return value, nil
 }
 
-// changesMemory reports whether a transaction changes only rows of MEMORY tables. These are lost when
+// changesMemory reports whether a transaction changes only rows of MEMORY tables. Such changes are lost when
 // the server stops, so they need no rollback.
 func (r *binlogReader) changesMemory(trx transaction, inMemory func(schema, table string) bool) (bool, error) {
 	tables := 0

@@ -30,8 +30,8 @@ type Writer struct {
 	left   int64     // how many bytes of the current transaction are still to be written
 }
 
-// Create creates a binary log that starts with the Format_description event format and a Previous_gtids event
-// for before. The file appears only when both are written, and is durable once its directory is synced.
+// Create creates a binary log with two events: the given Format_description, and a Previous_gtids that holds the
+// set before. The file appears only when both are written, and is durable once its directory is synced.
 func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 	head := append(bytes.Clone(replication.BinLogFileHeader), format...)
 	head = append(head, previousGTIDs(format, before, int64(len(head)))...)
@@ -50,7 +50,7 @@ func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 	return l, err
 }
 
-// previousGTIDs builds a Previous_gtids event for offset off.
+// previousGTIDs builds a Previous_gtids event that is to be written at offset off.
 func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 	b, body, timestamp := BuilderFor(format), before.Binary(), binary.LittleEndian.Uint32(format)
 	return b.event(timestamp, replication.PREVIOUS_GTIDS_EVENT, uint32(off)+b.size(body), replication.LOG_EVENT_IGNORABLE_F, body)
@@ -66,8 +66,8 @@ func hasChecksums(format []byte) bool {
 // bytes removed. If the log's opening events are invalid, it returns ErrUnreadable and changes nothing.
 func Open(name string) (l *Writer, cut int64, err error) { return OpenSynced(name, 0) }
 
-// OpenSynced is like Open, for a log that is known to have been synced up to the offset synced. A defect
-// before that offset cannot come from an interrupted write, so it returns ErrUnreadable instead of truncating.
+// OpenSynced is like Open, but the parameter synced is the number of bytes known to have reached the disk. Damage
+// within those bytes cannot come from an interrupted write, so it returns ErrUnreadable instead of truncating.
 func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	f, size, err := openFile(name, os.O_RDWR)
 	if err != nil {
@@ -84,8 +84,8 @@ func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	return l, size - l.end, nil
 }
 
-// Verify checks that the first size bytes of a log, or all if size is negative, are complete
-// transactions with valid checksums. It returns the GTID sets at the start and at that offset.
+// Verify checks that the first size bytes of a log (all, if size is negative) are complete transactions with
+// valid checksums. It returns the GTID sets before and after those transactions.
 func Verify(ctx context.Context, name string, size int64) (before, after gtid.Set, err error) {
 	f, fileSize, err := openFile(name, os.O_RDONLY)
 	if err != nil {
@@ -103,8 +103,8 @@ func Verify(ctx context.Context, name string, size int64) (before, after gtid.Se
 	return r.previous, after, err
 }
 
-// ReadTransactions calls each, in order, with every complete transaction and its offsets, and returns the GTID
-// set at the end. It reads only the GTID events, so a large transaction causes no delay.
+// ReadTransactions calls the function each for every complete transaction in a log, in order, and returns the
+// GTID set at the end of the log. It reads only the GTID events, so a large transaction causes no delay.
 func ReadTransactions(name string, each func(b TxHeader, off, end int64) error) (gtid.Set, error) {
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
@@ -151,8 +151,8 @@ func (r *logReader) transactions(each func(transaction) error) error {
 	return r.walk()
 }
 
-// verifyAll reads the log up to its first defect, and fails if the defect lies before the offset synced.
-// A later defect is no error, because unsynced bytes may be garbage after a power loss.
+// verifyAll verifies the log up to the first damaged event, and fails if that event is in the part that was
+// synced to disk. Later damage is not an error, because unsynced bytes may be garbage after a power loss.
 func (r *logReader) verifyAll(ctx context.Context, synced int64) error {
 	err := r.transactions(func(t transaction) error {
 		_, err := r.verify(t.off, t.end)
@@ -212,7 +212,7 @@ func (l *Writer) Begin(b *TxHeader, event []byte) error {
 // Append writes the next event of the current transaction.
 func (l *Writer) Append(event []byte) error {
 	if l.begun == nil || int64(len(event)) > l.left {
-		return fmt.Errorf("an event of %d bytes belongs to no transaction (last: %v)", len(event), l.begun)
+		return fmt.Errorf("an event of %d bytes is outside any transaction, or exceeds its transaction's length (current transaction: %v)", len(event), l.begun)
 	}
 	if _, err := l.out.Write(event); err != nil {
 		return err
@@ -226,7 +226,7 @@ func (l *Writer) Append(event []byte) error {
 	return nil
 }
 
-// AtBoundary reports whether no transaction is partly written.
+// AtBoundary reports whether the log ends between transactions, rather than in the middle of one.
 func (l *Writer) AtBoundary() bool { return l.begun == nil }
 
 // Size returns the offset after the last complete transaction.
