@@ -8,7 +8,7 @@ import (
 	"ha/coded"
 )
 
-// check is a variable that one of ha's guarantees depends on.
+// check describes a system variable and the values that it must have for ha's guarantees to hold.
 type check struct {
 	code string
 	name string // current name
@@ -70,13 +70,13 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		}
 	}
 	if !semiSync {
-		found = append(found, Problem{coded.CodeNoSemisync, "a semi-sync plugin is not loaded: commits cannot wait for acknowledgements"})
+		found = append(found, Problem{coded.CodeNoSemisync, "a semi-sync plugin is not loaded, so commits cannot wait for acknowledgements"})
 	}
 	if r == nil {
 		return found
 	}
 	if r.Channels > 1 {
-		found = append(found, Problem{coded.CodeChannels, fmt.Sprintf("%d replication channels: only one is supported", r.Channels)})
+		found = append(found, Problem{coded.CodeChannels, fmt.Sprintf("this replica has %d replication channels, but ha supports only one", r.Channels)})
 	}
 	if r.Delay > 0 {
 		found = append(found, Problem{coded.CodeDelay, fmt.Sprintf("the applier is delayed by %s on purpose", r.Delay)})
@@ -89,7 +89,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		found = append(found, Problem{coded.CodeFilter, "default_storage_engine is BLACKHOLE: new tables will store no rows on this replica"})
 	}
 	if !r.AutoPos {
-		found = append(found, Problem{coded.CodeAutoPosition, "the channel does not use GTID auto-positioning"})
+		found = append(found, Problem{coded.CodeAutoPosition, "the replication channel does not use GTID auto-positioning"})
 	}
 	return found
 }

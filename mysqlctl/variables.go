@@ -32,7 +32,7 @@ func VariableName(name string) string {
 	return name
 }
 
-// reserved maps variables that users may not change to the reason why. overrideReasons lists more of them.
+// reserved maps each variable that users may not change to the reason. More are listed in overrideReasons.
 var reserved = map[string]string{
 	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
 	"tx_read_only":          "turning this variable on would stop replication, because a replica could not record its position",

@@ -18,8 +18,8 @@ func (m Member) account() Account {
 // loginRetryPeriod is how long an IO thread gets to log in again after its account was repaired.
 const loginRetryPeriod = 3 * time.Second
 
-// reconcile maintains the replication accounts of the members that may connect: ackers, and members that are
-// known not to acknowledge.
+// reconcile has the primary create or repair the replication accounts of the members that may connect to it:
+// the ackers, and the members that are known to have semi-sync turned off.
 func (d accountPlanner) reconcile(p *NodeView) {
 	if p.Report == nil || p.Report.Accounts == nil {
 		return
@@ -124,8 +124,8 @@ func (d accountPlanner) createOnReceiver(p *NodeView) {
 	}
 }
 
-// replicateMissing has the primary write to its binary log the replication accounts that other members lack.
-// While the cluster had an external source they were created only on the receiver.
+// replicateMissing has the primary write replication accounts to its binary log, so that they reach the members
+// that lack them. This is needed after a cutover, because createOnReceiver created them on one member only.
 func (d accountPlanner) replicateMissing(p *NodeView) {
 	if d.s.FormerExternal == nil || len(d.attached()) < d.s.K {
 		return

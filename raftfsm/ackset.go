@@ -35,8 +35,8 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 	return d.addAcker(p) || d.removeAcker(p) || d.raiseK()
 }
 
-// addAcker commits the addition of one eligible member to the ack set. A later decision orders the replica to
-// acknowledge, when its report shows that it is not doing so yet.
+// addAcker adds one eligible member to the ack set in the replicated state. The order that makes the member
+// start acknowledging is sent by a later decision.
 func (d ackPlanner) addAcker(p *NodeView) bool {
 	for _, m := range d.s.LogMembers() {
 		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
@@ -97,8 +97,8 @@ func (d ackPlanner) removeAcker(p *NodeView) bool {
 			return true
 		}
 		if d.acknowledgingExcept(a.Node) >= d.wantedWaitCount(p) {
-			// Announce the removal even while commits wait for no acknowledgements. Once they wait again, the
-			// primary would accept acknowledgements from this node, but a failover would not look for its rows.
+			// Remove the node by the full procedure (an Intent) even while replication is asynchronous. If it
+			// kept semi-sync on, it could later acknowledge commits that a failover would not look for.
 			d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRemove, Node: a.Node}})
 			return true
 		}
@@ -114,8 +114,8 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if d.s.RebuildRequested(a.Node) {
 		return true
 	}
-	// If an acker's agent is gone, its mysqld still acknowledges but cannot be stopped from doing so. While
-	// that member is in the ack set, a dead primary could not be replaced.
+	// Remove an acker whose agent is gone. Its mysqld still acknowledges, but a failover could not seal it
+	// without the agent, and so could not replace a dead primary.
 	if n.Detached >= d.s.Policy.AckerGone || n.Age > d.s.Policy.Lease {
 		return true
 	}
@@ -199,8 +199,8 @@ func (d ackPlanner) exclude(id NodeID) bool {
 	return okAnswer(d.send(Order{To: d.s.Primary, Op: OpLockOut, Account: m.ReplicationUser(), UUID: a.ServerUUID})) != nil
 }
 
-// maxExcludeFailures is how many orders to stop acknowledging may fail in a row on a node before the primary
-// locks the node's replication account.
+// maxExcludeFailures is how often in a row a node may fail to obey the order to stop acknowledging. After that,
+// the primary locks the node's replication account.
 const maxExcludeFailures = 3
 
 func without(as []Acker, id NodeID) []Acker {

@@ -4,8 +4,7 @@ import (
 	"slices"
 )
 
-// attached returns the ackers that are attached to the primary, or have been detached for less than
-// acks_short.
+// attached returns the ackers that are connected to the primary, or were until less than acks_short ago.
 func (d *facts) attached() []Acker {
 	var out []Acker
 	for _, a := range d.s.Ackers {
@@ -34,9 +33,9 @@ func IsAttached(s *State, v *View, a Acker) bool {
 	return !short
 }
 
-// acknowledging returns the attached ackers, except new ones that report that they do not acknowledge yet.
-// A new acker is not ordered to acknowledge during the removal of another acker or during a switchover, so
-// code that takes an acker away from the primary must use this function instead of attached.
+// acknowledging returns the attached ackers, without new ones that have not turned semi-sync on yet. Use it
+// instead of attached before taking an acker away from the primary: during a removal or a switchover, new
+// ackers are not ordered to turn semi-sync on, so they cannot fill in.
 func (d *facts) acknowledging() []Acker {
 	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
 		n := d.v.Node(a.Node)

@@ -13,14 +13,13 @@ import (
 // levelReceiverEnds is the first feature level at which an agent stops acknowledging when its mysqld stops.
 const levelReceiverEnds = 3
 
-// Dismissed reports whether a node must not acknowledge, because it is not in the ack set of a settled
-// primary. The token is that of the node's last order; the result is false if the state is older than that order.
+// Dismissed reports whether a node must stop acknowledging because the epoch is settled and the node is not in
+// the ack set. It returns false if this state is older than token, the token of the node's last order.
 func (s *State) Dismissed(id NodeID, token Token) bool {
 	return !s.IsAcker(id) && id != s.Primary && s.Phase == PhaseSettled && s.Request == nil && s.AuthIndex >= token.Index
 }
 
-// Strays returns the server_uuids that acknowledge according to the primary's report, and are not
-// in the ack set.
+// Strays returns the server_uuids of the primary's semi-sync replicas that are not in the ack set.
 func (s *State) Strays(primary *Report) []string {
 	return slices.DeleteFunc(slices.Clone(primary.Attached), func(uuid string) bool {
 		return slices.ContainsFunc(s.Ackers, func(a Acker) bool { return a.ServerUUID == uuid })
@@ -28,8 +27,8 @@ func (s *State) Strays(primary *Report) []string {
 }
 
 // disconnectStrays disconnects replicas that acknowledge commits although they are not in the ack set. It locks
-// the replication accounts of former members, and of members whose agent or mysqld does not respond. Members
-// that respond are ordered to stop elsewhere. A server that ha does not manage reconnects; the status reports it.
+// the replication accounts of former and unresponsive members; responsive ones get an order from another planner.
+// A server that ha does not manage can reconnect, and is then shown in the status.
 func (d ackPlanner) disconnectStrays(p *NodeView) {
 	members := d.s.LogMembers()
 	for _, user := range p.Report.Accounts {
@@ -57,8 +56,8 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 	d.ensure(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})
 }
 
-// cannotAcknowledge reports whether a member is known not to acknowledge to any source. A hung server cannot
-// be inspected, and may acknowledge when it resumes.
+// cannotAcknowledge reports whether it is certain that a member sends no acknowledgements to any server. That is
+// never certain for a hung mysqld, which may acknowledge when it resumes.
 func (d *facts) cannotAcknowledge(id NodeID) bool {
 	n := d.v.Node(id)
 	return d.fresh(n) && n.Report.Mysqld != MysqldHung && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
@@ -82,8 +81,8 @@ func (d *facts) mayAckWithoutMysqld(n *NodeView) bool {
 	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != coded.CodeFailed
 }
 
-// ackOrderPending reports whether an order to acknowledge, sent before the member left the ack set, may still
-// reach the member. Its agent rejects that order only after it has stored the token of a later one.
+// ackOrderPending reports whether a member that has left the ack set could still obey a delayed order to
+// acknowledge. That is possible until its agent has received a newer order.
 func (d *facts) ackOrderPending(n *NodeView) bool {
 	return slices.ContainsFunc(d.s.Left, func(l Left) bool { return l.Node == n.ID && n.Report.Token.Index < l.Index })
 }

@@ -3,9 +3,9 @@ package raftfsm
 // NegligibleBacklog is the number of unapplied transactions below which a replica counts as caught up.
 const NegligibleBacklog = 50
 
-// ThrottleHelps reports whether a failover gets shorter if this member's agent delays its acknowledgements.
-// It does not if commits do not wait for the member, or if the last checkpoints show another acker that could
-// be promoted immediately.
+// ThrottleHelps reports whether a failover would be faster if this member slowed the primary down by delaying its
+// acknowledgements. It returns false if commits do not wait for the member, or if the last checkpoints show
+// another acker that could be promoted immediately.
 func (s *State) ThrottleHelps(id NodeID) bool {
 	if !s.IsAcker(id) {
 		return false

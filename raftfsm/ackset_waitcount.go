@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// wantedWaitCount returns how many acknowledgements the primary should wait for, normally State.K. Under the
-// strict policy, State.K drops to 0 after an unacknowledged commit, but the primary must keep waiting. The
-// result is then the primary's current count, limited to what the policy asks for.
+// wantedWaitCount returns how many acknowledgements the primary should wait for. That is State.K, with one
+// exception: State.K drops to 0 after an unacknowledged commit, but under the strict policy the primary must not
+// stop waiting. It then keeps its current count, up to the number that the policy asks for.
 func (d ackPlanner) wantedWaitCount(p *NodeView) int {
 	if d.s.Policy.Availability != Strict || !d.acksDiffer(p) {
 		return d.s.K
@@ -116,8 +116,8 @@ func (d ackPlanner) recordActualK(p *NodeView) bool {
 		return false
 	}
 	for _, op := range []Op{OpSetAcks, OpPromote, OpBarrier} {
-		// Wait for a report that is newer than these orders. Earlier unacknowledged commits no longer matter
-		// once a later commit (the barrier) has been acknowledged.
+		// Trust only a report that is newer than these orders: they change the wait count, and an acknowledged
+		// barrier proves that the ackers also hold all earlier commits.
 		o := p.lastOrder(op)
 		if o == nil || op == OpBarrier && okAnswer(o) == nil {
 			continue

@@ -21,8 +21,8 @@ const (
 // crash reports whether the primary's mysqld died or hung.
 func (c Cause) crash() bool { return c == CauseCrash || c == CauseAnswered }
 
-// level returns the lowest level at which the cause may be stored. Agents of level 2 treat any cause as a
-// crash.
+// level returns the lowest feature level at which the cause may be stored. Causes other than a crash need
+// level 3, because agents of level 2 would mistake them for a crash.
 func (c Cause) level() int {
 	switch {
 	case c == "":

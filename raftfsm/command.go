@@ -43,8 +43,8 @@ const (
 // Command is one entry of the replicated log. Its kind determines which fields are used.
 type Command struct {
 	Kind Kind `json:"kind"`
-	// On is the State version that the command was decided on. Apply drops the command if the version has
-	// changed. Checkpoints, notes, bootstrap, and member descriptions without a version are exempt.
+	// On is the State.Version that the command is based on. Apply drops the command if the state has changed since,
+	// except for checkpoints, notes, shared records, the bootstrap and a node's update of its own member record.
 	On uint64 `json:"on"`
 	// At is the coordinator's wall clock in Unix milliseconds. It is shown with events; no decision depends
 	// on it.
@@ -56,7 +56,7 @@ type Command struct {
 	Node          NodeID  `json:"node,omitempty"`
 	Policy        *Policy `json:"policy,omitempty"`
 
-	// Epoch is the current epoch for revoke and settle, and the next one for promote.
+	// Epoch is the current epoch in CmdRevoke and CmdSettle, and the new epoch in CmdPromote.
 	Epoch          uint64          `json:"epoch,omitempty"`
 	Primary        NodeID          `json:"primary,omitempty"`
 	PrimaryUUID    string          `json:"primary_uuid,omitempty"`
@@ -75,7 +75,7 @@ type Command struct {
 	Cause Cause `json:"cause,omitempty" level:"2"`
 	// Code is the error code of a failed rebuild, if the cause is transient.
 	Code string `json:"code,omitempty" level:"2"`
-	// External is the external source of a new cluster, or the same source with a new receiver.
+	// External is the server that a new cluster replicates from. In CmdExternal it names the member that connects to it.
 	External *ExternalSource `json:"outside,omitempty" level:"2"`
 	// Until is the planned end of a node's maintenance, in Unix milliseconds.
 	Until        int64         `json:"until,omitempty" level:"2"`
@@ -87,7 +87,7 @@ type Command struct {
 	// Break is a change on the primary that cannot be replicated. If it was a GTID reset, Floor is the primary's
 	// new gtid_executed.
 	Break *Break `json:"break,omitempty" level:"3"`
-	// Gaps is the new value of State.Gaps: the members that lack data that are in no binary log.
+	// Gaps is the new value of State.Gaps: the members that lack data that were written with sql_log_bin=0.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
 	// Unverified is true if the member being promoted has reported that it may lack rows.
 	Unverified bool `json:"unverified,omitempty" level:"3"`

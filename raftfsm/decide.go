@@ -88,7 +88,7 @@ func (d *decider) superviseSettled() {
 	if why, dead := d.failover.detectFailure(p); why.text != "" {
 		switch wait := d.failover.coolDown(); {
 		case d.s.Policy.Paused:
-			d.explain("paused; would fail over: %s", why.text)
+			d.explain("automatic failover is paused, so the primary is not replaced: %s", why.text)
 		case !dead && wait > 0:
 			d.explain("%s; it was promoted only recently, so the failover waits for %s", why.text, wait.Truncate(time.Second)+time.Second)
 			d.recheck(wait)

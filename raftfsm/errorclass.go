@@ -42,6 +42,6 @@ const (
 type StartError struct {
 	Text  string     `json:"text"`
 	Class ErrorClass `json:"class"`
-	// Subject is the option or file that the error names, for classes that have one.
+	// Subject is the option or file that the error message names, if any.
 	Subject string `json:"subject,omitempty"`
 }

@@ -34,7 +34,7 @@ type Event struct {
 	// Name is the name of the new primary, of the target of a switchover that closes an epoch, or of the
 	// member that joined or was removed. It remains available after the member has left.
 	Name string `json:"name,omitempty" level:"3"`
-	// Cause and Reason say why an epoch is closed, for programs and for operators.
+	// Cause says why an epoch was closed, as a code for programs. Reason says the same as a text for operators.
 	Cause  Cause  `json:"cause,omitempty" level:"3"`
 	Reason string `json:"reason,omitempty" level:"3"`
 	// Acks is the ack set after a promotion or a change of that set.
@@ -54,16 +54,16 @@ type Step struct {
 	After int64 `json:"after_ms"`
 }
 
-// Outcome says whether an operator's request was made or aborted. It is empty in events of feature level 1.
+// Outcome says whether an event starts or aborts an operator's request. It is empty at feature level 1.
 type Outcome string
 
-// The outcomes. A request that was carried out ends with a new primary.
+// The outcomes. Success has no value here, because the event of the new primary shows it.
 const (
 	Asked   Outcome = "asked"
 	GivenUp Outcome = "given_up"
 )
 
-// levelEventFields is the first level at which events have fields for programs.
+// levelEventFields is the first feature level at which events have machine-readable fields besides their text.
 const levelEventFields = 2
 
 // recordEvent appends the event for a command, unless the command is of no interest to operators.
@@ -137,7 +137,8 @@ func (s *State) ackSet() *AckSet {
 	return set
 }
 
-// IsRequest reports whether the event is a request of that kind. An empty target matches any.
+// IsRequest reports whether the event is an operator's request of that kind for target. If target is empty,
+// a request for any member matches.
 func (e Event) IsRequest(s *State, kind RequestKind, target NodeID) bool {
 	e = e.Decoded()
 	return e.Outcome == Asked && e.Request == kind && (target == "" || e.Node == target || e.Node == "" && e.Name == s.Name(target))
@@ -146,7 +147,7 @@ func (e Event) IsRequest(s *State, kind RequestKind, target NodeID) bool {
 // EndsRequest reports whether the event aborts a request.
 func (e Event) EndsRequest() bool { return e.Decoded().Outcome == GivenUp }
 
-// LossText describes the data that a promotion may have lost. It is empty if there are none.
+// LossText returns a warning if the event is a promotion that may have lost acknowledged rows, and "" otherwise.
 func (e Event) LossText() string {
 	if e.Kind == CmdPromote && e.Decoded().Loss {
 		return textMayLose

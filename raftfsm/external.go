@@ -27,8 +27,8 @@ type ExternalSource struct {
 // Address returns host:port, for display.
 func (o ExternalSource) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
 
-// RequestCutover gives a cluster that has replicated from an external source its own primary. It is recorded
-// once the source has stopped taking writes. The new primary must have every transaction of the source.
+// RequestCutover ends replication from the external source and makes a member the primary. It is recorded once
+// the source has stopped taking writes. The new primary must have every transaction of the source.
 const RequestCutover RequestKind = "cutover"
 
 // RequestHandBack returns the writes to the former external source, and makes the cluster replicate from it
@@ -43,7 +43,7 @@ func (s mutation) setExternal(c Command) string {
 		return "the cluster has no external source"
 	}
 	if m, ok := s.Member(c.External.Receiver); !ok || m.Witness {
-		return "the receiver is not a data member"
+		return "the node chosen to replicate from the external source is not a member with a mysqld"
 	}
 	if !back && *s.External == *c.External {
 		return "unchanged"
@@ -78,7 +78,7 @@ func (s mutation) cutover(index uint64, c Command) string {
 		return "the cluster has no external source"
 	}
 	if m, ok := s.Member(c.Primary); !ok || m.Witness {
-		return "the next primary is not a data member"
+		return "the next primary is not a member with a mysqld"
 	}
 	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "cutover from "+s.External.Address()
 	s.Floor = s.Floor.Union(c.Floor)
@@ -94,7 +94,7 @@ func (s mutation) cutover(index uint64, c Command) string {
 	return ""
 }
 
-// cutsOver reports whether the epoch being closed belonged to an external source.
+// cutsOver reports whether a cutover is in progress, in which a member takes over from the external source.
 func (s *State) cutsOver() bool {
 	return s.Phase == PhaseRevoke && s.Primary == "" && s.FormerExternal != nil
 }
@@ -127,7 +127,7 @@ func (d *decider) reconcileExternal() {
 	p := d.v.Node(o.Receiver)
 	switch {
 	case !d.fresh(p):
-		d.explain("waiting for a report from %s, which receives from %s", d.name(o.Receiver), o.Address())
+		d.explain("waiting for a report from %s, which replicates from %s", d.name(o.Receiver), o.Address())
 		d.recheck(retryStep)
 		return
 	case p.Report.Mysqld == MysqldDown:
@@ -138,7 +138,7 @@ func (d *decider) reconcileExternal() {
 		d.recheck(retryStep)
 		return
 	}
-	// Acknowledge to the external source only after catching up. Earlier acknowledgements would delay both servers.
+	// Turn semi-sync on only after catching up with the external source, or its commits would wait for the backlog.
 	c := p.Report.Replica
 	acks := o.Acks && c != nil && c.IORunning && (c.AckWanted || c.Lag < time.Second)
 	if !followsExternal(p.Report, o, acks) {
@@ -191,7 +191,8 @@ func PlanCutover(s *State, v *View, to NodeID, floor gtid.Set) Command {
 	return Command{Kind: CmdCutover, Primary: to, Floor: floor, Request: &Request{Kind: RequestCutover, Target: to, Chain: chain}}
 }
 
-// MemberAhead returns a member, other than except, that holds transactions of the external source beyond set.
+// MemberAhead returns a member that has transactions of the external source that are not in set. It skips the
+// member except.
 func MemberAhead(s *State, v *View, except NodeID, set gtid.Set) (Member, bool) {
 	d := newDecider(s, v)
 	for _, m := range s.DataMembers() {

@@ -28,7 +28,7 @@ func (d *facts) fresh(n *NodeView) bool {
 	return n.Live(d.s) && !d.s.HandsOff(n.ID) && (n.ID != d.s.Primary || !d.primaryLost(n))
 }
 
-// running reports whether a node is fresh and its mysqld responds.
+// running reports whether a node has been seen recently, may be given orders, and has a mysqld that responds.
 func (d *facts) running(n *NodeView) bool { return d.fresh(n) && n.Report.Mysqld == MysqldRunning }
 
 // hangs reports whether a node's mysqld has been unresponsive for too long.
@@ -60,8 +60,8 @@ func (d *facts) isChained(id NodeID) bool {
 	return c.IORunning && c.Ack && c.SourceUUID == t.Report.ServerUUID && slices.Contains(t.Report.Attached, n.Report.ServerUUID)
 }
 
-// follows reports whether the replication channel is configured and started as it should be. An IO thread
-// that is still connecting counts; the status reports it if it fails.
+// follows reports whether a read-only server replicates from the primary, with semi-sync on exactly if acker is
+// true. An IO thread that is still connecting counts as replicating.
 func (d *facts) follows(r *Report, acker bool) bool {
 	p, _ := d.s.Member(d.s.Primary)
 	m, _ := d.s.Member(r.Node)

@@ -4,8 +4,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Errant returns the transactions that were written on a node itself: those it has executed that it did not
-// receive, that are not in known, and that the primary's server did not issue.
+// Errant returns the transactions that were written directly on a node. They are the executed ones that the node
+// did not receive by replication, that are not in known, and whose GTIDs do not have the primary's UUID.
 func Errant(executed, received, known gtid.Set, primaryUUID string) gtid.Set {
 	e := executed.Minus(known).Minus(received)
 	return e.Minus(e.Only(primaryUUID))
@@ -26,8 +26,7 @@ func (d *facts) notAtPrimary(p *NodeView, set gtid.Set) gtid.Set {
 	return surplus.Minus(surplus.Only(d.s.PrimaryUUID))
 }
 
-// errantOf returns what a member has executed and the running primary has not, without known no-op
-// transactions.
+// errantOf returns the transactions that a member has and the running primary lacks, except known no-ops.
 func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	errant := d.notAtPrimary(p, r.Executed)
 	if errant.IsEmpty() {
@@ -36,10 +35,9 @@ func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps))
 }
 
-// provenErrant returns the errant transactions that a member already had before the primary's GTID set was
-// read. A newer transaction may only seem errant because the primary's report is older. If the member's report
-// is the newer of the two, its checkpoint is used instead, provided that it predates the primary's report.
-// Transactions that the member's agent has not yet checked for row changes are left out.
+// provenErrant returns the transactions that are certain to be errant on a member. The primary's report may be too
+// old to show a recent transaction, so only those count that the member had before that report, according to its
+// own report or its checkpoint. Transactions that its agent has not yet checked for row changes are left out.
 func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	switch {
@@ -61,8 +59,8 @@ func (d *facts) writtenByMembers(set gtid.Set) gtid.Set {
 	return own
 }
 
-// noOps returns the transactions that are known to change no row. The argument own holds those that the server
-// with that uuid has reported. A server is trusted only about transactions that originated on it, because the
+// noOps returns the transactions that are known to change no row, from own (the list of the server uuid) and from
+// the other members' reports. A server is trusted only about transactions that originated on it, because the
 // same GTID may be empty in one binary log and change rows in another.
 func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 	if !d.s.At(levelNoOps) {
@@ -70,7 +68,7 @@ func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 	}
 	out := own.Only(uuid)
 	for _, m := range d.s.DataMembers() {
-		// Another member may hold an empty transaction for one of these GTIDs, which is not a divergence.
+		// Add the other members' no-ops, because this server may hold empty transactions with their GTIDs.
 		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != uuid && !r.NoOps.IsEmpty() {
 			out = out.Union(r.NoOps.Only(r.ServerUUID))
 		}
@@ -79,7 +77,7 @@ func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 }
 
 // unexamined returns the errant transactions that a member wrote itself and that its agent has not yet checked
-// for row changes. Errant transactions that originated on another server are never excused by that check.
+// for row changes. Transactions that originated on another server are never checked.
 func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 	if !d.s.At(levelNoOps) || n.Report.Examined == nil {
 		return gtid.Set{}
@@ -90,8 +88,8 @@ func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 	return d.errantOf(p, n.Report).Only(n.Report.ServerUUID).Minus(*n.Report.Examined)
 }
 
-// ErrantOf returns the transactions that a member has executed, that the primary has not, and that may have
-// changed a row. It leaves out those that have yet to be examined.
+// ErrantOf returns the transactions that a member has, that the primary lacks, and that may have changed a row.
+// It leaves out those that the member's agent has not yet checked for row changes.
 func ErrantOf(s *State, v *View, id NodeID) gtid.Set {
 	d := newDecider(s, v)
 	p, n := v.Node(s.Primary), v.Node(id)

@@ -22,7 +22,7 @@ const (
 	sealGrace = 50 * time.Millisecond
 	// sealGraceLong is used instead of sealGrace if the new primary would otherwise have too few ackers.
 	sealGraceLong = time.Second
-	// FenceSlack is the margin after which a lease has certainly expired.
+	// FenceSlack is how long to wait beyond the end of a lease to be sure that the primary has stopped serving.
 	FenceSlack = 1500 * time.Millisecond
 )
 
@@ -35,8 +35,7 @@ type sealed struct {
 	logSource *sealed       // the member that can send the last transactions that this one lacks (failover_catchup.go)
 }
 
-// closeEpoch closes the current epoch (R1), chooses and prepares a candidate
-// (R2) and commits the next one (R4).
+// closeEpoch closes the current epoch (R1), chooses and prepares a candidate (R2) and starts the next epoch (R4).
 func (d failoverPlanner) closeEpoch() {
 	f, waitFor, declined := d.sealAll()
 	closed := d.fullyClosed(f)
@@ -66,7 +65,7 @@ func (d failoverPlanner) closeEpoch() {
 	}
 	cands := d.candidates(f, required, lossy)
 	if wait := d.waitForPrimary(f, cands); wait > 0 {
-		d.explain("epoch %d is closed; %s is only a last resort, so the failover waits for %s", d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
+		d.explain("epoch %d is closed; the best candidate, %s, has a defect, so the failover waits for the old primary %s", d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
 		d.recheck(min(wait, retryStep))
 		return
 	}
@@ -167,9 +166,9 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 // position from the binary log files of the dead primary.
 const readDeadPrimaryAfter = 300 * time.Millisecond
 
-// skipDeadPrimary reports whether the primary's mysqld is down and its ackers are about to close the epoch.
-// Reading its position would take a fraction of a second and is unnecessary: no candidate is then required to
-// have that position, and a dead server cannot acknowledge.
+// skipDeadPrimary reports whether a failover can skip reading the dead primary's position from its binary log,
+// which takes a fraction of a second. It can if enough ackers are about to be sealed: they hold every
+// acknowledged transaction.
 func (d failoverPlanner) skipDeadPrimary() bool {
 	p := d.v.Node(d.s.Primary)
 	return d.fresh(p) && p.Report.Mysqld == MysqldDown && d.closable() && !d.committedUnacked() && d.v.PhaseAge < readDeadPrimaryAfter && p.lastOrder(OpSeal).inPhase(d.s) == nil
@@ -280,9 +279,9 @@ func (d failoverPlanner) committedUnacked() bool {
 	return d.s.K > 0 && left >= Need(d.s.Ackers, d.s.K)
 }
 
-// startToSeal starts the dead primary's mysqld to read its position, if no other member can be promoted. The
-// position in its binary log files would be wrong after a change of gtid_purged or a GTID reset. The result is
-// true if the order was sent.
+// startToSeal starts the dead primary's mysqld to read its position, and reports whether it did. This is needed if
+// no other member can be promoted, and a GTID reset or a change of gtid_purged has made the position in the
+// binary log files wrong.
 func (d failoverPlanner) startToSeal(f []sealed, closed bool) bool {
 	o := d.v.Node(d.s.Primary).lastOrder(OpSeal).inPhase(d.s)
 	if a := okAnswer(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() {
@@ -302,8 +301,8 @@ func (d failoverPlanner) startToSeal(f []sealed, closed bool) bool {
 	return true
 }
 
-// startedToSeal reports whether the order of startToSeal is still in effect. If mysqld does not start, its
-// files are read again, because another member may have become a candidate meanwhile.
+// startedToSeal reports whether the failover is still trying to start the dead primary's mysqld (startToSeal). After
+// repeated failures it falls back to reading the binary log files, as another member may be a candidate by then.
 func (d failoverPlanner) startedToSeal() bool {
 	o := d.v.Node(d.s.Primary).lastOrder(OpSeal).inPhase(d.s)
 	return d.hadBreak() && o != nil && !o.Order.Former && !o.Order.Gentle && o.Failed <= persistentFailures

@@ -66,8 +66,8 @@ func (d failoverPlanner) initialAckers(c sealed, executed gtid.Set, f []sealed) 
 	return out
 }
 
-// fallbackAckers returns all members that may eventually acknowledge. It returns those with transactions that
-// the primary lacks only if there are no others.
+// fallbackAckers returns an ack set for the strict policy when no member can acknowledge yet: all members that may
+// do so later. Members with transactions that the new primary lacks are included only if there are no others.
 func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []sealed) []Acker {
 	var out, last []Acker
 	for _, m := range d.s.LogMembers() {
@@ -87,9 +87,9 @@ func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []s
 	return out
 }
 
-// unsealedAckers returns the unreachable members that may still be configured to replicate from the candidate,
-// since an earlier epoch or switchover. The candidate would accept their acknowledgements, so they must be in
-// the ack set until they are known to have stopped. An old primary that took writes has no replication source.
+// unsealedAckers returns the unreachable members that may still replicate from the candidate, because it was once
+// a primary or a switchover target. The candidate would accept their acknowledgements, so they must be in its ack
+// set. The old primary is left out if it took writes, because its replication channel was then reset.
 func (d failoverPlanner) unsealedAckers(candidate NodeID, f []sealed) []Acker {
 	wasPrimary := func(r EpochRecord) bool { return r.Primary == candidate }
 	if !slices.ContainsFunc(d.s.History, wasPrimary) && len(d.s.History) < maxHistory && !slices.Contains(d.s.Targets, candidate) {

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// drainTimeout is how long a candidate may take to apply its relay log while there is an alternative.
-	// The alternative is usually to restart the old primary, which also takes seconds and commits its
-	// unacknowledged transactions.
+	// drainTimeout is how long a candidate may need to apply its relay log before a failover tries another one.
+	// That is usually the old primary, whose restart also takes seconds and commits its unacknowledged transactions.
 	drainTimeout = 5 * time.Second
 	// restartTimeout is how long a failover waits for one mysqld to start before it tries other candidates.
 	restartTimeout = 15 * time.Second
@@ -44,10 +43,9 @@ func (d failoverPlanner) slow(c sealed, required requirement) bool {
 	return o != nil && (!o.InFlight || o.Age > restartTimeout)
 }
 
-// promoteFirstReady runs while the epoch is closed and the best candidate is being prepared. If that one is
-// slow, it also prepares the next fast candidate and promotes whichever is ready first. A crashed primary
-// that has all transactions thus returns within seconds when its replicas are far behind. The choice is made
-// before anything is started.
+// promoteFirstReady promotes another candidate if that one is ready before the best one. If the best candidate is
+// expected to be slow, the next fast one is prepared in parallel. For example, a crashed primary that has all
+// transactions is restarted and promoted within seconds when its replicas are far behind.
 func (d failoverPlanner) promoteFirstReady() {
 	f := d.sealedSoFar()
 	if len(d.out.Commit) > 0 || d.s.Primary == "" || d.target() != "" || !d.closed(f) {
@@ -109,8 +107,7 @@ func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
 
 // candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the
 // one with the most transactions, whether or not it runs. A member whose applier stopped with an error comes
-// last. If no other member has what is required it is retried indefinitely, because the error may go away or
-// be repaired.
+// last but stays in the list, because the error may go away or be repaired.
 func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool) []sealed {
 	var out, newer, errant, incomplete []sealed
 	first := d.s.Primary == "" && !d.s.cutsOver()
@@ -137,8 +134,8 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 	if holdsRows := func(x sealed) bool { return !x.reachable().IsEmpty() }; lossy && d.target() == "" && !slices.ContainsFunc(out, holdsRows) {
 		out = append(out, errant...)
 	}
-	// If the members with an older MySQL lack rows and the primary does not return, promote a newer one. The
-	// others must be upgraded before they can replicate from it.
+	// Promote a member with a newer MySQL than the others only if no other member qualifies and the primary does
+	// not return. The other members must then be upgraded before they can replicate from it.
 	if len(out) == 0 && (lossy || !d.fresh(d.v.Node(d.s.Primary)) || d.v.PhaseAge > restartTimeout) {
 		out = newer
 	}
@@ -178,7 +175,7 @@ func (d failoverPlanner) beingReplaced(x sealed) bool {
 	return x.m.ID == d.s.Primary && d.s.Request != nil && d.s.Request.Kind == RequestFailover
 }
 
-// diskUnhealthy reports whether x has had a disk problem for which a primary would be replaced.
+// diskUnhealthy reports whether x has had a disk problem for so long that it would cause a failover on a primary.
 func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
 	return found && problem.For >= d.s.Policy.HungAfter
@@ -229,7 +226,7 @@ func (d failoverPlanner) skipEmptyMembers() {
 	}
 }
 
-// whyUnfit lists the sealed members whose data rule out a promotion, each after a semicolon.
+// whyUnfit explains which sealed members cannot be promoted because of their data. Each reason begins with "; ".
 func (d failoverPlanner) whyUnfit(f []sealed) (text string) {
 	for _, x := range f {
 		if refusal, g := d.defect(x.m.ID, UsePromote); g == unfit && !x.m.Witness && !x.m.NoPromote {
@@ -244,8 +241,7 @@ const (
 	maxRestartDelay   = 30 * time.Second
 )
 
-// restartDelay returns how long a member must wait for its next epoch as the primary if its mysqld crashed in
-// each of the last ones.
+// restartDelay returns how long to wait before promoting a member again whose mysqld keeps crashing as the primary.
 func (d failoverPlanner) restartDelay(id NodeID) time.Duration {
 	n := 0
 	for i, r := range slices.Backward(d.s.History) {

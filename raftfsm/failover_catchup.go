@@ -8,12 +8,12 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// requirement is what a candidate must have executed (R2): any one of these sets.
+// requirement lists GTID sets. A candidate must have executed at least one of them completely (R2).
 type requirement []gtid.Set
 
 func (r requirement) metBy(set gtid.Set) bool { return slices.ContainsFunc(r, set.Contains) }
 
-// stuck reports whether the applier had stopped with an error before it met the requirement.
+// stuck reports whether a sealed member's applier has stopped with an error before applying what is required.
 func (r requirement) stuck(a *Answer) bool { return a.ApplierError != "" && !r.metBy(a.Executed) }
 
 // required returns the GTID sets of which a candidate must contain at least one, so that no acknowledged
@@ -42,8 +42,8 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	return out
 }
 
-// formerTail returns the transactions of earlier primaries that a server holds and the current primary was
-// promoted without. No client was told that they were committed, or the failover would have kept them.
+// formerTail returns the transactions that a server has left over from earlier primaries, and that the current
+// primary never had. No client was told that they were committed, or the failover would have kept them.
 func (d failoverPlanner) formerTail(a *Answer) gtid.Set {
 	tail := a.Executed.Only(a.ServerUUID).Minus(a.Received)
 	for _, r := range d.s.History {
@@ -62,8 +62,8 @@ const (
 	prepareFailed
 )
 
-// prepare makes a candidate apply everything that it has received. Once the state is prepareReady, it returns
-// the executed set that was read afterwards.
+// prepare makes a candidate apply everything that it has received. When that is done, it returns prepareReady with
+// the candidate's executed GTID set and server_uuid.
 func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.Set, uuid string, state prepareState) {
 	if c.nothingToApply(required) {
 		return c.a.Executed, c.a.ServerUUID, prepareReady
@@ -126,7 +126,7 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 // fetches reports whether an OpPrepare order makes its candidate fetch transactions from another member.
 func (o *OrderView) fetches() bool { return o != nil && o.Order.Source != nil }
 
-// preparedWithoutFetch reports whether an OpPrepare order has succeeded with only what its candidate held.
+// preparedWithoutFetch reports whether an OpPrepare order has succeeded without fetching from another member.
 func (o *OrderView) preparedWithoutFetch() bool { return okAnswer(o) != nil && !o.fetches() }
 
 // canRelay reports whether the sealed replica w, which cannot be promoted itself, may send the old primary's last
@@ -135,11 +135,11 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	if !d.s.At(levelRelay) || d.s.External != nil || d.s.Primary == "" {
 		return false
 	}
-	// A switchover whose target is behind goes back to the old primary.
+	// If a switchover's target is behind and the old primary still runs, the old primary keeps its role instead.
 	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
 		return false
 	}
-	// A replica logs the changes that it actually made, so a replica whose rows differ may omit an update.
+	// Never fetch from a replica whose rows differ: its binary log omits updates that changed nothing on it.
 	if !w.m.NoPromote && !w.m.Leaving || d.grade(w.m.ID, UsePromote) == unfit {
 		return false
 	}
@@ -188,7 +188,7 @@ func (x sealed) reachable() gtid.Set {
 func (d failoverPlanner) withLogSource(c sealed, o Order) Order {
 	if c.logSource != nil {
 		o.Source, o.Await = d.sourceFor(c.logSource.m, c.m), d.heldOfEpoch(*c.logSource)
-		// A replica's binary log has only what it has applied.
+		// A replica can send only what is in its binary log, so it must apply its relay log first.
 		if a := c.logSource.a; !c.logSource.m.Witness && !a.Executed.Contains(a.Received) {
 			d.send(Order{To: c.logSource.m.ID, Op: OpPrepare})
 		}

@@ -7,8 +7,8 @@ import (
 	"ha/coded"
 )
 
-// coolDown returns how much longer a live primary is protected from a failover after the last promotion. A
-// coordinator that did not see the promotion does not wait.
+// coolDown returns how much longer a failover must wait because the primary was promoted only recently. It
+// returns 0 if this coordinator was elected after that promotion.
 func (d failoverPlanner) coolDown() time.Duration {
 	if len(d.s.History) < 2 || d.v.PhaseAge >= d.v.Leading {
 		return 0
@@ -133,8 +133,8 @@ func (d *facts) ackersHearPrimary(within time.Duration) bool {
 	return heard && silent < within
 }
 
-// primarySilence returns how long no live acker has received anything from the primary. The second result is
-// false if no live acker is connected to it.
+// primarySilence returns the time since any live acker last received something from the primary. The second
+// result is false if no live acker is connected to the primary.
 func (d *facts) primarySilence() (shortest time.Duration, heard bool) {
 	for _, a := range d.s.Ackers {
 		n := d.v.Node(a.Node)

@@ -11,8 +11,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// This file predicts how a failover will end, with the functions that decide it (closed,
-// required, candidates). The status and the plan of `ha failover` both use the prediction.
+// This file predicts how a failover will end, by calling the same functions as the failover itself. The prediction
+// is shown in the status and in the plan of `ha failover`.
 
 const (
 	// StalledAfter is how long an applier may apply nothing before it counts as stalled.
@@ -29,13 +29,12 @@ type Impasse struct {
 	Advice string
 	// Successor is the member that `ha failover --allow-data-loss` would promote, or empty if there is none.
 	Successor NodeID
-	// Lost holds the possibly acknowledged transactions that this successor lacks. It is known only if Closed
-	// is true.
+	// Lost holds the transactions that Successor lacks and that may have been acknowledged. It is set only if Closed is.
 	Lost gtid.Set
 }
 
-// FindImpasse reports whether the replacement of a failed primary is blocked. If data loss were accepted,
-// wanted would be preferred as the successor.
+// FindImpasse reports whether a failover cannot finish without an operator, and why. The member wanted, if it can
+// be promoted, is preferred as Impasse.Successor.
 func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	d := newDecider(s, v)
 	f, failures, pending := d.failover.expectedSeals()
@@ -121,7 +120,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 			a = &Answer{OK: true, Running: true, ServerUUID: r.ServerUUID, Executed: r.Executed, Received: r.Received, NoOps: r.NoOps}
 		}
 		if d.lostData(m, a) {
-			failures = append(failures, m.Name+" no longer has the data that it had")
+			failures = append(failures, m.Name+" has lost transactions, or its data were replaced")
 			continue
 		}
 		f = append(f, sealed{m: m, a: a})
@@ -159,10 +158,10 @@ func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy st
 	case !d.fresh(n):
 		return "is silent", "start the agent on " + c.m.Name
 	case n.Report.Mysqld == MysqldRunning && n.Report.Replica != nil && n.Report.Replica.SQLError != "":
-		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
+		return "cannot apply its relay log: " + n.Report.Replica.SQLError,
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
 	case c.logSource != nil && d.lossAllowed() && o.preparedWithoutFetch():
-		return "could not fetch the last transactions", "see the log of the agent on " + c.m.Name
+		return "could not fetch the old primary's last transactions from another member", "see the log of the agent on " + c.m.Name
 	case isStarting(n.Report), d.applying(n), c.logSource != nil && !c.logSource.m.Witness && d.applying(d.v.Node(c.logSource.m.ID)):
 	case o.fetches() && c.logSource == nil: // the failed order fetched transactions that are no longer required
 	case o != nil && o.Failed >= persistentFailures:
@@ -189,7 +188,7 @@ func (d failoverPlanner) lossySuccessor(f []sealed, wanted NodeID) *sealed {
 	return &able[max(slices.Index(ids(able), wanted), 0)]
 }
 
-// lackedBy returns the smallest set that has to be added to set for it to meet the requirement.
+// lackedBy returns the fewest transactions that a member with the given set still needs to meet the requirement.
 func (r requirement) lackedBy(set gtid.Set) gtid.Set {
 	var least gtid.Set
 	for i, one := range r {
@@ -213,14 +212,13 @@ func (d failoverPlanner) lacksAcknowledged(id NodeID) gtid.Set {
 	return d.required(f).lackedBy(x.reachable())
 }
 
-// IncompleteSuccessor says what is missing from the data of the member that a failover with accepted data
-// loss would promote. It is empty if the wanted member, or any member if none is wanted, has complete data.
+// IncompleteSuccessor says why the data of the member wanted are too incomplete for a failover, or returns "" if they
+// are not. If wanted is empty, it returns "" unless the data of all replicas are incomplete.
 func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 	return newDecider(s, v).failover.noFitSuccessor(wanted).Text
 }
 
-// CannotSeal says why an acker whose agent responds would not help to close the epoch. It is empty if the
-// acker would help.
+// CannotSeal says why a failover could not rely on an acker although its agent responds, or returns "" if it could.
 func CannotSeal(s *State, v *View, a Acker) string {
 	r := v.Node(a.Node).Report
 	switch {
@@ -231,7 +229,7 @@ func CannotSeal(s *State, v *View, a Acker) string {
 	case HasProblem(r, coded.CodeKeptDown):
 		return "has its mysqld stopped"
 	case HasProblem(r, coded.CodeLogLost):
-		return "has lost the log of what it acknowledged"
+		return "has lost the stored copy of the transactions that it acknowledged"
 	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
 		return "has had its data replaced since it entered the ack set"
 	}
@@ -285,7 +283,7 @@ func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 		}
 	}
 	if n.Backlog > 0 && delayed(n.Report) {
-		return refuse(coded.CodeBehind, "is delayed on purpose and has to apply %s", n.BacklogText())
+		return refuse(coded.CodeBehind, "is a delayed replica and has yet to apply %s", n.BacklogText())
 	}
 	return n.Drain(), Refusal{}
 }

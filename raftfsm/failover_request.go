@@ -7,14 +7,14 @@ import (
 	"ha/coded"
 )
 
-// PlanFailover returns the request to close the epoch and promote a member other than the primary, or the
-// best one if to is empty.
+// PlanFailover validates an operator's failover and returns the request to commit. The member to becomes the
+// primary; if to is empty, the best candidate does.
 func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusal) {
 	d := newDecider(s, v)
 	m, member := s.Member(to)
 	switch {
 	case s.Primary == "" && !(s.cutsOver() && allowLoss):
-		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "the cluster has no primary of its own"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "the cluster has no primary to replace: it is still starting, or replicates from an external source"}
 	case to != "" && (!member || m.Witness):
 		return Request{}, Refusal{Code: coded.CodeNoData, Text: string(to) + " is not a member with a mysqld"}
 	case to == s.Primary && to != "":
@@ -56,8 +56,7 @@ func (d failoverPlanner) noFitSuccessor(to NodeID) (refusal Refusal) {
 	return refusal
 }
 
-// emptyCandidates returns the members other than the primary that could be promoted, if all of them are
-// empty.
+// emptyCandidates returns the reachable replicas if none of them has any transactions, and nil otherwise.
 func (d failoverPlanner) emptyCandidates() (empty []NodeID) {
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)

@@ -28,7 +28,7 @@ const (
 	UseOverwrite Use = "overwrite"   // delete the member's data before a rebuild copies new data
 )
 
-// Uses lists every use.
+// Uses lists all values of Use.
 var Uses = []Use{UseAck, UsePromote, UseCutover, UseDonate, UseBackup, UseArchive, UseReplace, UseOverwrite}
 
 // Fitness reports whether a member is fit for a use. The zero Refusal means that it is. Otherwise the text
@@ -96,8 +96,8 @@ func (m Member) refusal(code, text string) Refusal {
 	return Refusal{Code: code, Text: m.Name + " " + text, Predicate: text}
 }
 
-// checkReadable checks what every use that reads a member's data needs: the server runs, is not being
-// rebuilt, and has no defect that rules the use out.
+// checkReadable refuses a member whose data cannot be read for the given use: its server is down, is being
+// rebuilt, or has a defect that rules the use out.
 func (d *judge) checkReadable(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	// The binary logs of a member that is being rebuilt must still be archived before they are deleted.
@@ -150,7 +150,7 @@ func (d *judge) fitToAcknowledge(m Member) Refusal {
 	return d.checkNotErrant(m)
 }
 
-// fitToLead checks what a promotion and a cutover have in common.
+// fitToLead runs the checks that a member must pass for both a promotion and a cutover.
 func (d *judge) fitToLead(m Member, use Use) Refusal {
 	switch {
 	case m.Maintained():
@@ -173,7 +173,7 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	}
 	n := d.v.Node(m.ID)
 	if o := d.olderMember(m.ID, memberIDs(d.s.DataMembers())); o != "" {
-		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not replicate from it")
+		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", so "+d.name(o)+", which runs the older "+d.v.Node(o).Report.Version+", could not replicate from it")
 	}
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
@@ -184,7 +184,7 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	return Refusal{}
 }
 
-// fitToCopy checks what a rebuild's donor and a backup's source have in common.
+// fitToCopy runs the checks that a member must pass before it is copied for a rebuild or a backup.
 func (d *judge) fitToCopy(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	if n.Report != nil && n.Report.Rebuild.inProgress() && use == UseBackup {
@@ -218,7 +218,7 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	case m.ID == d.s.Primary || p.Report == nil:
 		return Refusal{}
 	}
-	// Transactions that change no row count here too, because the rebuilt member could not prove that they are empty.
+	// A donor must not even have errant no-op transactions, because its copy could not prove that they change no row.
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
@@ -229,12 +229,12 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	case c.Lag > d.s.Policy.MaxAckerLag:
 		return m.refusal(coded.CodeBehind, fmt.Sprintf("is %s behind the primary", c.Lag.Round(time.Second)))
 	case !lacks.IsEmpty():
-		return m.refusal(coded.CodeBehind, "has not applied all transactions that the primary was promoted with: "+lacks.String())
+		return m.refusal(coded.CodeBehind, "has not applied all transactions that the primary had at its promotion: "+lacks.String())
 	}
 	return Refusal{}
 }
 
-// fitToDiscard checks what replacing and overwriting a member's data have in common.
+// fitToDiscard runs the checks that a member must pass before its data are replaced or overwritten.
 func (d *judge) fitToDiscard(m Member) Refusal {
 	switch {
 	case m.ID == d.s.Primary:
@@ -280,7 +280,7 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 	case HasProblem(r, coded.CodeUnverified):
 		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
-		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that exist only on some nodes (the status lists them): a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that were never replicated (ha status lists them): a normal rebuild retains them, but an in-place rebuild would lose them")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {
@@ -324,8 +324,7 @@ func (d *judge) checkTarget(id NodeID) Refusal {
 	return Refusal{}
 }
 
-// olderMember returns one of others that could not replicate from id because it runs an older MySQL series.
-// The current primary does not count, since it is upgraded last.
+// olderMember returns a member of others whose MySQL series is too old to replicate from the member id, or "".
 func (d *judge) olderMember(id NodeID, others []NodeID) NodeID {
 	mine := d.v.Node(id).Report
 	for _, o := range others {
@@ -357,8 +356,8 @@ func (d *judge) strandedBy(id NodeID) int {
 	return n
 }
 
-// purgedCount counts the transactions that a member's binary logs no longer hold. With a lower count, a client
-// that reads the binary log can resume from an older position.
+// purgedCount counts the transactions that were purged from a member's binary logs. A failover prefers a lower
+// count, because clients that read the binary log can then resume from an older position.
 func (d *judge) purgedCount(id NodeID) uint64 {
 	if r := d.v.Node(id).Report; r != nil {
 		return r.Purged.Count()

@@ -23,17 +23,17 @@ type Integrity struct {
 	// Loading describes the evidence that an import is still bypassing the binary log. It is empty once the import
 	// has ended.
 	Loading string `json:"loading,omitempty"`
-	// Purged is the value of gtid_purged that the agent has accounted for, or nil if it cannot tell.
+	// Purged is the last value of gtid_purged that the agent has checked for signs of an import, or nil if unknown.
 	Purged *gtid.Set `json:"purged,omitempty"`
 	// Gaps are the members that lack tables or rows of this primary.
 	Gaps []Gap `json:"gaps,omitempty"`
-	// Epoch is the epoch in which this primary's agent read State.Gaps. In that epoch, Gaps supersedes State.Gaps.
+	// Epoch is the epoch in which the agent loaded State.Gaps. If it is the current epoch, Gaps replaces State.Gaps.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Checked is the Request.Index of the last request for which the agent looked for unlogged changes again.
+	// Checked is the Request.Index of the last request that made the agent repeat its search for unlogged changes.
 	Checked uint64 `json:"checked,omitempty"`
 }
 
-// Break is a change on the primary that replication cannot propagate.
+// Break is a GTID reset or an unlogged import on the primary: a change that replication cannot pass on.
 type Break struct {
 	ID   string `json:"id"`
 	Code string `json:"code"` // coded.CodeGTIDReset or coded.CodeUnlogged
@@ -43,7 +43,7 @@ type Break struct {
 
 	// Loading is true while the data are still changing, so that a copy would be incomplete.
 	Loading bool `json:"loading,omitempty"`
-	// Index is the Raft index of the last command about this change. A rebuild that began earlier is incomplete.
+	// Index is the Raft index at which the break was last updated. A rebuild that began earlier copied outdated data.
 	Index uint64 `json:"index,omitempty"`
 	// Outdated lists the members, with their server_uuids, whose data predate this change.
 	Outdated []Acker `json:"outdated,omitempty"`
@@ -54,15 +54,15 @@ type Break struct {
 	Reset string `json:"reset,omitempty"`
 }
 
-// Consequence says what the break means for an outdated member. The text follows the member's name.
+// Consequence tells the operator why an outdated member must be rebuilt. The text follows the member's name.
 func (b *Break) Consequence() string {
 	switch {
 	case b.Lost:
 		return "holds data that the primary lacks (" + b.Text + "), and has to be rebuilt"
 	case b.Loading:
-		return "lacks data of the primary (" + b.Text + "), and has to be rebuilt once the load has ended"
+		return "lacks data that the primary has (" + b.Text + "), and has to be rebuilt once the load has ended"
 	}
-	return "lacks data of the primary (" + b.Text + "), and has to be rebuilt"
+	return "lacks data that the primary has (" + b.Text + "), and has to be rebuilt"
 }
 
 // Outdated reports whether a member's data predate the last GTID reset or import on the primary (State.Break).
@@ -80,8 +80,8 @@ func (m Member) isListedAs(o Acker) bool {
 	return o.ServerUUID != "" && o.ServerUUID == m.ServerUUID || o.Node == m.ID && !m.Witness
 }
 
-// setBreak records a GTID reset or an import on the primary, or the end of that import. After a reset, the GTIDs
-// recorded for the primary refer to different transactions, so its current set replaces them.
+// setBreak records a GTID reset or an import on the primary, or the end of that import. A reset makes the
+// recorded floor and the primary's checkpoint meaningless, so the floor is replaced and the checkpoint dropped.
 func (s mutation) setBreak(index uint64, c Command) string {
 	if s.Primary == "" || c.Break == nil {
 		return "there is no primary"
@@ -162,7 +162,7 @@ func (d *judge) breakAgainst(id NodeID) *Break {
 	return b
 }
 
-// loading returns why a copy of the primary would be incomplete now, or "" if it would not.
+// loading describes the unlogged import that is running on the primary, or returns "" if there is none.
 func (d *judge) loading() string {
 	if i := d.integrity(); i != nil && i.Loading != "" {
 		return i.Loading
@@ -204,8 +204,8 @@ func (d *judge) purgedUnexplained(p *NodeView) bool {
 	return i != nil && i.Purged != nil && !i.Purged.Equal(p.Report.Purged)
 }
 
-// checkedFor reports whether the primary's agent has checked again, for this request, for data that bypassed
-// the binary log. Older agents do not check, and count as done.
+// checkedFor reports whether the primary's agent has searched for unlogged changes since the request r was made.
+// It returns true for an older agent, which does not search.
 func (d *judge) checkedFor(r *Request) bool {
 	i := d.integrity()
 	return i == nil || i.Checked == r.Index

@@ -9,10 +9,10 @@ import (
 // SkippingProblems are the settings with which a replica records GTIDs without applying all their changes.
 var SkippingProblems = []string{coded.CodeFilter, coded.CodeSkipErrors, coded.CodeExecMode}
 
-// missingRowProblems are the problems with which a replica may lack rows despite having their GTIDs.
+// missingRowProblems are the problem codes that mean that a replica may lack rows although it has their GTIDs.
 var missingRowProblems = append([]string{coded.CodeUnverified}, SkippingProblems...)
 
-// grade is how strongly a defect counts against a use.
+// grade says how serious a member's defect is for one use, such as a promotion or a backup.
 type grade int
 
 const (
@@ -22,7 +22,7 @@ const (
 	unfit            // refused; a failover accepts it only if an operator accepts data loss
 )
 
-// grades maps each use to the grade of one defect. A use that is not listed is not affected.
+// grades says how serious one defect is for each use. A use that is not listed is not affected.
 type grades map[Use]grade
 
 var (
@@ -47,7 +47,7 @@ var (
 	loading = grades{UseDonate: unfit, UseBackup: unfit}
 )
 
-// replicaProblems grades the problems that a replica reports. [AckProblems] apply in addition.
+// replicaProblems says how serious each problem code is on a replica. For UseAck, see also [AckProblems].
 var replicaProblems = map[string]grades{
 	coded.CodeUnverified:    incomplete,
 	coded.CodeFilter:        incomplete,
@@ -176,8 +176,8 @@ func (d *judge) needsRebuild(p, n *NodeView) bool {
 // locksOut grades a replica that would reject accounts that the primary accepts.
 var locksOut = grades{UsePromote: lastResort}
 
-// lostLogins describes the accounts that can log in to the primary but not to a replica; "" if
-// there are none, or if the primary's agent is too old to report which accounts it locks out.
+// lostLogins describes the accounts that can log in to the primary but not to a replica. It returns "" if there
+// are none, or if the primary's agent is too old to report its own unusable accounts for comparison.
 func lostLogins(primary, replica *Report) string {
 	if primary == nil || primary.Level < levelBreaks {
 		return ""

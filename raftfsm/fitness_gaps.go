@@ -14,7 +14,7 @@ type Gap struct {
 	Node NodeID  `json:"node"`
 	Text string  `json:"text"`
 	Kind GapKind `json:"kind,omitempty"`
-	// Load tells one dump from the next. It is when the primary noticed the dump, in Unix milliseconds.
+	// Load identifies the SQL dump of a GapDump: the time at which the primary noticed it, in Unix milliseconds.
 	Load int64 `json:"load,omitempty"`
 }
 
@@ -29,7 +29,7 @@ const (
 	GapAhead    GapKind = "ahead"    // the primary lacked rows when it was promoted
 )
 
-// AffectsRows reports whether rows may differ, so that only a full comparison or a rebuild can clear the member.
+// AffectsRows reports whether the gap concerns rows rather than tables. Only a full comparison or a rebuild clears it.
 func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
 // differs reports whether the member's rows differ for an unknown reason, so that its binary log may lack updates.
@@ -42,12 +42,12 @@ func rowsDiffer(gaps []Gap, id NodeID) bool {
 	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Node == id && g.differs() })
 }
 
-// applyGaps records which members the primary has found to lack data that are in no binary log.
+// applyGaps records the members that lack data that were written on the primary with sql_log_bin=0.
 func (s mutation) applyGaps(c Command) {
 	newDump := func(g Gap) bool {
 		return g.Kind == GapDump && !slices.ContainsFunc(s.Gaps, func(o Gap) bool { return o.Kind == GapDump && o.Load >= g.Load })
 	}
-	// An archive on a repaired member may lack updates, so restores need a backup from after the repair.
+	// Binary logs archived from a member whose rows differed may lack updates, so its repair calls for a new backup.
 	repaired := func(g Gap) bool { return g.differs() && !rowsDiffer(c.Gaps, g.Node) }
 	if slices.ContainsFunc(c.Gaps, newDump) || slices.ContainsFunc(s.Gaps, repaired) {
 		s.UnloggedAt = c.At

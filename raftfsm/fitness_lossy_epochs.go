@@ -6,9 +6,9 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// lossySince reports whether a server was the primary before, and whether rows of that epoch that the current
-// primary lacks may have been acknowledged. They may if the epoch was async, or if it or any later epoch
-// ended with data loss, which can also lose rows of earlier epochs.
+// lossySince reports whether a server was the primary before, and whether commits that it confirmed to clients may
+// be missing on the current primary. That is possible if its epoch was asynchronous, or if that epoch or a later
+// one ended with data loss.
 func (d *judge) lossySince(uuid string) (wasPrimary, lossy bool) {
 	for _, r := range slices.Backward(d.s.History) {
 		if r.Epoch == d.s.Epoch {
@@ -23,21 +23,19 @@ func (d *judge) lossySince(uuid string) (wasPrimary, lossy bool) {
 	return false, len(d.s.History) == maxHistory && (lossy || d.s.LossForgotten)
 }
 
-// lossyEpoch reports whether a server's last epoch as the primary may have acknowledged rows that no other
-// member has.
+// lossyEpoch reports whether a former primary may hold the only copy of commits that it confirmed to clients.
 func (d *judge) lossyEpoch(uuid string) bool {
 	_, lossy := d.lossySince(uuid)
 	return lossy
 }
 
-// mayBeAcknowledged reports whether any of these transactions come from a server whose last epoch as the
-// primary may have acknowledged rows that no other member has.
+// mayBeAcknowledged reports whether any of these errant transactions may have been confirmed to a client, because
+// it originated on a former primary whose commits may have been lost.
 func (d *judge) mayBeAcknowledged(errant gtid.Set) bool {
 	return slices.ContainsFunc(errant.UUIDs(), d.lossyEpoch)
 }
 
-// hadLoss reports whether rows of an earlier epoch may exist only on members that were unreachable when it
-// ended.
+// hadLoss reports whether an earlier failover may have lost rows, which then exist only on the members it left out.
 func (d *judge) hadLoss() bool {
 	return d.s.LossForgotten || slices.ContainsFunc(d.s.History, func(r EpochRecord) bool { return r.Lossy })
 }

@@ -33,8 +33,8 @@ const (
 	levelRecords = 2
 	// levelRelay is the first level at which a failover candidate can fetch missing transactions from a replica.
 	levelRelay = 3
-	// levelTyped is the first level at which events, epoch records and reports have a field for every fact
-	// that programs use.
+	// levelTyped is the first level at which events, epoch records and reports have fields for everything that older
+	// releases parse from their texts.
 	levelTyped = 3
 	// LevelKeepsLog is the first level at which a witness can store the binary log and acknowledge commits.
 	LevelKeepsLog = 2
@@ -46,14 +46,13 @@ const (
 // that an upgrade that fails immediately can be rolled back.
 const levelStablePeriod = 10 * time.Second
 
-// kindLevels lists the kinds of commands that the first release does not know. CmdLevel itself is committed
-// below its level, after all agents have reported that they support it.
+// kindLevels gives the feature level of each kind of command that was added after the first release. CmdLevel is
+// not listed, because it has to be committed before the level that it enables.
 var kindLevels = map[Kind]int{CmdExternal: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdSharedRecord: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
 
-// At reports whether a level is enabled.
+// At reports whether the cluster has enabled the given feature level.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }
 
-// setLevel enables a level.
 func (s mutation) setLevel(c Command) string {
 	if s.At(c.Level) {
 		return "unchanged"
@@ -70,7 +69,7 @@ func (c Command) MinLevel() int {
 	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), fieldLevel(reflect.ValueOf(c)))
 }
 
-// fieldLevel returns the highest level among the fields that are set.
+// fieldLevel returns the highest `level` tag among the non-zero fields of v and of the structs within it.
 func fieldLevel(v reflect.Value) int {
 	highest := 0
 	switch v.Kind() {
@@ -105,7 +104,7 @@ func fieldLevel(v reflect.Value) int {
 }
 
 // commonLevel returns the highest level that all members support. A member that has not reported to this
-// coordinator counts as the first release.
+// coordinator is assumed to support only level 1.
 func commonLevel(s *State, v *View) int {
 	level := LevelCurrent
 	for _, m := range s.Members {
@@ -118,7 +117,7 @@ func commonLevel(s *State, v *View) int {
 	return level
 }
 
-// raiseLevel enables a higher level once all agents, including absent ones, support it.
+// raiseLevel enables a higher feature level once every member's agent is running and supports it.
 func (d membershipPlanner) raiseLevel() bool {
 	if d.s.At(LevelCurrent) {
 		return false

@@ -115,7 +115,7 @@ func (s mutation) apply(index uint64, c Command) string {
 	case CmdCancel:
 		why = s.cancelRebuild(c)
 	default:
-		panic(fmt.Sprintf("unknown command %q: this binary is older than the cluster's", c.Kind))
+		panic(fmt.Sprintf("unknown command %q: this node runs an older release of ha than the rest of the cluster", c.Kind))
 	}
 	if why != "" {
 		return why
@@ -178,10 +178,10 @@ func (s mutation) removeMember(c Command) string {
 		return "no such member"
 	}
 	if c.Node == s.Primary {
-		return "it is the primary"
+		return "the primary cannot be removed"
 	}
 	if s.IsAcker(c.Node) {
-		return "it is in the ack set"
+		return "a member cannot be removed while it is in the ack set"
 	}
 	s.Members = slices.DeleteFunc(s.Members, func(m Member) bool { return m.ID == c.Node })
 	s.removeRebuildsOf(c.Node, c.At)
@@ -223,10 +223,10 @@ func (s mutation) promote(index uint64, c Command) string {
 		return fmt.Sprintf("epoch is %d", s.Epoch)
 	}
 	if p, ok := s.Member(c.Primary); !ok || p.Witness {
-		return "the primary is not a data member"
+		return "the node to be promoted is not a member with a mysqld"
 	}
 	if s.Rebuilding(c.Primary) {
-		return "the primary is being rebuilt"
+		return "the node to be promoted is being rebuilt"
 	}
 	if why := s.checkAcks(c.Primary, c.Ackers, c.K); why != "" {
 		return why
@@ -235,7 +235,7 @@ func (s mutation) promote(index uint64, c Command) string {
 		return "no operator has accepted data loss"
 	}
 	if !c.Lossy && !c.Floor.Contains(s.Floor) {
-		return "the candidate lacks the floor"
+		return "the candidate lacks transactions that the last primary had at its promotion"
 	}
 	if n := len(s.History); n > 0 {
 		s.History[n-1].Why, s.History[n-1].Cause, s.History[n-1].Lossy = s.Why, s.Cause, c.Lossy
@@ -325,9 +325,9 @@ func (s mutation) checkStep(ackers []Acker, k int) string {
 	}
 	switch i := s.Intent; {
 	case k > s.K && (i == nil || i.Kind != IntentRaise || k != i.K || len(lost) > 0 || len(ackers) != len(s.Ackers)):
-		return "only an intent can raise k"
+		return "an increase of the required acknowledgements must first be announced in the Raft log"
 	case len(lost) > 0 && (i == nil || i.Kind != IntentRemove || len(lost) > 1 || lost[0].Node != i.Node || len(ackers) != len(s.Ackers)-1 || k != s.K):
-		return "only an intent can remove an acker"
+		return "the removal of an acker must first be announced in the Raft log"
 	}
 	return ""
 }
@@ -338,7 +338,7 @@ func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 		return "k is negative"
 	}
 	if k > len(ackers) {
-		return "k is larger than the ack set"
+		return "more acknowledgements are required than there are ackers"
 	}
 	for i, a := range ackers {
 		m, ok := s.Member(a.Node)
@@ -349,7 +349,7 @@ func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 		case !ok || m.Witness && !m.KeepsLog && !was:
 			return "acker " + string(a.Node) + " does not receive the binary log"
 		case a.Node == primary:
-			return "the primary cannot acknowledge itself"
+			return "the primary cannot acknowledge its own commits"
 		case a.ServerUUID == "":
 			return "acker " + m.Name + " has no server_uuid"
 		}
@@ -380,8 +380,7 @@ func (s mutation) addCheckpoints(ps []Checkpoint) {
 	}
 }
 
-// sortAckers returns a sorted copy. It returns nil for an empty set, because encoding a command loses the
-// difference.
+// sortAckers returns a sorted copy. It returns nil for an empty slice, because JSON encoding turns that into nil too.
 func sortAckers(as []Acker) []Acker {
 	if len(as) == 0 {
 		return nil

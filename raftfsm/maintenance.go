@@ -11,7 +11,7 @@ import (
 // Maintained reports whether the node is under maintenance.
 func (m Member) Maintained() bool { return m.Maintenance != "" }
 
-// HandsOff reports whether a node under maintenance must no longer get orders.
+// HandsOff reports whether a node is under maintenance and has left the ack set, so that it must get no more orders.
 func (s *State) HandsOff(id NodeID) bool {
 	m, _ := s.Member(id)
 	return m.Maintained() && id != s.Primary && !s.IsAcker(id)
@@ -26,7 +26,7 @@ func (s mutation) setMaintenance(c Command) string {
 	case m.Maintenance == c.Why && m.MaintainedUntil == c.Until:
 		return "unchanged"
 	case c.Why != "" && (m.Witness || m.ID == s.Primary || s.Rebuilding(m.ID)):
-		return "it is the primary, is being rebuilt or has no mysqld"
+		return "maintenance is not possible on the primary, a witness or a node that is being rebuilt"
 	}
 	s.updateMember(c.Node, func(m *Member) { m.Maintenance, m.MaintainedUntil = c.Why, c.Until })
 	return ""

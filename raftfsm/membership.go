@@ -10,7 +10,7 @@ type membershipPlanner struct {
 	*planner
 }
 
-// checkpointInterval limits how often changing GTID sets are recorded.
+// checkpointInterval is the minimum time between two checkpoints of a member's executed GTID set.
 const checkpointInterval = 5 * time.Second
 
 // removeLeaving removes a leaving member once nothing depends on it. A member that may still acknowledge is

@@ -121,7 +121,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	return before
 }
 
-// Sent records an outgoing order. It keeps the failure count of the same operation.
+// Sent records an outgoing order. It carries over the failure count of the previous order with the same Op.
 func (obs *Observations) Sent(o Order) {
 	n := obs.node(o.To)
 	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + OrderTimeout(o.Op)}
@@ -247,8 +247,8 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	return nv
 }
 
-// OrderTimeout returns how long a coordinator waits for the answer to an order. The agent has its own timeouts;
-// these cover lost answers.
+// OrderTimeout returns how long a coordinator waits for the answer to an order before it considers the answer
+// lost. The agent limits the operation itself with its own timeouts.
 func OrderTimeout(op Op) time.Duration {
 	switch op {
 	case OpPrepare, OpStart, OpExamine: // these may wait for crash recovery, a lagging applier or a scan of a large binary log

@@ -17,10 +17,10 @@ const (
 	reportsPerLease = 5
 	// maxHeartbeatGap is the longest interval between Raft heartbeats if none is lost.
 	maxHeartbeatGap = 300 * time.Millisecond
-	// minAskInterval is the minimum age of a report before the next one is requested, since each report
-	// triggers a decision.
+	// minAskInterval is the shortest time between a node's report and a request for the next one. It limits the
+	// load, because each report triggers a decision.
 	minAskInterval = 100 * time.Millisecond
-	// maxSourceSilence is the longest silence of a healthy source, which sends four heartbeats a second.
+	// maxSourceSilence is the longest that a replica normally receives nothing; its source sends 4 heartbeats a second.
 	maxSourceSilence = 300 * time.Millisecond
 )
 

@@ -20,8 +20,8 @@ type Applying struct {
 	Rate float64
 }
 
-// Drain estimates how long the replica needs to apply what it has received. The transaction in progress is
-// assumed to take as long again as it has taken so far.
+// Drain estimates how long the replica needs to apply its relay log. It assumes that the transaction in progress
+// is half done.
 func (a Applying) Drain() time.Duration {
 	if a.Backlog == 0 {
 		return 0
@@ -50,7 +50,7 @@ func (a Applying) BacklogText() string {
 	return text
 }
 
-// ApplyingOf returns the progress that can be derived without earlier reports.
+// ApplyingOf returns a replica's Missing and Backlog counts from one report of the replica and one of the primary.
 func ApplyingOf(primary, replica *Report) Applying {
 	a := Applying{Backlog: replica.Received.Minus(replica.Executed).Count()}
 	if primary != nil {
@@ -100,8 +100,8 @@ type executedSample struct {
 	set gtid.Set
 }
 
-// sampleSpacing limits the gap between two samples to this fraction of their age. A few hundred samples then
-// cover days, and a long lag is known less precisely than a short one.
+// sampleSpacing thins out old samples: those that are closer together than their age divided by sampleSpacing are
+// dropped. A few hundred samples then cover days, and a long lag is known less precisely than a short one.
 const sampleSpacing = 8
 
 // setPrimary clears the history if the primary has changed.
@@ -127,7 +127,7 @@ func (l *executedHistory) add(now time.Duration, set gtid.Set) {
 	l.samples = kept
 }
 
-// lag returns the lag of a replica that has executed set. If known is false, the result is a lower bound.
+// lag returns the lag of a replica with the given executed set. If known is false, the real lag may be greater.
 func (l *executedHistory) lag(now time.Duration, set gtid.Set) (lag time.Duration, known bool) {
 	for i := len(l.samples) - 1; i >= 0; i-- {
 		if set.Contains(l.samples[i].set) {

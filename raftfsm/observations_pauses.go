@@ -7,14 +7,14 @@ import (
 const (
 	// pauseWarmup is how long a host must be observed before its longest pause is used for failure detection.
 	pauseWarmup = 10 * time.Second
-	// pauseWindow is the minimum time for which a pause is remembered.
+	// pauseWindow is the minimum time for which failure detection remembers that a host was briefly unresponsive.
 	pauseWindow = 5 * time.Minute
 	// pauseIgnorePeriod is how long pauses are ignored after a change of primary. They are not typical then,
 	// because servers start, attach and catch up.
 	pauseIgnorePeriod = 10 * time.Second
 )
 
-// pauseTracker remembers the longest recent pause.
+// pauseTracker remembers the longest time for which a host has recently been unresponsive.
 type pauseTracker struct {
 	since        time.Duration // when the newer of the two windows began
 	newer, older time.Duration // the longest pause in each window
@@ -31,7 +31,7 @@ func (p *pauseTracker) record(now, pause time.Duration) {
 	p.newer = max(p.newer, pause)
 }
 
-// longest returns the longest recent pause, or 0 during the warm-up.
+// longest returns the longest recent pause, or 0 if the host has been observed for less than pauseWarmup.
 func (p *pauseTracker) longest(now time.Duration) time.Duration {
 	if p.known == 0 || now-p.known < pauseWarmup {
 		return 0

@@ -49,8 +49,8 @@ const (
 	// acknowledgements, obtains a lease for this epoch from the coordinator (R8), turns read-only off and takes
 	// the VIP. It then resets the old replication channel.
 	OpPromote Op = "promote"
-	// OpBarrier commits one row of ha's own table, after checking that only
-	// Allowed server_uuids are attached as semi-sync replicas (R6).
+	// OpBarrier makes the primary commit one row to ha.barrier. The primary first checks that all of its semi-sync
+	// replicas are listed in Allowed (R6).
 	OpBarrier Op = "barrier"
 	// OpFollow makes the node replicate from Source, and acknowledge if and only if Ack is set. It starts
 	// mysqld if it is down. Discard drops received, unapplied transactions that are proven to be
@@ -61,8 +61,8 @@ const (
 	// OpExclude makes a replica stop acknowledging: it clears the semi-sync flag, restarts the IO thread and
 	// checks that the status is off.
 	OpExclude Op = "exclude"
-	// OpLockOut makes the primary lock Account, kill the Binlog Dump thread of the replica UUID, and verify that the thread is
-	// gone.
+	// OpLockOut makes the primary lock Account, and kill the Binlog Dump thread of the replica whose server_uuid
+	// is UUID. It succeeds once that thread is gone.
 	OpLockOut Op = "lock_out"
 	// OpAccounts makes the primary create and unlock the replication accounts in Accounts, which undoes
 	// OpLockOut. With Everywhere the replicas unlock them too, and the answer has the GTID set that includes
@@ -71,8 +71,7 @@ const (
 	// OpExamine makes a node read its binary log to find out which transactions of Await are no-ops. Its
 	// reports include the result from then on.
 	OpExamine Op = "examine"
-	// OpInjectEmpty makes the primary commit an empty transaction for each GTID of Await
-	// that it lacks.
+	// OpInjectEmpty makes the primary commit an empty transaction for each GTID of Await that it lacks.
 	OpInjectEmpty Op = "fill_gaps"
 	// OpEvents makes the primary enable the scheduled events that were disabled because it was a replica.
 	OpEvents Op = "events"
@@ -80,14 +79,14 @@ const (
 	// its executed set can be compared. With Truncate, transactions that are not in Keep are first removed
 	// from its binary log if possible (R9).
 	OpStart Op = "start"
-	// OpRebuild copies the data of Source next to the node's own data. It is answered once the copy has
-	// started; reports show the progress. A copy that does not contain Keep is discarded.
+	// OpRebuild copies the data of Source to a directory next to the node's own data. It is answered once the copy
+	// has started; reports show the progress. A copy that lacks any transaction in Keep is discarded.
 	OpRebuild Op = "rebuild"
-	// OpSwap replaces the node's data with the finished copy made under Lease, and starts mysqld on it. It is
+	// OpSwap replaces the node's data with the finished copy of the rebuild that Lease names, and starts mysqld. It is
 	// answered once the directories are swapped. The old data are removed when the new data contain all of
 	// them or, with KeepOld, at the next rebuild. Data that no other node has are kept permanently.
 	OpSwap Op = "swap"
-	// OpEndRebuild cancels the copy made under Lease, which has ended, and removes its files.
+	// OpEndRebuild stops the copy of a rebuild that has ended, which Lease names, and removes the copied files.
 	OpEndRebuild Op = "end_rebuild"
 )
 
@@ -119,8 +118,8 @@ type Order struct {
 	Discard  bool      `json:"discard,omitempty"`
 	Allowed  []string  `json:"allowed,omitempty"`
 	Accounts []Account `json:"accounts,omitempty"`
-	// Everywhere makes OpAccounts unlock the accounts on the replicas too. It is sent only to an agent that
-	// reports Report.Locked.
+	// Everywhere makes OpAccounts unlock the accounts on the replicas too. It is set only for agents that are new
+	// enough to fill in Report.Locked.
 	Everywhere bool `json:"everywhere,omitempty"`
 	// Again makes OpAccounts write the accounts to the binary log even if they are already correct on this server.
 	Again bool `json:"again,omitempty"`
@@ -138,7 +137,7 @@ type Order struct {
 	Keep        gtid.Set `json:"keep"`
 	// Within limits how long OpReady spends catching up. If it is zero, the agent chooses the limit.
 	Within time.Duration `json:"within,omitempty"`
-	// Lease is the index of the rebuild lease that OpRebuild, OpSwap or OpEndRebuild refers to.
+	// Lease identifies the rebuild that OpRebuild, OpSwap or OpEndRebuild belongs to, by its Raft index.
 	Lease uint64 `json:"lease,omitempty"`
 	Copying
 	KeepOld bool `json:"keep_old,omitempty"`
@@ -156,13 +155,12 @@ type Answer struct {
 	Code string `json:"code,omitempty"`
 	Err  string `json:"err,omitempty"`
 
-	// Executed and Received are the final position after OpSeal, the executed
-	// set after OpPrepare and OpPromote.
+	// Executed and Received are the node's GTID sets after OpSeal. OpPrepare and OpPromote set only Executed.
 	Executed gtid.Set `json:"executed"`
 	Received gtid.Set `json:"received"`
-	// NoOps holds the no-op transactions among those that the node wrote itself.
+	// NoOps holds the transactions that originated on this node and changed no row.
 	NoOps gtid.Set `json:"void,omitzero"`
-	// ServerUUID identifies the data that the position belongs to.
+	// ServerUUID is the server_uuid of the mysqld that Executed and Received were read from.
 	ServerUUID string `json:"server_uuid,omitempty"`
 	// Running is true if mysqld runs, so that the node could be prepared immediately. It is false for a
 	// position that was read offline.

@@ -39,8 +39,8 @@ func (d *planner) commit(c Command) {
 // attempt, or nil if there is none yet. A failed or lost order is sent again after a delay.
 func (d *planner) send(o Order) *OrderView { return d.sendOrder(o, false) }
 
-// ensure is like send, for an order whose effect may be undone later. It sends a successful order again if the
-// caller still asks for it after the node's next report.
+// ensure is like send, but also repeats an order that has succeeded, if the node's next report shows that the
+// order is needed again.
 func (d *planner) ensure(o Order) *OrderView { return d.sendOrder(o, true) }
 
 func (d *planner) sendOrder(o Order, again bool) *OrderView {
