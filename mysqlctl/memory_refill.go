@@ -29,7 +29,7 @@ import (
 type Refill struct {
 	At     gtid.Set      `json:"at"` // the primary's gtid_executed when the rows were read
 	Tables []MemoryTable `json:"tables"`
-	// Why explains why the rows could not be read, if so. The tables then stay empty and are not replicated.
+	// Why is the reason, if the primary's rows could not be read. The replica's MEMORY tables then stay empty.
 	Why string `json:"why,omitempty"`
 }
 
@@ -107,7 +107,7 @@ func refillStatements(r *Refill) string {
 	return b.String()
 }
 
-// refillMode accepts existing rows that a stricter sql_mode would reject.
+// refillMode is the sql_mode for reloading MEMORY tables. It accepts rows that a stricter mode would reject.
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
 // recordRefill records which MEMORY tables the next start will load with the primary's rows.
@@ -148,7 +148,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 		var rows int64
 		err := s.conn.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.quoted())
 		if err == nil && rows != t.Rows {
-			err = fmt.Errorf("%d of %d rows were loaded", rows, t.Rows)
+			err = fmt.Errorf("only %d of the MEMORY table's %d rows were loaded", rows, t.Rows)
 		}
 		if err != nil {
 			n.Why = fmt.Sprintf("%s.%s: %v: see mysqld's error log", t.Schema, t.Name, err)
@@ -197,9 +197,9 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	return s.files.forgetRefill()
 }
 
-// startApplier starts the applier. It makes the applier ignore MEMORY tables that a restart left empty,
-// or that were loaded from the primary at a later position. In the second case the applier stops at that
-// position and must be started again.
+// startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were
+// reloaded from the primary are ignored until the applier reaches the position at which their rows were read. The
+// applier stops at that position and must be started again.
 func (s *replicaRole) startApplier(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.removeLoadFile(ctx, fl); err != nil {
@@ -235,7 +235,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 }
 
-// passRefillTimeout is how long passRefill waits.
+// passRefillTimeout is how long to wait for the applier to catch up with the reloaded MEMORY tables.
 const passRefillTimeout = 2 * time.Second
 
 // passRefill waits briefly for the applier to stop at the position where the MEMORY tables were read

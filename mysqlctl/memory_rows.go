@@ -30,9 +30,9 @@ const (
 // ErrTooManyRows means that the rows of the MEMORY tables exceed the size limit.
 var ErrTooManyRows = errors.New("too many rows")
 
-// MemoryRows reads a consistent snapshot of this primary's MEMORY tables for a replica. The parameter
-// also lists the replica's MEMORY tables; those that the primary lacks are marked Gone. Each attempt
-// blocks writes to the tables for at most half a second. It retries until ctx ends.
+// MemoryRows reads a consistent snapshot of this primary's MEMORY tables for a replica. The second argument
+// lists the replica's MEMORY tables; those that the primary lacks are marked Gone. Each attempt blocks writes
+// to the tables for at most half a second. It retries until ctx ends.
 func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
@@ -101,7 +101,7 @@ func memoryTables(ctx context.Context, r *compare.Reader) ([]MemoryTable, error)
 	return tables, err
 }
 
-// memoryTable adds the statements that recreate a table. Triggers come last, so that they do not fire.
+// memoryTable adds to t the statements that recreate it. Triggers are created last, so the INSERTs do not fire them.
 func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size int) (int, error) {
 	create := ""
 	if err := r.Rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
@@ -157,8 +157,8 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 // longText matches a long hexadecimal literal from literalExpr.
 var longText = regexp.MustCompile("X'[0-9A-F]{20,}'")
 
-// inParts adds statements that build the long literals of a row in user variables, and returns the
-// row with those variables in their place.
+// inParts shortens a row that is too long for one statement. It adds statements that build the row's long
+// literals piece by piece in user variables, and returns the row with those variables in their place.
 func (t *MemoryTable) inParts(row string) string {
 	n := 0
 	return longText.ReplaceAllStringFunc(row, func(text string) string {

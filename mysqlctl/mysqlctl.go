@@ -33,7 +33,7 @@ var (
 	// ErrExited means that mysqld exited while it was starting.
 	ErrExited = errors.New("mysqld exited")
 	// ErrAbandoned means that a statement timed out and KILL has not ended it, so it may take effect later.
-	ErrAbandoned = errors.New("statement abandoned, may still take effect")
+	ErrAbandoned = errors.New("a statement timed out, could not be killed, and may still take effect")
 	// ErrPending means that the operation was not started, because an earlier statement that timed out is
 	// still running and could undo it.
 	ErrPending = errors.New("an earlier statement has not finished")
@@ -54,11 +54,11 @@ var (
 	// ErrNotAcking means that the replication I/O thread is connected but sends no semi-sync acknowledgements.
 	ErrNotAcking = errors.New("replica does not acknowledge")
 	// ErrReceivedLost means that received transactions were discarded from the relay log before being applied.
-	ErrReceivedLost = errors.New("received transactions were lost")
+	ErrReceivedLost = errors.New("transactions were discarded from the relay log before they were applied")
 	// ErrForeignCluster means that the table ha.cluster holds the ID of another cluster.
 	ErrForeignCluster = errors.New("data belongs to another cluster")
 	// ErrBusy means that too many earlier statements of the same kind are still waiting in the server.
-	ErrBusy = errors.New("too many pending statements")
+	ErrBusy = errors.New("too many earlier statements are still waiting in mysqld")
 	// ErrNoTruncation means that truncating the binary log would be unsafe. Nothing was changed.
 	ErrNoTruncation = errors.New("unsafe to truncate the binary log")
 	// ErrDenied means that the donor of a clone rejects the account or finds that it lacks a privilege.
@@ -68,12 +68,12 @@ var (
 	// ErrExpired means that the account's password has expired on the donor of a clone.
 	ErrExpired = errors.New("the account's password has expired on the donor")
 	// ErrCloneBusy means that the donor or the recipient is already running a clone, or has no free connection.
-	ErrCloneBusy = errors.New("the donor or the recipient is busy")
+	ErrCloneBusy = errors.New("the donor or the recipient is already cloning, or has no free connection")
 	// ErrDataRemoved means that the data files were deleted or moved while mysqld was running.
 	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
 	// ErrDiskWait means that a full disk has free space again, but mysqld still blocks all commits because
 	// it retries the failed write only once a minute.
-	ErrDiskWait = errors.New("mysqld is still waiting for disk space that has been freed")
+	ErrDiskWait = errors.New("the disk is no longer full, but mysqld has not yet retried its failed write")
 	// ErrDiskFull means that the data directory's file system has no free space.
 	ErrDiskFull = errors.New("disk full")
 	// ErrDiskReadOnly means that the data directory's file system is mounted read-only.
@@ -84,8 +84,8 @@ var (
 	ErrUnsupported = flavor.ErrUnsupported
 )
 
-// KillGrace is how long after its deadline a method that changes the server may return: the time to
-// kill its statement and confirm that it is gone.
+// KillGrace is the extra time that a method gets after its deadline to kill its statement and confirm
+// that the statement has ended.
 const KillGrace = 300 * time.Millisecond
 
 // Account is a MySQL account and its password.
@@ -107,21 +107,21 @@ type Config struct {
 	Host     string // bind-address
 	Port     int
 	ServerID uint32
-	// ServerIDIsDefault means that ServerID is only a default: the data's previous ID and my.cnf take precedence.
+	// ServerIDIsDefault means that ServerID is used only if neither the data directory nor my.cnf has a server_id.
 	ServerIDIsDefault bool
 	User              string   // the system user that mysqld runs as when the agent is root; empty omits --user
 	DefaultsFile      string   // the path of my.cnf; if empty, mysqld reads no option file
 	Options           []string // extra mysqld options as --name=value; the options that ha requires override them
 	Account           Account  // the agent's own MySQL account at localhost, which every start creates or repairs
 	BootstrapFile     string   // an optional file of statements to run when a new server is initialized
-	// BindAddress lists more addresses to listen on than Host. ReportHost is the default of report_host.
+	// BindAddress lists addresses to listen on in addition to Host. ReportHost is the default of report_host.
 	BindAddress, ReportHost string
 	// Inherited lists the settings that the server had when ha took it over. They override Options.
 	Inherited []Inherited
 	// Delay is the replication delay. 0 leaves the channel's setting unchanged.
 	Delay time.Duration
-	// DieWithParent kills mysqld when this process dies. For tests: in
-	// production mysqld outlives its agent. It needs User "root" or "" to work.
+	// DieWithParent makes the kernel kill mysqld when this process dies. Only tests set it, because in production
+	// mysqld must outlive its agent. It works only if User is "root" or empty.
 	DieWithParent bool
 	// ExtendStartTimeout lets a start exceed its timeout for as long as mysqld makes progress (see Starting).
 	ExtendStartTimeout bool

@@ -164,8 +164,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 }
 
-// Dead returns a channel that is closed when no thread of mysqld will run again, though the process
-// may still exist (see Exited). If the kernel does not signal that, CheckDead closes the channel.
+// Dead returns a channel that is closed as soon as mysqld is dead, even if the kernel is still freeing its
+// memory (see Exited). On kernels that cannot report a thread's exit, call CheckDead to detect that early.
 func (s *serverProcess) Dead() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Dead

@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// startChecks is the number of consecutive checks without progress that cancel a start.
+// startChecks is how many checks in a row must find a starting mysqld idle before the start times out.
 const startChecks = 20
 
 // Starting returns a context for starting this server that times out after d. With Config.ExtendStartTimeout it

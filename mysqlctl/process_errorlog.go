@@ -21,7 +21,7 @@ const (
 )
 
 // ErrErrorLog means that mysqld does not write its shutdown messages to the log file that the agent reads.
-var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's error log")
+var ErrErrorLog = errors.New("mysqld does not log shutdowns to the error log file that the agent reads")
 
 // KeepErrorLog makes mysqld log the messages that [Server.AwaitStop] and [Server.ReleasedUnacked] need. It
 // adds log_sink_internal to log_error_services, and raises log_error_verbosity to include warnings.

@@ -111,7 +111,7 @@ func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 		return
 	}
 	if IsSecretOption(option) {
-		in.lose(i.Name(), "the value is a secret, and ha does not put secrets on a command line", "add it to mysql.defaults_file")
+		in.lose(i.Name(), "the value is a secret, and ha does not put secrets on a command line", "add the option to the file named by mysql.defaults_file")
 		return
 	}
 	if value, named := options(own)[i.Name()]; named {
@@ -176,7 +176,7 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
-	// performance_schema also marks a variable as DYNAMIC after SET SESSION, so the values must be compared.
+	// Compare each value with its value at startup, because performance_schema reports DYNAMIC even after SET SESSION.
 	changed, persisted, err := s.conn.flavor().ChangedVariables(ctx, s.conn.read)
 	if err != nil {
 		return err
@@ -217,9 +217,9 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 	return nil
 }
 
-// dropAliases removes one of the two names of a renamed variable (slave and replica, master and source).
-// It keeps the name that is configured, or else the new name. The other name would keep overriding
-// my.cnf after the operator has set the variable there.
+// dropAliases keeps only one name of a variable that MySQL has renamed (slave to replica, master to source):
+// the configured name, or else the new one. If both were inherited, the second would still override my.cnf
+// after the operator has set the variable there.
 func (in *Inheritance) dropAliases() {
 	renamed := strings.NewReplacer("slave", "replica", "master", "source")
 	drop := make(map[string]bool)
@@ -236,7 +236,7 @@ func (in *Inheritance) dropAliases() {
 	in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Dynamic && drop[i.Name()] })
 }
 
-// startValues returns the value of each built-in option after mysqld has read the given ones.
+// startValues returns the value that each built-in option would have if mysqld were started with args.
 func startValues(ctx context.Context, mysqld string, args []string) (map[string]string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, slices.Concat([]string{"--no-defaults"}, args, []string{"--verbose", "--help"})...).Output()
 	_, table, found := strings.Cut(string(out), "\nVariables (--variable-name=value)")
@@ -257,7 +257,7 @@ func sameSetting(a, b string) bool {
 	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
-// addOtherLosses records what a restart would lose regardless of options, such as the version or the port.
+// addOtherLosses records the other things that a restart by ha would change, such as the MySQL version or the port.
 func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
@@ -277,7 +277,7 @@ func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, runn
 	}
 	volatile, err := s.conn.flavor().VolatileState(ctx, s.conn.read)
 	if volatile.XProtocol > 0 {
-		in.lose("mysqlx", "clients have used the X Protocol, which ha disables", "move them to the classic protocol")
+		in.lose("mysqlx", "clients have used the X Protocol, which ha disables", "switch those clients to the classic protocol")
 	}
 	if volatile.Filters > 0 {
 		in.lose("replication_filters", "CHANGE REPLICATION FILTER does not survive a restart", "put the filters into my.cnf and restart mysqld")

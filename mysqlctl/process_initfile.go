@@ -51,8 +51,8 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	return flavor.SessionDefaults() + ";\n" + terminateInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
 
-// terminateInitFile terminates the last statement of an init_file, which mysqld does not require
-// at the end of a file. If it was already terminated, this adds an empty statement.
+// terminateInitFile adds a delimiter after the user's init_file, whose last statement may lack one, so that more
+// statements can follow. If the delimiter was already there, the result is a harmless empty statement.
 func terminateInitFile(text string) string {
 	return text + "\nDELIMITER " + statementEnd + "\n" + statementEnd + "\nDELIMITER ;\n"
 }

@@ -26,7 +26,7 @@ func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	return flavor.ForVersion(version)
 }
 
-// InstalledVersion asks a mysqld binary for its version. A description may follow the number.
+// InstalledVersion returns the version that mysqld --version prints, with any text that follows the number.
 func InstalledVersion(ctx context.Context, mysqld string) (string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, "--no-defaults", "--version").Output()
 	if err != nil {

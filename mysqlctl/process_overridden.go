@@ -28,14 +28,14 @@ var overrideReasons = map[string]string{
 	"master_info_repository":         "a replica's position must survive a crash",
 	"relay_log_info_repository":      "a replica's position must survive a crash",
 	"transaction_read_only":          "turning this variable on would stop replication, because a replica could not record its position",
-	"binlog_expire_logs_auto_purge":  "the agent purges logs, and keeps those that a member needs",
+	"binlog_expire_logs_auto_purge":  "the agent purges binary logs itself, so that it can keep those that a member still needs",
 	"replica_net_timeout":            "a replica must detect a dead source within 4 s", "slave_net_timeout": "a replica must detect a dead source within 4 s",
 	"replicate_same_server_id": "a server restored from a backup must be able to replicate its own earlier transactions",
-	"performance_schema":       "the agent uses performance_schema to detect waiting commits", "mysqlx": "only the agent may open the server to clients",
+	"performance_schema":       "the agent uses performance_schema to detect waiting commits", "mysqlx": "ha manages only connections that use the classic protocol",
 	"persisted_globals_load": "persisted variables would make the server writable",
 	"ignore_db_dir":          "the data directory may contain the working directories of a rebuild",
-	"log_bin":                "any replica must be able to become the primary; the log's location is fixed once ha has started the server",
-	"log_bin_index":          "the log's location is fixed once ha has started the server",
+	"log_bin":                "any replica must be able to become the primary; the binary log cannot be moved after ha has first started the server",
+	"log_bin_index":          "the binary log cannot be moved after ha has first started the server",
 	"relay_log":              "the existing relay log may hold unapplied transactions",
 	"relay_log_index":        "the existing relay log may hold unapplied transactions",
 	"server_id":              "the server_id is fixed once ha has started the server: see mysql.server_id",
@@ -48,7 +48,7 @@ var overrideReasons = map[string]string{
 // overrideReason returns why ha sets an option, or "" if it does not.
 func overrideReason(name string) string {
 	if strings.HasPrefix(name, "rpl_semi_sync_") {
-		return "ha decides which replicas acknowledge, and every commit waits for them"
+		return "ha manages semi-sync replication itself, and decides which replicas acknowledge commits"
 	}
 	return overrideReasons[name]
 }
@@ -64,7 +64,7 @@ func (s *startOptions) logOverridden(userOpts map[string]string, args []string) 
 // Started describes the options that the running mysqld was started with, or that the next start would use.
 type Started struct {
 	Running bool `json:"running"`
-	// Args is mysqld's command line. The options in the my.cnf that it names are not included.
+	// Args is mysqld's command line. It does not include the options that mysqld reads from my.cnf.
 	Args []string `json:"args"`
 	// Otherwise lists the options of my.cnf or mysql.options that ha overrides.
 	Otherwise []OverriddenOption `json:"otherwise"`
@@ -157,7 +157,7 @@ func overridden(userOpts map[string]string, args []string) [][2]string {
 	})
 }
 
-// differing returns a pair of configured and effective setting for each option that args override.
+// differing returns the configured and the effective setting of each user option that the command line overrides.
 func differing(userOpts map[string]string, args []string) [][2]string {
 	used := options(args)
 	var found [][2]string

@@ -15,8 +15,8 @@ import (
 // innodbDirOptions are the options that set the directories of InnoDB's files.
 var innodbDirOptions = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir"}
 
-// InsideOptions returns options that override my.cnf to keep all files in dataDir and skip init_file.
-// They are for a temporary server on a clone, which must not touch the live server's files.
+// InsideOptions returns options that override my.cnf to keep all files in dataDir and skip init_file. They are
+// for a temporary mysqld that runs on a cloned data directory, and must not touch the live server's files.
 func InsideOptions(dataDir string) []string {
 	var out []string
 	for _, name := range append(slices.Clip(innodbDirOptions), "innodb_temp_tablespaces_dir") {

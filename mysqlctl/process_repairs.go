@@ -40,7 +40,7 @@ func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 		{true, func() { s.removeOrphanSchemaDirs(ctx) }},
 		{fill != nil, func() {
 			if err := s.checkRefill(ctx, fill); err != nil {
-				s.log.Warn("cannot record whether the MEMORY tables were reloaded from the primary, so changes to them are not replicated", "err", err)
+				s.log.Warn("this replica ignores changes to MEMORY tables, because the agent cannot record the result of reloading them", "err", err)
 			}
 		}},
 	}

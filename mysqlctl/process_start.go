@@ -122,7 +122,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
-	// Check whether the server is still empty before clients can write. If so, all its data will be in the binary log.
+	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.
 	s.startedUntouched.Store(s.untouched(ctx))
 	info := s.lastInfo()
 	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
@@ -168,7 +168,7 @@ func (s *serverProcess) spawn(args []string) (*process.Process, error) {
 	return proc, nil
 }
 
-// becomeReady waits until SQL answers and opens the agent's connections.
+// becomeReady waits until mysqld answers queries, and opens the agent's connections.
 func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 	var last error
 	for {

@@ -29,7 +29,7 @@ type Inherited struct {
 	Dynamic bool `json:"dynamic,omitempty"`
 }
 
-// Name is the name of the variable.
+// Name returns the name of the MySQL variable that the inherited option sets.
 func (i Inherited) Name() string { return optionName(i.Option) }
 
 // IsOption reports whether the setting can be given on the command line, as opposed to only with SET.
@@ -61,7 +61,7 @@ func optionName(arg string) string {
 	return ""
 }
 
-// repeatable reports whether further occurrences of an option add to earlier ones.
+// repeatable reports whether an option may be given several times, with each value adding to the earlier ones.
 func repeatable(name string) bool {
 	return name == "plugin_load_add" || name == "performance_schema_instrument" || name == "binlog_do_db" || name == "binlog_ignore_db" ||
 		strings.HasPrefix(name, "replicate_")
@@ -126,7 +126,7 @@ func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
 	return own, inherited
 }
 
-// userArgs is the part of the command line that follows from the user's configuration.
+// userArgs returns the mysqld arguments that come from the user's configuration.
 func (s *startOptions) userArgs(fl flavor.Flavor) []string {
 	own, inherited := s.userOptions()
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
@@ -201,8 +201,8 @@ func (c Config) bindAddress() string {
 	return strings.Join(append(list, missingAddresses(c.Host, list)...), ",")
 }
 
-// missingAddresses returns host unless an entry of the list resolves to the same address.
-// mysqld cannot bind one address twice.
+// missingAddresses returns host as an address to add to bind_address, or nil if an entry of list already resolves
+// to the same address. mysqld cannot bind one address twice.
 func missingAddresses(host string, list []string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), conn.ConnectTimeout)
 	defer cancel()

@@ -66,7 +66,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 		}
 		args, piped = withoutOption(args, name), withoutOption(piped, name)
 	}
-	return errors.New("mysqld --validate-config keeps rejecting options of plugins")
+	return errors.New("cannot validate the configuration: mysqld --validate-config still fails after the plugin options that it rejected were left out")
 }
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the

@@ -25,7 +25,7 @@ import (
 // It returns ErrNotFenced and ErrWaitingCommits if the server may be a primary with commits in
 // progress, and ErrNotConnected if the channel is set up but the source has not answered within ctx.
 func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
-	// Disabling the semi-sync source releases waiting commits, so there must be none.
+	// Fence first to prove that no commit is waiting, because disabling semi-sync would return OK for such a commit.
 	if err := s.source.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
@@ -78,7 +78,7 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	return nil
 }
 
-// delay sets the configured replication delay, which a new channel or a clone lacks.
+// delay sets the configured replication delay if the channel lacks it, as it does when it is new or after a clone.
 func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
@@ -140,9 +140,9 @@ func (st *Status) hasAckers() bool {
 	return slices.ContainsFunc(st.DumpThreads, func(d DumpThread) bool { return d.SemiSync })
 }
 
-// startApplying disables the source side of semi-sync and starts the applier. While a former primary
-// still listens for acknowledgements, disabling takes up to a second and blocks logins and reads of global
-// variables. That would delay clients that search for the new primary, so it waits for the listener first.
+// startApplying disables the source side of semi-sync and starts the applier. On a former primary, it first waits
+// until mysqld stops listening for acknowledgements. Disabling semi-sync sooner would block logins and reads of
+// global variables for up to a second, which would delay clients that search for the new primary.
 func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() {
@@ -231,7 +231,7 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	return s.startReceiver(ctx, ack)
 }
 
-// startReceiver starts the receiver, and waits until it is connected and acknowledges according to ack.
+// startReceiver starts the receiver, and waits until it is connected with semi-sync on or off, as ack requests.
 func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
 	if err := s.conn.exec(ctx, s.conn.flavor().StartReplica(flavor.ReceiverThread)); err != nil {
 		return err

@@ -17,8 +17,8 @@ const netTimeout = 4
 
 // attachTimeouts are the successive values of replica_net_timeout for a source that accepts the
 // connection but sends nothing, because it is scanning its binary logs for the replica's position. A
-// terabyte on a cold disk can take minutes, and each reconnect restarts the scan. The values are unusual so
-// that a restarted agent can distinguish them from a value set by an operator, which it does not change.
+// terabyte on a cold disk can take minutes, and each reconnect restarts the scan. The agent never changes a
+// timeout that an operator has set, so it uses unusual values that it can recognize as its own after a restart.
 var attachTimeouts = []int{netTimeout, 61, 601}
 
 // shortScanTime is how long a source with few binary logs needs to find a replica's position in them.

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// arrivingAfter is how long the receiver shows no progress before the kernel's byte count is checked.
+	// arrivingAfter is how long the receiver may seem idle before the agent asks the kernel whether bytes still arrive.
 	arrivingAfter = 300 * time.Millisecond
 	// slowestDisk is the assumed minimum write speed of a replica, in bytes per second. It limits how long
 	// the receiver may spend writing one large event, during which mysqld reports no progress.
 	slowestDisk = 20 << 20
 )
 
-// progress tracks when anything last came from the source. The server only reports that for heartbeats
-// and for the start and end of a transaction. Progress within a transaction shows in the receiver's
-// position, and progress within a single event only in the kernel's byte count for the connection.
+// progress tracks when a replica last received data from its source. mysqld reports that time only for heartbeats
+// and for the start and end of a transaction. Within a transaction the agent watches the receiver's position,
+// and within a single event the kernel's byte count for the connection.
 type progress struct {
 	mu         sync.Mutex
 	position   string    // the receiver's position at the last Status
@@ -58,8 +58,8 @@ func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Dura
 	return a.Age
 }
 
-// largeEvent follows an event that is still arriving. mysqld shows nothing of an event until it has
-// received and synced all of it, and a compressed transaction of any size is one event.
+// largeEvent tracks a binary log event that is still arriving. mysqld reports no progress until it has received
+// and synced the whole event, and a compressed transaction of any size is one event.
 type largeEvent struct {
 	gtid   string
 	bytes  uint64    // the connection's byte count at the last check

@@ -95,7 +95,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 		}
 		if time.Since(checked) > time.Second {
 			if err := s.disableSemiSyncSource(ctx); err != nil {
-				s.log.Debug("cannot check that the semi-sync source is off while the relay log is being applied", "err", err)
+				s.log.Debug("cannot make sure that the source side of semi-sync is off; if it is on, it blocks the applier", "err", err)
 			}
 			checked = time.Now()
 		}
@@ -144,7 +144,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 			}
 			return nil
 		case <-killTimer.C:
-			// Kill without checking performance_schema for a partial transaction, because a restart clears that data.
+			// The applier has not stopped, so assume a partial transaction. After a restart, performance_schema cannot show one.
 			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot kill applier threads", "err", err)
 			}
@@ -172,8 +172,8 @@ func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	return nil
 }
 
-// ResetReplica removes the replication channels of a new primary after it has opened for writes, which
-// takes 30 ms. If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
+// ResetReplica removes the replication channels of a new primary that already accepts writes. It takes 30 ms.
+// If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
 func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil {
 		return err
@@ -183,7 +183,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 		return err
 	}
 	if !a.Drained() {
-		return fmt.Errorf("%w: %s was received but not executed", ErrApplier, a.Received.Minus(a.Executed))
+		return fmt.Errorf("%w: the transactions %s were received but not executed", ErrApplier, a.Received.Minus(a.Executed))
 	}
 	if err := s.StopApplier(ctx); err != nil {
 		return err
@@ -232,8 +232,8 @@ func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 	return err
 }
 
-// lazyRelaySync is the sync_relay_log of a receiver that does not acknowledge. With one fdatasync per
-// event it would be slower than a busy asynchronous source, and never catch up to join the ack set.
+// lazyRelaySync is the value of sync_relay_log on a replica that does not acknowledge. If that replica synced
+// after every event, it could never catch up with a busy primary, which it must do to join the ack set.
 const lazyRelaySync = 10000
 
 // setAckFlag sets rpl_semi_sync_replica_enabled while the receiver is stopped. When enabling, it first
@@ -294,9 +294,9 @@ func syncFile(name string) error {
 // receiverPoll is the poll interval of awaitReceiver.
 const receiverPoll = 2 * time.Millisecond
 
-// awaitReceiver waits until the receiver is connected and acknowledges according to ack. It returns a
-// receiver or connection error at once. It avoids Status, which costs ten times as much, because
-// several replicas wait here while clients wait for a new primary.
+// awaitReceiver waits until the receiver is connected with semi-sync on or off, as ack requests. It returns a
+// receiver or connection error at once. It uses a query ten times cheaper than Status, because several
+// replicas poll here while clients wait for a new primary.
 func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
 	fl := s.conn.flavor()
 	last := errors.New("the server has no replication channel")

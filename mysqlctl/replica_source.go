@@ -42,8 +42,8 @@ func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 	return nil
 }
 
-// Rejoin restores the channel to src with the account that it used before ha took over. The receiver
-// starts at the server's next start.
+// Rejoin points the channel back at src, with the replication account that this server used before ha took it
+// over. Replication resumes when mysqld next starts.
 func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
 	fl := s.conn.flavor()
 	for _, statement := range []string{fl.StopReplica(flavor.BothThreads), fl.RestoreChannel(src)} {

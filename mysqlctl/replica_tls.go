@@ -90,8 +90,8 @@ type Trust = flavor.Trust
 // minRSA is the smallest RSA key size, in bits, that OpenSSL accepts by default on Debian and other distributions.
 const minRSA = 2048
 
-// Trust determines how MySQL can verify a source with these certificates at host. It returns an error
-// if MySQL would reject them, and errs on the strict side.
+// Trust returns the TLS settings with which MySQL can verify a source at host that presents these certificates.
+// It returns an error if MySQL would, or might, reject the certificates.
 func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	chain := decodePEM(c.Chain)
 	if len(chain) == 0 {
@@ -112,11 +112,11 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	var signers [][]byte
 	const handshakeUsage = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement
 	if use := chain[0].KeyUsage; use != 0 && use&handshakeUsage == 0 {
-		return Trust{}, errors.New("the key usage of the source's certificate does not allow use by a TLS server")
+		return Trust{}, errors.New("the source's certificate is not valid for a TLS server, according to its Key Usage extension")
 	}
 	for i, at := range paths[0] {
 		if key, ok := at.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < minRSA {
-			return Trust{}, fmt.Errorf("the key of %s has %d bits, but at least %d are required", at.Subject, key.N.BitLen(), minRSA)
+			return Trust{}, fmt.Errorf("the RSA key of the certificate %s has %d bits, but at least %d are required", at.Subject, key.N.BitLen(), minRSA)
 		}
 		if i > 0 || len(paths[0]) == 1 {
 			signers = append(signers, at.Raw)
@@ -168,7 +168,7 @@ func (s *replicaRole) SavedTrust(source string) Trust {
 	return t
 }
 
-// channelTLS returns the TLS settings of a channel that verifies its source by t.
+// channelTLS converts t to the TLS settings of a replication channel.
 func channelTLS(t Trust) flavor.TLS {
 	return flavor.TLS{Enabled: !t.Plain, CAFile: caFile(t), VerifyName: t.Named}
 }

@@ -27,8 +27,8 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	if err := s.conn.exec(ctx, fl.Fence()); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
-	// Only sessions that appear in every poll count as waiting commits, because acknowledged commits and
-	// reads briefly show the same thread states.
+	// Count a session as a waiting commit only if every poll shows it waiting. Reads, and commits that are
+	// already acknowledged, can briefly show the same thread state.
 	var waiting []uint64
 	for end := time.Now().Add(releaseTimeout); ; {
 		now, err := fl.WaitingCommits(ctx, s.conn.read)
@@ -88,7 +88,7 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 		exec = s.conn.execUninterrupted
 	}
 	if err := fl.RequireAcks(ctx, s.conn.read, exec, k); err != nil {
-		return fmt.Errorf("configure source for %d acks: %w", k, err)
+		return fmt.Errorf("set the number of required semi-sync acknowledgements to %d: %w", k, err)
 	}
 	for {
 		st, err := fl.SourceStatus(ctx, s.conn.read)
@@ -99,7 +99,7 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 			return nil
 		}
 		if !wait.Sleep(ctx, 5*time.Millisecond) {
-			return fmt.Errorf("the semi-sync source has not reached the state enabled=%v with %d required acknowledgements: %w", k > 0, k, ctx.Err())
+			return fmt.Errorf("mysqld has not applied the new semi-sync settings (enabled=%v, %d required acknowledgements): %w", k > 0, k, ctx.Err())
 		}
 	}
 }
@@ -217,7 +217,7 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	return ids, conn.OrDeadline(ctx, err)
 }
 
-// ReceivingAgents counts the agents that stream this server's binary log. They store it unencrypted.
+// ReceivingAgents counts the agents that stream this server's binary log to keep their own, unencrypted copy.
 func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
 	return s.conn.flavor().ReceivingAgents(ctx, s.conn.read)
 }

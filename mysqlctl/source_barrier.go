@@ -20,7 +20,7 @@ const (
 )
 
 // ErrUnproven means that a commit to ha.barrier succeeded, but without proof that replicas acknowledged it.
-var ErrUnproven = errors.New("the test commit to ha.barrier does not prove that replicas acknowledged it")
+var ErrUnproven = errors.New("cannot confirm that replicas acknowledged the test commit to ha.barrier")
 
 // barriers counts the commits to ha.barrier that are waiting for acknowledgements.
 type barriers struct {

@@ -22,8 +22,8 @@ import (
 // REPLICA_SIDE_DISABLED, whether it is enabled or disabled on the source, and leaves it so
 // after a promotion.
 //
-// An event is enabled only on evidence that this very version of it, identified by
-// LAST_ALTERED, was enabled on the previous primary. The evidence is, in this order:
+// ha enables an event only if it has evidence that the event, with the same LAST_ALTERED, was enabled on the
+// previous primary. The evidence is, in this order:
 //
 //  1. the state that was read from the external source during a cutover (ExpectEvents),
 //  2. the state that the previous primary recorded in the ha schema (RecordEvents),
@@ -44,7 +44,7 @@ type EventState struct {
 	Enabled bool   `json:"enabled"`
 	// Unknown means that ha could not determine whether the event was enabled. Enabled is false then.
 	Unknown bool `json:"-"`
-	// Active means that the event has the status ENABLED on the server that was asked.
+	// Active means that the scheduled event currently has the status ENABLED on the server that was queried.
 	Active bool `json:"-"`
 	// Altered is the event's LAST_ALTERED on the server that was queried, in Unix seconds.
 	Altered int64 `json:"altered"`
@@ -64,7 +64,7 @@ type scheduledEvent struct {
 	status  string
 	// ALTER EVENT replaces an event's character set and collation with those of the session, so they are saved here.
 	charset, collation string
-	// done is set for a preserved one-time event whose time has passed.
+	// done is set for a one-time event that is past its time, but still exists because of ON COMPLETION PRESERVE.
 	done             bool
 	created, altered int64
 	// settled means that LAST_ALTERED is over a second old. That column has a resolution of one second, so
@@ -87,7 +87,7 @@ func (e scheduledEvent) state() EventState {
 	return EventState{Schema: e.db, Name: e.name, Enabled: on, Active: on, Unknown: e.replicaSide(), Altered: e.altered}
 }
 
-// eventHost is a server whose events can be read and changed: a Server or a Foreign.
+// eventHost is a server whose scheduled events can be read and changed: the local mysqld or an external server.
 type eventHost interface {
 	textRows(ctx context.Context, query string) ([][]string, error)
 	// commitAs runs a statement that is encoded in the given character set.
@@ -215,7 +215,7 @@ func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventStat
 	}
 	var failed []error
 	for i, e := range events {
-		// Apply a state from ExpectEvents even if this server already has it, because the replicas may not.
+		// Run ALTER EVENT for a state saved at cutover even if nothing changes here, so that the replicas get that state too.
 		if x, ok := expected[e.eventName]; !e.replicaSide() && (!ok || x.Altered != e.altered) {
 			continue
 		}
@@ -225,7 +225,7 @@ func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventStat
 		case err != nil:
 			failed = append(failed, err)
 		case states[i].Unknown:
-			s.log.Warn("an event stays disabled because its state on the previous primary is unknown", "event", states[i].String())
+			s.log.Warn("a scheduled event stays disabled because its state on the previous primary is unknown", "event", states[i].String())
 			unknown = append(unknown, states[i])
 		}
 	}
@@ -289,7 +289,7 @@ func eventsByName(states []EventState) map[eventName]EventState {
 	return all
 }
 
-// EventStates returns the states of the external server's events, or none without the EVENT privilege.
+// EventStates returns the states of the external server's scheduled events. The account needs the EVENT privilege.
 func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
 	events, err := listEvents(ctx, f, "TRUE")
 	var states []EventState

@@ -13,7 +13,7 @@ import (
 const (
 	// eventSearchTime limits how long the binary logs are searched for CREATE EVENT and ALTER EVENT statements.
 	eventSearchTime = 5 * time.Second
-	// eventSearchSkew allows for a source whose clock is ahead of this host's.
+	// eventSearchSkew extends the search to older binary logs, in case the source's clock is ahead of this host's.
 	eventSearchSkew = time.Hour
 )
 
@@ -23,7 +23,7 @@ type eventStatement struct {
 	event       eventName
 	renamed     eventName // the event's name after the statement
 	ifNotExists bool
-	// sets reports whether the statement enables or disables the event, and enabled says which.
+	// sets is true if the statement enables or disables the event. enabled is then the event's new state.
 	sets, enabled bool
 }
 
@@ -65,14 +65,14 @@ func (s *eventScheduler) loggedEventStates(ctx context.Context, events []schedul
 		}
 	}
 	if err != nil {
-		s.log.Warn("the binary log could not be searched for the state of events", "err", err)
+		s.log.Warn("cannot search the binary log to find out which scheduled events were enabled", "err", err)
 	}
 	return states, ctx.Err()
 }
 
-// replayEventStatements works out from CREATE EVENT and ALTER EVENT statements whether each event is
-// enabled. It omits an event unless the last statement's time equals its LAST_ALTERED. The statements must
-// have no gaps up to the end of the binary log.
+// replayEventStatements works out from CREATE EVENT and ALTER EVENT statements whether each event is enabled.
+// It omits an event whose LAST_ALTERED differs from the time of its last statement. The caller must pass
+// every such statement from some point up to the end of the binary log.
 func replayEventStatements(statements []eventStatement, events []scheduledEvent, ignoreCase bool) map[eventName]bool {
 	key := func(n eventName) eventName {
 		if ignoreCase {

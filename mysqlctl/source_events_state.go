@@ -33,14 +33,14 @@ type eventRecords struct {
 	legacy bool
 }
 
-// stateOf returns the recorded state of a scheduled event, if the record has the event's LAST_ALTERED. A
-// newer record comes from a change made with sql_log_bin=0, and is trusted only if it says disabled.
+// stateOf returns the recorded state of a scheduled event, which is known if LAST_ALTERED matches. If the old
+// primary changed the event with sql_log_bin=0, the record is newer, and is trusted only if it says disabled.
 func (n eventRecords) stateOf(e scheduledEvent) (enabled, known bool) {
 	record, ok := n.states[e.eventName]
 	if record.enabled {
 		return !n.off[e.eventName], record.altered == e.altered
 	}
-	// Unless the record is settled, the event may have been enabled again in the same second.
+	// A record made within a second of LAST_ALTERED is unreliable: the event may have been enabled again in that second.
 	return false, ok && (record.altered > e.altered || record.altered == e.altered && record.settled)
 }
 
@@ -89,11 +89,11 @@ func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 		return fmt.Errorf("record the states of scheduled events: %w", err)
 	}
 	for _, e := range events {
-		// MySQL disables a finished event without logging that. A replica that was cloned
-		// from this server still has it enabled, and would run it again when promoted.
+		// MySQL disables a one-time event after it has run, but does not log that, so log it here. A replica that was
+		// cloned from this server earlier still has the event enabled, and would run it again when promoted.
 		if e.done && e.status == "DISABLED" && !records.off[e.eventName] {
 			if err := setEvent(ctx, s.conn, e, false); err != nil {
-				s.log.Warn("a finished event could not be disabled on the replicas", "err", err)
+				s.log.Warn("a one-time scheduled event has run, but could not be disabled on the replicas", "err", err)
 			}
 		}
 	}
@@ -112,8 +112,8 @@ func (n eventRecords) update(events []scheduledEvent) (statements []string) {
 	where := func(e eventName) string {
 		return " WHERE db = " + flavor.Quote(e.db) + " AND name = " + flavor.Quote(e.name)
 	}
-	// Once ha.event_state exists, an event that is missing from ha.event_off no longer counts as enabled.
-	// So after an upgrade, the table is not created until every event can be recorded in it.
+	// Earlier releases record only disabled events. After an upgrade, delay creating ha.event_state until every
+	// event can be recorded in it, because once that table exists, an unrecorded event no longer counts as enabled.
 	waiting := n.legacy && slices.ContainsFunc(events, func(e scheduledEvent) bool { return e.replicaSide() || !e.settled })
 	present := make(map[eventName]bool)
 	for _, e := range events {

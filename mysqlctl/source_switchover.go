@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// positionPoll is the poll interval for a server's position while clients may be waiting.
+// positionPoll is how often a replica's GTID sets are polled. It is short, because clients wait during a switchover.
 const positionPoll = 2 * time.Millisecond
 
 // WaitReceived waits until the server has received or executed the set, or ctx ends.

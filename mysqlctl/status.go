@@ -44,7 +44,7 @@ type ReplicaStatus = flavor.ReplicaStatus
 // ReplicaError is the last error of a replication thread.
 type ReplicaError = flavor.ReplicaError
 
-// SourceStatus is the source side of semi-sync.
+// SourceStatus is the state of semi-sync replication on a server in its role as a source.
 type SourceStatus = flavor.SourceStatus
 
 // DumpThread describes the Binlog Dump thread that serves one connected replica.
@@ -56,8 +56,7 @@ type Problem struct {
 	Text string `json:"text"`
 }
 
-// Status reads the server's state in one round trip. It never blocks behind
-// commits that wait.
+// Status reads the server's state in one round trip. Commits that wait for an acknowledgement do not block it.
 func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	info, raw, err := s.conn.queryStatus(ctx)
 	if err != nil {
@@ -88,8 +87,8 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	return st, nil
 }
 
-// queryStatus reads the status. If a semi-sync plugin was installed or uninstalled while the server
-// runs, it inspects the server again first.
+// queryStatus reads the server's status. If a semi-sync plugin has been installed or uninstalled since the last
+// call, it detects the server's features again and repeats the query.
 func (s *connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, error) {
 	s.mu.Lock()
 	p, info := s.pool, s.info

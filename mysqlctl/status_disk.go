@@ -23,8 +23,8 @@ const (
 	fullBelow = 1 << 20
 	// heldUpFor is how long a commit must be stalled before the error log is checked for a full disk.
 	heldUpFor = time.Second
-	// heldUpSlack extends how far back the error log is searched for a full disk. It covers the time between
-	// the agent's queries, and between the start of a commit and its write.
+	// heldUpSlack is how long before a stall a "disk full" entry in the error log may be dated and still explain
+	// the stall. It allows for the delay between the agent's queries, and between a commit's start and its write.
 	heldUpSlack = time.Second
 	// fullRetry is how long mysqld waits before it retries a write to a full disk.
 	fullRetry = time.Minute
@@ -63,7 +63,7 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
 		s.disk.mu.Unlock()
-		return fmt.Errorf("%w: an earlier probe is still writing", ErrDiskHung)
+		return fmt.Errorf("%w: an earlier test write has not returned", ErrDiskHung)
 	}
 	s.disk.hung = true
 	s.disk.mu.Unlock()
@@ -164,6 +164,6 @@ func diskError(dir string, err error) error {
 	return fmt.Errorf("probe %s: %w", dir, err)
 }
 
-// SlowSync is the disk sync time above which writes become twice as fast if the agent, instead of the
-// replica's mysqld, sends the semi-sync acknowledgements.
+// SlowSync is the sync time above which a disk counts as slow. On such a disk, commits are twice as fast if the
+// replica's agent sends the semi-sync acknowledgements instead of its mysqld.
 const SlowSync = 800 * time.Microsecond

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// certificateLeft is how long before its expiry a certificate is reported.
+	// certificateLeft is how long before mysqld's certificate expires ha starts to warn about it.
 	certificateLeft = 30 * 24 * time.Hour
 	// fewConnections is the lowest max_connections that causes no warning. It allows for the agent's own
 	// sessions, data comparisons, clones, and five replicas that reconnect.
@@ -65,7 +65,7 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 	return found, errors.Join(errs...)
 }
 
-// listed joins up to flavor.MaxNames names, and mentions if there are more.
+// listed joins up to flavor.MaxNames names with commas, and appends "and others" if there are more.
 func listed(names []string) string {
 	if len(names) > flavor.MaxNames {
 		return strings.Join(names[:flavor.MaxNames], ", ") + " and others"
@@ -127,7 +127,7 @@ func (s *statusMonitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Pr
 	if err != nil || end.IsZero() || time.Until(end) > certificateLeft {
 		return nil, err
 	}
-	return []Problem{{coded.CodeCertificate, "mysqld's certificate expires on " + end.Format(time.DateOnly) + ": replicas and clients that verify it do not connect after that"}}, nil
+	return []Problem{{coded.CodeCertificate, "mysqld's certificate expires on " + end.Format(time.DateOnly) + ": after that date, replicas and clients that verify the certificate cannot connect"}}, nil
 }
 
 // connectionHazards reports a max_connections that may be too low for the replicas.
@@ -139,7 +139,7 @@ func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) 
 	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d connections, in addition to those of the applications", values["max_connections"], fewConnections)}}, nil
 }
 
-// Globals reads global variables that every version has.
+// Globals reads the named global variables, which must exist in every supported MySQL version.
 func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
@@ -172,8 +172,7 @@ func (s *statusMonitor) UnloggedSessions(ctx context.Context) ([]string, error) 
 	return s.conn.flavor().UnloggedSessions(ctx, s.conn.read, s.cfg.Account.User)
 }
 
-// DumpLoads returns a number that grows whenever the output of mysqldump is loaded with the binary
-// log switched off.
+// DumpLoads returns a counter that grows whenever a client imports a mysqldump file with sql_log_bin=0.
 func (s *statusMonitor) DumpLoads(ctx context.Context) (int64, error) {
 	return s.conn.flavor().DumpLoads(ctx, s.conn.read)
 }

@@ -50,11 +50,11 @@ func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
 	return s.Status(ctx)
 }
 
-// settable are the checked variables that can be corrected at run time without affecting clients or replicas.
+// settable lists the required variables that ha can correct with SET GLOBAL without affecting clients or replicas.
 var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog_error_action"}
 
-// FixProblem corrects the variables behind a Problem's code to the values that ha starts mysqld with. It
-// returns the statement, or "" if they cannot be changed at run time.
+// FixProblem resets the variables that cause the Problem with this code to the values that ha requires. It
+// returns the SET statement that it ran, or "" if the variables cannot be changed at run time.
 func (s *statusMonitor) FixProblem(ctx context.Context, code string) (string, error) {
 	var set []string
 	for _, c := range checks {

@@ -12,7 +12,7 @@ import (
 	"ha/mysqlctl/binlog"
 )
 
-// markFile is the name of the file that records how much of a store has been synced.
+// markFile is the name of the file that records how much of the stored binary log has been synced to disk.
 const markFile = "log.mark"
 
 // Extent is a position in a store's log files. The zero value lies before the first file.
@@ -81,7 +81,7 @@ func (m *Marks) Durable() (Extent, error) {
 	return m.at, nil
 }
 
-// Advance records that the store is synced up to at.
+// Advance records that the stored binary log has been synced to disk up to the given position.
 func (m *Marks) Advance(at Extent) {
 	if m.at.before(at) {
 		m.at = at

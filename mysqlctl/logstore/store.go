@@ -20,10 +20,10 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// prefix precedes the number in a file name, as on a server.
+// prefix is the part of a stored file's name that precedes its number, as in binlog.000001.
 const prefix = "binlog."
 
-// Store is a directory of logs. Only the last file is written; the others may be compressed.
+// Store is a directory of binary log files. Only the last file is written; the others may be compressed.
 type Store struct {
 	dir       string
 	size      int64 // file size at which to rotate
@@ -70,7 +70,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 	l, cut, err := binlog.OpenSynced(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("the last file, %s, is compressed, which means that the next file is missing: restore the missing file, or run `zstd -d --rm` on the compressed file", name)
+		return nil, fmt.Errorf("the binary log file after %s is missing (the newest file is never compressed, but this one is): restore the missing file, or run `zstd -d --rm` on the compressed file", name)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	case cut > 0:
@@ -131,7 +131,7 @@ func (s *Store) SetFormat(format []byte) { s.format, s.newFormat = bytes.Clone(f
 // Begin writes the first event of a transaction. If necessary, it starts a new file first.
 func (s *Store) Begin(b *binlog.TxHeader, event []byte) error {
 	if s.format == nil {
-		return fmt.Errorf("%s begins before any Format_description event", b)
+		return fmt.Errorf("the source sent transaction %s before it sent a Format_description event", b)
 	}
 	if s.last == nil || s.last.AtBoundary() && (s.newFormat || s.last.Size() >= s.size) {
 		if err := s.rotate(); err != nil {
@@ -144,7 +144,7 @@ func (s *Store) Begin(b *binlog.TxHeader, event []byte) error {
 // Append writes the next event of the current transaction.
 func (s *Store) Append(event []byte) error {
 	if s.last == nil {
-		return errors.New("event outside any transaction")
+		return errors.New("the source sent a binary log event that is not part of a transaction")
 	}
 	return s.last.Append(event)
 }

@@ -44,7 +44,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 	return nil
 }
 
-// reaches returns an error unless the store has the file that contains the position durable, or a later file.
+// reaches returns an error if the store's files end before the file that is known to have been synced.
 func reaches(numbers []int, durable Extent) error {
 	if durable.Number > 0 && (len(numbers) == 0 || numbers[len(numbers)-1] < durable.Number) {
 		return fmt.Errorf("%w: %s is missing", binlog.ErrUnreadable, Name("", durable.Number))

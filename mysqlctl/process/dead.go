@@ -20,9 +20,9 @@ import (
 
 const (
 	pidfdThread = unix.O_EXCL // PIDFD_THREAD, since Linux 6.9
-	// Two threads are watched, because the last thread of a process exits only after the memory is freed.
+	// Two threads are watched, because one of them may be the last to exit, which it does only after freeing all memory.
 	threadsWatched = 2
-	// deadWithin is how long a killed process may take to appear dead after one of its threads exits.
+	// deadWithin is how long /proc is polled for signs that mysqld was killed, after one of its threads has exited.
 	deadWithin = 50 * time.Millisecond
 	// threadsPause is how long to wait before watching another thread, if a watched thread exits but mysqld lives on.
 	threadsPause = 100 * time.Millisecond
@@ -65,7 +65,7 @@ func (p *Process) awaitDeath(nth int) {
 	}
 }
 
-// thread returns the ID of an early thread other than the main thread, which exits last.
+// thread returns the ID of the nth oldest thread. It skips the main thread, which exits last.
 func (p *Process) thread(nth int) int {
 	ids := p.threads()
 	return ids[min(nth+1, len(ids)-1)]

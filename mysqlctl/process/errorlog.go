@@ -24,14 +24,14 @@ var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\S+ \d+ \[(?:System|Not
 const (
 	// signalled is the user name that the error log shows for a shutdown caused by SIGTERM.
 	signalled = "<via user signal>"
-	// logTail is how much of the end of the log is searched for the lines of a running mysqld.
+	// logTail is how many bytes at the end of the error log are searched for the running mysqld's messages.
 	logTail = 1 << 20
 	// logPollInterval is how often the error log is checked for changes that inotify misses, such as a rotation.
 	logPollInterval = time.Second
 )
 
-// AwaitStop returns who requested a shutdown, as soon as the error log shows the request. It returns
-// "" if the process exits without one, ctx ends, or ownUser sent SHUTDOWN.
+// AwaitStop waits until the error log shows a shutdown request, and returns who sent it. It returns "" if
+// mysqld exits without such a request, if ctx ends, or if the account ownUser sent SHUTDOWN.
 func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by string) {
 	l := &errorLog{path: logFile}
 	defer l.close()
@@ -75,7 +75,7 @@ func lastRunLog(logFile string) []byte {
 	return text
 }
 
-// loggedBy returns the part of an error log that process pid wrote, or nil if the last start in it is not pid's.
+// loggedBy returns the error log from the last startup line on, or nil if process pid did not write that line.
 func loggedBy(pid int, text []byte) []byte {
 	starts := startLine.FindAllSubmatchIndex(text, -1)
 	if len(starts) == 0 {
@@ -88,7 +88,7 @@ func loggedBy(pid int, text []byte) []byte {
 	return text[last[0]:]
 }
 
-// stopRequester returns who requested a shutdown according to text, or "".
+// stopRequester returns who requested a shutdown according to an excerpt of the error log, or "".
 func stopRequester(text []byte) string {
 	found := stopLine.FindSubmatch(text)
 	switch {
@@ -175,16 +175,16 @@ func (l *errorLog) close() {
 	l.f, l.notify, l.changed, l.half = nil, nil, nil, nil
 }
 
-// ForcedSemiSyncShutdown reports whether the last mysqld in an error log released commits without
-// an acknowledgement when it shut down.
+// ForcedSemiSyncShutdown reports whether the error log shows that mysqld returned OK for unacknowledged
+// commits during its last shutdown.
 func ForcedSemiSyncShutdown(logFile string) bool {
 	return forcedShutdownLine.Match(lastRunLog(logFile))
 }
 
-// StoppedBy returns who requested the shutdown of the last mysqld in an error log, or "".
+// StoppedBy returns who requested mysqld's last shutdown according to the error log, or "".
 func StoppedBy(logFile string) string { return stopRequester(lastRunLog(logFile)) }
 
-// StartLogged reports whether the last mysqld that logged its start in an error log has the given pid.
+// StartLogged reports whether the last startup line in the error log has the given pid.
 func StartLogged(logFile string, pid int) bool { return loggedBy(pid, lastRunLog(logFile)) != nil }
 
 // LastErrorsSince is like [LastErrors], but reads the file at path, starting at the offset from.

@@ -36,8 +36,8 @@ func ReadUsage(pid int) Usage {
 	return w
 }
 
-// Busy reports whether the process used more CPU or I/O than an idle mysqld would since the sample
-// before, which was taken d ago.
+// Busy reports whether the process used more CPU or I/O than an idle mysqld would, between an earlier sample
+// and this one. d is the time between the two samples.
 func (w Usage) Busy(before Usage, d time.Duration) bool {
 	return float64(w.CPU-before.CPU) > busyShare*float64(d) || float64(w.Bytes-before.Bytes) > busyBytes*d.Seconds()
 }
