@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Availability selects what happens when there are fewer ackers than wanted.
+// Availability selects what happens when too few replicas are left to acknowledge the primary's commits.
 type Availability string
 
 const (
@@ -24,11 +24,11 @@ const (
 type SourceTLS string
 
 const (
-	// TLSAuto verifies a source where that is possible, and otherwise accepts any source with TLS.
+	// TLSAuto verifies the certificate of the source server if possible, and otherwise accepts any server with TLS.
 	TLSAuto SourceTLS = "auto"
-	// TLSVerified accepts only verified sources.
+	// TLSVerified requires TLS, and a certificate of the source server that can be verified.
 	TLSVerified SourceTLS = "verified"
-	// TLSAny accepts any source, and uses TLS if the source has it.
+	// TLSAny uses TLS if the source server supports it, and otherwise connects without encryption.
 	TLSAny SourceTLS = "any"
 )
 
@@ -40,7 +40,7 @@ const (
 	AcksByMysqld AcksBy = "mysqld"
 	// AcksByAgent lets the replica's agent acknowledge, which needs far fewer disk syncs.
 	AcksByAgent AcksBy = "agent"
-	// AcksByAuto uses the agent on hosts whose disk is slow to sync.
+	// AcksByAuto lets the agent acknowledge if the host's disk is slow to sync, and mysqld otherwise.
 	AcksByAuto AcksBy = "auto"
 )
 
@@ -50,7 +50,7 @@ const defaultMaxTakeover = 5 * time.Second
 // TakeoverLimit returns MaxTakeover, or its default.
 func (p *Policy) TakeoverLimit() time.Duration { return cmp.Or(p.MaxTakeover, defaultMaxTakeover) }
 
-// Policy is what operators may set. Durations are in nanoseconds in JSON.
+// Policy holds the cluster-wide settings that operators can change. In JSON, durations are in nanoseconds.
 type Policy struct {
 	// Acks is how many acknowledgements a commit should wait for. A negative value means half of the data members.
 	Acks         int           `json:"acks"`
@@ -70,19 +70,19 @@ type Policy struct {
 	// RebuildBroken is how long an applier may be stopped by an error before its node is rebuilt, if
 	// RebuildDiverged allows that. Zero means never.
 	RebuildBroken time.Duration `json:"rebuild_broken,omitempty"`
-	// RebuildKeepOld retains replaced data until the next rebuild, even if the new data contain all of them.
+	// RebuildKeepOld keeps a node's old data until its next rebuild, even if the copy has all their transactions.
 	RebuildKeepOld bool `json:"rebuild_keep_old,omitempty"`
 	// MaxRebuilds is how many rebuilds may run at once. Zero selects the default.
 	MaxRebuilds int  `json:"max_rebuilds,omitempty"`
 	Paused      bool `json:"paused,omitempty"` // no automatic failover; leases are still granted
 	// CompressLog enables binary log compression, unless a server's configuration sets it.
 	CompressLog bool `json:"compress_log,omitempty" level:"2"`
-	// AcksBy is empty for AcksByMysqld, which was the behavior before the setting existed.
+	// AcksBy selects the process that acknowledges. Empty means AcksByMysqld, as in releases without this setting.
 	AcksBy AcksBy `json:"acks_by,omitempty" level:"2"`
-	// MaxTakeover limits how long a replica may need to apply its backlog in a failover, if its agent sends the
-	// acknowledgements. The agent slows down writers to stay within the limit. Zero selects the default.
+	// MaxTakeover limits the time that a replica would need to apply its backlog in a failover. An agent that sends
+	// the acknowledgements delays them, which slows down writers, to keep to the limit. Zero selects the default.
 	MaxTakeover time.Duration `json:"max_takeover,omitempty" level:"2"`
-	// SourceTLS is empty for TLSAuto.
+	// SourceTLS is the TLS requirement for replication and rebuilds. Empty means TLSAuto.
 	SourceTLS SourceTLS `json:"source_tls,omitempty" level:"2"`
 }
 

@@ -80,11 +80,11 @@ func (d *decider) awaitedSet() gtid.Set {
 	return d.s.Floor
 }
 
-// missedAwait reports whether a primary could not be opened because it did not get the transactions that it
-// had to execute first.
+// missedAwait reports whether a promotion failed because the new primary had not executed the transactions that
+// it needs before it may become writable.
 func missedAwait(o *OrderView) bool { return o.Answer != nil && o.Answer.Code == coded.CodeBehind }
 
-// chainOnlyPeriod is how long a new primary relies only on the ackers that are already attached to it.
+// chainOnlyPeriod is how long a promotion postpones repointing the other replicas (see chainSuffices).
 const chainOnlyPeriod = 200 * time.Millisecond
 
 // chainSuffices reports whether enough ackers already replicate from the new primary, as they do after a prepared

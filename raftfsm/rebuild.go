@@ -18,14 +18,14 @@ const (
 	// maxRebuildAttempts is how many consecutive rebuilds of one node may fail before an operator's request
 	// is abandoned. Automatic rebuilds are retried with backoff.
 	maxRebuildAttempts = 3
-	// recipientTimeout ends the rebuild lease of a recipient that has stopped reporting.
+	// recipientTimeout is how long the node being rebuilt may send no report before its rebuild fails.
 	recipientTimeout = time.Minute
-	// donorTimeout ends a rebuild whose donor has stopped reporting. It is longer than an upgrade of the
-	// donor's agent, which does not affect the copy.
+	// donorTimeout is how long a donor may send no report before the rebuild fails. It is long enough for an
+	// upgrade of the donor's agent, which does not interrupt the copy.
 	donorTimeout = 20 * time.Second
 )
 
-// CopyReady is the RebuildReport.Phase of a copy that is verified and waits for OpSwap.
+// CopyReady is the RebuildReport.Phase in which the copy is verified and waits for the order to replace the old data.
 const CopyReady = "ready"
 
 // DonorChoice describes how suitable a member is as a donor.
@@ -34,9 +34,9 @@ type DonorChoice struct {
 	Text string
 }
 
-// PlanRebuild returns the request to rebuild a member, or a refusal. The choices cover all other members,
-// best donor first. A request without an engine gets the first one that both the recipient and some donor
-// support.
+// PlanRebuild checks a request to rebuild a member, and returns it completed, or a refusal. It also describes each
+// possible donor, best first. If the request names no engine, PlanRebuild picks the first one that both the
+// recipient and some donor support.
 func PlanRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []DonorChoice, Refusal) {
 	if req.Engine != "" {
 		return planRebuild(s, v, req)
@@ -111,11 +111,11 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	case d.s.RebuildRequested(req.Recipient) || d.s.Rebuilding(req.Recipient):
 		return refuse(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.Phase != PhaseSettled:
-		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, and the cluster has none or is changing it"}
+		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, but the cluster has no primary or is changing its primary"}
 	case d.s.Request != nil:
 		return Refusal{Code: coded.CodeInProgress, Text: "a " + string(d.s.Request.Kind) + " is under way"}
 	case d.s.Intent != nil:
-		return Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
+		return Refusal{Code: coded.CodeInProgress, Text: "the set of replicas that acknowledge commits is being changed; try again in a second"}
 	case !d.running(p):
 		return Refusal{Code: coded.CodeSilent, Text: "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
@@ -180,7 +180,7 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 			d.explainFor(m.ID, "is waiting to be rebuilt: %s", noDonorRefusal(cands).Text)
 		}
 	case !d.cannotAcknowledge(m.ID): // a server that is being replaced must not acknowledge
-		d.explainFor(m.ID, "is waiting to be rebuilt: it must first stop acknowledging")
+		d.explainFor(m.ID, "is waiting to be rebuilt: it must first stop acknowledging commits")
 		d.ensure(Order{To: m.ID, Op: OpExclude})
 		return true
 	default:
@@ -194,7 +194,7 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 	return false
 }
 
-// replaceable reports whether another member could eventually acknowledge instead of this one.
+// replaceable reports whether another replica could acknowledge commits in place of the member id.
 func (d rebuildPlanner) replaceable(id NodeID) bool {
 	return slices.ContainsFunc(d.s.DataMembers(), func(m Member) bool {
 		return m.ID != id && m.ID != d.s.Primary && !m.barredFromAcks()

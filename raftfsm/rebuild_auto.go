@@ -7,9 +7,9 @@ import (
 	"ha/coded"
 )
 
-// rebuildIfBroken rebuilds a member whose applier has been stopped by an error for too long. It returns true if
-// the caller must send the member no other orders. Until then the applier is restarted repeatedly, because the
-// cause of the error may go away.
+// rebuildIfBroken rebuilds a member whose applier has been stopped by an error for longer than rebuild_broken.
+// Before that, the applier is only restarted, because the cause of the error may go away. It returns true if the
+// caller must send the member no other orders.
 func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
 	limit, c := d.s.Policy.RebuildBroken, n.Report.Replica
 	if limit <= 0 || c == nil || c.SQLError == "" {
@@ -67,7 +67,7 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 }
 
 // autoRebuildRefusal returns the donor for an automatic rebuild of m, or the reason why m cannot be rebuilt now.
-// The reason begins with what, such as "has diverged", and is meant to follow the member's name.
+// The reason is a sentence without its subject, and starts with the argument what (such as "has diverged").
 func (d rebuildPlanner) autoRebuildRefusal(m Member, what string) (donor NodeID, refusal string) {
 	donor, o := d.autoRebuildObstacle(m)
 	if o.text == "" {
@@ -76,13 +76,13 @@ func (d rebuildPlanner) autoRebuildRefusal(m Member, what string) (donor NodeID,
 	return "", what + o.text
 }
 
-// obstacle is what keeps an automatic rebuild from beginning.
+// obstacle is a reason why an automatic rebuild cannot start.
 type obstacle struct {
 	text      string // continues a sentence such as "n2 has diverged"
 	permanent string // the reason as a text of its own; empty if the obstacle goes away with time
 }
 
-// autoRebuildObstacle returns the donor of an automatic rebuild, or why there is no such rebuild now.
+// autoRebuildObstacle returns the donor for an automatic rebuild of m, or the reason why the rebuild cannot start.
 func (d rebuildPlanner) autoRebuildObstacle(m Member) (NodeID, obstacle) {
 	replace := d.fitness(m.ID, UseReplace)
 	cands, _ := d.autoDonors(m)
@@ -128,9 +128,9 @@ func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
 	return byClone, Copying{}
 }
 
-// NotRebuilt says why a replica will not be rebuilt until an operator acts. commitsWait is true if no rebuild can
-// start because commits on the primary are blocked (availability=strict with too few ackers). Otherwise why is
-// set only for a member with outdated data that is not rebuilt automatically.
+// NotRebuilt returns why a replica will not be rebuilt until an operator acts, or "". It covers two cases. Either
+// commits on the primary are blocked (availability=strict with too few ackers), and commitsWait is true. Or the
+// replica's data are outdated, and something permanently prevents an automatic rebuild.
 func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)

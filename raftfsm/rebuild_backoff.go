@@ -8,7 +8,7 @@ import (
 	"ha/coded"
 )
 
-// levelCodes is the first level at which the state stores causes and error codes.
+// levelCodes is the feature level from which the replicated state stores the causes and codes of failures.
 const levelCodes = 2
 
 // isTransient reports whether a rebuild failed for a temporary reason, such as a locked account or a busy donor.
@@ -23,11 +23,11 @@ var rebuildBackoffs = []time.Duration{2 * time.Second, 10 * time.Second, time.Mi
 // maxTransientBackoff is the longest delay after a transient failure.
 const maxTransientBackoff = time.Minute
 
-// forever is the delay after an operator has canceled a rebuild.
+// forever is the backoff after an operator has canceled a rebuild, so that it is not retried automatically.
 const forever = 100 * 365 * 24 * time.Hour
 
 // backoff returns how long the next rebuild of a member must wait because earlier ones failed, with an
-// explanation. It never gives up, because the cause may have been repaired meanwhile.
+// explanation. Attempts are not limited, because the cause of the failures may be repaired at any time.
 func (d rebuildPlanner) backoff(m Member) (wait time.Duration, why string) {
 	if m.RebuildsFailed == 0 {
 		return 0, ""

@@ -11,8 +11,8 @@ import (
 	"ha/internal/size"
 )
 
-// minFreeSpace is the minimum disk space, in bytes, that must remain free after a rebuild. The recipient needs
-// twice its disk reserve if that is more, because a fast copy may be stopped at that much free space.
+// minFreeSpace is how many bytes must remain free on the recipient's disk after a rebuild. Twice the recipient's
+// disk reserve is required if that is more, because its agent may abort a fast copy when only that much is free.
 const minFreeSpace = 256 << 20
 
 // donor is a member that is considered as the source of a rebuild.
@@ -24,9 +24,9 @@ type donor struct {
 	lag         time.Duration
 }
 
-// donors returns the possible donors for a recipient, best first: healthy, not the primary, not the one that
-// failed last, in the same zone, least lag. From the second-to-last attempt on, the primary is preferred to
-// the donor that failed, which may be unreachable from the recipient.
+// donors returns the possible donors for a recipient, best first. It prefers, in this order: a healthy member, a
+// replica, a donor that did not fail last time, the same zone, and less lag. After repeated failures even the
+// primary is preferred to the donor that failed, because the recipient may be unable to reach that donor.
 func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 	last := rec.RebuildsFailed >= maxRebuildAttempts-1
 	var out []donor

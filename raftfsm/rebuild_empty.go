@@ -13,7 +13,7 @@ func logsAreComplete(p *Report) bool {
 		!HasProblem(p, coded.CodeBinlogFilter)
 }
 
-// replayable reports whether the primary's binary logs hold all data, with no GTID reset or import since.
+// replayable reports whether an empty member can get all data by replicating from the primary's first binary log.
 func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreComplete(p) }
 
 // mustNotReplay reports whether a member is empty and would not get all data by replicating. Such a member is
@@ -70,7 +70,7 @@ func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
 	case r.Position().IsEmpty():
 		return true
 	}
-	// A member that does not replicate may still have logged no-op transactions.
+	// Even an empty member may have GTIDs of its own, from statements that changed no rows.
 	return !d.replayable(p.Report) && d.errantOf(p, r).IsEmpty() && d.notAtPrimary(p, r.Received).IsEmpty()
 }
 
@@ -104,9 +104,9 @@ func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	case d.isCopySource(m.ID): // a backup or rebuild that began before the member was wiped is still running
 		d.explainFor(m.ID, "is empty, but is still the source of a running rebuild or backup")
 	case busy && (!fit || cands[0].m.ID == d.s.Primary), len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
-		d.explainFor(m.ID, "is empty and is waiting for a donor")
+		d.explainFor(m.ID, "is empty and is waiting for a donor to clone from")
 	case !d.cannotAcknowledge(m.ID): // the member gets a replication account only after it has stopped acknowledging
-		d.explainFor(m.ID, "is empty and must first stop acknowledging")
+		d.explainFor(m.ID, "is empty and must first stop acknowledging commits before it is cloned")
 		d.ensure(Order{To: m.ID, Op: OpExclude})
 	case !slices.Contains(p.Report.Accounts, m.ReplicationUser()):
 		d.explainFor(m.ID, "is empty and is waiting for its replication account")

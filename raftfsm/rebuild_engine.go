@@ -17,8 +17,8 @@ const (
 	EngineMariaDBBackup Engine = "mariadb-backup"
 )
 
-// EngineReplay is not a real engine: an empty member replicates from the first binary log. The primary
-// reports it if that would not give the member all data.
+// EngineReplay stands for filling an empty member by replicating from the first binary log. The primary reports
+// this pseudo-engine as unavailable if its binary logs do not hold all data.
 const EngineReplay Engine = "replay"
 
 // Engines lists all engines in order of preference.
@@ -27,7 +27,7 @@ var Engines = []Engine{EngineClone, EngineXtraBackup, EngineMariaDBBackup}
 // Streams reports whether the engine is a tool whose output the agents stream.
 func (e Engine) Streams() bool { return e != "" && e != EngineClone }
 
-// EngineReport says whether a host can copy with a tool.
+// EngineReport says whether a host can use a copy engine, such as xtrabackup.
 type EngineReport struct {
 	Engine      Engine `json:"engine"`
 	Unavailable string `json:"no,omitempty"` // why the host cannot use the engine; empty if it can
@@ -70,20 +70,20 @@ func cloneIncompatibility(from, to string) string {
 	case CompareVersions(from, to) != 0:
 		return "CLONE needs the same series"
 	case CompareVersions(from, "8.0") < 0 || CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 17:
-		return "CLONE needs 8.0.17"
+		return "CLONE needs MySQL 8.0.17 or later"
 	case CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 37 && patchVersion(from) != patchVersion(to):
 		return "before 8.0.37 CLONE needs equal MySQL versions on both servers"
 	}
 	return ""
 }
 
-// streamIncompatibility returns why one version cannot use a tool's copy of another version.
+// streamIncompatibility returns why a backup tool cannot copy data between two MySQL versions, or "".
 func streamIncompatibility(from, to string) string {
 	switch {
 	case from == "" || to == "":
 		return ""
 	case CompareVersions(from, to) != 0:
-		return "a copy of another series cannot be prepared"
+		return "a copy of another series cannot be prepared by the backup tool"
 	case patchVersion(to) < patchVersion(from) && cloneIncompatibility(from, to) != "":
 		return "an older server cannot open the data of a newer one"
 	}
@@ -91,7 +91,7 @@ func streamIncompatibility(from, to string) string {
 }
 
 // notClonedAdvice tells the operator what to do about tables that CLONE skips.
-const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with a tool"
+const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with xtrabackup or mariadb-backup"
 
 // checkCloneComplete refuses CLONE if it would skip rows of the member's tables.
 func checkCloneComplete(m Member, r *Report) Refusal {

@@ -13,7 +13,7 @@ type Copying struct {
 	Engine Engine `json:"engine,omitempty"`
 	// Throttle limits the copy's speed, in bytes per second. Zero means no limit.
 	Throttle int64 `json:"throttle,omitempty"`
-	// InPlace removes the old data before the copy is made, for a disk without space for both.
+	// InPlace removes the old data before the copy is made, for a disk that cannot hold both the old and new data.
 	InPlace bool `json:"in_place,omitempty"`
 }
 
@@ -39,7 +39,7 @@ type Rebuild struct {
 	Donor     NodeID `json:"donor"`
 	Index     uint64 `json:"index"` // the Raft index of the command that started the rebuild
 	Why       string `json:"why,omitempty"`
-	// Request is the index of the request that the rebuild fulfills, or 0 for an automatic rebuild.
+	// Request is the Raft index of the operator's request for this rebuild, or 0 for an automatic rebuild.
 	Request uint64 `json:"wish,omitempty"`
 	// Broken is true if an applier error caused the rebuild.
 	Broken bool `json:"broken,omitempty"`
@@ -208,7 +208,7 @@ func (s mutation) dropRebuild(id NodeID) {
 	s.dropCheckpoint(id)
 }
 
-// recordResult records the result of a rebuild, which completes or abandons its request.
+// recordResult records the result of a rebuild, and removes the operator's request for it, if any.
 func (s mutation) recordResult(r RebuildResult) {
 	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == r.Recipient })
 	s.RebuildResults = slices.DeleteFunc(s.RebuildResults, func(o RebuildResult) bool { return o.Recipient == r.Recipient })

@@ -1,6 +1,6 @@
 package raftfsm
 
-// replicationPlanner keeps the other members replicating from the primary.
+// replicationPlanner decides the orders that keep each replica replicating from the primary.
 type replicationPlanner struct {
 	*planner
 	rebuilds rebuildPlanner
@@ -68,8 +68,8 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 	}
 }
 
-// startOrder returns the order that starts a member's mysqld. If that is safe, the transactions that a former
-// primary did not replicate are truncated first (R9).
+// startOrder returns the order that starts a member's mysqld. For a former primary, the order first removes the
+// unreplicated transactions from its binary log, if none of them was acknowledged (safety rule R9).
 func (d replicationPlanner) startOrder(p, n *NodeView, m Member) Order {
 	o := Order{To: m.ID, Op: OpStart}
 	if d.mayTruncate(m) {
@@ -81,9 +81,9 @@ func (d replicationPlanner) startOrder(p, n *NodeView, m Member) Order {
 	return o
 }
 
-// mayTruncate reports whether the transactions that a former primary wrote in its last epoch, and that the
-// settled primary lacks, were never acknowledged. That holds if the epoch waited for acknowledgements until
-// its end, and it and all later epochs were closed without loss.
+// mayTruncate reports whether m is a former primary whose unreplicated transactions may be discarded, because no
+// client saw them commit. That is certain if its last epoch was semi-synchronous until the end, and no failover
+// since then has lost data.
 func (d replicationPlanner) mayTruncate(m Member) bool {
 	if d.s.IsAcker(m.ID) || d.s.Phase != PhaseSettled || d.s.Outdated(m.ID) {
 		return false
@@ -97,8 +97,8 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 		d.explainFor(m.ID, "is empty and must be cloned, because some data are in no binary log")
 		return
 	}
-	// If the replica has received transactions that the primary lacks, they were never acknowledged and can be
-	// discarded, unless a failover has lost data.
+	// The replica may have received transactions that the primary lacks. Unless a failover has lost data, no client
+	// saw them commit, so they can be discarded.
 	switch surplus := d.notAtPrimary(p, n.Report.Received); {
 	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
@@ -110,7 +110,7 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 	}
 }
 
-// refusedBySource reports whether the source refuses to serve this replica.
+// refusedBySource reports whether the replica's I/O thread has stopped because the source refused to send its log.
 func (r *Report) refusedBySource() bool {
 	return r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.ioClass() == ClassRefused
 }

@@ -10,7 +10,7 @@ import (
 // candidate nor causes a rebuild: the primary commits an empty transaction with the same GTID, and the sets
 // are equal again.
 //
-// This exception does not apply to the transactions that a failover requires of a candidate (R2).
+// A no-op still counts among the transactions that a failover requires its candidate to have (safety rule R2).
 
 // maxExamineFailures is how often a node may fail to examine its own transactions. After that all of them
 // count as errant, so that nothing waits forever.

@@ -48,8 +48,8 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 	return c.IOWanted && c.SQLRunning && !c.AckWanted
 }
 
-// canServe reports whether o is a healthy replica whose binary logs contain all transactions that n lacks and
-// the primary has purged.
+// canServe reports whether o is a healthy replica from which the member m can fetch all the transactions that m
+// lacks and the primary has purged.
 func (d replicationPlanner) canServe(p, n *NodeView, m, o Member) bool {
 	l := d.v.Node(o.ID)
 	if o.ID == m.ID || o.ID == d.s.Primary || d.s.Rebuilding(o.ID) || o.Leaving || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {

@@ -36,7 +36,7 @@ type Report struct {
 	StartError *StartError `json:"start_error,omitempty"`
 	// HungFor is how long mysqld has been unresponsive or starting.
 	HungFor time.Duration `json:"hung_for,omitempty"`
-	// ClusterOnDisk is the cluster ID stored in the data, if any.
+	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
 
 	// The remaining fields are from the last successful poll of mysqld.
@@ -48,11 +48,11 @@ type Report struct {
 	Received      gtid.Set `json:"received"`
 	// Purged is gtid_purged. A replica that lacks any of it cannot replicate from this server.
 	Purged gtid.Set `json:"purged,omitzero"`
-	// Examined holds the locally written transactions that the agent has read in the binary log, and is nil
-	// if the agent cannot do that. NoOps holds those among them that change no row.
+	// Examined holds this server's own transactions that the agent has checked for row changes, and is nil if the
+	// agent cannot check them. NoOps holds the checked transactions that change no row.
 	Examined *gtid.Set `json:"examined,omitempty"`
 	NoOps    gtid.Set  `json:"void,omitzero"`
-	// Replica is nil when no channel is configured.
+	// Replica is the state of the server's replication channel, or nil if it has none.
 	Replica *ReplicaReport `json:"replica,omitempty"`
 	// SourceOn, WaitFor and NoTx describe the semi-sync source: whether it is enabled, how many
 	// acknowledgements it waits for, and how many commits were not acknowledged.
@@ -80,13 +80,13 @@ type Report struct {
 	// It is checked only on a writable server.
 	DisabledEvents int       `json:"sleeping_events,omitempty"`
 	Problems       []Problem `json:"problems,omitempty"`
-	// Blank is true if the data had only the schemas of a new server when mysqld was found or started.
+	// Blank is true if the server had no user schemas when the agent started or adopted mysqld.
 	Blank bool `json:"blank,omitempty"`
 	// DiskReserve is how many bytes of DiskFree a rebuild must leave unused.
 	DiskReserve int64 `json:"disk_reserve,omitempty"`
-	// DataSize is the size of the MySQL data, and DiskFree is the free space on their file system, in bytes. A
-	// value of 0 means unknown, and 1 stands for zero bytes. OldData is the size of the data retained from earlier
-	// rebuilds. OldWhy says why the most recent old data were kept, unless the policy asked for that.
+	// DataSize is the size of the MySQL data, and DiskFree the free space on their file system, in bytes. Since 0
+	// means unknown, zero bytes are reported as 1. OldData is the size of the old data that earlier rebuilds kept.
+	// OldWhy says why the last rebuild kept them; it is empty if the reason is rebuild_keep_old.
 	DataSize int64  `json:"data_size,omitempty"`
 	DiskFree int64  `json:"disk_free,omitempty"`
 	OldData  int64  `json:"old_data,omitempty"`
@@ -120,15 +120,15 @@ type Report struct {
 // Position returns the transactions that the node holds according to the report.
 func (r *Report) Position() gtid.Set { return r.Executed.Union(r.Received) }
 
-// Problem is a setting or condition that breaks a guarantee.
+// Problem is a server setting or condition that endangers the cluster's guarantees, as an agent reports it.
 type Problem struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
-	// For is how long the problem has lasted, if that matters.
+	// For is how long the problem has lasted. It is set only for problems whose duration matters.
 	For time.Duration `json:"for,omitempty"`
 }
 
-// VIPReport is one virtual IP on one node.
+// VIPReport describes a virtual IP that a node is configured with, and whether the node holds it.
 type VIPReport struct {
 	Addr      string `json:"addr"`
 	Reader    bool   `json:"reader,omitempty"` // for readers, on a replica
@@ -165,7 +165,7 @@ type ReplicaReport struct {
 	// none.
 	Progress time.Duration `json:"progress,omitempty"`
 	Lag      time.Duration `json:"lag"`
-	// Ack is true if the connection acknowledges (Rpl_semi_sync_replica_status).
+	// Ack is true if the replica's current connection is semi-synchronous (Rpl_semi_sync_replica_status).
 	Ack bool `json:"ack"`
 	// AckWanted is true if semi-sync is enabled (rpl_semi_sync_replica_enabled).
 	AckWanted bool `json:"ack_wanted"`
@@ -186,13 +186,13 @@ type RebuildReport struct {
 // inProgress reports whether the rebuild has neither finished nor failed.
 func (r *RebuildReport) inProgress() bool { return r != nil && !r.Done && r.Err == "" }
 
-// Grant is the response to a report, from a coordinator that verified its leadership after the report
-// arrived. The lease runs from the moment at which the report was sent.
+// Grant is the coordinator's response to a report, and renews the primary's lease. The coordinator verifies its
+// leadership after the report arrives. The lease is counted from the moment at which the report was sent.
 type Grant struct {
 	Epoch   uint64        `json:"epoch"`
 	Primary NodeID        `json:"primary"`
 	Lease   time.Duration `json:"lease"` // how long the node may accept writes; 0 if it may not
-	// Reader is how long the node may hold the reader VIP, or 0 if it may not. No decision depends on it.
+	// Reader is how long the node may hold the virtual IP for readers, or 0 if it may not.
 	Reader time.Duration `json:"reader,omitempty"`
 	// IdleInterval is the interval until the next report if nothing changes, or 0 for the usual interval.
 	IdleInterval time.Duration `json:"rest,omitempty"`

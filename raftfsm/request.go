@@ -8,13 +8,12 @@ import (
 // RequestKind is an operation that an operator can request.
 type RequestKind string
 
-// The requests.
+// The operations that an operator can request.
 const (
-	// RequestSwitchover moves the role of a live primary to another member. It changes nothing if that cannot
-	// be done in time.
+	// RequestSwitchover makes another member the primary while the current primary is running. If it cannot be
+	// prepared within its timeout, the current primary stays.
 	RequestSwitchover RequestKind = "switchover"
-	// RequestFailover closes the epoch, whatever the primary is doing, and
-	// promotes another member.
+	// RequestFailover promotes another member, whether or not the current primary responds.
 	RequestFailover RequestKind = "failover"
 )
 
@@ -24,11 +23,11 @@ type Request struct {
 	// Target is the requested next primary. A failover may leave it empty to choose the best member other
 	// than the current primary.
 	Target NodeID `json:"target,omitempty"`
-	// Chain lists the ackers that replicate from Target before the switchover, so that its first commit is
-	// acknowledged immediately.
+	// Chain lists the ackers that are pointed at Target before the switchover, so that they can acknowledge the new
+	// primary's first commit immediately.
 	Chain []NodeID `json:"chain,omitempty"`
-	// EndBlockers kills the sessions that keep the primary from becoming read-only. Otherwise they abort the
-	// switchover.
+	// EndBlockers kills the sessions that keep the primary from becoming read-only. If it is false, such a session
+	// makes the switchover fail.
 	EndBlockers bool `json:"end_blockers,omitempty"`
 	// AllowLoss lets a failover promote the best member that responds, even if acknowledged rows may exist
 	// only on other members.
@@ -43,7 +42,7 @@ type Request struct {
 type Refusal struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
-	// Predicate is Text without the leading member name. Only [Fitness] and the functions built on it set it.
+	// Predicate is Text without the member's name at its start, such as "is a witness". It comes from [Fitness].
 	Predicate string `json:"-"`
 }
 

@@ -10,8 +10,8 @@ import (
 type SharedRecord struct {
 	Key  string `json:"key"`
 	Text string `json:"text"` // empty removes the record
-	// Index is the index of the command that wrote the record. In a command it is the index of the version to
-	// replace, or 0 if there is none.
+	// Index is the Raft index at which the record was last written. A command that writes the record passes the
+	// Index that its sender last read (0 for a new record), so that a concurrent change is detected.
 	Index uint64 `json:"index,omitempty"`
 }
 

@@ -14,7 +14,7 @@ type NodeID string
 // Phase is the stage that the current epoch has reached.
 type Phase string
 
-// The phases of an epoch. Progress within a phase is not stored; a new coordinator works it out from the reports.
+// The phases of an epoch. Only the phase is stored; a new coordinator infers the steps done in it from the reports.
 const (
 	PhaseNone    Phase = ""        // the cluster has not had a primary yet
 	PhaseRevoke  Phase = "revoke"  // the old primary is being stopped from committing, and its successor chosen
@@ -46,11 +46,11 @@ type Member struct {
 	// acknowledges and is never promoted.
 	Follower bool   `json:"follower,omitempty" level:"2"`
 	Zone     string `json:"zone,omitempty"`
-	// Leaving is set when an operator removes the member. It leaves the ack set first.
+	// Leaving is true while the member is being removed from the cluster, which first takes it out of the ack set.
 	Leaving bool `json:"leaving,omitempty"`
 
-	// Maintenance says who is working on the node and why, and is empty otherwise. MaintainedUntil is the
-	// planned end in Unix milliseconds, or 0 if none was given.
+	// Maintenance says who is working on the node and why, or is empty if the node is not under maintenance.
+	// MaintainedUntil is the planned end in Unix milliseconds, or 0 if none was given.
 	Maintenance     string `json:"maintenance,omitempty" level:"2"`
 	MaintainedUntil int64  `json:"maintained_until,omitempty" level:"2"`
 
@@ -64,8 +64,8 @@ type Member struct {
 	RepairRebuilds int `json:"mended,omitempty"`
 }
 
-// WithRecorded returns m, which comes from a host's configuration, completed with the fields that only the
-// cluster maintains. Their values are taken from the argument.
+// WithRecorded returns m with the fields that the cluster maintains (password, server_uuid, maintenance and so on)
+// copied from the stored member. The other fields of m come from the host's configuration.
 func (m Member) WithRecorded(of Member) Member {
 	m.ReplicationPassword, m.ServerUUID, m.Leaving = of.ReplicationPassword, of.ServerUUID, of.Leaving
 	m.Maintenance, m.MaintainedUntil = of.Maintenance, of.MaintainedUntil
@@ -80,31 +80,31 @@ func (m Member) barredFromAcks() bool { return m.Leaving || m.Follower || m.Main
 // ReplicationUser is the MySQL account this node replicates with.
 func (m Member) ReplicationUser() string { return "ha_r_" + string(m.ID) }
 
-// Acker is a member of the ack set, identified together with the server_uuid that it entered with. A node
-// that has lost its data is a different acker.
+// Acker is a member of the ack set, with the server_uuid that it had when it entered the set. A node that loses
+// its data gets a new server_uuid, and so no longer counts as that acker.
 type Acker struct {
 	Node       NodeID `json:"node"`
 	ServerUUID string `json:"server_uuid"`
 }
 
-// Left records that a member has left the ack set. Every order to acknowledge that the member was sent has a
-// token whose index is below Index.
+// Left records that a member left the ack set at the Raft index Index. All orders that told the member to
+// acknowledge commits are older than that index.
 type Left struct {
 	Node  NodeID `json:"node"`
 	Index uint64 `json:"index"`
 }
 
-// IntentKind is a kind of change that lets a failover seal fewer ackers (see [Need]). Such a change must take
-// effect on the primary, confirmed by an acknowledged test commit, before the state records it (R5).
+// IntentKind is the kind of an [Intent]. Both kinds reduce how many ackers a failover must seal (see [Need]), so
+// the primary must apply the change, and prove it with a barrier, before the state records it (safety rule R5).
 type IntentKind string
 
-// The kinds of announced changes.
+// The kinds of pending changes to the ack set or to the number of required acknowledgements.
 const (
 	IntentRemove IntentKind = "remove" // Node leaves the ack set
 	IntentRaise  IntentKind = "raise"  // commits are to wait for Intent.K acknowledgements
 )
 
-// Intent announces the removal of an acker, or an increase of the number of required acknowledgements.
+// Intent is a pending removal of an acker, or a pending increase of the number of required acknowledgements.
 // State.Ackers and State.K keep their old values until the change has taken effect on the primary.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
@@ -167,18 +167,18 @@ type State struct {
 	// Targets lists the members that ackers were ordered to replicate from in preparation for a switchover.
 	// Some ackers may still be connected to them.
 	Targets []NodeID `json:"targets,omitempty"` // sorted
-	// Left lists the members that left the ack set in this epoch. An order to acknowledge may still be on its way to
-	// one of them.
+	// Left lists the members that left the ack set in this epoch. They are tracked because a delayed order could
+	// still make one of them acknowledge commits.
 	Left   []Left  `json:"left,omitempty"` // sorted by node
 	Intent *Intent `json:"intent,omitempty"`
 
 	// External is the external source that the cluster replicates from. It is nil if the cluster has, or is
 	// about to have, its own primary.
 	External *ExternalSource `json:"outside,omitempty" level:"2"`
-	// FormerExternal is the previous external source.
+	// FormerExternal is the server outside the cluster that the cluster replicated from before the cutover.
 	FormerExternal *ExternalSource `json:"former,omitempty" level:"2"`
 
-	// Break is the last change on a primary that replication could not propagate, or nil.
+	// Break is the last change to the primary's data that replicas could not receive, such as a GTID reset, or nil.
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
@@ -279,8 +279,8 @@ func (s *State) Checkpoint(id NodeID) gtid.Set {
 	return c.Set
 }
 
-// Need returns how many ackers a failover must seal if each commit waits for k of them. Sealing that many
-// guarantees that no further commit is acknowledged, and that one of them has each acknowledged transaction.
+// Need returns how many ackers a failover must seal if each commit waits for k of them. Once that many are sealed,
+// no further commit can be acknowledged, and every acknowledged transaction is on at least one sealed acker.
 // If k is 0, the result exceeds the number of ackers.
 func Need(ackers []Acker, k int) int { return len(ackers) - k + 1 }
 

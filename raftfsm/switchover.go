@@ -24,13 +24,13 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	d := newDecider(s, v)
 	switch {
 	case s.Phase != PhaseSettled:
-		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "a switchover needs a working primary, and the cluster has none or is changing it"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "a switchover needs a working primary, but the cluster has no primary or is changing its primary"}
 	case to == s.Primary:
 		return Request{}, Refusal{Code: coded.CodeAlready, Text: s.Name(to) + " is the primary already"}
 	case s.Request != nil:
 		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
 	case s.Intent != nil:
-		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "the set of replicas that acknowledge commits is being changed; try again in a second"}
 	case !d.running(v.Node(s.Primary)):
 		return Request{}, Refusal{Code: coded.CodeSilent, Text: "the primary " + s.Name(s.Primary) + " does not answer"}
 	}
@@ -45,7 +45,7 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	return Request{Kind: RequestSwitchover, Target: to, Chain: d.switchover.chooseChain(to)}, Refusal{}
 }
 
-// bestTarget picks the target of a switchover that names none.
+// bestTarget picks the next primary for a switchover in which the operator has not named a target.
 func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	var fit []Member
 	var why []string
@@ -74,8 +74,8 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	}).ID, Refusal{}
 }
 
-// chooseChain picks the ackers that are moved to the target before a switchover, so that the target's first commit
-// is acknowledged at once. It leaves the current primary enough ackers for its own commits.
+// chooseChain picks the ackers that start replicating from the target before a switchover, so that the target's
+// first commit is acknowledged at once. Enough ackers stay with the current primary to acknowledge its commits.
 func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID

@@ -38,13 +38,13 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 	return nil, true
 }
 
-// levelAwaits is the first level at which an agent makes a new primary writable only after it has executed
-// Order.Await.
+// levelAwaits is the feature level from which a new primary waits until it has executed the transactions in
+// Order.Await before it becomes writable.
 const levelAwaits = 2
 
-// impliedSeal saves a switchover the step of sealing its target. If the target replicates only from the old
-// primary, which is already read-only, its final position will be the primary's (last). The function returns
-// such an answer, or nil if the target has to be sealed after all.
+// impliedSeal lets a switchover skip sealing its target m. A target that replicates only from the old, read-only
+// primary will end at that primary's final position (last). impliedSeal returns the answer that sealing would
+// produce, or nil if the target has to be sealed after all.
 func (d switchoverPlanner) impliedSeal(m Member, last *Answer) *Answer {
 	n := d.v.Node(m.ID)
 	if !d.s.At(levelAwaits) || d.s.handsBack() || !d.running(n) || n.lastOrder(OpSeal).inPhase(d.s) != nil {

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// View is what a coordinator has observed. Ages are measured on its own clock, without its own pauses, and
-// never on another host's wall clock.
+// View is what a coordinator has observed of the nodes. Durations are measured on the coordinator's own clock, and
+// exclude any time in which its process was suspended.
 type View struct {
 	Self NodeID
 	// Leading is how long this coordinator has been the Raft leader.
 	Leading time.Duration
-	// PhaseAge is how long the coordinator has known the current phase.
+	// PhaseAge is the time since this coordinator first saw the epoch's current phase.
 	PhaseAge time.Duration
-	// RequestAge is how long the coordinator has known the current request.
+	// RequestAge is the time since this coordinator first saw the pending switchover or failover request.
 	RequestAge time.Duration
 	Nodes      []NodeView // sorted by ID
-	// Subject is the subject of the last [Decision]. The status uses it; decisions do not.
+	// Subject is the member that the last [Decision] was about. It is used only to show the status.
 	Subject NodeID
 }
 
@@ -29,8 +29,8 @@ type NodeView struct {
 	// Seen is the report's sequence number among all reports and answers received. Comparing two such numbers
 	// shows which message arrived later.
 	Seen uint64
-	// Pause is the longest recent silence of the node, and SourcePause that of its replication source. Zero
-	// means not known yet.
+	// Pause is the longest recent interval without a message from the node. SourcePause is the longest in which the
+	// node received nothing from its replication source. Zero means not known yet.
 	Pause, SourcePause time.Duration
 	// Detached is how long the node has not been attached to the primary as an acker, or 0 while it is
 	// attached.
@@ -41,15 +41,15 @@ type NodeView struct {
 	// node's free disk space at that time, in bytes.
 	FailedAge time.Duration
 	FreeThen  int64
-	// RefusedFor is how long the source has refused to serve the node because transactions are missing.
+	// RefusedFor is how long the node's source has been refusing to send its binary log, for lack of transactions.
 	RefusedFor time.Duration
-	// RunFor is how long this coordinator has known the current process of the node's agent.
+	// RunFor is the time since this coordinator first saw the node's current agent process.
 	RunFor time.Duration
 	// CheckpointAge is how long ago a checkpoint of the node was committed.
 	CheckpointAge time.Duration
 	// Voter is true if the node is a Raft voter.
 	Voter bool
-	// Orders holds the latest order of each operation that this coordinator sent to the node.
+	// Orders holds, for each kind of order (Op), the latest one that this coordinator sent to the node.
 	Orders []OrderView
 	Applying
 }
@@ -81,11 +81,11 @@ func (v *View) Node(id NodeID) *NodeView {
 	return &NodeView{ID: id, Age: v.Leading}
 }
 
-// inFlight reports whether a new order has to wait for an unanswered one, because a node gets one order at a
-// time. It never waits for an order of an earlier epoch, and an urgent order does not wait for one of an earlier
-// command. The agent cancels the older order in those cases.
+// inFlight reports whether a new order must wait until the node has answered an earlier one. Orders of an earlier
+// epoch never block it, and an urgent order is not blocked by orders with a lower Raft index. In those cases the
+// agent cancels the older order.
 func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
-	// Rebuild orders are urgent, so that they do not wait for a start of mysqld or a directory swap that hangs.
+	// Rebuild orders are urgent, because they must get through even if starting mysqld or replacing its data hangs.
 	urgent := o == OpPromote || o == OpSetAcks || o == OpExclude || o == OpLockOut || o == OpRebuild || o == OpEndRebuild
 	for i := range n.Orders {
 		t := n.Orders[i].Order.Token
@@ -96,7 +96,7 @@ func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
 	return false
 }
 
-// Decision is the result of Decide.
+// Decision is what the coordinator should do next, as computed by Decide.
 type Decision struct {
 	// Commit lists commands to commit in order, after which Decide is called again. A decision has commands
 	// or orders (Do), never both.
@@ -106,7 +106,7 @@ type Decision struct {
 	Ask []NodeID
 	// Handover is the node to which Raft leadership should be transferred.
 	Handover NodeID
-	// Recheck is the delay after which time alone may change the decision, or 0 if only events can.
+	// Recheck is how soon Decide must run again even if nothing happens, or 0 if no timeout is pending.
 	Recheck time.Duration
 	// Why tells the operator what is being done or waited for, and why.
 	Why string
@@ -116,7 +116,7 @@ type Decision struct {
 	NeedsOperator bool
 }
 
-// lastOrder returns the latest order of an operation, or nil.
+// lastOrder returns the latest order of the kind op that was sent to the node, or nil.
 func (n *NodeView) lastOrder(op Op) *OrderView {
 	for i := range n.Orders {
 		if n.Orders[i].Order.Op == op {
@@ -152,8 +152,8 @@ func (o *OrderView) inPhase(s *State) *OrderView {
 	return o
 }
 
-// currentOrder returns the latest order of an operation if it was sent in the current epoch and under the current
-// State.AuthIndex, and otherwise nil.
+// currentOrder returns the latest order of the kind op, or nil if the epoch or State.AuthIndex has changed since
+// that order was sent.
 func (n *NodeView) currentOrder(op Op, s *State) *OrderView {
 	o := n.lastOrder(op)
 	if o == nil || o.Order.Token.Epoch != s.Epoch || o.Order.Token.Index != s.AuthIndex {

@@ -8,8 +8,8 @@ import (
 // and acknowledges it, so it counts in the ack set like a replica (R1 to R6). It can never be the primary. If
 // only the witness has the last acknowledged rows, the next primary fetches them before it becomes writable.
 //
-// A witness reports its log as both received and executed. When it is told to seal or to follow, it
-// quarantines the transactions of a former primary that the next primary lacks.
+// A witness reports the transactions in its log as both received and executed. When it is sealed or pointed at a
+// new primary, it sets aside the old primary's transactions that the new primary lacks.
 
 // LogMembers returns the members that receive the binary log: those with a mysqld, and witnesses that keep
 // the log.

@@ -84,8 +84,8 @@ type Config struct {
 }
 
 const (
-	// The state is small and commands are few: snapshot every 1024 entries, and retain as many for
-	// lagging followers.
+	// Take a snapshot every 1024 entries, which is cheap because the state is small. Keep 1024 older entries, so
+	// that a lagging follower can catch up without a snapshot.
 	snapshotThreshold = 1024
 	trailingLogs      = 1024
 	snapshotsKept     = 2

@@ -92,7 +92,7 @@ func (d *disk) Set(key, value []byte) error {
 	}
 	err := d.checkWrite(d.BoltStore.Set(key, value))
 	if err != nil && string(key) == keyTerm {
-		// Raft would panic if it cannot store its term. End its goroutine instead, and let Config.Fatal stop the process.
+		// Raft panics if storing the term fails. End Raft's goroutine instead, and let Config.Fatal stop the process.
 		if !errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // otherwise the node is already stopping
 			d.fatal(diskError(d.dir, err))
 		}

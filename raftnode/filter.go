@@ -14,13 +14,13 @@ import (
 	"ha/internal/wait"
 )
 
-// errNotMember is the response of a node that is not in its own Raft configuration.
+// errNotMember is the error with which a node rejects RPCs if its own Raft configuration does not list it.
 var errNotMember = errors.New("this node has no record of being a member of the group")
 
 // ReplacedPeer is a peer whose address now belongs to another node, for example after its disks were wiped.
 type ReplacedPeer struct{ ID, Addr string }
 
-// mismatches reports cases in which a wiped host is mistaken for the node that it used to be. Reading the channels is optional.
+// mismatches reports when peers mistake a wiped host for the node that it used to be. Its channels need no reader.
 type mismatches struct {
 	replaced chan ReplacedPeer
 	callers  chan string
@@ -31,18 +31,18 @@ func newMismatches() mismatches {
 	return mismatches{replaced: make(chan ReplacedPeer, 16), callers: make(chan string, 16)}
 }
 
-// ReplacedPeers delivers, repeatedly, the peers at whose address a different node answers.
+// ReplacedPeers returns a channel that receives a peer each time that a different node answers at its address.
 func (n *Node) ReplacedPeers() <-chan ReplacedPeer { return n.mismatches.replaced }
 
-// Callers delivers the addresses of nodes that treat this node as a member although it is in no Raft group.
-// These are nodes that sent it an RPC without verifying its id, and addresses passed to [Node.Called].
+// Callers returns a channel with the addresses of peers that treat this node as a member although it is in no Raft
+// group. An address is sent when this node rejects an RPC from that peer, or when [Node.Called] is called.
 func (n *Node) Callers() <-chan string { return n.mismatches.callers }
 
 // Called records that the node at addr treats this node as a member of its group.
 func (n *Node) Called(addr string) { trySend(n.mismatches.callers, addr) }
 
-// ExpectJoin records that this node has asked to join a group. Until then a node without a group
-// rejects all RPCs, because they are meant for the host's previous identity.
+// ExpectJoin records that this node has asked to join a Raft group. Before that, a node without a group rejects
+// all RPCs, because they can only be meant for a node that used to run at the same address.
 func (n *Node) ExpectJoin() { n.mismatches.joining.Store(true) }
 
 // trySend sends without blocking. It drops the value if the channel is full.
@@ -85,10 +85,10 @@ func (p *transport) filterRPCs() {
 	}
 }
 
-// accepts reports whether an RPC is meant for this node, and rejects it otherwise. A wiped host has
-// a new id, but its old id may still be a voter at that address. A peer that does not verify ids would
-// count the new node's vote as the old one's, and could win without entries that the old node had
-// acknowledged. Raft itself grants every vote while it has no configuration.
+// accepts reports whether an RPC is meant for this node, and rejects the RPC if not. A wiped host gets a new id, but
+// its old id may still be a voter, and Raft grants every vote while it has no configuration. A peer that does not
+// verify ids would count such a vote as the old node's, and could be elected although it lacks entries that the
+// old node had acknowledged.
 func (p *transport) accepts(rpc raft.RPC) bool {
 	header, known := rpc.Command.(raft.WithRPCHeader)
 	if known {
@@ -103,7 +103,7 @@ func (p *transport) accepts(rpc raft.RPC) bool {
 	switch rpc.Command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
 	default:
-		// After a recovery, the first RPC that a surviving node receives is a snapshot that does not list it as a member.
+		// A node that is not yet in its own configuration must accept entries if it is joining or survived a recovery.
 		if p.n.mismatches.joining.Load() || p.n.generation.get().Number > 0 {
 			return true
 		}

@@ -82,9 +82,9 @@ type generationStore struct {
 
 // pendingRecovery is a recovery scheduled by [Node.GiveUp].
 type pendingRecovery struct {
-	// Index is the index of the first snapshot, above any that the old group can have used.
+	// Index is the Raft index of the recovered group's first snapshot. It exceeds every index of the old group.
 	Index uint64 `json:"index"`
-	// Note is passed to [FormedFSM.Formed].
+	// Note is the caller's description of the recovery, which is passed to [FormedFSM.Formed].
 	Note json.RawMessage `json:"note,omitempty"`
 }
 
@@ -94,7 +94,7 @@ type generationRecord struct {
 	Form *pendingRecovery `json:"form,omitempty"`
 }
 
-// openGenerationStore returns [ErrGivenUp] if a recovery excluded this node.
+// openGenerationStore loads generationFile from dir. It returns [ErrGivenUp] if a recovery excluded this node.
 func openGenerationStore(dir, id string) (*generationStore, error) {
 	a := &generationStore{dir: dir, id: id}
 	b, err := os.ReadFile(filepath.Join(dir, generationFile))
@@ -160,7 +160,7 @@ func (a *generationStore) checkPeer(id string) error {
 	return nil
 }
 
-// refusal is the error sent to a node that a recovery excluded. Raft transmits only the error text, which every release parses.
+// refusal is the error sent to a node that a recovery excluded. The receiver parses its text, which must not change.
 type refusal struct{ by Generation }
 
 func (r refusal) Error() string { return fmt.Sprintf(raftfsm.LeftBehindFormat, r.by) }

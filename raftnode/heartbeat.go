@@ -25,7 +25,7 @@ func newHeartbeatLimiter(interval time.Duration) *heartbeatLimiter {
 	return &heartbeatLimiter{interval: interval, last: map[raft.ServerID]time.Time{}, checkStarted: make(chan struct{})}
 }
 
-// wait blocks until the next heartbeat is due or needed. It returns false if stop is closed first.
+// wait blocks until the peer's next heartbeat is due or a leadership check starts. It returns false if stop closes.
 func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
 	s.mu.Lock()
 	left, asked := s.interval-time.Since(s.last[id]), s.checkStarted

@@ -20,7 +20,7 @@ type logSink struct {
 	warnings wire.LogThrottle
 }
 
-// newLogger returns a logger for Raft that logs nothing above the level limit.
+// newLogger returns a logger for Raft. Messages that are more severe than limit are logged at the level limit.
 func newLogger(to *slog.Logger, limit slog.Level) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
 	l.RegisterSink(&logSink{to: to, limit: limit})

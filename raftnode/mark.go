@@ -185,8 +185,8 @@ func (m *marks) update(term, index uint64) {
 	}
 }
 
-// beforeTruncate sets the position files back to the last entry that will remain, until done is called.
-// Otherwise a crash just after the log is truncated would make the store look like an old copy.
+// beforeTruncate rewinds the position files to last, the entry at which the log will end, and blocks updates until
+// done is called. Otherwise a crash just after the log is truncated would make the store look like an old copy.
 func (m *marks) beforeTruncate(last uint64) (done func()) {
 	m.mu.Lock()
 	now, err := m.store.mark(m.id)

@@ -33,8 +33,8 @@ func (n *Node) AddNonvoter(ctx context.Context, id, addr string) error {
 	return err
 }
 
-// Promote makes a member a voter. It fails unless the member catches up with the log within a second,
-// because its vote counts at once, and a member does not vote until its own log lists it as a member.
+// Promote makes a member a voter. It first waits up to a second for the member to catch up with the log, and fails
+// otherwise: a lagging member would count toward the quorum before it is able to vote.
 func (n *Node) Promote(ctx context.Context, id, addr string) error {
 	if err := n.peers.awaitEntry(ctx, raft.ServerID(id), n.raft.LastIndex()); err != nil {
 		return err

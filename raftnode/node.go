@@ -183,8 +183,8 @@ func (n *Node) publishLeadership(leading bool) {
 	}
 }
 
-// runCommitSaver persists the commit index, which Raft does not. It writes at most once a second,
-// and never while the group is idle.
+// runCommitSaver writes the commit index to disk, because Raft keeps it only in memory. It writes at most once a
+// second, and only if the index has changed.
 func (n *Node) runCommitSaver() {
 	for n.sleep(time.Second) {
 		n.store.saveCommit(n.raft.CommitIndex())

@@ -35,14 +35,14 @@ type privateSnapshots struct {
 	dir string
 }
 
-// Create creates a snapshot's files and restricts them while they are still empty.
+// Create creates a snapshot's files, and makes them private to their owner before any data are written.
 func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := p.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
 	}
-	// If this fails, the private parent directory still protects the files.
+	// The error is ignored, because the permissions of the Raft directory protect the files too.
 	_ = MakePrivate(filepath.Join(p.dir, sink.ID()+".tmp"))
 	return sink, nil
 }

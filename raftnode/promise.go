@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// PromiseDuration is how long a node that agreed to one node's recovery of the Raft group refuses a recovery by any other node.
+// PromiseDuration is how long the right to recover the Raft group lasts once [Node.Promise] has granted it.
 const PromiseDuration = 10 * time.Second
 
 // promise prevents two nodes from recovering the group at the same time.
@@ -28,7 +28,8 @@ func (n *Node) Promise(id string) (busy string) {
 	return ""
 }
 
-// promised reports whether this node's own reservation to recover the group is still valid. Those from peers were granted later, so they last longer.
+// promised reports whether the right to recover the group that this node granted to itself is still valid. The peers
+// granted that right later, so their grants have not expired either.
 func (n *Node) promised() bool {
 	p := &n.promise
 	p.mu.Lock()

@@ -10,18 +10,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recoveryGap is the index gap between the old log and the first entry of a recovered group. Lost
-// nodes may have committed entries that no survivor has, and published their indexes.
+// recoveryGap is how many Raft indexes a recovery skips. The lost nodes may have committed entries that no survivor
+// has, and the recovered group must not reuse their indexes.
 const recoveryGap = 1 << 20
 
 // FormedFSM is a [raft.FSM] that is notified when its group is recovered.
 type FormedFSM interface {
-	// Formed is called after the old group's last entry. An error aborts the recovery.
+	// Formed is called during a recovery, once all entries of the old log are applied. An error aborts the recovery.
 	Formed(index uint64, note []byte) error
 }
 
 // errPromiseExpired means that this node's reservation to recover the group expired while it queried the surviving nodes.
-var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so they may have let another node recover the group", PromiseDuration)
+var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so another node may have started to recover the Raft group meanwhile", PromiseDuration)
 
 // GiveUp schedules a recovery for the next [Open], in which this node becomes the only voter, keeps its
 // whole log, and permanently excludes the lost nodes. above is the highest log index that any surviving
@@ -29,7 +29,7 @@ var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s
 // call [Node.Promise] for this node before it queries the other nodes.
 func (n *Node) GiveUp(lost []GivenUp, above uint64, note []byte) (Generation, error) {
 	if !n.HasState() {
-		return Generation{}, errors.New("this node has never been in a group")
+		return Generation{}, errors.New("this node has never been in a Raft group")
 	}
 	a := n.generation
 	a.mu.Lock()
@@ -122,14 +122,14 @@ func (s *store) replaced() bool {
 // node could replicate old entries that are not in the recovered group's history.
 func (d *disk) IsMonotonic() bool { return d.replaced() }
 
-// Stored is the position of a node's log.
+// Stored identifies the last entry in a node's Raft log.
 type Stored struct {
-	// Last is the term of the last entry, Index its index.
+	// Last and Index are the Raft term and the index of that entry.
 	Last  uint64 `json:"last"`
 	Index uint64 `json:"index"`
 }
 
-// AheadOf reports whether s may hold committed entries that o lacks, by Raft's election rule.
+// AheadOf reports whether the log that ends at s is more up to date than the one that ends at o, as Raft defines it.
 func (s Stored) AheadOf(o Stored) bool {
 	return mark{last: s.Last, index: s.Index}.ahead(mark{last: o.Last, index: o.Index})
 }

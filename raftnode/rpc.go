@@ -40,7 +40,7 @@ func (p *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 	return p.retry(id, addr, req.Term, try)
 }
 
-// isHeartbeat applies Raft's own test for a heartbeat, which carries no log position.
+// isHeartbeat reports whether a request is a heartbeat, which has neither entries nor a log position.
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
@@ -80,7 +80,7 @@ func (p *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *r
 	return p.call(id, func() error { return p.NetworkTransport.TimeoutNow(id, p.target(id, addr), req, resp) })
 }
 
-// InstallSnapshot waits until the peer is reachable and then sends the snapshot. It does not retry, because data can be read only once.
+// InstallSnapshot waits until the peer is reachable, and then sends the snapshot once: its reader cannot be rewound.
 func (p *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// Test whether the peer is reachable with the smallest request, a heartbeat for this term.
 	hello := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader}
@@ -128,8 +128,8 @@ func (p *transport) setLost(id raft.ServerID, lost bool) {
 	}
 }
 
-// checkResponsive returns an error if the peer does not respond or cannot write. A leadership transfer
-// to such a peer fills an unread channel in Raft, and a second one blocks forever (hashicorp/raft#696).
+// checkResponsive returns an error if the peer does not respond or cannot write. Leadership must not be transferred
+// to such a peer, because a second attempt would block Raft forever (hashicorp/raft#696).
 func (p *transport) checkResponsive(id raft.ServerID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -184,7 +184,7 @@ func (f *replayedFSM) Apply(l *raft.Log) any {
 	return f.FSM.Apply(l)
 }
 
-// Snapshot fails until Raft has caught up with the entries applied at startup, because Raft would label the snapshot with too low an index.
+// Snapshot fails until Raft has passed all replayed entries to Apply. Until then Raft would record too low an index.
 func (f *replayedFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if f.seen < f.upTo {
 		return nil, raft.ErrNothingNewToSnapshot

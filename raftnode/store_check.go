@@ -73,7 +73,7 @@ func readMeta(data []byte, offset uint64) (boltMeta, bool) {
 		native.Uint32(m) == boltMagic && native.Uint64(m[metaSize-8:]) == sum.Sum64()
 }
 
-// checkPages walks the tree of the newer valid meta page, as bbolt does.
+// checkPages checks every page that is reachable from the newest valid meta page, which is the one that bbolt uses.
 func checkPages(data []byte) error {
 	meta, valid := readMeta(data, 0)
 	for size := uint64(1024); size <= 1<<16; size *= 2 {
@@ -83,9 +83,9 @@ func checkPages(data []byte) error {
 	}
 	switch {
 	case !valid || meta.pageSize == 0:
-		return errors.New("it has no valid meta page")
+		return errors.New("the file has no valid meta page")
 	case meta.pages < 2 || meta.pages > uint64(len(data))/meta.pageSize:
-		return fmt.Errorf("it is truncated: %d bytes instead of %d pages", len(data), meta.pages)
+		return fmt.Errorf("the file is truncated: its %d bytes cannot hold its %d pages", len(data), meta.pages)
 	}
 	for id := range uint64(2) {
 		if page := data[id*meta.pageSize:]; native.Uint64(page) != id || native.Uint16(page[8:]) != metaFlag {
@@ -102,10 +102,10 @@ type pageWalker struct {
 	seen map[uint64]bool
 }
 
-// page checks a page and all below it. Its keys must be in [low, high); nil means no bound.
+// page checks a page and its descendants. Their keys must be in [low, high); nil means no bound.
 func (w *pageWalker) page(id uint64, low, high []byte) error {
 	if id >= w.meta.pages {
-		return fmt.Errorf("page %d is beyond the end", id)
+		return fmt.Errorf("page %d is beyond the end of the file", id)
 	}
 	page := w.data[id*w.meta.pageSize:]
 	end := id + 1 + uint64(native.Uint32(page[12:]))
@@ -197,7 +197,7 @@ func checkEntries(d *disk) (err error) {
 		case err != nil:
 			return fmt.Errorf("entry %d: %w", index, err)
 		case entry.Index != index || entry.Type > raft.LogConfiguration:
-			return fmt.Errorf("entry %d has index %d and type %d", index, entry.Index, entry.Type)
+			return fmt.Errorf("log entry %d has a wrong index (%d) or type (%d)", index, entry.Index, entry.Type)
 		case entry.Type == raft.LogConfiguration:
 			raft.DecodeConfiguration(entry.Data)
 		}

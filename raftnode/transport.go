@@ -73,12 +73,12 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// idSeparator joins id and address in the targets passed to Raft's transport. Connections are then
-// pooled by id too, and Dial knows which id to expect.
+// idSeparator separates the node id from the address in "id@address", which is what Raft's transport dials. This
+// tells Dial which id to expect, and keeps the pooled connections of different ids apart.
 const idSeparator = "@"
 
-// target returns a peer's id and current address, so that a host may change its address. Raft
-// alone would send to the configured address, whichever node is there.
+// target returns the "id@address" at which to dial a peer. It prefers the peer's current address to the one in the
+// Raft configuration, so that a host can change its address.
 func (p *transport) target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	if p.n.cfg.Resolve != nil {
 		if now, ok := p.n.cfg.Resolve(string(id)); ok {

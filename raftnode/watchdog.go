@@ -31,7 +31,7 @@ func (n *Node) watchDisk() {
 	}
 }
 
-// checkDisk runs one check. It returns false if the watchdog should stop.
+// checkDisk checks the free space and, on the leader, makes a test write. It returns false if watchDisk should stop.
 func (n *Node) checkDisk() bool {
 	leads := n.IsLeader()
 	done := make(chan error, 1)
@@ -118,7 +118,7 @@ type stuckTransfer struct {
 	since time.Time
 }
 
-// observe records the result of a call and reports whether the transfer has timed out.
+// observe records the result of a Raft call, and reports whether a leadership transfer has blocked calls too long.
 func (s *stuckTransfer) observe(err error, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// phaseStallTimeout is how long a change of the primary may go without visible progress.
+	// phaseStallTimeout is how long a failover or switchover may make no progress before the advice is to investigate.
 	phaseStallTimeout = 20 * time.Second
-	// attachTimeout is how long an acker may take to connect.
+	// attachTimeout is how long an acker may be disconnected from the primary before the advice is to investigate.
 	attachTimeout = 10 * time.Second
 	// slowStartThreshold is how long mysqld may take to start before the advice points to its error log.
 	slowStartThreshold = time.Minute
 )
 
-// advice is the next step for an issue.
+// advice tells the operator what to do about an issue in the status.
 type advice struct {
 	text    string
 	wait    bool // the advice is to wait
@@ -38,7 +38,7 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
-			return advice{text: "no rebuild starts while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"}
+			return advice{text: "no rebuild starts while " + why + ": run `ha config set availability=available`, and set it back to strict once " + m.Name + " is rebuilt"}
 		case why != "":
 			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild starts automatically: " + why}
 		}
@@ -130,12 +130,12 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	case failing != "":
 		return "see the log of the agent on " + m.Name + ": " + failing
 	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && b.View.Subject == m.ID:
-		return "see why no rebuild has started: " + b.Doing
+		return "no rebuild has started yet, because " + b.Doing
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachTimeout:
-		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
+		return "see the log of the agent on " + m.Name + ", and check whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
 	case !acker && n.StalledFor >= raftfsm.StalledAfter:
-		return "see SHOW PROCESSLIST on " + m.Name + ": it is not catching up"
+		return "see SHOW PROCESSLIST on " + m.Name + ": its applier is not catching up with the primary"
 	}
 	return ""
 }

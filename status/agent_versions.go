@@ -28,6 +28,6 @@ func (b *statusBuilder) levelIssues() {
 			"the agents of %s run an older release: new features are disabled", strings.Join(behind, ", "))
 	case len(silent) > 0:
 		b.issue(api.Info, coded.CodeMixedReleases, "", "start the agents on those hosts, or, if a host is permanently lost: ha remove NODE --gone",
-			"the release of %s is not known: new features are disabled", strings.Join(silent, ", "))
+			"the agents of %s have not reported their release, so new features are disabled", strings.Join(silent, ", "))
 	}
 }

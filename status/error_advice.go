@@ -39,19 +39,19 @@ var startAdvice = map[raftfsm.ErrorClass]advice{
 
 // receiveAdvice holds the advice for a replica whose I/O thread has stopped, by the class of the error.
 var receiveAdvice = map[raftfsm.ErrorClass]advice{
-	raftfsm.ClassPurged:             {rebuild: true, text: "it is rebuilt automatically, because SOURCE has purged binary logs that it needs; if no rebuild starts: ha rebuild --node NODE --from best"},
-	raftfsm.ClassAheadOfSource:      {rebuild: true, text: "it is rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassPurged:             {rebuild: true, text: "NODE will be rebuilt automatically, because SOURCE has purged binary logs that it needs; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassAheadOfSource:      {rebuild: true, text: "NODE will be rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
 	raftfsm.ClassPasswordExpired:    {text: "on SOURCE: ALTER USER ... PASSWORD EXPIRE NEVER for the replication account (default_password_lifetime must not apply to it)"},
-	raftfsm.ClassAccountLocked:      {wait: true, text: "wait: SOURCE unlocks the account; if this persists, run ALTER USER ... ACCOUNT UNLOCK there"},
+	raftfsm.ClassAccountLocked:      {wait: true, text: "wait: ha will unlock the replication account on SOURCE; if this persists, run ALTER USER ... ACCOUNT UNLOCK there"},
 	raftfsm.ClassTooManyConnections: {text: "raise max_connections or max_user_connections on SOURCE, or close connections there"},
 	raftfsm.ClassTLS:                {text: "check the TLS settings of both servers (SHOW VARIABLES LIKE 'ssl%'; tls_version, dates and names of the certificates): SOURCE must support TLS"},
-	raftfsm.ClassLoginDenied:        {wait: true, text: "wait: the coordinator sets a new password; if this persists, find out what changes accounts on SOURCE"},
+	raftfsm.ClassLoginDenied:        {wait: true, text: "wait: the coordinator will set a new password for the replication account; if this persists, find out who else changes accounts on SOURCE"},
 	raftfsm.ClassHostBlocked:        {text: "TRUNCATE performance_schema.host_cache on SOURCE"},
 	raftfsm.ClassPacketSize:         {text: "raise replica_max_allowed_packet on NODE and max_allowed_packet on SOURCE"},
 	raftfsm.ClassDiskFull:           {text: "free up space on the file system of mysql.data_dir on NODE"},
 	raftfsm.ClassNoFile:             {text: "check that the relay log directory exists on NODE and belongs to the user that mysqld runs as"},
 	raftfsm.ClassDuplicateID:        {text: "give each server a unique server_id and server_uuid (remove auto.cnf of a copied data directory)"},
-	raftfsm.ClassRefused:            {rebuild: true, text: "if the binary logs of SOURCE lack transactions that the replica needs, it is rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassRefused:            {rebuild: true, text: "if the binary logs of SOURCE lack transactions that NODE needs, NODE will be rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
 	raftfsm.ClassOther:              {text: "check the network between NODE and SOURCE"},
 }
 
@@ -60,7 +60,7 @@ var applyAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassDataDiffer:        {rebuild: true, text: "the data of NODE differs from the primary's: it was changed there, or loaded without binary logging. Rebuild the node: ha rebuild --node NODE --from best"},
 	raftfsm.ClassDefinitionDiffers: {rebuild: true, text: "the table has a different definition on NODE: change it to match the primary, or rebuild the node: ha rebuild --node NODE --from best"},
 	raftfsm.ClassDiskFull:          {text: "free up space on the file system of mysql.data_dir on NODE"},
-	raftfsm.ClassLockWait:          {text: "kill the sessions on NODE that hold the table's locks: the transaction is retried"},
+	raftfsm.ClassLockWait:          {text: "kill the sessions on NODE that hold the table's locks; the replica then retries the transaction"},
 	raftfsm.ClassNoFeature:         {text: "install on NODE the plugin, storage engine or character set that the error names"},
 	raftfsm.ClassOther:             {text: "see mysqld's error log on NODE"},
 }
@@ -72,7 +72,7 @@ var provisionRemedies = map[string]string{
 	coded.CodeNoEngine:  "load the plugin named in the error, or install xtrabackup on SOURCE and NODE",
 	coded.CodeVersion:   "install the MySQL version of SOURCE on NODE",
 	coded.CodeNoSpace:   "free up space on the file system of mysql.data_dir on NODE",
-	coded.CodePlace:     "give mysqld of NODE a data directory that can be renamed and that holds all its files",
+	coded.CodePlace:     "keep all files of mysqld on NODE in one data directory that can be renamed, because a rebuild replaces that directory",
 }
 
 // provisionAdvice returns the advice for an empty member that cannot be cloned.

@@ -66,7 +66,7 @@ func (f *FSM) notify() {
 	f.changed = make(chan struct{})
 }
 
-// Ended returns why this agent cannot stay in the group, or nil.
+// Ended returns [ErrTooNew], with details, once the cluster needs a later release than this agent's, and nil before.
 func (f *FSM) Ended() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +80,7 @@ func (f *FSM) State() raftfsm.State {
 	return f.machine.State.Clone()
 }
 
-// Member returns one member without copying the state, because each heartbeat calls it.
+// Member returns one member. It avoids copying the whole state, because it is called for every heartbeat.
 func (f *FSM) Member(id raftfsm.NodeID) (raftfsm.Member, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -11,14 +11,14 @@ import (
 type Formation struct {
 	At   int64  `json:"at"`   // wall clock, milliseconds since 1970
 	Text string `json:"text"` // shown by `ha events`
-	// Epoch is an epoch that the surviving nodes have seen in the coordinator's orders but that this state
-	// does not record, or 0. Primary is the member that may have been the primary in that epoch.
+	// Epoch is set if the surviving nodes have received orders from a later epoch than the recovered state records.
+	// Primary is the member that may have been the primary in that epoch.
 	Epoch   uint64         `json:"epoch,omitempty"`
 	Primary raftfsm.NodeID `json:"primary,omitempty"`
 }
 
-// Formed creates the initial state of a recovered Raft group. Surviving nodes may still hold orders from
-// the old coordinator, so it raises the token that new orders carry, which makes them take precedence.
+// Formed creates the initial state of a recovered Raft group. It raises State.AuthIndex, so that new orders take
+// precedence over any that the surviving nodes received from the old coordinator.
 func (f *FSM) Formed(index uint64, note []byte) error {
 	var n Formation
 	if len(note) > 0 {
