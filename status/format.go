@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// either formats a choice of n names: "n1", "n1 or n2", "2 of n1 n2 n3".
+// either formats the phrase "any n of these names", for example "n1", "n1 or n2" or "2 of n1 n2 n3".
 func either(names []string, n int) string {
 	switch {
 	case n >= len(names):
@@ -41,7 +41,7 @@ func Colon(s string) string {
 	return ": " + s
 }
 
-// Span formats seconds briefly.
+// Span formats a number of seconds as a short duration, such as "2.5 s" or "3 min".
 func Span(seconds float64) string {
 	switch {
 	case seconds < 10:

@@ -14,16 +14,16 @@ import (
 	"ha/raftfsm"
 )
 
-// waitReportThreshold is how long commits must wait before the status reports it.
+// waitReportThreshold is how long a commit must wait for acknowledgements before the status shows an issue.
 const waitReportThreshold = time.Second
 
-// issue adds an issue for a node, or for the cluster if node is empty. An empty next selects the
-// code's default advice.
+// issue adds an issue about a node, or about the cluster if node is empty. next is the advice for the operator;
+// if it is empty, the default advice for the code is used.
 func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string, args ...any) {
 	b.advisedIssue(sev, code, node, advice{text: next}, format, args...)
 }
 
-// advisedIssue is like issue, but its advice also says whether it recommends waiting or a rebuild.
+// advisedIssue is like issue, but takes an advice value, which also records whether the advice is to wait or rebuild.
 func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next advice, format string, args ...any) {
 	if next.text == "" {
 		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
@@ -137,7 +137,7 @@ func (b *statusBuilder) primaryIssues() {
 		if missing != "" {
 			next = advice{text: missing}
 		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
-			next = advice{text: "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: read_only does not trigger a failover"}
+			next = advice{text: "run SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: read_only does not trigger a failover"}
 		} else if s.Policy.Paused {
 			next = advice{text: "ha resume, ha failover, or start " + b.primary.Name}
 		}
@@ -162,7 +162,7 @@ func (b *statusBuilder) unreachableAckers() (names []string) {
 	return names
 }
 
-// hostsToStart returns advice on which hosts to start if too few are up for a failover without data loss (R1).
+// hostsToStart returns advice on which hosts to start if too few are up for a failover without data loss.
 func (b *statusBuilder) hostsToStart() string {
 	s := &b.State
 	if s.Primary == "" || b.up(s.Primary) {
@@ -179,7 +179,7 @@ func (b *statusBuilder) hostsToStart() string {
 	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
 }
 
-// blockedIssue reports why no failover is possible. missing is the result of hostsToStart.
+// blockedIssue adds an issue that explains why no failover is possible. missing is the advice from hostsToStart.
 func (b *statusBuilder) blockedIssue(missing string) {
 	switch {
 	case missing != "":
@@ -199,7 +199,7 @@ func (b *statusBuilder) blockedIssue(missing string) {
 		why = fmt.Sprintf("%d of its %d acknowledging replicas must report their position, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
 	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
-		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a failover without it would lose)", s.Epoch, b.primary.Name, why)
+		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a forced failover would lose)", s.Epoch, b.primary.Name, why)
 }
 
 func (b *statusBuilder) attachedAckers() (n int) {
@@ -229,21 +229,21 @@ func (b *statusBuilder) ackIssues() {
 			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
 	case s.K == 0 && len(s.DataMembers()) > 1:
 		b.issue(api.Info, coded.CodeAsync, "", "",
-			"commits wait for no replica, by policy")
+			"commits wait for no replica: the cluster is configured for asynchronous replication")
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
-			next = "bring the replicas back: see their issues. If their hosts are permanently lost, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
+			next = "bring the replicas back: see their issues. If they are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
 		}
 		b.issue(api.Critical, coded.CodeAcksShort, "", next,
-			"%d of %d required replicas acknowledge: writes are blocked", attached, want)
+			"only %d of %d required replicas acknowledge commits: writes are blocked", attached, want)
 	case attached < want || s.K < want:
 		b.degraded = true
 		b.issue(api.Warning, coded.CodeAcksShort, "", "",
-			"%d of %d required replicas acknowledge, and each commit waits for %d", attached, want, s.K)
+			"%d of %d required replicas acknowledge commits; each commit currently waits for %d of them", attached, want, s.K)
 	}
 	for _, uuid := range s.Strays(b.report) {
-		// Skip a member whose mysqld runs: it has only just left the ack set, or its own agent reports the problem.
+		// Do not report a member whose mysqld runs: either it has just left the ack set, or its agent reports this.
 		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
 		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
 			continue
@@ -251,12 +251,12 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		if i >= 0 {
 			name := s.Members[i].Name
-			b.issue(api.Critical, coded.CodeStrayAcker, name, "the node's replication account is being locked; if this persists, restart the agent on "+name,
-				"the agent of %s acknowledges commits of %s but is not in the ack set: a row that only it has would be lost in a failover", name, b.primary.Name)
+			b.issue(api.Critical, coded.CodeStrayAcker, name, "ha is locking the node's replication account to disconnect it; if this persists, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s but is not in the ack set: a failover would lose any commit that only this agent has received", name, b.primary.Name)
 			continue
 		}
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
-			"server %s acknowledges commits of %s but is not a member: its connection is killed repeatedly, because a row that only it has would be lost in a failover", uuid, b.primary.Name)
+			"server %s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", uuid, b.primary.Name)
 	}
 	if b.report.Waiting > 0 && b.report.WaitingFor >= waitReportThreshold {
 		b.degraded = true
@@ -266,7 +266,7 @@ func (b *statusBuilder) ackIssues() {
 	}
 }
 
-// maintenanceIssue reports that a node is under maintenance, as a warning once it is overdue.
+// maintenanceIssue reports that a node is under maintenance. After the planned end, the issue becomes a warning.
 func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 	until := time.UnixMilli(m.MaintainedUntil)
 	switch {
@@ -365,7 +365,7 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	}
 }
 
-// lastPrimary returns the primary of the previous epoch, unless it is known to have become read-only.
+// lastPrimary returns the primary of the previous epoch, or "" if that server is known to be read-only or stopped.
 func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 	h := b.State.History
 	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
@@ -409,17 +409,17 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case rep.SQLError != "":
 		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
 		if b.impasse != nil && next.rebuild {
-			next = advice{text: "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
+			next = advice{text: "repair the rows or tables mentioned in the error on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
 		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
-			next.text += "; if it stays stopped for " + p.RebuildBroken.String() + ", it is rebuilt from a healthy node (rebuild_broken)"
+			next.text += "; if replication stays stopped for " + p.RebuildBroken.String() + ", the replica is rebuilt from a healthy node (rebuild_broken)"
 		}
-		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)
+		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
 		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
 	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // the I/O thread restarts whenever acknowledgements are enabled
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is connecting to %s", m.Name, b.primary.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
-		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive"+Colon(rep.IOError))
+		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions"+Colon(rep.IOError))
 	case !rep.SQLRunning:
 		b.notReplicating(m, advice{text: log}, "its replication SQL thread is stopped")
 	default:
@@ -452,10 +452,10 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
 			next = "see " + no.Code + ": " + no.Text
 		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
-			next = "see the node's other issues: it acknowledges only while there are too few healthy replicas"
+			next = "see the node's other issues: because of them, it joins the ack set only while there are too few healthy replicas"
 		}
 		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
 	case !b.attached(m.ID):
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is in the ack set but is not acknowledging", m.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
 	}
 }

@@ -9,17 +9,17 @@ import (
 )
 
 // problemKind describes how a problem that an agent reports affects the cluster's status. The zero value is a
-// warning that does not change the health. Problems that make a node unfit need no entry, because the resulting
-// lack of an acker or a successor already degrades the cluster.
+// warning that leaves the cluster's health unchanged. A problem that makes a node unfit needs no entry in
+// problemKinds, because the cluster is then degraded anyway if it lacks an acker or a node to promote.
 type problemKind struct {
 	severity api.Severity
-	// degrades is true if the cluster is not ok while any node has the problem.
+	// degrades is true if the problem, on any node, makes the cluster's health degraded.
 	degrades bool
 	// stopsClients is true if clients may be unable to write while the primary has the problem.
 	stopsClients bool
-	// losesRows is true if commits may reach no replica while the primary has the problem.
+	// losesRows is true if the problem, on the primary, can keep committed rows from reaching the replicas.
 	losesRows bool
-	// allowedOnFollower is true for settings that followers have on purpose.
+	// allowedOnFollower is true if the problem is a setting that a follower may have on purpose, such as a delay.
 	allowedOnFollower bool
 }
 
@@ -66,7 +66,7 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 	}
 }
 
-// defectIssue adds a defect in a member's data that only the coordinator can detect.
+// defectIssue reports a defect in a member's data that the coordinator has found and the member's agent has not.
 func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 	no := raftfsm.Defect(&b.State, b.View, m.ID)
 	if no.Code == "" || raftfsm.HasProblem(r, no.Code) {

@@ -31,7 +31,7 @@ func rebuildProgress(r *raftfsm.RebuildReport) string {
 	return r.Phase
 }
 
-// rebuildPercent returns nil while the size of the data is unknown.
+// rebuildPercent returns the percentage of the data copied so far, or nil while the total size is unknown.
 func rebuildPercent(r *raftfsm.RebuildReport) *int64 {
 	if r.Total <= 0 {
 		return nil
@@ -58,7 +58,7 @@ func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report
 	}
 	if r.OldData > 0 && r.DiskFree > 0 && r.DiskFree < max(r.OldData, r.DataSize/4) {
 		b.issue(api.Warning, coded.CodeOldData, m.Name, "",
-			"old data of %s uses %s, and only %s is free", m.Name, size.Text(r.OldData), size.Text(r.DiskFree))
+			"old data of %s, left by a rebuild, uses %s of disk space, and only %s is free", m.Name, size.Text(r.OldData), size.Text(r.DiskFree))
 	}
 }
 

@@ -13,8 +13,8 @@ const (
 	// rejoinTimeout is how long a rebuilt node has to rejoin the ack set. After that the rebuild counts
 	// as done if the node replicates, and as failed otherwise.
 	rejoinTimeout = time.Minute
-	// catchUpTimeout is how long a rebuilt node has to catch up. After that the node's state no longer
-	// affects the result of the rebuild.
+	// catchUpTimeout is how long after the end of a copy the rebuild's result still depends on whether the rebuilt
+	// node replicates and catches up.
 	catchUpTimeout = 10 * time.Minute
 )
 
@@ -63,8 +63,8 @@ func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.Rebuild
 	}
 }
 
-// fillResult fills in the result of a finished copy. A successful rebuild is done once the node
-// acknowledges again, or is not expected to.
+// fillResult fills in the status of a rebuild whose copy has ended. After a successful copy, the rebuild counts as
+// done when the node is back in the ack set, or earlier if the node is not meant to join the ack set.
 func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.RebuildResult, now time.Time) {
 	st.Donor, st.Request, st.Err, st.Canceled = s.Name(r.Donor), r.Request, r.Err, r.Canceled
 	if r.From > 0 {
@@ -101,8 +101,8 @@ const (
 	channelStopped = "its replication is stopped"
 )
 
-// replicationState describes the replication state of a rebuilt node: whether it is stopped, and whether
-// the node only lags too much to acknowledge.
+// replicationState describes the replication of a rebuilt node. stopped is true if replication is not running, and
+// behind is true if it is running but lags too much for the node to join the ack set.
 func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stopped, behind bool) {
 	switch {
 	case r == nil: // only the coordinator has reports

@@ -13,14 +13,14 @@ import (
 
 // Input holds the observations that a status is computed from. Build never reads the clock.
 type Input struct {
-	// Self is the agent that answers; Leader the coordinator, if one is known.
+	// Self is the agent that computes the status. Leader is the coordinator, if one is known.
 	Self, Leader raftfsm.NodeID
 	// Quorum is true if a majority of voters can be reached.
 	Quorum  bool
 	State   raftfsm.State
 	Reports map[raftfsm.NodeID]Seen
 	Raft    []api.RaftServer
-	// Doing is what the coordinator does or waits for.
+	// Doing describes what the coordinator is currently doing or waiting for.
 	Doing string
 	// View is the coordinator's full view, including its orders. If nil, it is built from Reports.
 	View *raftfsm.View
@@ -37,16 +37,15 @@ type Seen struct {
 // Build computes the status. The first matching rule determines the health:
 //
 //   - no_quorum: no majority of voters can be reached.
-//   - no_primary: no server takes writes. The primary of the last promotion
-//     counts if its report, not older than its lease, says that it is writable;
-//     while an epoch is being closed or opened the report must name the epoch's
-//     lease too.
+//   - no_primary: no server accepts writes. The last promoted server counts as accepting writes if its
+//     report says that it is writable and is not older than a lease. During a change of primary, the
+//     report must also show a lease for the current epoch.
 //   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
 //     left, the epoch could not be closed, or no node could take over within seconds), fewer
 //     ackers are attached than the policy wants, a member is down, not replicating, writable or
 //     errant, clients may not reach the primary, or the epoch is not settled.
-//   - ok. That includes layouts and settings that promise no failover: one data node, two nodes
-//     without a witness, one voter, no replica that may be promoted, acks=0, and a pause.
+//   - ok: none of the above. This includes clusters that are not set up for failover: one data node, two
+//     nodes without a witness, one voter, no replica that may be promoted, acks=0, or paused failover.
 func Build(in Input) api.Status {
 	b := newStatusBuilder(in)
 	for _, m := range b.members {
@@ -145,7 +144,7 @@ func (b *statusBuilder) up(id raftfsm.NodeID) bool {
 	return r.Report != nil && r.Age <= b.deadAfter
 }
 
-// isServing reports whether the committed primary accepts writes.
+// isServing reports whether the primary recorded in the cluster state accepts writes.
 func (b *statusBuilder) isServing() bool {
 	s := &b.State
 	seen := b.Reports[s.Primary]
@@ -160,7 +159,7 @@ func (b *statusBuilder) isServing() bool {
 		return false
 	}
 	if s.Phase == raftfsm.PhaseSettled {
-		// MySQL clients are unaffected by an unreachable agent until its lease expires.
+		// A primary whose agent is unreachable keeps serving clients until its lease expires.
 		lease := cmp.Or(s.Policy.Lease, raftfsm.DefaultPolicy().Lease)
 		return b.up(s.Primary) || seen.Age <= lease && b.primaryAppearsUp()
 	}
@@ -282,8 +281,8 @@ func (b *statusBuilder) fromReport(n *api.NodeStatus, m raftfsm.Member, r *raftf
 	}
 }
 
-// addFormerMember adds a Raft server that is no longer a member. It cannot be a joining node, because
-// those become members first.
+// addFormerMember lists a node that is still in the Raft configuration but is not a member. Such a node must be
+// leaving, because a joining node becomes a member before it is added to Raft.
 func (b *statusBuilder) addFormerMember(r api.RaftServer) {
 	n := api.NodeStatus{ID: string(r.ID), Name: string(r.ID), Role: "leaving", Raft: b.raftRole(r.ID),
 		Agent: "down", SeenMS: -1, Mysqld: raftfsm.MysqldNone}

@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// maxPromotionTime is how long the promotion of a replica may be expected to take in a healthy cluster.
+// maxPromotionTime is the longest estimated takeover time for which the cluster still counts as healthy.
 const maxPromotionTime = 10 * time.Second
 
 // viewOf builds a partial coordinator view from reports alone.
@@ -36,8 +36,8 @@ func (b *statusBuilder) setTakeoverTime(n *api.NodeStatus, m raftfsm.Member) {
 	n.TakeoverSeconds = &s
 }
 
-// successorIssue degrades the cluster if no replica could be promoted within seconds, unless no
-// replica is configured for promotion at all.
+// successorIssue marks the cluster as degraded if no replica could be promoted within maxPromotionTime. It does
+// nothing if the configuration allows no replica to be promoted.
 func (b *statusBuilder) successorIssue() {
 	if !b.serving || b.report == nil || b.external != nil {
 		return
@@ -61,7 +61,7 @@ func (b *statusBuilder) successorIssue() {
 		return
 	}
 	b.degraded = true
-	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before they are fixed, restart it",
+	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before those issues are fixed, restart that server",
 		"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 }
 

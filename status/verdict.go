@@ -31,7 +31,7 @@ func Complete(s *raftfsm.State, st api.Status) api.Status {
 	return st
 }
 
-// forecast derives the verdict from a status.
+// forecast computes the verdict of a status: whether clients can write, and what happens if the primary fails.
 type forecast struct {
 	s  *raftfsm.State
 	st *api.Status
@@ -158,7 +158,7 @@ func (f forecast) hostDies() api.Outlook {
 	return next
 }
 
-// noFailover returns the reason why no failover would start after any failure.
+// noFailover returns the reason, if any, why no failover can start at all: there is no quorum, or failover is paused.
 func (f forecast) noFailover() api.Outlook {
 	switch {
 	case f.st.Health == api.HealthNoQuorum:
@@ -176,7 +176,7 @@ func (f forecast) noOtherData() api.Outlook {
 	return api.Outlook{}
 }
 
-// noQuorum returns the reason why the other voters would have no majority.
+// noQuorum returns an explanation if the loss of the primary's host would leave the voters without a majority.
 func (f forecast) noQuorum() api.Outlook {
 	voters, left := 0, 0
 	var cures []string
@@ -211,7 +211,7 @@ func (f forecast) noQuorum() api.Outlook {
 	return api.Outlook{Not: fmt.Sprintf("%d of %d voting agents would be left, and %d are needed", left, voters, voters/2+1), Do: do}
 }
 
-// noClosing returns why too few ackers could take part in a failover without the primary (R1).
+// noClosing returns an explanation if the loss of the primary's host would leave too few ackers to close the epoch.
 func (f forecast) noClosing() api.Outlook {
 	if f.s.K == 0 {
 		return api.Outlook{Not: "commits wait for no replica, so acknowledged rows could be lost",
@@ -238,8 +238,8 @@ func (f forecast) noClosing() api.Outlook {
 		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
 }
 
-// successors returns the nodes that a failover would choose from. Which of them will have
-// received the most is not known in advance.
+// successors returns the nodes that a failover would most likely promote. There can be several, because the choice
+// depends on which node has received the most transactions when the primary fails.
 func (f forecast) successors() api.Outlook {
 	type candidate struct {
 		name     string

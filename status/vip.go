@@ -26,8 +26,8 @@ func (b *statusBuilder) vips() {
 	})
 }
 
-// configuredVIPs returns the virtual IPs in a node's last report. An address counts as held only
-// while the report is younger than a lease.
+// configuredVIPs returns the virtual IPs in a node's last report. If the report is older than the lease duration,
+// the addresses are marked as not held.
 func (b *statusBuilder) configuredVIPs(id raftfsm.NodeID) []raftfsm.VIPReport {
 	seen := b.Reports[id]
 	if seen.Report == nil {

@@ -49,7 +49,8 @@ func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Re
 // schemaSums holds a checksum of a schema's table names for each of two servers. A checksum is empty if that server lacks the schema.
 type schemaSums struct{ own, other string }
 
-// outline returns the schemas whose table names differ between the primary and a replica, except those that changed on the primary meanwhile.
+// outline returns the schemas whose table names differ between the primary and a replica. It skips schemas that
+// changed on the primary during the comparison.
 func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
 	before, ask, err := ownSchemas(ctx, own)
 	if err != nil {
@@ -79,7 +80,7 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	return found, nil
 }
 
-// ownSchemas lists the primary's schemas. It also returns a request for a replica to list its own once it has caught up.
+// ownSchemas lists the primary's schemas, and builds the request that makes a replica catch up and list its schemas.
 func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, ask api.AskData, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()

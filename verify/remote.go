@@ -21,8 +21,8 @@ import (
 // catchUpTimeout is how long a replica may take to reach the GTID set in a request.
 const catchUpTimeout = 30 * time.Second
 
-// answer reads the checksums or definitions that the primary requested from the local server. It calls
-// ready once it has a consistent snapshot, after which the primary may release its row locks.
+// answer handles a request from the primary's agent by reading checksums or definitions from the local server. It
+// calls ready once it has a consistent snapshot, so that the primary can release its row locks.
 func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func()) (api.DataNote, error) {
 	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	_, err := own.WaitExecuted(limited, q.Await)

@@ -16,7 +16,8 @@ import (
 // maxRequestSize limits the size of a request. GTID sets can be long.
 const maxRequestSize = 16 << 20
 
-// Notes returns a handler that calls do and streams each value that it sends as one line of JSON. do is canceled if the client disconnects.
+// Notes returns an HTTP handler that runs the function do and streams each value that do sends as a line of JSON.
+// The context of do is canceled if the client disconnects.
 func Notes[In, Out any](do func(ctx context.Context, in In, send func(Out))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In

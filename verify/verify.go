@@ -29,8 +29,8 @@ const (
 	maxChunkRows = 1 << 20
 	fewRows      = 20 // a mismatching range with at most this many rows is locked and compared instead of being halved
 	quickTries   = 3  // how often a mismatching chunk is compared before it is halved
-	// lockTimeout is how long a few rows, or a table without a key, may stay locked. There are
-	// lockTries attempts.
+	// lockTimeout limits how long a comparison keeps rows locked on the primary. lockTries is how often it
+	// tries to compare the locked rows.
 	lockTimeout = 300 * time.Millisecond
 	lockTries   = 6
 	retryPause  = 500 * time.Millisecond
@@ -127,7 +127,7 @@ func (c *Comparer) reportProgress(what string, throttled bool) {
 	c.Progress(api.VerifyNote{Table: what, Done: c.result.Tables, Total: c.total, Rows: c.result.Rows})
 }
 
-// wanted reports whether a table is selected.
+// wanted reports whether a table matches the patterns in c.Tables. Without patterns, every table matches.
 func (c *Comparer) wanted(schema, table string) bool {
 	return len(c.Tables) == 0 || slices.ContainsFunc(c.Tables, func(p string) bool {
 		ok, err := path.Match(p, schema+"."+table)
@@ -170,7 +170,7 @@ func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(own)), err
 }
 
-// ignoreAccountDifferences removes from an answer the account differences that are normal on a replica.
+// ignoreAccountDifferences edits a replica's answer so that expected differences in accounts are not reported.
 func (c *Comparer) ignoreAccountDifferences(own map[string]string, a api.DataNote) {
 	otherVersion := a.Version != c.r.Version()
 	maps.DeleteFunc(a.Definitions, func(object, _ string) bool {
@@ -185,7 +185,7 @@ func (c *Comparer) ignoreAccountDifferences(own map[string]string, a api.DataNot
 	}
 }
 
-// Patterns returns the patterns that select exactly the tables of the given differences.
+// Patterns returns schema.table patterns, for Comparer.Tables, that match exactly the tables with these differences.
 func Patterns(all []api.Difference) []string {
 	escape := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
 	var patterns []string
@@ -355,7 +355,7 @@ func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, 
 	return c.compareLocked(ctx, t, g, with)
 }
 
-// mismatched returns the nodes whose checksum differs from the primary's checksum own.
+// mismatched returns the nodes whose checksum differs from the checksum on the primary.
 func mismatched(with []Remote, answers []api.DataNote, own compare.Sum) []Remote {
 	var left []Remote
 	for i, n := range with {
@@ -411,7 +411,7 @@ func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare
 func (c *Comparer) altered(t compare.Table, with []Remote) {
 	for _, n := range with {
 		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Engine: t.Engine,
-			Text: "it was altered while it was compared"})
+			Text: "the table was altered during the comparison"})
 	}
 }
 
@@ -433,7 +433,7 @@ func (c *Comparer) rowsDiffer(n Remote, t compare.Table, g compare.Range, own co
 	c.differ(n, t.Schema, "table "+t.Name, rangeText(t, g), text, t.Engine)
 }
 
-var errLockTimeout = errors.New("the replicas did not catch up within the time limit for locking rows")
+var errLockTimeout = errors.New("the replicas did not catch up before the row locks on the primary had to be released")
 
 // checksumLocked locks rows on the primary until the other nodes have caught up, and returns all checksums.
 func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compare.Range, with []Remote) (own compare.Sum, answers []api.DataNote, err error) {
@@ -530,7 +530,6 @@ func plural(n int, word string) string {
 	return fmt.Sprintf("%d %ss", n, word)
 }
 
-// sleep sleeps for d or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) error {
 	if !wait.Sleep(ctx, d) {
 		return context.Cause(ctx)

@@ -46,8 +46,8 @@ func ParseAddr(s string) (netip.Addr, error) {
 	return a, nil
 }
 
-// problem returns an error for a virtual IP that cannot be added on this host. The error counts as
-// permanent only if the address is already in use, because a missing interface may appear later during boot.
+// problem returns an error for a virtual IP that cannot be added on this host. Only an address that is already in use
+// gets the exit code for a permanent refusal. Other causes, such as a missing interface, may go away after boot.
 func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
 	if e.Hint = hint; code == coded.CodeVIPInUse {

@@ -80,8 +80,8 @@ func (a *address) interval(now time.Duration) time.Duration {
 	return announceIdle
 }
 
-// leaseIsNewest reports whether no other host has claimed the address since this host last got a lease.
-// If a claim is newer than the lease, it may come from the rightful next holder.
+// leaseIsNewest reports whether this host's lease was granted after any unanswered claim to the address by another
+// host. A claim that is newer than the lease may come from the legitimate next holder.
 func (a *address) leaseIsNewest() bool { return a.claimed == 0 || a.granted > a.claimed }
 
 // mayDefend reports whether this host may now answer another host's claim by announcing the address again.
@@ -91,7 +91,7 @@ func (m *Manager) mayDefend(a *address, now time.Duration) bool {
 
 // announceAndProbe announces the address unless it is in dispute, and probes for other hosts that use it.
 func (m *Manager) announceAndProbe(a *address, now time.Duration) {
-	// Once the takeover is complete, another host's claim is answered only when mayDefend allows it.
+	// While the previous holder may still have the address, announce despite claims. Later, mayDefend decides.
 	if a.leaseIsNewest() && (a.claimed == 0 && a.conflict == nil || now < a.contested) {
 		m.sendAnnouncement(a)
 	}
@@ -116,10 +116,10 @@ func (m *Manager) send(a *address, frames ...[]byte) {
 	}
 }
 
-// handleClaims processes the frames in which other hosts claim the address. A claim from a member may come
-// from the previous or the next holder. A claim from outside the cluster is reported, and this host keeps
-// the address (RFC 5227, 2.4 c), so that a misconfigured host cannot take it from a primary. The other
-// host keeps the address only if no member can have held it yet.
+// handleClaims processes the frames in which other hosts claim the address. A member that claims it is the previous
+// or the next holder. A claim from outside the cluster is reported as a conflict, but this host keeps the address
+// (RFC 5227, 2.4 c), so that a misconfigured host cannot take it from the primary. The exception is the cluster's
+// first use of the address: then this host does not add it.
 func (m *Manager) handleClaims(a *address, now time.Duration) {
 	claimants := a.socket.claimants(a.Addr) // drain the socket even if the address is not held, to drop stale claims
 	for _, mac := range claimants {

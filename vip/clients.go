@@ -14,7 +14,7 @@ import (
 // client responds, this host's kernel answers with a reset, and the client can reconnect.
 
 const (
-	// maxClients is the most client connections to remember. Sending a TCP segment to 10,000 takes 30 ms.
+	// maxClients limits how many client connections are remembered. Resetting that many takes about 30 ms.
 	maxClients = 10000
 	// wakeFor is how long to keep sending TCP segments to the former clients after a takeover. Frames can be
 	// lost, and a Linux client answers such segments only once per 500 ms.

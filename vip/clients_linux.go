@@ -38,7 +38,7 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	return out, nil
 }
 
-// wake sends each client a TCP segment with a wrong sequence number. The client answers, and gets a reset.
+// wake sends each client a TCP segment with a wrong sequence number, so that its reply triggers a reset by this host.
 func wake(from netip.Addr, c connected) error {
 	family := unix.AF_INET
 	if from.Is6() {

@@ -28,14 +28,14 @@ func prefix(n *net.IPNet) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, ones), true
 }
 
-// isAddr reports whether e has the address a.
+// isAddr reports whether a netlink address entry holds the given IP address.
 func isAddr(e netlink.Addr, a netip.Addr) bool {
 	p, ok := prefix(e.IPNet)
 	return ok && p.Addr() == a
 }
 
-// isManaged reports whether the interface address e is the virtual IP a as ha adds it: a single,
-// deprecated address with a limited lifetime.
+// isManaged reports whether a netlink address entry is the given virtual IP and was added by ha. ha adds a /32 or
+// /128 address that is marked as deprecated and has a limited lifetime.
 func isManaged(e netlink.Addr, a netip.Addr) bool {
 	const forever = 1<<32 - 1
 	p, ok := prefix(e.IPNet)

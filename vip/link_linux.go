@@ -17,7 +17,7 @@ import (
 	"ha/coded"
 )
 
-// kernel is an open netlink socket, to this process's network namespace.
+// kernel reads and changes this host's network addresses through a netlink socket.
 type kernel struct{ h *netlink.Handle }
 
 // netlinkTimeout is the timeout of a netlink request.
@@ -42,7 +42,7 @@ func (k *kernel) close() { k.h.Close() }
 func (k *kernel) checkPermission() error {
 	err := k.h.AddrDel(nil, &netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(32, 32)}, LinkIndex: 1})
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		return problem(coded.CodeVIPCapability, capabilityHint, "this process may not change addresses (CAP_NET_ADMIN): %w", err)
+		return problem(coded.CodeVIPCapability, capabilityHint, "this process lacks the permission to change IP addresses (CAP_NET_ADMIN): %w", err)
 	}
 	return nil
 }
@@ -70,17 +70,17 @@ func (k *kernel) linkFor(a Address) (link, error) {
 func usable(a Address, l netlink.Link) (link, error) {
 	at := l.Attrs()
 	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(broadcastMAC) {
-		return link{}, problem(coded.CodeVIPInterface, "specify an Ethernet interface for the virtual IP in the configuration", "%s cannot be on %s: announcing an address requires Ethernet", a.Addr, at.Name)
+		return link{}, problem(coded.CodeVIPInterface, "specify an Ethernet interface for the virtual IP in the configuration", "%s cannot be added to %s: announcing an address requires Ethernet", a.Addr, at.Name)
 	}
 	if a.Addr.Is6() {
 		if off, hint := noIPv6(at.Name); off {
-			return link{}, problem(coded.CodeVIPInterface, hint, "%s cannot be on %s: IPv6 is switched off on that interface", a.Addr, at.Name)
+			return link{}, problem(coded.CodeVIPInterface, hint, "%s cannot be added to %s: IPv6 is switched off on that interface", a.Addr, at.Name)
 		}
 	}
 	return link{at.Index, at.Name, at.HardwareAddr}, nil
 }
 
-// noIPv6 reports whether IPv6 is disabled on a link, and returns a hint.
+// noIPv6 reports whether IPv6 is disabled on a network interface, and returns advice on how to enable it.
 func noIPv6(name string) (off bool, hint string) {
 	const sysctls = "/proc/sys/net"
 	text, err := os.ReadFile(filepath.Join(sysctls, "ipv6/conf", name, "disable_ipv6"))
@@ -89,7 +89,7 @@ func noIPv6(name string) (off bool, hint string) {
 		_, none := os.Stat(filepath.Join(sysctls, "ipv6"))
 		return err == nil && os.IsNotExist(none), "boot without ipv6.disable=1, or remove the address from the configuration"
 	}
-	return strings.TrimSpace(string(text)) == "1", "sysctl net/ipv6/conf/" + name + "/disable_ipv6=0, or remove the address from the configuration"
+	return strings.TrimSpace(string(text)) == "1", "run sysctl net/ipv6/conf/" + name + "/disable_ipv6=0, or remove the address from the configuration"
 }
 
 // indexFor returns the index of the interface with the smallest network that contains addr, or else of the

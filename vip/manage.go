@@ -19,8 +19,8 @@ const (
 	// handover is how long a virtual IP can stay on its previous host after that host's lease has ended,
 	// because the kernel counts lifetimes in whole seconds and removes addresses late (S4 in docs/design/safety.md).
 	handover = 1500 * time.Millisecond
-	// removeEarly is how long before the kernel would expire a virtual IP the agent removes the address
-	// itself, so that it can reset the connections first.
+	// removeEarly is how long before its expiry the agent removes a virtual IP. If the kernel removed the address
+	// first, the agent could no longer reset the connections to it.
 	removeEarly = 200 * time.Millisecond
 )
 
@@ -57,7 +57,7 @@ func (a *address) attach(k *kernel) error {
 	}
 	s, err := openSocket(l.index, a.Addr)
 	if errors.Is(err, unix.EPERM) {
-		return problem(coded.CodeVIPCapability, capabilityHint, "this process may not send frames (CAP_NET_RAW): %w", err)
+		return problem(coded.CodeVIPCapability, capabilityHint, "this process lacks the permission to send raw network packets (CAP_NET_RAW): %w", err)
 	}
 	if err != nil {
 		return problem(coded.CodeVIPInterface, "", "%s on %s: %w", a.Addr, l.name, err)
@@ -73,9 +73,9 @@ func (a *address) status() Status {
 	s := Status{Addr: a.Addr, Role: a.Role, Interface: a.link.name, Held: a.on}
 	switch {
 	case a.conflict != nil && a.refused:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is not a member of the cluster, so the virtual IP was not added on this host", a.conflict, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s has the address %s and is not a member of the cluster, so the virtual IP was not added on this host", a.conflict, a.Addr)
 	case a.conflict != nil:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is not a member of the cluster", a.conflict, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s also uses the address %s and is not a member of the cluster", a.conflict, a.Addr)
 	case a.failed != nil:
 		s.Code, s.Problem = cmp.Or(coded.Word(a.failed), coded.CodeVIPFailed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}
@@ -84,8 +84,8 @@ func (a *address) status() Status {
 
 func (m *Manager) leaseExpired(a *address) bool { return m.cfg.Boottime() >= a.order.until }
 
-// begin adds a virtual IP that this host has just been assigned, or first starts the initial probe. An
-// earlier run of the agent may have added the address already.
+// begin adds a virtual IP that has just been assigned to this host. If the cluster has never used the address,
+// begin instead starts probing whether another host uses it.
 func (m *Manager) begin(a *address) {
 	if !a.on && m.cfg.First != nil && m.cfg.First() {
 		a.refused, a.announceAt = true, 0

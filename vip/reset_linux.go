@@ -46,7 +46,7 @@ func EndServer(addr netip.Addr, port uint16) (n int, err error) {
 }
 
 func destroySockets(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
-	// Each reset wakes the thread that owns the connection. Thousands of them would starve this thread of CPU.
+	// Raise this thread's priority: each reset wakes a server thread, and thousands of those would take all the CPU.
 	defer platform.RaisePriority()()
 	fd, err := openDiag()
 	if err != nil {

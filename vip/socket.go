@@ -21,8 +21,7 @@ func (s *socket) send(frame []byte) error {
 	return nil
 }
 
-// claimants returns the link-layer addresses that have claimed addr since the last
-// call. It does not wait.
+// claimants returns the MAC addresses of the hosts that have claimed addr since the last call. It does not block.
 func (s *socket) claimants(addr netip.Addr) []net.HardwareAddr {
 	var out []net.HardwareAddr
 	var frame [128]byte

@@ -150,7 +150,7 @@ func (m *Manager) Close() {
 	m.kernel.close()
 }
 
-// MACs returns the link-layer addresses that this host's addresses are announced with.
+// MACs returns the MAC addresses of the interfaces on which this host announces its virtual IPs.
 func (m *Manager) MACs() []net.HardwareAddr {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -182,9 +182,9 @@ func (m *Manager) Drop(role Role) {
 	}
 }
 
-// Yield gives up the virtual IPs of a role when another member may be about to take them. They stay on this
-// host until that member announces them, for at most a second and never past the lease. Connecting clients
-// are then refused at once, instead of waiting a second to resend a lost SYN. Yield does not block.
+// Yield gives up the virtual IPs of a role, without blocking. They stay on this host until another member announces
+// them, but at most for a second and never past the lease. Meanwhile a connecting client is refused at once. If no
+// host had the address, the client's SYN would be lost and it would wait a second before retrying.
 func (m *Manager) Yield(role Role) {
 	m.mu.Lock()
 	if o := m.orders[role]; o.want == hold {

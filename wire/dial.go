@@ -13,7 +13,7 @@ import (
 )
 
 // ErrWrongSecret means that the two ends of a connection have different cluster secrets.
-var ErrWrongSecret = errors.New("the other side has another cluster secret")
+var ErrWrongSecret = errors.New("the other side has a different cluster secret")
 
 // Dial connects to the agent at addr (host:port) and negotiates proto ([ProtoRaft], [ProtoGossip]).
 // ctx applies only to connecting. If the peer has a different secret, the error is [ErrWrongSecret].

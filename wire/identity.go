@@ -95,8 +95,8 @@ func (i *Identity) current() (tls.Certificate, *x509.CertPool) {
 	return i.leaf, i.pool
 }
 
-// trusts reports whether a connection's peer is still trusted, and whether it authenticated with
-// the secret that this side presents.
+// trusts reports whether the peer of a connection authenticated with a secret that is still accepted (trusted), and
+// whether that is the secret that this process itself uses (same).
 func (i *Identity) trusts(cs *tls.ConnectionState) (trusted, same bool) {
 	if cs == nil || len(cs.VerifiedChains) == 0 {
 		return false, false

@@ -16,7 +16,7 @@ import (
 // can access such a cluster. The caller must therefore allow only loopback addresses.
 const noSecret = "ha: a cluster without a secret is for loopback addresses only"
 
-// Keys are derived from a cluster's secret. Knowing one key reveals neither the secret nor the other key.
+// Keys holds the gossip and CA keys derived from the cluster secret. A key reveals neither the secret nor the other key.
 type Keys struct {
 	gossip    []byte
 	ca        ed25519.PrivateKey

@@ -18,7 +18,6 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// hostNetwork is the host's real network.
 type hostNetwork struct{}
 
 // keepAlive makes TCP detect a dead peer within about 10 s. HTTP/2 connections use pings and detect it within about 3 s.

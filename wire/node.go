@@ -10,8 +10,8 @@ import (
 // ErrOtherNode means that a different node answers at the intended node's address.
 var ErrOtherNode = errors.New("another node answers at the expected node's address")
 
-// CheckNode returns [ErrOtherNode] unless the peer of a connection from [Dial] is the given node. A
-// wiped host is a new node at the old address. Connections without TLS, used only in tests, pass.
+// CheckNode returns [ErrOtherNode] unless the peer of a connection from [Dial] is the given node. The address is not
+// proof, because a reinstalled host comes back as a new node. Connections without TLS, used only in tests, pass.
 func CheckNode(conn net.Conn, node string) error {
 	c, ok := conn.(*tls.Conn)
 	if !ok {

@@ -9,7 +9,7 @@ type Secrets struct {
 	Last string // the previous secret, still accepted
 }
 
-// These lines separate two secrets. No generated secret contains them.
+// During a rotation, one of these lines separates the two secrets in the secret file. No generated secret contains them.
 const (
 	nextLine = "\n# ha secret rotate: the next one\n"
 	lastLine = "\n# ha secret rotate: the last one\n"

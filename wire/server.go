@@ -16,8 +16,8 @@ import (
 	"ha/internal/wait"
 )
 
-// ALPN names in addition to HTTP's "h2" and "http/1.1". The number is the protocol version, so
-// incompatible agents fail the handshake.
+// These are the ALPN protocol names that the port accepts besides "h2" and "http/1.1". Each ends with a version
+// number, so that incompatible agents fail the TLS handshake.
 const (
 	ProtoRaft   = "ha-raft/1"
 	ProtoGossip = "ha-gossip/1"
@@ -28,8 +28,8 @@ const (
 	readHeaderTimeout = 5 * time.Second
 )
 
-// Server is an agent's port, TCP and UDP. It does the TLS handshakes itself, hands connections that
-// speak Raft or gossip to their listeners and the rest to an HTTP server.
+// Server listens on an agent's TCP and UDP port. After the TLS handshake, it passes Raft and gossip connections to
+// their listeners, and all other connections to an HTTP server.
 type Server struct {
 	tcp        net.Listener
 	udp        net.PacketConn
@@ -74,7 +74,7 @@ func (s *Server) Packets() net.PacketConn { return s.udp }
 // which returns a new listener.
 func (s *Server) Raft() net.Listener { return s.listener(ProtoRaft) }
 
-// Gossip returns a listener of the connections that speak [ProtoGossip], as [Server.Raft] does.
+// Gossip is like [Server.Raft], but returns the listener for [ProtoGossip] connections.
 func (s *Server) Gossip() net.Listener { return s.listener(ProtoGossip) }
 
 func (s *Server) listener(proto string) net.Listener {
@@ -186,7 +186,7 @@ func (s *Server) reject(raw net.Conn, err error) {
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) && plain.Conn != nil {
 		plain.Conn.SetWriteDeadline(time.Now().Add(time.Second))
-		io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port speaks TLS with the certificates of its cluster only.\n")
+		io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port accepts only TLS connections with a certificate of this cluster.\n")
 	}
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	if s.rejects.Allow(host) {

@@ -43,8 +43,8 @@ func (d *Digest) Sum() Sum {
 // Block sends the next part of a backup program's output as one entry of the stream.
 func (s *Sender) Block(p []byte) error { return s.entry(blockName, p) }
 
-// ReceiveBlocks reads a stream written with Block, and writes the program's output to out. It returns the output's
-// checksum and the stream's final message. note is as for Receive. After ErrTruncated, discard the output.
+// ReceiveBlocks reads a stream written with Block, and writes the backup program's output to out. It returns the
+// output's checksum and the final message, and passes other messages to note. After ErrTruncated, discard the output.
 func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error) (Sum, []byte, error) {
 	var got Digest
 	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fill installs the data in the directory from, which must be below a WorkDir path, as the data directory.
-// It fails unless the data directory is empty or missing, because an agent may have initialized it meanwhile.
+// Fill makes the directory named by from, which must be below a WorkDir path, the data directory. It fails if the
+// data directory is not empty, which happens if an agent has initialized it in the meantime.
 func (p Place) Fill(from string) error {
 	if !p.IsMountPoint() {
 		if err := unix.Rename(from, p.RealPath()); err != nil { // unlike os.Rename, this can replace an empty directory

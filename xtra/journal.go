@@ -15,8 +15,8 @@ import (
 	"ha/internal/fsutil"
 )
 
-// journalFile, in the .ha directory, records the progress while the data files are being moved. Its later
-// versions are written in advance and then renamed into place, because a rename works even on a full disk.
+// journalFile is the file in .ha that records how far a move of the data files has got. All its future contents are
+// written to separate files in advance, so that each update is a rename, which works even on a full disk.
 const journalFile = "moving"
 
 // move describes a replacement of the data files, as stored in the journal. Out and In are subdirectories of .ha.
@@ -34,7 +34,7 @@ func (m move) back() move {
 	return move{Out: m.In, In: m.Out, Emptied: !m.Emptied && m.Out != "", Back: true}
 }
 
-// suffix returns the file name suffix under which this state of the journal is written in advance.
+// suffix returns the suffix of the file in which the journal entry m is prepared before the move begins.
 func (m move) suffix() string {
 	var s string
 	if m.Back {
@@ -46,7 +46,7 @@ func (m move) suffix() string {
 	return s
 }
 
-// later returns the states that the journal can reach after m.
+// later returns the journal entries that may follow m while the move is finished or rolled back.
 func (m move) later() []move {
 	emptied := m
 	emptied.Emptied = true
@@ -159,8 +159,8 @@ func (mv mover) writeMarker() {
 	_ = fsutil.SyncDir(filepath.Dir(mv.markerFile()))
 }
 
-// readJournal returns the unfinished move of the data files, if any. It works even if the data directory
-// is no longer a mount point, because the disk is now mounted elsewhere and reached through a symbolic link.
+// readJournal returns the unfinished move of the data files, if any. It also looks for a journal if the data directory
+// is not a mount point, because an operator may have remounted the disk elsewhere and linked to it.
 func (mv mover) readJournal() (m move, found bool, err error) {
 	text, err := os.ReadFile(mv.place.hidden(journalFile))
 	if absent(err) {
@@ -170,7 +170,7 @@ func (mv mover) readJournal() (m move, found bool, err error) {
 		err = json.Unmarshal(text, &m)
 	}
 	if err != nil {
-		return m, false, fmt.Errorf("cannot read the move journal %s: %w", mv.place.hidden(journalFile), err)
+		return m, false, fmt.Errorf("cannot read %s, the journal of an interrupted replacement of the data files: %w", mv.place.hidden(journalFile), err)
 	}
 	return m, true, nil
 }
@@ -185,7 +185,7 @@ func (mv mover) checkMarker() error {
 	}
 	advice := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: point it back to the original directory%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), advice)
+		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: make that path point to the original directory again%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), advice)
 	}
 	if isMount(dir) || mv.place.mounted && dir == mv.place.RealPath() {
 		return nil // the move never began, or has finished
@@ -220,7 +220,7 @@ func (mv mover) forget() error {
 	return mv.drop(pending)
 }
 
-// drop abandons the replacement of the data, and removes the empty subdirectory made for it, which would otherwise be mistaken for old data.
+// drop abandons a move. It removes the move's empty subdirectory, which would otherwise be mistaken for old data.
 func (mv mover) drop(empty string) error {
 	if err := os.Remove(mv.place.hidden(empty)); err != nil && !absent(err) {
 		return err

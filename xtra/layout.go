@@ -33,7 +33,7 @@ func (p Place) RealPath() string {
 			return path
 		}
 		if !filepath.IsAbs(to) {
-			// Resolve ".." from the link's real directory.
+			// A relative target may contain "..", so resolve it against the real path of the directory that holds the link.
 			above, err := filepath.EvalSymlinks(filepath.Dir(path))
 			if err != nil {
 				return path

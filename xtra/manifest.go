@@ -115,7 +115,7 @@ func ReadManifest(dir string) (Manifest, error) {
 	if m.Format < withoutSum || m.Format > withKeys {
 		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d", ManifestFile, m.Format, withKeys)
 	}
-	// Hash the raw text, which may have fields from a later version.
+	// Hash the file's text, not the decoded struct, which would lack any fields that a newer release has written.
 	sum := sha256.Sum256(bytes.Replace(bytes.TrimSuffix(text, []byte("\n")), []byte(m.Sum), nil, 1))
 	if (m.Format != withoutSum || m.Sum != "") && m.Sum != hex.EncodeToString(sum[:]) {
 		return m, fmt.Errorf("%s %w: its checksum does not match", ManifestFile, ErrDiffers)

@@ -53,13 +53,13 @@ func (mv mover) resume(m move) (in string, err error) {
 		err = mv.finish(&m)
 	}
 	if err != nil {
-		return "", fmt.Errorf("some of the data are still in %s: %w", mv.place.hidden(""), errors.Join(forward, err))
+		return "", fmt.Errorf("cannot finish or roll back the replacement of the data files; some of them are still in %s: %w", mv.place.hidden(""), errors.Join(forward, err))
 	}
 	return m.In, nil
 }
 
-// begun reports whether an interrupted move must be finished. A swap that has not moved any file can be
-// abandoned. A move into an empty data directory must be finished, or a new server would be initialized there.
+// begun reports whether an interrupted move must be finished rather than abandoned. That is so if it has moved any
+// file, or if it fills an empty data directory, in which the agent would otherwise initialize a new server.
 func (mv mover) begun(m move) (bool, error) {
 	if m.Emptied || m.Back || m.Out == "" {
 		return true, nil

@@ -18,13 +18,14 @@ import (
 	"ha/internal/platform"
 )
 
-// maxKept is the most old data directories to keep because they may hold data that no other node has.
+// maxKept limits how many old data directories are kept for holding data that may exist on no other node.
 const maxKept = 3
 
 // ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
 var ErrKept = errors.New("too many old data are kept")
 
-// These files in a data directory record where its data came from, and their state when a clone replaced them.
+// These files in a data directory record the rebuild that created it, the state of its data when a clone replaced
+// them, and whether that clone has passed a data comparison.
 const (
 	leaseFile    = "ha.copy"
 	replacedFile = "ha.replaced"
@@ -44,11 +45,10 @@ type Replaced struct {
 	Floor string `json:"floor,omitempty"`
 	// Keep means that the old data are kept until the next clone, even if they hold nothing unique.
 	Keep bool `json:"keep,omitempty"`
-	// Unlogged means that, when the data were replaced, nodes with equal GTID sets had different tables.
+	// Unlogged means that changes had bypassed the binary log: nodes with equal GTID sets had different tables.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 
-// replacedNote is the content of replacedFile.
 type replacedNote struct {
 	Replaced
 	// Copied lists the tables that the clone contained when it replaced the old data.
@@ -109,8 +109,8 @@ func (p Place) MayEmpty() error {
 	return err
 }
 
-// Mark prepares for Swap. It writes the number of the clone's lease into the verified clone, and the
-// description r into the current data directory, which is about to be replaced.
+// Mark records what must be known after a Swap. It writes the rebuild's lease number into the verified clone, and
+// a description of the current data into the data directory that is about to be replaced.
 func (p Place) Mark(lease uint64, r Replaced) error {
 	if err := p.mover().checkIdle(); err != nil { // during an unfinished move, some files of the data directory are in .ha
 		return err
@@ -163,8 +163,8 @@ func (p Place) SetCompared() error {
 	return os.WriteFile(filepath.Join(p.Old(), comparedFile), nil, 0o600)
 }
 
-// OnlyOld returns the tables, as schema.table, that have files in the old data directory but not in the
-// current one. Tables that were cloned and dropped later are not included.
+// OnlyOld returns the tables, as schema.table, that have files in the old data directory but not in the current one.
+// It leaves out tables that were part of the clone and have been dropped since.
 func (p Place) OnlyOld() []string {
 	have := append(tables(p.DataDir), p.replacedNote().Copied...)
 	return slices.DeleteFunc(tables(p.Old()), func(t string) bool { return slices.Contains(have, t) })

@@ -12,8 +12,8 @@ import (
 )
 
 // Operators keep their own files, such as SQL dumps and scripts, in the data directory, which is usually
-// also the home of the mysql user. These files are preserved when the data are replaced. If a file's name
-// matches one of MySQL's patterns, the file is replaced with the data.
+// also the home of the mysql user. These files are preserved when the data are replaced, unless their names
+// look like those of MySQL's own files.
 
 // serverFiles match the files that MySQL, MariaDB and backup tools create in a data directory.
 var serverFiles = []string{
@@ -116,7 +116,7 @@ func (p Place) keepOperatorFiles(from string) error {
 			err = renameNew(filepath.Join(from, name), fmt.Sprintf("%s.was-%d", to, n))
 		}
 		if err != nil {
-			return fmt.Errorf("%s is not a MySQL file and will not be deleted with the old data: move it away: %w", filepath.Join(from, name), err)
+			return fmt.Errorf("cannot delete the old data, because %s is not a MySQL file: move that file elsewhere: %w", filepath.Join(from, name), err)
 		}
 	}
 	return nil

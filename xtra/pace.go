@@ -15,7 +15,7 @@ import (
 // Large writes and deletions are throttled, because they would delay MySQL's commits on the same disk.
 const (
 	flushEvery = 50 * time.Millisecond
-	// flushShare makes the pause between scans for files to flush ten times as long as a scan takes.
+	// flushShare limits the CPU use of flushRepeatedly: after each scan, it pauses this many times the scan's duration.
 	flushShare = 10
 	// freeStep is how many bytes of a file are deleted at a time. With the discard mount option, every step causes disk I/O.
 	freeStep = 16 << 20

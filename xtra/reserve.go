@@ -81,7 +81,7 @@ func CheckSpace(dir string, need int64) error {
 	return err
 }
 
-// spaceFor is CheckSpace that also describes the file system.
+// spaceFor is like CheckSpace, but also returns the file system's free and reserved space.
 func spaceFor(dir string, need int64) (Space, error) {
 	s, err := SpaceOf(dir)
 	if err == nil && !s.Fits(need) {
@@ -114,12 +114,11 @@ func (m *Meter) Take(n int) error {
 	return nil
 }
 
-// Watch runs write, which fills dir directly or through another process, and cancels its
-// context when the file system is about to reach the reserve. It then returns ErrNoSpace.
-// Removing what was written is up to the caller.
+// Watch runs the function write, which fills dir directly or through another process. If the free space is about to
+// fall to the reserve, Watch cancels the function's context and returns ErrNoSpace. The caller removes the files.
 //
-// A writer needs time to stop, so Watch acts early by the amount that was used in the last
-// second, up to the size of the reserve.
+// A writer keeps writing briefly after it is canceled, so Watch adds a safety margin to the reserve: the number of
+// bytes written in the last second, but at most the size of the reserve.
 func Watch(ctx context.Context, dir string, write func(context.Context) error) error {
 	if err := CheckSpace(dir, 0); err != nil {
 		return err

@@ -32,7 +32,7 @@ const (
 // Errors for use with errors.Is.
 var (
 	// ErrTruncated means that a backup stream ended before its final message.
-	ErrTruncated = errors.New("stream ended too early")
+	ErrTruncated = errors.New("the backup stream ended too early")
 	// ErrDiffers means that a file does not match its recorded size or checksum.
 	ErrDiffers = errors.New("differs")
 )
@@ -87,7 +87,7 @@ func (s *Sender) Note(kind string, v any) error {
 	return errors.Join(s.entry(notes+kind, text), s.tar.Flush(), s.comp.Flush(), s.out.Flush())
 }
 
-// entry sends a tar entry from memory.
+// entry writes one tar entry with the given name and content to the stream.
 func (s *Sender) entry(name string, content []byte) error {
 	err := s.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: int64(len(content)), Mode: 0o600})
 	if err == nil {
@@ -123,8 +123,8 @@ func (s *Sender) End(v any) error {
 // Abort releases the sender's compressor without completing the stream. After End it does nothing.
 func (s *Sender) Abort() { _ = s.comp.Close() }
 
-// walk calls the function each for every entry below dir, in path order. For a file, that function must
-// return the file's checksum.
+// walk lists the tree below dir, in path order. It passes every entry to a callback, which returns the checksum if the
+// entry is a file.
 func walk(dir string, each func(path string, info fs.FileInfo) (sum string, err error)) (Tree, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {

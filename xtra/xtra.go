@@ -9,11 +9,10 @@
 //	DATA.old     the data before the last swap
 //	DATA.kept-N  earlier data that may exist on no other node
 //
-// DATA itself is missing only between the two renames of a swap, and DATA.new is
-// there then: Recover finishes it. Nothing but a verified copy ever replaces data.
+// DATA is missing only between the two renames of a swap. DATA.new exists at that point, so Recover can finish the
+// swap. The data are only ever replaced with a verified copy.
 //
-// Where DATA is a mount point all of them are in DATA/.ha, without the dot, and the
-// entries of DATA are moved one by one: see move.go.
+// If DATA is a mount point, these directories are DATA/.ha/clone and so on, and move.go moves the files one by one.
 package xtra
 
 import (
@@ -40,7 +39,7 @@ var (
 	// ErrIncomplete means that a clone or backup lacks required files.
 	ErrIncomplete = errors.New("copy is not complete")
 	// ErrNoCopy means that there is no verified clone to replace the data with.
-	ErrNoCopy = errors.New("no verified copy")
+	ErrNoCopy = errors.New("no verified copy is available to replace the data")
 	// ErrDataGone means that a data directory that once existed is missing.
 	ErrDataGone = errors.New("data directory is gone")
 	// ErrDiskMissing means that a replacement of the data files was interrupted, and their disk is not mounted now.
@@ -233,7 +232,7 @@ func (p Place) recover() (swapped bool, err error) {
 			return true, err
 		}
 	case !data && old && !fresh:
-		// undoByRenames was interrupted after it moved the rejected clone away, so restore the old data.
+		// An Undo was interrupted after it had moved the rejected clone away. Finish it by restoring the old data.
 		if gone, err := exists(p.gone()); err != nil || !gone {
 			return false, errors.Join(err, p.dataGone())
 		}
@@ -241,8 +240,8 @@ func (p Place) recover() (swapped bool, err error) {
 			return false, err
 		}
 	case !data && fresh:
-		// A clone exists but no current or old data, which no interrupted Swap can cause. Report the
-		// fault instead of letting mysqld start with an empty directory.
+		// Only the clone exists, without current or old data. An interrupted Swap never leaves this state, so
+		// report an error instead of letting mysqld start with an empty directory.
 		return false, p.dataGone()
 	case !data:
 		return false, p.Clean()

@@ -21,8 +21,8 @@ type Change struct {
 	// OutageMS is how long no server accepted writes; 0 if unknown.
 	OutageMS int64 `json:"outage_ms,omitempty"`
 	Loss     bool  `json:"loss,omitempty"` // acknowledged rows may have been lost
-	// Ackers is the ack set of the previous epoch. Need is how many of them had to report their position if the
-	// previous primary did not.
+	// Ackers is the ack set of the previous epoch. Need is how many ackers had to report their position for a
+	// failover without the previous primary.
 	Ackers []string `json:"ackers,omitempty"`
 	Need   int      `json:"need,omitempty"`
 	// Seen holds the nodes' positions as the coordinator saw them, and Chosen says why it chose Primary. Older
@@ -32,7 +32,7 @@ type Change struct {
 	Events []raftfsm.Event `json:"events"`
 }
 
-// lastEpoch returns the epoch that the last change started, or is about to start.
+// lastEpoch returns the epoch that the latest change of primary started, or is about to start.
 func lastEpoch(s *raftfsm.State) uint64 {
 	if s.Phase == raftfsm.PhaseRevoke {
 		return s.Epoch + 1

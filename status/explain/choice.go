@@ -26,15 +26,15 @@ type SealedNode struct {
 	Name     string `json:"name"`
 	Acker    bool   `json:"acker"`
 	Answered bool   `json:"answered"`
-	// Lacked counts the next primary's transactions that the node did not have, and ToApply those
-	// that it had received but not applied.
+	// Lacked is the number of the new primary's transactions that this node did not have. ToApply is the number
+	// of transactions that this node had received but not applied.
 	Lacked  uint64 `json:"lacked"`
 	ToApply uint64 `json:"to_apply"`
 	Down    bool   `json:"mysqld_down"`
 	// Error is the reason why the node did not answer, or its applier error.
 	Error    string `json:"error,omitempty"`
 	Priority int    `json:"priority"`
-	// Barred is the reason why the node cannot be promoted, or only as a last resort.
+	// Barred is the reason why the node cannot be promoted, or can be promoted only as a last resort.
 	Barred string `json:"barred,omitempty"`
 }
 

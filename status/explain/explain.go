@@ -1,5 +1,5 @@
 // Package explain describes why the primary was changed, and what would happen if it failed now.
-// It uses only data that agents give to any client.
+// It needs only the cluster state and the status, which any client can request from an agent.
 package explain
 
 import (
@@ -15,7 +15,8 @@ type Explanation struct {
 	Now *Forecast `json:"now,omitempty"`
 }
 
-// Explain explains the last change and the current state or, if epoch is not 0, how that epoch began.
+// Explain describes the last change of primary and what would happen if the primary failed now. If epoch is not 0,
+// it describes only how that epoch began.
 func Explain(self api.Self, st api.Status, epoch uint64, now time.Time) (Explanation, error) {
 	if epoch != 0 {
 		c, err := changeTo(&self.State, epoch)

@@ -14,13 +14,13 @@ type Forecast struct {
 	Primary string `json:"primary"` // empty if no server accepts writes
 	// Elsewhere is true if an external source accepts the writes.
 	Elsewhere bool `json:"elsewhere,omitempty"`
-	// Doing is what the coordinator does or waits for.
+	// Doing describes what the coordinator is currently doing or waiting for.
 	Doing string `json:"doing,omitempty"`
-	// Mysqld is the outcome if the primary's mysqld failed, and Host if its whole host did.
+	// Mysqld predicts the outcome if the primary's mysqld fails. Host predicts the outcome if its whole host fails.
 	Mysqld Outlook `json:"mysqld_dies"`
 	Host   Outlook `json:"host_dies"`
-	// HangWait is how many more seconds a failover would be delayed if the primary's mysqld hung now, because the
-	// primary was promoted only recently (cool_down).
+	// HangWait is how many seconds remain of the cool_down period after the primary's promotion. A failover for a
+	// hung mysqld waits until that period ends.
 	HangWait float64     `json:"hang_wait_seconds,omitempty"`
 	Nodes    []Candidate `json:"nodes"`
 	// Issues are the reasons why no server accepts writes.
