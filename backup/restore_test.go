@@ -31,7 +31,7 @@ func TestRestoreLeavesNothing(t *testing.T) {
 		"file missing":        {backup: "broken", code: coded.ExitRefused, want: "ibdata1 differs: it is missing"},
 		"file missing, empty": {backup: "broken", dir: true, code: coded.ExitRefused, want: "is damaged"},
 		"no backup":           {backup: "1/data", code: coded.ExitRefused, want: "manifest.json"},
-		"does not open":       {backup: "1", dir: true, code: coded.ExitFailed, want: "open the copy"},
+		"does not open":       {backup: "1", dir: true, code: coded.ExitFailed, want: "start a temporary mysqld"},
 		"ended":               {backup: "1", ctx: ended, code: coded.ExitFailed, want: "canceled"},
 	} {
 		t.Run(name, func(t *testing.T) {

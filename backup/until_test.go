@@ -65,7 +65,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
 		_, err = r.Run(t.Context(), func(Progress) {})
-		if opened := strings.Contains(err.Error(), "open the copy"); opened != tc.reached || !opened && coded.Word(err) != coded.CodeNotReached {
+		if opened := strings.Contains(err.Error(), "start a temporary mysqld"); opened != tc.reached || !opened && coded.Word(err) != coded.CodeNotReached {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -65,7 +65,7 @@ func TestRebuild(t *testing.T) {
 		{"rebuild --from n9", st, 9, 0, []string{"n9 is being copied from"}},
 		{"rebuild", st, 2, 0, []string{"--from is missing"}},
 		{"rebuild --from best --throttle fast", st, 2, 0, []string{`"fast" is not a rate`}},
-		{"rebuild --from best --throttle 1kB", st, 2, 0, []string{`"1kB" is not a rate`, "1 MB at least"}},
+		{"rebuild --from best --throttle 1kB", st, 2, 0, []string{`"1kB" is not a rate`, "at least 1 MB"}},
 		{"rebuild --from best --engine tar", st, 2, 0, []string{"Engines: clone, xtrabackup, mariadb-backup"}},
 		{"rebuild n3 --from best", st, 2, 0, []string{`unknown command "n3"`}},
 		{"rebuild status", st, 0, 0, []string{"n3", "copying from n2: 1073 MB"}},

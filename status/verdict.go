@@ -234,7 +234,7 @@ func (f forecast) noClosing() api.Outlook {
 	if answer >= need {
 		return api.Outlook{}
 	}
-	return api.Outlook{Not: fmt.Sprintf("%d of the ackers (%s) would have to answer, and %d do", need, strings.Join(f.st.AckSet, ", "), answer),
+	return api.Outlook{Not: fmt.Sprintf("%d of the ackers (%s) must answer, but only %d did", need, strings.Join(f.st.AckSet, ", "), answer),
 		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
 }
 

@@ -40,7 +40,7 @@ func TestOKMeansSurvival(t *testing.T) {
 		{"the others have no votes yet", oneVoter, api.HealthDegraded, coded.CodeNoFailover, "0 of 1 voting agents"},
 		{"an acker has lost its log", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeLogLost, Text: "x"}}
-		}, api.HealthDegraded, coded.CodeNoFailover, "2 of the ackers (n2, n3) would have to answer, and 1 do"},
+		}, api.HealthDegraded, coded.CodeNoFailover, "2 of the ackers (n2, n3) must answer, but only 1 did"},
 		{"semi-sync was switched off", func(in *Input) { in.Reports["a1"].Report.SourceOn = false }, api.HealthDegraded, coded.CodeNoFailover, ""},
 		{"no replica has verified data", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {

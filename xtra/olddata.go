@@ -22,7 +22,7 @@ import (
 const maxKept = 3
 
 // ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
-var ErrKept = errors.New("too many old data are kept")
+var ErrKept = errors.New("too many directories of old data are kept")
 
 // These files in a data directory record the rebuild that created it, the state of its data when a clone replaced
 // them, and whether that clone has passed a data comparison.

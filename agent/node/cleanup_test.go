@@ -26,7 +26,7 @@ func TestNoCopyIsReported(t *testing.T) {
 					b.t.Fatal(err)
 				}
 			}
-		}, "too many old data are kept", false},
+		}, "too many directories of old data are kept", false},
 		"no CLONE": {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.noClone = true }) }, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {

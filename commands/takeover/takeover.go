@@ -337,7 +337,7 @@ func refuseSecondPrimary(ctx context.Context, c *config.Config) error {
 		return coded.Failed("check whether mysqld would be read-only: %w", err)
 	}
 	if !closed {
-		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes beside it, as a second primary", name).
+		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes as a second primary", name).
 			WithHint("add super_read_only=ON to [mysqld] in its my.cnf and run this again, or stop the other agents first")
 	}
 	return nil

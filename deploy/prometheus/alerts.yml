@@ -99,14 +99,14 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Fewer replicas acknowledge commits than the policy requires. (HA-ACKS-SHORT)'
-          description: 'Bring the replicas back: see their issues. Run `ha status` for details.'
+          description: 'Bring the replicas back: see their issues in `ha status`. Run `ha status` for details.'
       - alert: HaWritesWait
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-WRITES-WAIT",severity!="info"})
         for: 30s
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Commits are waiting for acknowledgements. (HA-WRITES-WAIT)'
-          description: 'Bring the replicas back: see their issues. Run `ha status` for details.'
+          description: 'Bring the replicas back: see their issues in `ha status`. Run `ha status` for details.'
       - alert: HaWitnessFull
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-WITNESS-FULL",severity!="info"})
         for: 5m
@@ -205,14 +205,14 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: While it was being stopped, the primary confirmed commits to clients that no replica had received. (HA-LET-GO)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: During its shutdown, the primary reported commits as successful although no replica had received them. (HA-LET-GO)'
           description: 'Keep its data: only this node is sure to have every acknowledged row. Run `ha status` for details.'
       - alert: HaLeftFirst
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-LEFT-FIRST",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replica was stopped before its primary and has not reconnected. (HA-LEFT-FIRST)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replica''s mysqld was stopped while it was replicating, and has not reconnected to the primary yet. (HA-LEFT-FIRST)'
           description: 'Wait until it replicates again. Run `ha status` for details.'
       - alert: HaWritable
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-WRITABLE",severity!="info"})
@@ -321,7 +321,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The node stays empty: the binary logs do not contain all the data, and no donor can be cloned. (HA-NOT-FILLED)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The node stays empty: replication cannot fill it, because the binary logs lack some of the data, and no other node can be cloned. (HA-NOT-FILLED)'
           description: 'Fix the cause given in the message. The node then receives its data automatically. Run `ha status` for details.'
       - alert: HaOldData
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-OLD-DATA",severity!="info"})
@@ -349,14 +349,14 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: CLONE would leave these tables without rows, because it copies InnoDB only. (HA-NOT-CLONED)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: CLONE would leave the listed tables empty, because it copies InnoDB only. (HA-NOT-CLONED)'
           description: 'Convert them to InnoDB, or install xtrabackup on both hosts (`ha rebuild --engine xtrabackup`). Run `ha status` for details.'
       - alert: HaNotRefilled
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-NOT-REFILLED",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A restart emptied MEMORY tables, and they do not have the primary''s rows yet. (HA-NOT-REFILLED)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A restart emptied the node''s MEMORY tables, and their rows have not been copied from the primary yet. (HA-NOT-REFILLED)'
           description: 'Wait: the agent retries and restarts mysqld of {{ $labels.node }} to load the rows. If the issue persists, convert the tables to InnoDB. Run `ha status` for details.'
   - name: "ha: MySQL settings"
     rules:
@@ -435,7 +435,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_preserve_commit_order` is off: the node''s GTID set has gaps while it applies. (HA-COMMIT-ORDER)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_preserve_commit_order` is off: the node''s GTID set has gaps while it applies transactions. (HA-COMMIT-ORDER)'
           description: 'Enable it. Run `ha status` for details.'
       - alert: HaOfflineMode
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-OFFLINE-MODE",severity!="info"})
@@ -558,21 +558,21 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A host outside the cluster claims the address. (HA-VIP-DUPLICATE)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A host outside the cluster is using the virtual IP. (HA-VIP-DUPLICATE)'
           description: 'Find the host with that link-layer address and give it another IP address. Run `ha status` for details.'
       - alert: HaVipFailed
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-VIP-FAILED",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The kernel refuses to add the address. The agent keeps trying. (HA-VIP-FAILED)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The kernel refuses to add the virtual IP to the network interface. The agent keeps trying. (HA-VIP-FAILED)'
           description: 'See `ip link` on {{ $labels.node }} and the log of its agent. Run `ha status` for details.'
       - alert: HaVipInterface
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-VIP-INTERFACE",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: No network interface matches the address. (HA-VIP-INTERFACE)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: No network interface matches the virtual IP. (HA-VIP-INTERFACE)'
           description: 'See `ip link` on {{ $labels.node }}, or set `vip.interface`. Run `ha status` for details.'
       - alert: HaVipCapability
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-VIP-CAPABILITY",severity!="info"})
@@ -586,7 +586,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Something other than ha put the address on this host. (HA-VIP-IN-USE)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Something other than ha added the virtual IP to this host. (HA-VIP-IN-USE)'
           description: 'Remove the address from the host: otherwise it stays there when the node loses its role. Run `ha status` for details.'
       - alert: HaVipAnswers
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-VIP-ANSWERS",severity!="info"})

@@ -393,7 +393,7 @@ func TestTakeover(t *testing.T) {
 
 	persisted := "/var/lib/mysql/mysqld-auto.cnf.before-ha"
 	out, err = l.try(1, "systemctl disable --now ha; mv "+persisted+" /run/kept; ha takeover --back")
-	if err == nil || !strings.Contains(out, "would take writes beside it") {
+	if err == nil || !strings.Contains(out, "would take writes as a second primary") {
 		t.Errorf("a second server that takes writes was let go: %v: %s", err, out)
 	}
 	l.on(1, "mv /run/kept "+persisted+"; ha takeover --back | sed -n 's/^start mysqld as before: //p' >/run/again && sh /run/again")

@@ -124,7 +124,7 @@ func (s *Seen) choiceReason(name string) string {
 	case answered == 0:
 		return "no other node answered"
 	case len(rivals) == 0 && lacked:
-		return "it had received the most"
+		return "it had received the most transactions"
 	case len(rivals) == 0:
 		return "no other node that answered could be promoted"
 	case rivals[0].ToApply > chosen.ToApply:

@@ -166,7 +166,7 @@ func TestSeen(t *testing.T) {
 		chosen string
 	}{
 		{"both have all", func(*raftfsm.OrderView, *raftfsm.Member) {}, "n3 was an equally good choice"},
-		{"one lacks rows", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-7", "1-8") }, "it had received the most"},
+		{"one lacks rows", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-7", "1-8") }, "it had received the most transactions"},
 		{"one has more to apply", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-2", "1-10") }, "it had applied the most"},
 		{"one may not", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.NoPromote = true }, "no other node that answered could be promoted"},
 		{"one is preferred less", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.Priority = -1 }, "among the nodes with every row, it has the highest priority"},
@@ -232,7 +232,7 @@ func TestForecast(t *testing.T) {
 		{"an acker is silent", func(_ *raftfsm.State, st *api.Status) {
 			st.Nodes[2].Agent, st.Nodes[2].TakeoverSeconds, st.Nodes[2].TakeoverNot = "down", nil, "is silent"
 			st.Nodes = append(st.Nodes, api.NodeStatus{Name: "w1", Agent: "up", Raft: "voter"}, api.NodeStatus{Name: "w2", Agent: "up", Raft: "voter"})
-		}, Outlook{Next: []string{"n2"}}, Outlook{Not: "2 of the ackers (n2, n3) would have to answer, and 1 do"}},
+		}, Outlook{Next: []string{"n2"}}, Outlook{Not: "2 of the ackers (n2, n3) must answer, but only 1 did"}},
 		{"the votes would not do", func(_ *raftfsm.State, st *api.Status) { st.Nodes[2].Agent = "down" }, Outlook{Next: []string{"n2", "n3"}}, Outlook{Not: "1 of 3 voting agents"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
