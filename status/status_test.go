@@ -377,7 +377,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 		t.Errorf("one is older: %q", got)
 	}
 	delete(reports, "b")
-	if got := said(); !strings.Contains(got, "n2 is not known") {
+	if got := said(); !strings.Contains(got, "n2 have not reported their release") {
 		t.Errorf("one is away: %q", got)
 	}
 	state.Level = raftfsm.LevelCurrent

@@ -161,7 +161,7 @@ func TestWaitForAReplica(t *testing.T) {
 			in.View = viewOf(in.Reports)
 			in.View.Node("a3").Orders = []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpFollow, Token: raftfsm.Token{Epoch: 4}}, Answer: &raftfsm.Answer{Err: "x"}, Failed: 9}}
 		}, coded.CodeNotReplicating, `see the log of the agent on n3: the order "follow" has failed 9 times`},
-		{"the primary was made read_only", func(in *Input) { in.Reports["a1"].Report.ReadOnly = true }, coded.CodeNoPrimary, "SET GLOBAL read_only=OFF"},
+		{"the primary was made read_only", func(in *Input) { in.Reports["a1"].Report.ReadOnly = true }, coded.CodeNoPrimary, "run SET GLOBAL read_only=OFF"},
 	} {
 		if st := statusOf(c.change); !strings.HasPrefix(issueOf(st, c.code).Next, c.next) {
 			t.Errorf("%s: %+v", c.name, st.Issues)

@@ -484,7 +484,7 @@ func TestReplicatingNodeKeepsItsName(t *testing.T) {
 		}
 		srv.set(srv.alone, "b", false)
 		time.Sleep(time.Second)
-		if r := c.Join(t.Context(), req); !strings.Contains(r.Err, "was removed") {
+		if r := c.Join(t.Context(), req); !strings.Contains(r.Err, "removed a dead member") {
 			t.Errorf("%+v", r)
 		}
 	}, "a", "b", "c", "w")

@@ -22,7 +22,7 @@ func Align() { phase.Store(int64(time.Since(began) + settle)) }
 // settle delays the shared wakeups slightly, so that the caller of Align can finish its own work first.
 const settle = time.Millisecond
 
-// sinceBeat returns how long after a shared wakeup (see Beat) a sleep of length d would end.
+// sinceBeat returns the time from the preceding tick of the common timer (see Beat) to the end of a sleep of length d.
 func sinceBeat(d time.Duration) time.Duration {
 	return ((time.Since(began)-time.Duration(phase.Load())+d)%Beat + Beat) % Beat
 }
