@@ -69,7 +69,7 @@ func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
 		now, known = s.legacySettings(wanted)
 	}
 	if !known {
-		// A fresh clone has no server_uuid yet, so any log at the configured paths was written by another server.
+		// A clone without a server_uuid has never started, so binary logs at the configured paths are not its own.
 		take := takesLog
 		if uuid, err := s.ServerUUIDOnDisk(); err != nil || uuid == "" {
 			take = beginsLog

@@ -148,7 +148,7 @@ var startNoise = []*regexp.Regexp{
 	regexp.MustCompile(`(; )?\[MY-010946\] \[Server\] Failed to start mysqld daemon[^;]*`),
 }
 
-// Decoded returns the report with the classes of its errors, which older agents do not send.
+// Decoded returns the report with the class of each error filled in. Older agents send only numbers and texts.
 func (r ReplicaReport) Decoded() ReplicaReport {
 	if r.IODetail == "" && (r.IOErrno != 0 || r.IOError != "") {
 		r.IOClass = r.ioClass()

@@ -27,8 +27,8 @@ func (d *judge) mustNotReplay(p, n *NodeView) bool {
 func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
 
 // NotProvisioned explains why an empty member stays empty: the primary's logs lack some data, and the primary
-// cannot be cloned. The code identifies the reason. The zero value means that the member has data or will get
-// them.
+// cannot be cloned. Refusal.Code identifies the reason. A zero Refusal means that the member already has data,
+// or will receive its data.
 func NotProvisioned(s *State, v *View, id NodeID) Refusal {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)

@@ -109,8 +109,8 @@ func (p Place) MayEmpty() error {
 	return err
 }
 
-// Mark records what must be known after a Swap. It writes the rebuild's lease number into the verified clone, and
-// a description of the current data into the data directory that is about to be replaced.
+// Mark writes two markers that the agent reads after a Swap: the rebuild's ID (lease) in the verified clone, and
+// a description of the current data in the data directory that is about to be replaced.
 func (p Place) Mark(lease uint64, r Replaced) error {
 	if err := p.mover().checkIdle(); err != nil { // during an unfinished move, some files of the data directory are in .ha
 		return err
