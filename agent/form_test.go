@@ -389,10 +389,11 @@ func TestReplacedUnderItsOldName(t *testing.T) {
 	agents[2].halt(t)
 	agents[2] = mustStart(t, voteOnly(t, "n3", addrs[2], addrs...)) // with an empty data dir
 	oneCluster(t, agents, 3)
-	s := agents[0].conn.FSM.State()
-	if m, _ := s.MemberByName("n3"); m.ID == oldID || m.ID != agents[2].env.ID {
-		t.Errorf("n3 is %s, was %s, should be %s", m.ID, oldID, agents[2].env.ID)
-	}
+	eventually(t, 10*time.Second, "n1 knows the new n3", func() (bool, string) { // the old state also has three members
+		s := agents[0].conn.FSM.State()
+		m, _ := s.MemberByName("n3")
+		return m.ID != oldID && m.ID == agents[2].env.ID, fmt.Sprintf("n3 is %s, was %s, should be %s", m.ID, oldID, agents[2].env.ID)
+	})
 	eventually(t, 10*time.Second, "the lost node is no Raft server any more", func() (bool, string) {
 		servers := agents[0].conn.RaftServers()
 		for _, srv := range servers {

@@ -91,6 +91,10 @@ func clientFor(t *testing.T, secret string) *api.Client {
 func TestGrantOnlyIsNoReport(t *testing.T) {
 	a := mustStart(t, voteOnly(t, "w1", testAddr(t)))
 	oneCluster(t, []*runningAgent{a}, 1)
+	eventually(t, 10*time.Second, "the Raft leader coordinates", func() (bool, string) {
+		_, _, leading := a.conn.Coordinator.Snapshot()
+		return leading, ""
+	})
 	known := func() string {
 		_, v, ok := a.conn.Coordinator.Snapshot()
 		if r := v.Node(a.env.ID).Report; ok && r != nil {

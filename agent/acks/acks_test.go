@@ -130,6 +130,13 @@ func (r *rig) load() (end func() int64) {
 	return func() int64 { cancel(); writers.Wait(); return rows.Load() }
 }
 
+// awaitLoad waits until the clients of load have at least 20 rows acknowledged. Each of the 8 may have
+// committed one more row without having received the reply.
+func (r *rig) awaitLoad() {
+	r.t.Helper()
+	mysqltest.Eventually(r.t, 20*time.Second, "rows are acknowledged", func() bool { return r.a.Value("SELECT COUNT(*) >= 20 + 8 FROM app.t") == "1" })
+}
+
 // The primary dies and the replica's host loses its unsynced relay logs. The agent's log still has
 // every acknowledged transaction.
 func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
@@ -141,6 +148,7 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	end := r.load()
 	time.Sleep(time.Second)
+	r.awaitLoad()
 	r.a.Signal(syscall.SIGKILL)
 	acked := end()
 	if acked < 20 {
@@ -220,6 +228,8 @@ func TestLostLog(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()
 	must(t, r.a.Insert(ctx, "acknowledged"))
+	written := r.a.MustStatus().Executed // the commit did not wait for the agent
+	mysqltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
 	r.stop()
 	must(t, r.b.SetReplicaAck(ctx, false))
 	files, err := filepath.Glob(filepath.Join(r.cfg.Log.Dir, "binlog.*"))
@@ -254,6 +264,7 @@ func TestWhoAcknowledges(t *testing.T) {
 	r.eventuallyBy("mysqld")
 	r.start()
 	r.eventuallyBy("agent")
+	r.awaitLoad()
 	if rows := end(); rows < 20 {
 		t.Errorf("%d rows were acknowledged", rows)
 	}

@@ -132,7 +132,7 @@ func TestReleaseEndsBeforeNextEpoch(t *testing.T) {
 	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	began := time.Now()
 	b.Leave()
-	if took := time.Since(began); took > 100*time.Millisecond {
+	if took := time.Since(began); took > 5*time.Second { // waiting for the release would take its timeout of 10 s
 		t.Errorf("leaving took %s", took)
 	}
 	b.eventually("it is being released", func() bool { return b.there("releasing") })
@@ -202,8 +202,12 @@ func TestFailedCommandIsRetried(t *testing.T) {
 	if p := b.Problems(); len(p) != 1 || p[0].Code != coded.CodeAddressNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved to this node: exit status 1: no route") {
 		t.Errorf("%+v", p)
 	}
+	// Another failure doubles the backoff, so that a slow command is not mistaken for it.
+	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved {
+		t.Errorf("%v", err)
+	}
 	began := time.Now()
-	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > minBackoff/2 {
+	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > minBackoff*3/2 {
 		t.Errorf("again: %v after %s", err, time.Since(began))
 	}
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
@@ -230,7 +234,7 @@ func TestCheck(t *testing.T) {
 	}
 	b.stop()
 
-	b = begin(t, t.TempDir(), config.Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 300 * time.Millisecond})
+	b = begin(t, t.TempDir(), config.Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 2 * time.Second})
 	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check reports that the address does not point to this node") || !strings.Contains(err.Error(), "elsewhere") {
 		t.Errorf("%v", err)
 	}
@@ -251,7 +255,7 @@ func TestEventsAreLimited(t *testing.T) {
 
 // Without the lease no command starts, and a running one is killed.
 func TestWithoutLease(t *testing.T) {
-	b := begin(t, t.TempDir(), config.Address{Command: sh("touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)})
+	b := begin(t, t.TempDir(), config.Address{Command: sh("echo $$ >$DIR/pid; touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)})
 	b.held.Store(false)
 	b.take(1)
 	b.held.Store(true)
@@ -260,7 +264,14 @@ func TestWithoutLease(t *testing.T) {
 	if err := os.Remove(b.mark("runs")); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * heldEvery) // long enough for the command to be killed
+	pid, err := os.ReadFile(b.mark("pid"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.eventually("the command is killed", func() bool { // a kill by the timeout would be reported as a problem
+		_, err := os.Stat("/proc/" + strings.TrimSpace(string(pid)))
+		return err != nil
+	})
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -143,9 +143,8 @@ func TestWhatToolsDoWrong(t *testing.T) {
 			if _, statErr := os.Lstat(dir); (statErr == nil) != (err == nil) {
 				t.Errorf("directory: %v", statErr)
 			}
-			if _, err := os.Lstat(d.Dir); err == nil {
-				t.Error("the donor's directory is still there")
-			}
+			// The recipient may return before the donor has cleaned up.
+			within(t, 10*time.Second, "the donor's directory is gone", func() bool { _, err := os.Lstat(d.Dir); return err != nil })
 		})
 	}
 }

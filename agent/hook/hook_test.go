@@ -132,7 +132,8 @@ func TestInterrupted(t *testing.T) {
 func TestHungHookIsKilled(t *testing.T) {
 	dir := t.TempDir()
 	mark := filepath.Join(dir, "pid")
-	b := run(t, dir, 300*time.Millisecond, "sleep 100 & echo $! >"+mark+"; echo waiting; wait", say)
+	const timeout = 3 * time.Second // the shell must start and the queue must fill within it
+	b := run(t, dir, timeout, "sleep 100 & echo $! >"+mark+"; echo waiting; wait", say)
 	b.Opened(1)
 	b.eventually("it runs", func() bool { _, err := os.Stat(mark); return err == nil })
 	began := time.Now()
@@ -141,7 +142,7 @@ func TestHungHookIsKilled(t *testing.T) {
 		b.Opened(1)
 		b.Closed()
 	}
-	if took := time.Since(began); took > 200*time.Millisecond {
+	if took := time.Since(began); took > timeout/2 {
 		t.Errorf("telling took %s", took)
 	}
 	rs := b.ended(1)

@@ -41,7 +41,7 @@ func post(t *testing.T, serve http.HandlerFunc) (got []Message, err error) {
 		serve(w, r)
 	}))
 	defer srv.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	err = webhookTo(strings.Replace(srv.URL, "//", "//me:pa55word@", 1)+secretPath+"?key=qu3ry").Send(ctx, sample)
 	return got, err

@@ -315,7 +315,7 @@ func TestPurgeDisk(t *testing.T) {
 		}
 	}
 	// If a PURGE hangs anyway, no second one is started.
-	limited, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	limited, cancel := context.WithTimeout(ctx, 2*time.Second) // the statement must reach the server within it
 	defer cancel()
 	if err := r.PurgeTo(limited, r.files()[1].Name); !errors.Is(err, mysqlctl.ErrAbandoned) {
 		t.Fatalf("a PURGE on a full disk: %v", err)

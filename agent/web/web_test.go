@@ -128,12 +128,21 @@ func TestAgentCheck(t *testing.T) {
 		{primary, "", "up"}, {replica, "", "down #not primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down #not replica"},
 		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down #unknown check"}, {replica, strings.Repeat("x", 1000), "down #unknown check"},
 	} {
-		addr := serving(t, serverOf(c.n, "").ServeChecks)
+		// The server waits only sendTimeout for the request, so it starts once the request is sent.
+		sent := make(chan struct{})
+		addr := serving(t, func(ctx context.Context, l net.Listener) error {
+			select {
+			case <-sent:
+			case <-ctx.Done():
+			}
+			return serverOf(c.n, "").ServeChecks(ctx, l)
+		})
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, _ = io.WriteString(conn, c.send)
+		close(sent)
 		got := make([]byte, 200)
 		n, _ := conn.Read(got)
 		conn.Close()
@@ -196,6 +205,9 @@ func TestStatusCache(t *testing.T) {
 		if st, _, err := c.get(t.Context()); err != nil || st.Primary != "db1" || time.Since(began) > time.Second {
 			t.Errorf("%+v, %v after %s", st, err, time.Since(began))
 		}
+	}
+	for end := time.Now().Add(10 * time.Second); asked.Load() < 2 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond) // the refresh runs in the background
 	}
 	if n := asked.Load(); n != 2 {
 		t.Errorf("asked %d times", n)

@@ -111,7 +111,9 @@ func TestStalledDisk(t *testing.T) {
 	if has, _ := r.log.Position(); !has.Equal(acked) {
 		t.Errorf("it has %s, and has acknowledged %s", has, acked)
 	}
-	unlock.Reset(0)
+	if unlock.Stop() {
+		r.log.files.Unlock()
+	}
 	select {
 	case err := <-waiting:
 		t.Errorf("a commit returned after the receiver was stopped: %v", err)
