@@ -39,7 +39,7 @@ func waits(t *testing.T, n *mysqltest.Node, statements ...string) {
 		}
 	}()
 	last := statements[len(statements)-1]
-	for end := time.Now().Add(10 * time.Second); n.MustStatus().Waiting != want; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(enough); n.MustStatus().Waiting != want; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s does not wait: %s", last, n.Rows("SELECT PROCESSLIST_STATE, PROCESSLIST_INFO FROM performance_schema.threads WHERE PROCESSLIST_STATE IS NOT NULL AND PROCESSLIST_INFO IS NOT NULL"))
 		}

@@ -38,7 +38,7 @@ func TestAbandonedStatement(t *testing.T) {
 			must(t, err)
 			must(t, next.KillOwnSessions(mysqltest.Ctx(t, time.Second)))
 		}
-		mustBe(t, s.Follow(mysqltest.Ctx(t, 500*time.Millisecond), p.Source(), false), mysqlctl.ErrPending)
+		mustBe(t, s.Follow(mysqltest.Ctx(t, 1500*time.Millisecond), p.Source(), false), mysqlctl.ErrPending)
 		must(t, s.Fence(ctx))
 		_, err = s.SealReplica(mysqltest.Ctx(t, 5*time.Second))
 		must(t, err)

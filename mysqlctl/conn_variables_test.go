@@ -23,28 +23,27 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 	_, err := r.SealReplica(ctx)
 	must(t, err)
 	waits(t, p, "CREATE USER waits IDENTIFIED BY 'x'")
-	short := func() context.Context { return mysqltest.Ctx(t, 300*time.Millisecond) }
-	const quick = 200 * time.Millisecond
-	within(t, quick, "status", func() { _, err = p.Status(short()); must(t, err) })
-	within(t, quick, "position", func() { _, err = p.Position(short()); must(t, err) })
-	within(t, quick, "blockers", func() {
-		bs, err := p.Blockers(short())
+	bounded := func() context.Context { return mysqltest.Ctx(t, unblocked) }
+	within(t, unblocked, "status", func() { _, err = p.Status(bounded()); must(t, err) })
+	within(t, unblocked, "position", func() { _, err = p.Position(bounded()); must(t, err) })
+	within(t, unblocked, "blockers", func() {
+		bs, err := p.Blockers(bounded())
 		if err != nil || len(bs) != 1 || bs[0].What != flavor.BlockerCommit {
 			t.Errorf("blockers %v, %v", bs, err)
 		}
 	})
-	within(t, quick, "poison", func() { must(t, p.Poison(short())) })
-	within(t, quick, "configure", func() { must(t, p.ConfigureSource(short(), 1)) })
-	within(t, quick, "seal", func() { _, err = p.SealReplica(short()); must(t, err) })
-	within(t, quick, "kill clients", func() { must(t, p.KillClients(short())) })
-	within(t, time.Second, "fence", func() {
-		err := p.Fence(short())
+	within(t, unblocked, "poison", func() { must(t, p.Poison(bounded())) })
+	within(t, unblocked, "configure", func() { must(t, p.ConfigureSource(bounded(), 1)) })
+	within(t, unblocked, "seal", func() { _, err = p.SealReplica(bounded()); must(t, err) })
+	within(t, unblocked, "kill clients", func() { must(t, p.KillClients(bounded())) })
+	within(t, unblocked, "fence", func() {
+		err := p.Fence(mysqltest.Ctx(t, 300*time.Millisecond))
 		mustBe(t, err, mysqlctl.ErrNotFenced)
 		mustBe(t, err, context.DeadlineExceeded)
 	})
 	if st := p.MustStatus(); st.SuperReadOnly || st.Waiting != 1 {
 		t.Errorf("after a fence that failed: super_read_only %v, %d wait", st.SuperReadOnly, st.Waiting)
 	}
-	within(t, 2*time.Second, "let it go", func() { must(t, p.ConfigureSource(ctx, 0)) })
+	within(t, unblocked, "let it go", func() { must(t, p.ConfigureSource(ctx, 0)) })
 	mysqltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
 }

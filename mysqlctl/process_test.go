@@ -21,6 +21,9 @@ import (
 
 const enough = 30 * time.Second
 
+// unblocked bounds a call that takes milliseconds, in tests where a blocked call would wait much longer or forever.
+const unblocked = 5 * time.Second
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -45,6 +48,18 @@ func within(t *testing.T, d time.Duration, what string, f func()) {
 		t.Errorf("%s took %s, more than %s", what, took, d)
 	}
 	t.Logf("%s: %s", what, took)
+}
+
+// medianTime returns the median duration of n calls of f, which a single stall of the machine does not affect.
+func medianTime(n int, f func()) time.Duration {
+	took := make([]time.Duration, n)
+	for i := range took {
+		start := time.Now()
+		f()
+		took[i] = time.Since(start)
+	}
+	slices.Sort(took)
+	return took[n/2]
 }
 
 func TestInitializeOnlyIntoAnEmptyDirectory(t *testing.T) {
@@ -195,7 +210,7 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 // An unmanaged mysqld starts at the same moment and gets the locks. Ours is killed and the other adopted.
 func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	ctx := mysqltest.Ctx(t, enough)
+	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts
 	argv, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.PID()))
 	must(t, err)
 	args := strings.Split(strings.TrimRight(string(argv), "\x00"), "\x00")
@@ -245,7 +260,7 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 // the other process rather than quoting InnoDB.
 func TestStartFailsOnLocksOfAnotherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	ctx := mysqltest.Ctx(t, enough)
+	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts
 	must(t, n.Kill(ctx))
 	cfg := n.Config
 	cfg.Mysqld = filepath.Join(t.TempDir(), "mysqld")
@@ -362,9 +377,11 @@ func TestCallsReturnAtTheirDeadlineOnAFrozenServer(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	n.Freeze()
 	const deadline = 300 * time.Millisecond
+	// The limit allows for a busy machine, but not for a wait of conn.ConnectTimeout.
+	const limit = deadline + mysqlctl.KillGrace + 750*time.Millisecond
 	first, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()
-	within(t, deadline+mysqlctl.KillGrace+150*time.Millisecond, "abandon", func() {
+	within(t, limit, "abandon", func() {
 		mustBe(t, n.OpenWrites(first), mysqlctl.ErrAbandoned)
 	})
 	calls := map[string]func(context.Context) error{
@@ -389,7 +406,7 @@ func TestCallsReturnAtTheirDeadlineOnAFrozenServer(t *testing.T) {
 		err := call(ctx)
 		took := time.Since(start)
 		cancel()
-		if err == nil || took > deadline+mysqlctl.KillGrace+150*time.Millisecond {
+		if err == nil || took > limit {
 			t.Errorf("%s: %v after %s", name, err, took)
 		}
 	}

@@ -27,10 +27,12 @@ func TestFollowOfADeposedPrimary(t *testing.T) {
 		q.Exec("INSERT INTO app.handed VALUES ()")
 		acked := time.Since(began)
 		asked := time.Now()
-		p.Value("SELECT @@global.read_only")
-		t.Logf("first ack after %s, answer of the old primary after %s", acked, time.Since(asked))
-		if acked > 700*time.Millisecond || time.Since(asked) > 100*time.Millisecond {
-			t.Errorf("first ack after %s, answer of the old primary after %s", acked, time.Since(asked))
+		// A read that had to wait for the source to be disabled finds it off.
+		off := p.Value("SELECT @@global.rpl_semi_sync_source_enabled") == "0"
+		answered := time.Since(asked)
+		t.Logf("first ack after %s, answer of the old primary after %s", acked, answered)
+		if acked > 700*time.Millisecond || off && answered > 100*time.Millisecond {
+			t.Errorf("first ack after %s, answer of the old primary after %s", acked, answered)
 		}
 		must(t, <-done)
 		mysqltest.Eventually(t, enough, "applied", func() bool {

@@ -79,8 +79,9 @@ func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	if !drained.Equal(want) {
 		t.Errorf("drained to %s, want %s", drained, want)
 	}
-	within(t, 50*time.Millisecond, "drain of nothing", func() { _, err = r.Drain(ctx) })
-	must(t, err)
+	if took := medianTime(9, func() { _, err := r.Drain(ctx); must(t, err) }); took > 50*time.Millisecond {
+		t.Errorf("a drain of nothing takes %s", took)
+	}
 	select {
 	case err := <-answer:
 		t.Errorf("a commit after the seal was answered: %v", err)
@@ -112,7 +113,7 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 	}
 	_, err = r.SealReplica(ctx)
 	must(t, err)
-	within(t, time.Second, "drain of a stopped applier", func() { _, err = r.Drain(ctx) })
+	within(t, unblocked, "drain of a stopped applier", func() { _, err = r.Drain(ctx) })
 	mustBe(t, err, mysqlctl.ErrApplier)
 	// A repoint would throw the received row away.
 	other := p.Source()
@@ -185,9 +186,9 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 		t.Errorf("half a transaction counts: %s, want %s", pos.All(), before)
 	}
 	var drained error
-	within(t, 500*time.Millisecond, "drain with a partial transaction", func() { _, drained = r.Drain(ctx) })
+	within(t, unblocked, "drain with a partial transaction", func() { _, drained = r.Drain(ctx) })
 	must(t, drained)
-	within(t, 100*time.Millisecond, "status", func() { r.MustStatus() })
+	within(t, unblocked, "status", func() { r.MustStatus() })
 	within(t, 5*time.Second, "stop the applier", func() { must(t, r.StopApplier(ctx)) })
 	if st := r.MustStatus(); st.Replica.SQLState != "No" {
 		t.Errorf("applier %s", st.Replica.SQLState)

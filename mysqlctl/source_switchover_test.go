@@ -153,11 +153,15 @@ func TestBlockers(t *testing.T) {
 					return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE IN ('User sleep', 'Waiting for table metadata lock')") == "1"
 				})
 			}
-			short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+			timeout := 300 * time.Millisecond
+			if tc.fenced {
+				timeout = unblocked // the shortest of these sessions, "reads", runs for 9 s
+			}
+			short, cancel := context.WithTimeout(ctx, timeout)
 			began := time.Now()
 			err = p.Fence(short)
 			cancel()
-			if took := time.Since(began); (err == nil) != tc.fenced || took > time.Second {
+			if took := time.Since(began); (err == nil) != tc.fenced || took > timeout+time.Second {
 				t.Errorf("fence: %v after %s", err, took)
 			}
 			bs, lookErr := p.Blockers(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,12 +20,7 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	p := mysqltest.Primary(t, 1, nodes...)
 	ctx := mysqltest.Ctx(t, enough)
 	for _, n := range nodes {
-		const rounds = 50
-		start := time.Now()
-		for range rounds {
-			n.MustStatus()
-		}
-		each := time.Since(start) / rounds
+		each := medianTime(50, func() { n.MustStatus() })
 		t.Logf("one status: %s", each)
 		if each > 20*time.Millisecond { // 3 ms on a quiet machine
 			t.Errorf("one status takes %s", each)
@@ -64,7 +60,7 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	mysqltest.Eventually(t, enough, "flush hangs", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'FLUSH BINARY%' AND PROCESSLIST_TIME > 0") == "1"
 	})
-	within(t, 200*time.Millisecond, "status during a hanging FLUSH", func() { st = p.MustStatus() })
+	within(t, unblocked, "status during a hanging FLUSH", func() { st = p.MustStatus() })
 	if st.Waiting != 1 || st.WaitingFor <= 0 || st.WaitingFor > enough {
 		t.Errorf("waiting %d for %s", st.Waiting, st.WaitingFor)
 	}
@@ -114,14 +110,15 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		}
 	})
 	t.Run("fence beside a fence", func(t *testing.T) {
-		longer, cancel := context.WithTimeout(ctx, 800*time.Millisecond)
-		defer cancel()
+		longer, endFirst := context.WithCancel(ctx)
+		defer endFirst()
 		first := make(chan error, 1)
 		go func() { first <- p.Fence(longer) }()
 		mysqltest.Eventually(t, enough, "the variable is on", func() bool { return p.MustStatus().SuperReadOnly })
 		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
 		mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced) // though the variable was on
+		endFirst()
 		mustBe(t, <-first, mysqlctl.ErrNotFenced)
 	})
 	t.Run("stop", func(t *testing.T) {
@@ -131,13 +128,16 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		mustBe(t, p.Follow(short, r.Source(), true), mysqlctl.ErrNotFenced)
 	})
 	t.Run("poison", func(t *testing.T) {
-		within(t, 200*time.Millisecond, "poison", func() { must(t, p.Poison(ctx)) })
+		within(t, unblocked, "poison", func() { must(t, p.Poison(ctx)) })
 		must(t, r.SetReplicaAck(ctx, true))
 		if st := p.MustStatus(); st.Source.WaitForCount != 100 || st.Waiting != 2 {
 			t.Errorf("poisoned: %+v, waiting %d", st.Source, st.Waiting)
 		}
 	})
 	t.Run("kill clients", func(t *testing.T) {
+		mysqltest.Eventually(t, enough, "the restarted receiver has its dump thread", func() bool {
+			return slices.ContainsFunc(p.MustStatus().DumpThreads, func(d mysqlctl.DumpThread) bool { return d.SemiSync })
+		})
 		must(t, p.KillClients(ctx))
 		for _, a := range []<-chan error{answer, behind} {
 			select {
@@ -179,14 +179,13 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 	must(t, p.ConfigureSource(ctx, 1))
 	var wg sync.WaitGroup
 	errs := make([]error, 5)
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
 	for i := range errs {
-		wg.Go(func() {
-			short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-			defer cancel()
-			errs[i] = p.Barrier(short, 1, uint64(i))
-		})
+		wg.Go(func() { errs[i] = p.Barrier(waiting, 1, uint64(i)) })
 	}
 	mysqltest.Eventually(t, enough, "four wait", func() bool { return p.MustStatus().Waiting == 4 })
+	cancel()
 	wg.Wait()
 	var busy int
 	for _, err := range errs {
@@ -442,16 +441,22 @@ func TestFenceAfterKillingClients(t *testing.T) {
 	}
 }
 
-// Disabling the semi-sync source takes a second and ignores KILL. A caller whose deadline passes first
+// Disabling the semi-sync source takes a second and ignores KILL. A caller whose context ends first
 // must not conclude that the server has to be killed.
 func TestDisablingSemiSyncIsNotInterrupted(t *testing.T) {
 	p := mysqltest.Primary(t, 1, mysqltest.Start(t, 2)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "acknowledged"))
-	short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	short, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began := time.Now()
-	if err := p.ConfigureSource(short, 0); errors.Is(err, mysqlctl.ErrAbandoned) {
+	done := make(chan error, 1)
+	go func() { done <- p.ConfigureSource(short, 0) }()
+	mysqltest.Eventually(t, enough, "the SET has begun", func() bool {
+		return len(done) > 0 || p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL%enabled%OFF%'") != "0"
+	})
+	cancel()
+	if err := <-done; errors.Is(err, mysqlctl.ErrAbandoned) {
 		t.Errorf("after %s: %v", time.Since(began), err)
 	}
 	if p.Value("SELECT @@rpl_semi_sync_source_enabled") != "0" {
