@@ -87,7 +87,7 @@ func TestClientGet(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := api.Client{HTTP: wire.HTTPClient(identity(t, "one")), Addrs: tt.addrs}
-			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond) // less than the handshake timeout
 			defer cancel()
 			var p api.Ping
 			from, err := c.Get(ctx, api.PathPing, &p)

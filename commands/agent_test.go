@@ -18,7 +18,7 @@ import (
 func TestAgentStops(t *testing.T) {
 	dir := isolateEnv(t)
 	argv := func(name string) []string {
-		return []string{"ha", "agent", "--witness", "--name", name, "--listen", "127.0.49.1",
+		return []string{"ha", "agent", "--witness", "--name", name, "--listen", "127.0.49.200",
 			"--data-dir", filepath.Join(dir, name), "--runtime-dir", filepath.Join(dir, name)}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -27,7 +27,7 @@ func TestAgentStops(t *testing.T) {
 	ended := make(chan int, 1)
 	go func() { ended <- run(ctx, argv("w1"), &log, &log) }()
 
-	client, err := locate.Cluster{Addrs: []string{"127.0.49.1:8801"}}.Client()
+	client, err := locate.Cluster{Addrs: []string{"127.0.49.200:8801"}}.Client()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ func TestCompletionAsksTheCluster(t *testing.T) {
 
 	mute := serve(t, "", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	began := time.Now()
-	if words := completions(t, "remove", "--addr", mute, ""); len(words) > 0 || time.Since(began) > 2*completionTimeout {
+	if words := completions(t, "remove", "--addr", mute, ""); len(words) > 0 || time.Since(began) > completionTimeout+time.Second {
 		t.Errorf("a cluster that does not answer: %q after %s", words, time.Since(began))
 	}
 }

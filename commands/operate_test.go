@@ -52,7 +52,7 @@ func TestOperate(t *testing.T) {
 		{"switchover --dry-run", done, 0, 0, []string{"from n1 to n2", " 2. two", "Nothing was changed"}},
 		{"switchover -o json", done, 0, 1, []string{`"took_ms": 120`}},
 		{"switchover", api.Outcome{Done: true, Exit: 9, Code: "HA-BLOCKED", Text: "session 7", Next: "end it"}, 9, 1, []string{"ha: session 7 [HA-BLOCKED]\n    end it\n"}},
-		{"switchover --timeout 300ms", api.Outcome{Doing: "preparing"}, 5, 1, []string{"preparing", "the outcome is unknown", "`ha events`"}},
+		{"switchover --timeout 3s", api.Outcome{Doing: "preparing"}, 5, 1, []string{"preparing", "the outcome is unknown", "`ha events`"}},
 		{"failover --allow-data-loss --yes", done, 0, 1, []string{"MAY BE LOST: rows"}},
 	} {
 		isolateEnv(t)

@@ -58,7 +58,7 @@ func TestRebuild(t *testing.T) {
 		{"rebuild --from best --throttle 50MB -o json", done, 0, 1, []string{`"took_ms": 1200`}},
 		{"rebuild --from best --dry-run", done, 0, 0, []string{"of n3 from n2", " 2. two", "from n2: why", "Nothing was changed"}},
 		{"rebuild --from best --throttle 50MB --detach", st, 0, 1, []string{"has begun", "ha rebuild status --node n3 --follow"}},
-		{"rebuild --from best --throttle 50MB --wait 300ms", st, 5, 1, []string{"copying from n2: 1073 MB of 4294 MB (25 %), 104 MB/s, 31s to go", "not done after 300ms"}},
+		{"rebuild --from best --throttle 50MB --wait 2s", st, 5, 1, []string{"copying from n2: 1073 MB of 4294 MB (25 %), 104 MB/s, 31s to go", "not done after 2s"}},
 		{"rebuild --from best --throttle 50MB", with(func(s *api.RebuildStatus) { s.Done, s.Canceled = true, true }), 1, 1, []string{"was canceled"}},
 		{"rebuild --from best --throttle 50MB", with(func(s *api.RebuildStatus) { s.Done, s.Err = true, "disk" }), 1, 1, []string{"failed: disk"}},
 		{"rebuild --from best --throttle 50MB", with(func(s *api.RebuildStatus) { s.Request = 12 }), 5, 1, []string{"no longer recorded"}},

@@ -84,17 +84,17 @@ func TestScreenHandlesSplitCharacters(t *testing.T) {
 func TestWatchedJSONIsJSONOnly(t *testing.T) {
 	isolateEnv(t)
 	asked := 0
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	addr := serve(t, "", func(w http.ResponseWriter, _ *http.Request) {
 		if asked++; asked == 1 {
 			_ = json.NewEncoder(w).Encode(api.Status{Health: api.HealthOK})
 			return
 		}
-		defer time.AfterFunc(200*time.Millisecond, cancel)
 		api.WriteError(w, coded.Failed("no answer today"))
 	})
-	var out, talk bytes.Buffer
+	var out bytes.Buffer
+	talk := until{text: "no answer today", cancel: cancel}
 	run(ctx, []string{"ha", "status", "-w", "-o", "json", "--addr", addr}, &out, &talk)
 	documents := 0
 	for dec := json.NewDecoder(&out); ; documents++ {

@@ -419,6 +419,7 @@ func TestRealSockets(t *testing.T) {
 	b, c := start("b", seed), start("c", seed)
 	within(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
 	c.Stop()
-	took := within(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+	// The exact bound is tested in virtual time. On a busy machine, late replies slow down the probes.
+	took := within(t, 3*deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 	t.Logf("noticed after %v", took)
 }

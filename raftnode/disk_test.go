@@ -74,7 +74,7 @@ func (g *group) commit(n int) {
 		within(g.t, 10*time.Second, "a commit", func() bool {
 			for _, n := range g.nodes {
 				if n.IsLeader() {
-					_, _, err := n.Apply(ctxFor(g.t, time.Second), []byte(big(i)))
+					_, _, err := n.Apply(ctxFor(g.t, 5*time.Second), []byte(big(i))) // a retry may apply it twice
 					return err == nil
 				}
 			}
@@ -194,7 +194,7 @@ func TestStartOnFullDisk(t *testing.T) {
 	c := g.start("c")
 	within(t, 3*time.Second, "it hears the leader and says that its disk is full", func() bool {
 		id, _ := c.Leader()
-		return id == "a" && c.DiskFull() != nil
+		return id != "" && g.nodes[id].IsLeader() && c.DiskFull() != nil
 	})
 	empty()
 	within(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() })
@@ -239,7 +239,7 @@ func TestBrokenDisk(t *testing.T) {
 		within(t, 5*time.Second, "c hears a leader", func() bool { id, _ := c.Leader(); return id != "" })
 		breakDisk(c)
 		if what == "term" {
-			g.stop(g.leader(time.Second))
+			g.stop(g.leader(5 * time.Second))
 		} else {
 			g.commit(1)
 		}

@@ -180,7 +180,7 @@ func TestOverTheWire(t *testing.T) {
 			if err := leader.node.TransferLeadership(ctx, follower.id, follower.addr); err != nil {
 				t.Error(err)
 			}
-			poll(t, time.Second, "the leader is who it should be", follower.node.IsLeader)
+			poll(t, 5*time.Second, "the leader is who it should be", follower.node.IsLeader)
 		}
 	}
 

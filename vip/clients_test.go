@@ -52,6 +52,7 @@ func TestClientsOfALostHost(t *testing.T) {
 		vanish(t, s)
 	}
 	m.Drop(Primary)
+	applied(t, m) // otherwise the next Hold could replace the order
 	select {
 	case err := <-waits[0]:
 		t.Fatalf("it has been told already: %v", err)

@@ -15,6 +15,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"ha/internal/wait"
 )
 
 // Two hosts in separate network namespaces, connected by a veth pair: the local host, where the
@@ -206,13 +208,31 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) time
 	began := time.Now()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for !ok() {
-		if time.Since(began) > limit {
+	for {
+		late := time.Since(began) > limit // read first, because the test may be delayed after the check
+		if ok() {
+			return time.Since(began)
+		}
+		if late {
 			t.Fatalf("not within %s: %s", limit, what)
 		}
 		<-tick.C
 	}
-	return time.Since(began)
+}
+
+// applied waits until Run has applied the orders given so far.
+func applied(t *testing.T, m *Manager) {
+	t.Helper()
+	done := make(chan struct{})
+	m.mu.Lock()
+	m.waiters = append(m.waiters, done)
+	m.mu.Unlock()
+	wait.Signal(m.wake)
+	select {
+	case <-done:
+	case <-time.After(10 * time.Second):
+		t.Fatal("the orders were not applied")
+	}
 }
 
 func must(t *testing.T, err error) {

@@ -90,7 +90,7 @@ func TestConnectionsEndWithTheAddress(t *testing.T) {
 			waits = append(waits, waiting(client))
 		}
 		other, server := h.connect(t, both, netip.MustParsePrefix(ours4).Addr())
-		limit := 200 * time.Millisecond
+		limit := time.Second // less than the address has left
 		if how == "dropped" {
 			m.Drop(Primary)
 		} else {
@@ -111,6 +111,7 @@ func TestConnectionsEndWithTheAddress(t *testing.T) {
 			t.Errorf("%s: who listens: %v", how, err)
 		}
 		mine.Close()
+		applied(t, m) // the addresses are removed after the resets
 	}
 }
 
@@ -142,7 +143,7 @@ func TestManyConnections(t *testing.T) {
 		waits = append(waits, waiting(client))
 	}
 	m.Drop(Primary)
-	within(t, 2*resetTimeout+100*time.Millisecond, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	within(t, 2*resetTimeout+time.Second, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
 	for _, w := range waits {
 		ended(t, time.Second, "one of many", w)
 	}

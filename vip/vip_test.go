@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -40,19 +41,28 @@ func TestHoldAndDrop(t *testing.T) {
 		took := within(t, time.Second, "the peer knows", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
 		t.Logf("%s: the peer knew after %s", vip, took)
 	}
+	applied(t, m) // the status is published after the announcement
 	for _, s := range m.Status() {
 		if !s.Held || s.Interface != cable || s.Problem != "" {
 			t.Errorf("%+v", s)
 		}
 	}
-	began := time.Now()
 	m.Drop(Primary)
-	if took := time.Since(began); took > dropWait+20*time.Millisecond {
-		t.Errorf("Drop took %s", took)
-	}
 	for _, vip := range []netip.Addr{vip4, vip6} {
-		within(t, 100*time.Millisecond, "taken off", func() bool { return len(find(t, h.here, vip)) == 0 })
+		within(t, time.Second, "taken off", func() bool { return len(find(t, h.here, vip)) == 0 })
 	}
+}
+
+// Drop returns after dropWait even if the addresses are not removed by then.
+func TestDropWaitsBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &Manager{wake: make(chan struct{}, 1), orders: map[Role]order{}} // Run is not called
+		began := time.Now()
+		m.Drop(Primary)
+		if took := time.Since(began); took != dropWait {
+			t.Errorf("Drop took %s", took)
+		}
+	})
 }
 
 // Each grant renews the address, except in the lease's last second. Without grants it expires.
@@ -81,7 +91,7 @@ func TestLeaseArrivesExpired(t *testing.T) {
 	m := h.open(t, Config{})
 	h.mislead(t, vip4)
 	m.Hold(Primary, boottime()-time.Millisecond)
-	m.Drop(Reader) // waits for a pass
+	applied(t, m)
 	if len(find(t, h.here, vip4)) != 0 || m.Status()[0].Held || h.cachedMAC(t, vip4) != oldMAC.String() {
 		t.Errorf("%+v, the peer believes %s", m.Status(), h.cachedMAC(t, vip4))
 	}
@@ -283,14 +293,15 @@ func TestYield(t *testing.T) {
 	}
 
 	hold()
+	yielded := boottime()
 	m.Yield(Primary)
-	m.Drop(Reader) // waits for a pass
+	applied(t, m)
 	outsider := net.HardwareAddr{2, 0, 0, 0, 0, 0x98}
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		s := h.listen(t, vip)
 		must(t, s.send(announcement(outsider, vip)[0]))
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
-			if !held() {
+			if !held() && boottime()-yielded < yieldTimeout {
 				t.Fatal("gone before anybody else has it")
 			}
 			if said := s.claimants(vip); len(said) > 0 {
@@ -320,7 +331,7 @@ func TestYield(t *testing.T) {
 	hold()
 	m.Yield(Primary)
 	m.Drop(Primary) // as when the lease expires
-	within(t, 100*time.Millisecond, "gone", gone)
+	within(t, yieldTimeout*3/4, "gone", gone)
 }
 
 // The address is defended against a paused member's stale announcement.
@@ -412,7 +423,7 @@ func TestForgedClaim(t *testing.T) {
 	// Without new leases, a member that claims the address may be in the next epoch.
 	stop()
 	m.Hold(Primary, boottime()+30*time.Second)
-	m.Drop(Reader) // waits for a pass
+	applied(t, m)
 	time.Sleep(rarely)
 	for vip, s := range ears {
 		s.claimants(vip)

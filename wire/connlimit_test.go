@@ -33,10 +33,10 @@ func (c *ConnLimiter) size() int {
 	return len(c.conns)
 }
 
-// ended reports whether the other side has closed a connection.
-func ended(t *testing.T, c net.Conn) bool {
+// ended reports whether the other side closes a connection within limit.
+func ended(t *testing.T, c net.Conn, limit time.Duration) bool {
 	t.Helper()
-	if err := c.SetReadDeadline(time.Now().Add(500 * time.Millisecond)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(limit)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := c.Read(make([]byte, 1))
@@ -50,13 +50,13 @@ func TestFloodDoesNotBlockMembers(t *testing.T) {
 	s, _ := mustServer(t, id, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "in") }))
 	other := silent(t, s, "127.0.0.3", 1)
 	crowd := silent(t, s, "127.0.0.2", maxHandshakes+50)
-	if !ended(t, crowd[0]) {
+	if !ended(t, crowd[0], handshakeTimeout-time.Second) {
 		t.Error("the oldest of too many connections is still there")
 	}
 	if n := s.handshakes.size(); n > maxHandshakes {
 		t.Errorf("%d handshakes at once", n)
 	}
-	if ended(t, other[0]) {
+	if ended(t, other[0], 500*time.Millisecond) {
 		t.Error("another host's connection was closed for them")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

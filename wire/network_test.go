@@ -1,31 +1,26 @@
 package wire
 
 import (
-	"net"
 	"testing"
 	"time"
 )
 
 // Listen waits briefly for a port that its previous owner still holds.
 func TestListenWaitsForThePort(t *testing.T) {
-	for what, taken := range map[string]func() (func() error, string){
-		"tcp": func() (func() error, string) {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return l.Close, l.Addr().String()
-		},
-		"udp": func() (func() error, string) {
-			l, err := net.ListenPacket("udp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return l.Close, l.LocalAddr().String()
-		},
-	} {
+	for _, what := range []string{"tcp", "udp"} {
 		t.Run(what, func(t *testing.T) {
-			free, addr := taken()
+			// A port that is free for one protocol may be in use for the other, so bind both first.
+			stream, packets, err := hostNetwork{}.Listen(t.Context(), "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			addr, free, freeOther := stream.Addr().String(), stream.Close, packets.Close
+			if what == "udp" {
+				free, freeOther = freeOther, free
+			}
+			if err := freeOther(); err != nil {
+				t.Fatal(err)
+			}
 			began := time.Now()
 			if _, _, err := (hostNetwork{}).Listen(t.Context(), addr); err == nil {
 				t.Fatal("somebody else has the port")

@@ -308,7 +308,7 @@ func TestHandshakeTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if c, err := Dial(ctxFor(t, time.Second), s.Addr().String(), ProtoRaft, mustIdentity(t, "x", "b")); err != nil {
+	if c, err := Dial(ctxFor(t, handshakeTimeout-time.Second), s.Addr().String(), ProtoRaft, mustIdentity(t, "x", "b")); err != nil {
 		t.Error(err)
 	} else {
 		c.Close()
