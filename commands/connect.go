@@ -28,7 +28,7 @@ func connectCommand() *cli.Command {
 		Description: "Arguments after -- are passed to the client: ha connect -- -u app -p shop. The client connects\n" +
 			"to a local server's socket, or to a remote server's own address (not a virtual IP). The\n" +
 			"client is mysql or mariadb, from PATH or from mysqld's directory.\n" +
-			"Exits with the client's exit code, or else with: 1 no client or no replica, 6 no agent\n" +
+			"Exit codes: the client's, or, if it was not started: 1 no client or no replica, 6 no agent\n" +
 			"answers, 8 no writable primary.",
 		Flags: clientFlags(
 			&cli.BoolFlag{Name: "replica", Usage: "connect to the replica with the least lag"},

@@ -68,7 +68,7 @@ var (
 	// ErrExpired means that the account's password has expired on the donor of a clone.
 	ErrExpired = errors.New("the account's password has expired on the donor")
 	// ErrCloneBusy means that the donor or the recipient is already running a clone, or has no free connection.
-	ErrCloneBusy = errors.New("the donor or the recipient is already cloning, or has no free connection")
+	ErrCloneBusy = errors.New("the donor or the recipient is busy with another copy, or has no free connection")
 	// ErrDataRemoved means that the data files were deleted or moved while mysqld was running.
 	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
 	// ErrDiskWait means that a full disk has free space again, but mysqld still blocks all commits because

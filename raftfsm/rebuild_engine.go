@@ -91,7 +91,7 @@ func streamIncompatibility(from, to string) string {
 }
 
 // notClonedAdvice tells the operator what to do about tables that CLONE skips.
-const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with xtrabackup or mariadb-backup"
+const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with xtrabackup"
 
 // checkCloneComplete refuses CLONE if it would skip rows of the member's tables.
 func checkCloneComplete(m Member, r *Report) Refusal {

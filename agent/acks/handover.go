@@ -110,7 +110,7 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 		return
 	}
 	s.failures.reset()
-	s.log.Info("the agent now acknowledges commits instead of mysqld")
+	s.log.Info("the agent acknowledges commits instead of mysqld")
 }
 
 // lagsBehind reports whether the agent, connected for longer than maxCatchUpLag, still has received less than mysqld.
