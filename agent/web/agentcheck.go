@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -45,10 +46,24 @@ func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 }
 
 func (s *Server) check(c net.Conn) {
-	_ = c.SetDeadline(time.Now().Add(sendTimeout))
-	asked, _ := bufio.NewReader(io.LimitReader(c, maxSend)).ReadString('\n') // an empty request means primary
+	asked := readAgentSend(c) // an empty request means primary
 	_ = c.SetDeadline(time.Now().Add(headerTimeout))
 	_, _ = fmt.Fprintln(c, s.answer(asked))
+}
+
+// readAgentSend returns the line that the client sends within sendTimeout, which may be empty.
+func readAgentSend(c net.Conn) string {
+	in := bufio.NewReader(io.LimitReader(c, maxSend))
+	_ = c.SetDeadline(time.Now().Add(sendTimeout))
+	line, err := in.ReadString('\n')
+	// If this process was stalled past the deadline, the read failed although the line may have arrived.
+	// After CloseRead, a read returns what has arrived without waiting for more.
+	if tcp, ok := c.(interface{ CloseRead() error }); ok && errors.Is(err, os.ErrDeadlineExceeded) && tcp.CloseRead() == nil {
+		_ = c.SetDeadline(time.Time{})
+		rest, _ := in.ReadString('\n')
+		line += rest
+	}
+	return line
 }
 
 func (s *Server) answer(asked string) string {

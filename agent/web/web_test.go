@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -149,6 +150,43 @@ func TestAgentCheck(t *testing.T) {
 		if !strings.HasPrefix(string(got[:n]), c.want) || got[n-1] != '\n' {
 			t.Errorf("%q: %q, want %q", c.send, got[:n], c.want)
 		}
+	}
+}
+
+// stalledConn delays every read past sendTimeout, as a stall of the agent would.
+type stalledConn struct{ *net.TCPConn }
+
+func (c stalledConn) Read(p []byte) (int, error) {
+	time.Sleep(2 * sendTimeout)
+	return c.TCPConn.Read(p)
+}
+
+// A stalled agent still answers the check that was requested, and does not wait for a client that sends nothing.
+func TestAgentCheckAfterStall(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other kernels discard the received data on CloseRead")
+	}
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for send, want := range map[string]string{"replica\n": "up\n", "replica": "up\n", "": "down #not primary\n"} {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.WriteString(client, send)
+		server, err := l.AcceptTCP()
+		if err != nil {
+			t.Fatal(err)
+		}
+		serverOf(replica, "").check(stalledConn{server})
+		server.Close()
+		if got, err := io.ReadAll(client); string(got) != want {
+			t.Errorf("%q: %q, want %q: %v", send, got, want, err)
+		}
+		client.Close()
 	}
 }
 
