@@ -105,6 +105,11 @@ func TestEncryptedServer(t *testing.T) {
 	if left, _ := filepath.Glob(n.Config.DataDir + ".*"); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
+	for _, path := range rescueFiles(n.Config) {
+		if fileExists(path) {
+			t.Errorf("left behind: %s", path)
+		}
+	}
 	if after, err := os.ReadFile(keys); err != nil || !bytes.Equal(before, after) {
 		t.Errorf("the live keyring was changed: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/process"
 	"ha/xtra"
 )
 
@@ -51,10 +52,24 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 		return out, errors.Join(err, os.RemoveAll(r.dir()))
 	}
 	err = r.runTemporary(ctx, &out, progress)
+	r.removeServerFiles()
 	if out.Socket != "" && ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	return out, err
+}
+
+// removeServerFiles removes the socket, its lock file and the pid file, which a killed mysqld leaves behind.
+// It keeps them if they belong to a running mysqld, which is that of another rescue.
+func (r *Restore) removeServerFiles() {
+	socket := PrivateSocket(r.Server.Socket, r.suffix())
+	lock, pidFile := socket+".lock", r.Server.PidFile+r.suffix()
+	if process.IsServer(process.ReadPIDFile(lock), "") || process.IsServer(process.ReadPIDFile(pidFile), "") {
+		return
+	}
+	for _, path := range []string{pidFile, socket, lock} {
+		_ = os.Remove(path) // missing if mysqld was shut down or never started
+	}
 }
 
 // keepOpen waits until ctx is done or the server exits.
