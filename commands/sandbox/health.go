@@ -38,17 +38,19 @@ func exitReason(log []byte) string {
 // AwaitHealthy waits until all nodes run, the cluster is healthy and every
 // replica acknowledges. It fails at once if an agent has exited.
 func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.Status, error) {
-	return s.await(ctx, s.Nodes, progress)
+	return s.await(ctx, s.Nodes, s.Nodes, progress)
 }
 
-// await is like [Sandbox.AwaitHealthy], but waits only for the given nodes.
-func (s *Sandbox) await(ctx context.Context, nodes []Node, progress func(string)) (api.Status, error) {
+// await is like [Sandbox.AwaitHealthy], but waits only for the given nodes. It does not wait for those
+// that turn out not to be members of the cluster, unless they are listed in joining.
+func (s *Sandbox) await(ctx context.Context, nodes, joining []Node, progress func(string)) (api.Status, error) {
 	if progress == nil {
 		progress = func(string) {}
 	}
 	last := "no agent answers"
 	for {
 		st, err := s.Status(ctx)
+		expected := withoutRemoved(nodes, joining, st)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
@@ -57,14 +59,14 @@ func (s *Sandbox) await(ctx context.Context, nodes []Node, progress func(string)
 				last = err.Error()
 			}
 		default:
-			if last = missing(nodes, st); last == "" {
+			if last = missing(expected, st); last == "" {
 				return st, nil
 			}
 		}
 		if ctx.Err() == nil {
 			progress("waiting: " + last)
 		}
-		if err := s.checkExited(nodes...); err != nil {
+		if err := s.checkExited(expected...); err != nil {
 			return st, err
 		}
 		if !wait.Sleep(ctx, pollEvery) {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"syscall"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
 	"ha/internal/wait"
 )
@@ -49,15 +51,28 @@ func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 // AwaitAdded is like [Sandbox.AwaitHealthy] after [Sandbox.Add], but does not wait for nodes that
 // were removed from the cluster. Such nodes keep their files, and so remain part of the sandbox.
 func (s *Sandbox) AwaitAdded(ctx context.Context, added Node, progress func(string)) error {
-	nodes := s.Nodes
-	if st, err := s.Status(ctx); err == nil && st.Coordinator != "" {
-		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-			member := slices.ContainsFunc(st.Nodes, func(m api.NodeStatus) bool { return m.Name == n.Name && !m.Leaving })
-			return !member && n != added
-		})
-	}
-	_, err := s.await(ctx, nodes, progress)
+	joining := []Node{added}
+	st, _ := s.Status(ctx) // empty if no agent answers
+	_, err := s.await(ctx, withoutRemoved(s.Nodes, joining, st), joining, progress)
 	return err
+}
+
+// withoutRemoved returns the nodes that are members of the cluster according to st, or are listed in joining.
+// If st has no coordinator, the members are not known, and it returns all nodes.
+func withoutRemoved(nodes, joining []Node, st api.Status) []Node {
+	if st.Coordinator == "" {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+		member := slices.ContainsFunc(st.Nodes, func(m api.NodeStatus) bool { return m.Name == n.Name && !m.Leaving })
+		return !member && !slices.Contains(joining, n)
+	})
+}
+
+// hasJoined reports whether a node has ever been a member of the cluster. Only members write a peers file.
+func (s *Sandbox) hasJoined(n Node) bool {
+	_, err := os.Stat(filepath.Join(s.NodeDir(n.Name), "agent", locate.PeersFile))
+	return err == nil
 }
 
 // next returns the name and addresses for a new node, which follow those of the sandbox's last node.

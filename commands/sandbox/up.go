@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -71,17 +72,26 @@ func Up(ctx context.Context, o Options) (*Sandbox, api.Status, error) {
 	if err := s.prepareData(ctx, o.Progress); err != nil {
 		return s, st, err
 	}
-	o.Progress("starting agents")
-	for _, n := range s.Nodes {
-		if _, err := s.startAgent(n); err != nil {
-			return s, st, err
-		}
-	}
-	if st, err = s.AwaitHealthy(ctx, o.Progress); err != nil {
+	if st, err = s.startCluster(ctx, o.Progress); err != nil {
 		return s, st, err
 	}
 	o.Progress("creating the account " + AppUser)
 	return s, st, s.createAccount(ctx, st.Primary)
+}
+
+// startCluster starts the stopped agents and waits until the cluster is healthy. It skips the nodes that were
+// removed from the cluster. A stopped cluster cannot tell which those are, so they are started but not waited for.
+func (s *Sandbox) startCluster(ctx context.Context, progress func(string)) (api.Status, error) {
+	progress("starting agents")
+	joining := slices.DeleteFunc(slices.Clone(s.Nodes), s.hasJoined)
+	st, _ := s.Status(ctx) // empty if no agent answers
+	nodes := withoutRemoved(s.Nodes, joining, st)
+	for _, n := range nodes {
+		if _, err := s.startAgent(n); err != nil {
+			return api.Status{}, err
+		}
+	}
+	return s.await(ctx, nodes, joining, progress)
 }
 
 // prepare opens the sandbox in o.Dir or, if there is none, returns a new sandbox whose files are not written yet.
