@@ -22,6 +22,9 @@ const (
 	// removeEarly is how long before its expiry the agent removes a virtual IP. If the kernel removed the address
 	// first, the agent could no longer reset the connections to it.
 	removeEarly = 200 * time.Millisecond
+	// resetTimeout limits the time spent on resetting connections, after which the virtual IP is removed
+	// anyway. It is enough for over 10,000 connections, and must be less than removeEarly.
+	resetTimeout = 180 * time.Millisecond
 )
 
 // address is the state of one virtual IP on this host.
@@ -143,7 +146,7 @@ func (m *Manager) release(a *address) {
 	if !a.on {
 		return
 	}
-	ended, err := resetConnections(a.Addr)
+	ended, err := resetConnections(a.Addr, m.cfg.reset)
 	if err != nil { // for example, the kernel lacks SOCK_DESTROY
 		m.log.Debug("cannot reset the connections to the virtual IP", "vip", a.Addr, "err", err)
 	}

@@ -16,9 +16,6 @@ import (
 // cannot send the resets, and a client that is waiting for a reply would wait forever.
 
 const (
-	// resetTimeout limits the time spent on resetting connections, after which the virtual IP is removed
-	// anyway. It is enough for over 10,000 connections, and must be less than removeEarly.
-	resetTimeout = 180 * time.Millisecond
 	// resetBatch is the number of connections reset per system call.
 	resetBatch = 128
 
@@ -32,20 +29,20 @@ const (
 )
 
 // resetConnections resets the TCP connections to a local address and returns their number.
-// It skips those that the kernel refuses to reset.
-func resetConnections(addr netip.Addr) (n int, err error) {
-	return destroySockets(familiesOf(addr), diagAny, func(at netip.AddrPort) bool { return at.Addr() == addr })
+// It skips those that the kernel refuses to reset, and gives up after timeout.
+func resetConnections(addr netip.Addr, timeout time.Duration) (n int, err error) {
+	return destroySockets(familiesOf(addr), diagAny, timeout, func(at netip.AddrPort) bool { return at.Addr() == addr })
 }
 
 // EndServer destroys the TCP connections and listeners on a local port, at addr or, if addr is the
 // zero value, at all addresses. It returns their number.
 func EndServer(addr netip.Addr, port uint16) (n int, err error) {
-	return destroySockets([]byte{unix.AF_INET6, unix.AF_INET}, diagAny|1<<unix.BPF_TCP_LISTEN, func(at netip.AddrPort) bool {
+	return destroySockets([]byte{unix.AF_INET6, unix.AF_INET}, diagAny|1<<unix.BPF_TCP_LISTEN, resetTimeout, func(at netip.AddrPort) bool {
 		return at.Port() == port && (!addr.IsValid() || at.Addr() == addr)
 	})
 }
 
-func destroySockets(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
+func destroySockets(families []byte, states uint32, timeout time.Duration, which func(at netip.AddrPort) bool) (n int, err error) {
 	// Raise this thread's priority: each reset wakes a server thread, and thousands of those would take all the CPU.
 	defer platform.RaisePriority()()
 	fd, err := openDiag()
@@ -53,7 +50,7 @@ func destroySockets(families []byte, states uint32, which func(at netip.AddrPort
 		return 0, err
 	}
 	defer unix.Close(fd)
-	end := time.Now().Add(resetTimeout)
+	end := time.Now().Add(timeout)
 	for _, family := range families {
 		ids, lerr := listConnections(fd, family, states, which, end)
 		if lerr != nil {

@@ -16,15 +16,18 @@ func TestThousandsOfConnections(t *testing.T) {
 	}
 	h := twoHosts(t)
 	m := h.open(t, Config{})
-	m.Hold(Primary, boottime()+time.Minute)
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
+	m.Hold(Primary, boottime()+time.Hour)
+	applied(t, m)
 	at := listenBoth(t)
 	for range many {
 		h.connect(t, at, vip4)
 	}
 	began := time.Now()
-	n, err := resetConnections(vip4)
+	n, err := resetConnections(vip4, time.Hour)
 	if n != many || err != nil {
 		t.Errorf("%d of %d connections ended within %s: %v", n, many, time.Since(began), err)
+	}
+	if n, err := resetConnections(vip4, time.Hour); n != 0 || err != nil {
+		t.Errorf("%d connections were left: %v", n, err)
 	}
 }

@@ -129,13 +129,13 @@ func TestLeaseRemainderIsUsed(t *testing.T) {
 	}
 }
 
-// Many connections do not delay the removal for long.
+// The connections of every batch are reset before the address is removed.
 func TestManyConnections(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
-	m := h.open(t, Config{})
-	m.Hold(Primary, boottime()+lease)
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
+	m := h.open(t, Config{reset: time.Hour})
+	m.Hold(Primary, boottime()+time.Hour)
+	applied(t, m)
 	at := listenBoth(t)
 	var waits []<-chan error
 	for range 3*resetBatch + 1 {
@@ -143,9 +143,32 @@ func TestManyConnections(t *testing.T) {
 		waits = append(waits, waiting(client))
 	}
 	m.Drop(Primary)
-	within(t, 2*resetTimeout+time.Second, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	applied(t, m)
+	if len(find(t, h.here, vip4)) != 0 {
+		t.Error("the address was not removed")
+	}
 	for _, w := range waits {
-		ended(t, time.Second, "one of many", w)
+		if ended(t, time.Minute, "one of many", w); t.Failed() {
+			break
+		}
+	}
+}
+
+// When the time for the resets is up, the address is removed without them.
+func TestResetsDoNotDelayRemoval(t *testing.T) {
+	t.Parallel()
+	h := twoHosts(t)
+	m := h.open(t, Config{reset: time.Nanosecond})
+	m.Hold(Primary, boottime()+time.Hour)
+	applied(t, m)
+	h.connect(t, listenBoth(t), vip4)
+	m.Drop(Primary)
+	applied(t, m)
+	if len(find(t, h.here, vip4)) != 0 {
+		t.Error("the address was not removed")
+	}
+	if n, err := resetConnections(vip4, time.Hour); n != 1 || err != nil {
+		t.Errorf("%d connections were left, want 1: %v", n, err)
 	}
 }
 

@@ -43,6 +43,7 @@ type Config struct {
 	Log      *slog.Logger // if nil, nothing is logged
 
 	defend time.Duration // overrides defendEvery in tests
+	reset  time.Duration // overrides resetTimeout in tests
 }
 
 // Status is the state of one address on this host.
@@ -100,6 +101,7 @@ func Open(cfg Config) (*Manager, error) {
 		cfg.Boottime = platform.Boottime
 	}
 	cfg.defend = cmp.Or(cfg.defend, defendEvery)
+	cfg.reset = cmp.Or(cfg.reset, resetTimeout)
 	k, err := openKernel()
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"time"
 
 	"github.com/vishvananda/netlink"
 )
@@ -14,18 +15,18 @@ import (
 
 type kernel struct{}
 
-func openKernel() (*kernel, error)                  { return nil, errors.ErrUnsupported }
-func (*kernel) close()                              {}
-func (*kernel) checkPermission() error              { return errors.ErrUnsupported }
-func (*kernel) linkFor(Address) (link, error)       { return link{}, errors.ErrUnsupported }
-func (*kernel) mac(link) net.HardwareAddr           { return nil }
-func (*kernel) isOwn(net.HardwareAddr) bool         { return false }
-func (*kernel) addresses() ([]netlink.Addr, error)  { return nil, errors.ErrUnsupported }
-func (*kernel) put(link, netip.Addr, int) error     { return errors.ErrUnsupported }
-func (*kernel) remove(netlink.Addr) error           { return errors.ErrUnsupported }
-func entry(netip.Addr, int) *netlink.Addr           { return nil }
-func openSocket(int, netip.Addr) (*socket, error)   { return nil, errors.ErrUnsupported }
-func wake(netip.Addr, connected) error              { return errors.ErrUnsupported }
-func resetConnections(netip.Addr) (int, error)      { return 0, errors.ErrUnsupported }
-func EndServer(netip.Addr, uint16) (int, error)     { return 0, errors.ErrUnsupported }
-func ClientsOf(netip.Addr, uint16) (Clients, error) { return nil, errors.ErrUnsupported }
+func openKernel() (*kernel, error)                            { return nil, errors.ErrUnsupported }
+func (*kernel) close()                                        {}
+func (*kernel) checkPermission() error                        { return errors.ErrUnsupported }
+func (*kernel) linkFor(Address) (link, error)                 { return link{}, errors.ErrUnsupported }
+func (*kernel) mac(link) net.HardwareAddr                     { return nil }
+func (*kernel) isOwn(net.HardwareAddr) bool                   { return false }
+func (*kernel) addresses() ([]netlink.Addr, error)            { return nil, errors.ErrUnsupported }
+func (*kernel) put(link, netip.Addr, int) error               { return errors.ErrUnsupported }
+func (*kernel) remove(netlink.Addr) error                     { return errors.ErrUnsupported }
+func entry(netip.Addr, int) *netlink.Addr                     { return nil }
+func openSocket(int, netip.Addr) (*socket, error)             { return nil, errors.ErrUnsupported }
+func wake(netip.Addr, connected) error                        { return errors.ErrUnsupported }
+func resetConnections(netip.Addr, time.Duration) (int, error) { return 0, errors.ErrUnsupported }
+func EndServer(netip.Addr, uint16) (int, error)               { return 0, errors.ErrUnsupported }
+func ClientsOf(netip.Addr, uint16) (Clients, error)           { return nil, errors.ErrUnsupported }
