@@ -29,12 +29,16 @@ func waitAdvice(text string) advice { return advice{text: text, wait: true} }
 var transientCodes = []string{
 	coded.CodeNoPrimary, coded.CodeChanging, coded.CodeRequest, coded.CodeJoining, coded.CodeLeaving,
 	coded.CodeMysqldStarting, coded.CodeNotAcking, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset,
+	coded.CodeStopped, coded.CodeLeftFirst,
 }
 
 // reviewAdvice returns the final advice for an issue. It replaces advice to wait with something more useful if
 // the cluster is making no progress on the issue.
 func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	m, member := b.State.MemberByName(node)
+	if member && next.wait && b.waitsForResume(code, m) {
+		return advice{text: "run `ha resume`: while failover is paused, the primary is neither restarted nor replaced"}
+	}
 	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
@@ -56,6 +60,15 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 		return advice{text: instead}
 	}
 	return next
+}
+
+// waitsForResume reports whether an issue of a node lasts until a failover that cannot start because failover is paused.
+func (b *statusBuilder) waitsForResume(code string, m raftfsm.Member) bool {
+	s := &b.State
+	if !s.Policy.Paused || !b.Quorum || b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled || s.Request != nil {
+		return false
+	}
+	return code == coded.CodeLeftFirst || m.ID == s.Primary && (code == coded.CodeMysqldDown || code == coded.CodeStopped)
 }
 
 // curedByRebuild reports whether an issue is resolved by rebuilding the affected node.

@@ -87,3 +87,38 @@ func TestReplicationAdvice(t *testing.T) {
 		}
 	}
 }
+
+// While failover is paused, the advice is to resume it for those issues that only a failover resolves.
+func TestAdviceWhilePaused(t *testing.T) {
+	const resume = "run `ha resume`"
+	for name, tt := range map[string]struct {
+		change           func(*Input)
+		primary, replica string // how the advice for the primary's mysqld and for a disconnected replica begins
+	}{
+		"paused":             {func(*Input) {}, resume, resume},
+		"not paused":         {func(in *Input) { in.State.Policy.Paused = false }, "wait", "wait"},
+		"failover requested": {func(in *Input) { in.State.Request = &raftfsm.Request{Kind: raftfsm.RequestFailover} }, "wait", "wait"},
+		"kept down":          {func(in *Input) { in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeKeptDown}} }, "`ha mysqld start n1`", resume},
+	} {
+		st := statusOf(func(in *Input) {
+			in.State.Policy.Paused = true
+			in.Reports["a1"].Report.Mysqld = raftfsm.MysqldDown
+			in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeLeftFirst}}
+			in.Reports["a3"].Report.Mysqld = raftfsm.MysqldDown
+			tt.change(in)
+		})
+		next := map[string]string{}
+		for _, i := range st.Issues {
+			next[i.Node+" "+i.Code] = i.Next
+		}
+		for issue, want := range map[string]string{
+			"n1 " + coded.CodeMysqldDown: tt.primary,
+			"n2 " + coded.CodeLeftFirst:  tt.replica,
+			"n3 " + coded.CodeMysqldDown: "wait", // a replica is restarted also while failover is paused
+		} {
+			if !strings.HasPrefix(next[issue], want) {
+				t.Errorf("%s: %s: %q, want %q", name, issue, next[issue], want)
+			}
+		}
+	}
+}

@@ -316,11 +316,11 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	switch r.Mysqld {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
 		b.degraded = true
-		next := "wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best"
+		next := waitAdvice("wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best")
 		if raftfsm.HasProblem(r, coded.CodeKeptDown) {
-			next = codes.Do(coded.CodeKeptDown, m.Name)
+			next = advice{text: codes.Do(coded.CodeKeptDown, m.Name)}
 		}
-		b.issue(api.Warning, coded.CodeMysqldDown, m.Name, next,
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, next,
 			"mysqld of %s is down%s", m.Name, Colon(r.MysqldErr))
 		return
 	case raftfsm.MysqldStarting:
