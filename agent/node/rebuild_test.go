@@ -475,6 +475,9 @@ func TestOldDataOfADeadServer(t *testing.T) {
 				if tc.why == "" && (len(b.leftovers()) > 0 || r.OldWhy != "") || tc.why != "" && (len(b.leftovers()) != 1 || !strings.Contains(r.OldWhy, tc.why)) {
 					t.Errorf("%v, %q", b.leftovers(), r.OldWhy)
 				}
+				if tc.why != "" && !strings.HasSuffix(r.OldWhy, b.md.dir+".old") {
+					t.Errorf("%q does not name the directory", r.OldWhy)
+				}
 			})
 		})
 	}

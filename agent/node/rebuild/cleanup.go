@@ -157,6 +157,9 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	if there && why == "" {
 		why = reasonToKeep(rb.place, old)
 	}
+	if why != "" {
+		why += "; if you do not need the old data: rm -r " + rb.place.Old()
+	}
 	rb.space.set(&rb.space.whyKept, why)
 	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
 		return nil

@@ -14,10 +14,7 @@ import (
 func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 	why := knownDifference(p, old)
 	if why == "" && AwaitsComparison(p.DataDir) {
-		why = "some of the old rows may be in no binary log; the old data are removed once the rebuilt server is verified to match the primary"
-	}
-	if why != "" {
-		why += "; if you do not need the old data: rm -r " + p.Old()
+		why = "some of their rows may be in no binary log; the old data are removed once the rebuilt server is verified to match the primary"
 	}
 	return why
 }
