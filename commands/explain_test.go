@@ -44,6 +44,17 @@ func TestRenderExplanation(t *testing.T) {
 	}
 }
 
+// Transactions that the new primary fetched during the failover are not shown as missing.
+func TestRenderFetchedTransactions(t *testing.T) {
+	got := renderChange(&explain.Change{Epoch: 2, Before: "n1", Primary: "n2", Seen: &explain.Seen{Nodes: []explain.SealedNode{
+		{Name: "n2", Answered: true, Lacked: 4}, {Name: "n3", Answered: true}, {Name: "n4", Answered: true, Lacked: 5}}}})
+	for _, want := range []string{"4 transactions were missing, which it fetched before it was promoted", "5 transactions are missing"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+}
+
 // The state is read from the coordinator, whichever agent was named.
 func TestExplainAsksTheCoordinator(t *testing.T) {
 	isolateEnv(t)

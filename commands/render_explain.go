@@ -50,7 +50,7 @@ func renderChange(c *explain.Change) string {
 	if c.Seen != nil && len(c.Seen.Nodes) > 0 {
 		var rows []table.Row
 		for _, n := range c.Seen.Nodes {
-			rows = append(rows, table.Row{n.Name, sealedNodeText(n)})
+			rows = append(rows, table.Row{n.Name, sealedNodeText(n, n.Name == c.Primary)})
 		}
 		printf("\n%s", plainTable(table.Row{"node", "what it had"}, rows))
 	}
@@ -108,12 +108,15 @@ func closingOf(c *explain.Change) string {
 	return text
 }
 
-func sealedNodeText(n explain.SealedNode) string {
+func sealedNodeText(n explain.SealedNode, promoted bool) string {
 	if !n.Answered {
 		return "nothing" + status.Colon(n.Error)
 	}
 	text := "every row"
-	if n.Lacked > 0 {
+	switch {
+	case n.Lacked > 0 && promoted: // Lacked counts transactions that the new primary had when it was promoted
+		text = status.Plural(int(n.Lacked), "transaction was", "transactions were") + " missing, which it fetched before it was promoted"
+	case n.Lacked > 0:
 		text = status.Plural(int(n.Lacked), "transaction is", "transactions are") + " missing"
 	}
 	if n.ToApply > 0 {
