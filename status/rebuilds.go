@@ -79,7 +79,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 		st.Holds = "it has its old data"
 	}
 	since := now.Sub(time.UnixMilli(r.At))
-	if _, acker := s.Acker(r.Recipient); !r.OK || acker || s.KPolicy() == 0 || since > catchUpTimeout || r.Recipient == s.Primary {
+	if !r.OK || s.KPolicy() == 0 || since > catchUpTimeout || r.Recipient == s.Primary || rejoined(s, r) {
 		return
 	}
 	doing, stopped, behind := replicationState(v.Node(r.Recipient).Report, s)
@@ -94,6 +94,17 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	case stopped:
 		st.OK, st.Err, st.Holds = false, "it was rebuilt but does not replicate: "+doing, "the copy is in place"
 	}
+}
+
+// rejoined reports whether the rebuilt node has been in the ack set since the copy ended, even if it has left again.
+func rejoined(s *raftfsm.State, r raftfsm.RebuildResult) bool {
+	return s.IsAcker(r.Recipient) || slices.ContainsFunc(s.Events, func(e raftfsm.Event) bool {
+		if e.Index <= r.Index || e.At < r.At {
+			return false
+		}
+		acks := e.Decoded().Acks
+		return acks != nil && slices.Contains(acks.Names, s.Name(r.Recipient))
+	})
 }
 
 const (

@@ -52,3 +52,25 @@ func TestRebuildResult(t *testing.T) {
 		})
 	}
 }
+
+// A rebuild stays done when its node leaves the ack set again.
+func TestRebuildStaysDone(t *testing.T) {
+	at := time.UnixMilli(1_800_000_000_000)
+	for name, tc := range map[string]struct {
+		index uint64        // of the event that lists the ack set
+		after time.Duration // time from the end of the copy to that event
+		acker string
+		done  bool
+	}{
+		"rejoined and left":        {12, time.Second, "b", true},
+		"acker before the rebuild": {8, -time.Minute, "b", false},
+		"another node joined":      {12, time.Second, "c", false},
+	} {
+		s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a",
+			RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", Index: 10, OK: true, At: at.UnixMilli()}},
+			Events:         []raftfsm.Event{{Index: tc.index, At: at.Add(tc.after).UnixMilli(), Kind: raftfsm.CmdAcks, Acks: &raftfsm.AckSet{K: 1, Names: []string{tc.acker}}}}}
+		if st := RebuildsOf(&s, &raftfsm.View{}, "", "a", at.Add(rejoinTimeout/2)).Rebuilds[0]; st.Done != tc.done || st.OK != tc.done {
+			t.Errorf("%s: %+v", name, st)
+		}
+	}
+}
