@@ -60,7 +60,8 @@ func (b *statusBuilder) upByName(name string) bool {
 }
 
 // vipIssues reports virtual IPs that no node holds. It also reports a virtual IP that is missing from a node's
-// configuration, because the address would become unreachable if that node were promoted.
+// configuration, because the address would become unreachable if that node were promoted. A follower needs no
+// virtual IP: it is never promoted, and may be meant to get no readers.
 func (b *statusBuilder) vipIssues() {
 	for _, v := range b.st.VIPs {
 		switch {
@@ -75,7 +76,7 @@ func (b *statusBuilder) vipIssues() {
 				"no node holds the virtual IP %s: no replica is fit to serve reads", v.Address)
 		}
 		for _, m := range b.members {
-			if m.Witness || !b.up(m.ID) || m.NoPromote && v.Role == string(vip.Primary) {
+			if m.Witness || m.Follower || !b.up(m.ID) || m.NoPromote && v.Role == string(vip.Primary) {
 				continue
 			}
 			has := slices.ContainsFunc(b.configuredVIPs(m.ID), func(r raftfsm.VIPReport) bool {

@@ -36,6 +36,14 @@ func TestStatusVIPs(t *testing.T) {
 		{"the reader is silent", func(in *Input) { all(in); silence(in, "a2", 3*time.Second) }, "n1", "n2", nil},
 		{"for longer than its lease", func(in *Input) { all(in); silence(in, "a2", 6*time.Second) }, "n1", "", []string{coded.CodeVIPNobody}},
 		{"not configured", func(in *Input) { all(in); in.Reports["a3"].Report.VIPs = nil }, "n1", "n2", []string{coded.CodeVIPConfig, coded.CodeVIPConfig}},
+		{"not configured on a no_promote replica", func(in *Input) {
+			all(in)
+			in.State.Members[2].NoPromote, in.Reports["a3"].Report.VIPs = true, nil
+		}, "n1", "n2", []string{coded.CodeVIPConfig}},
+		{"not configured on a follower", func(in *Input) {
+			all(in)
+			in.State.Members[2].NoPromote, in.State.Members[2].Follower, in.Reports["a3"].Report.VIPs = true, true, nil
+		}, "n1", "n2", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			st := statusOf(c.change)
