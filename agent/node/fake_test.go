@@ -38,6 +38,7 @@ type fakeMysqld struct {
 	runs           int
 	exit           chan struct{}
 	dead           chan struct{} // closed before exit
+	unmanagedRun   int           // the run that the agent did not start
 	diedSilently   bool          // only CheckDead detects its death
 	superRO        bool
 	k              int // 0: semi-sync off

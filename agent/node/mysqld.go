@@ -18,6 +18,9 @@ type Mysqld interface {
 	observer.Server
 	rebuild.Server
 
+	// AwaitStop returns who asked mysqld to shut down, or "" if it exited without such a request.
+	AwaitStop(ctx context.Context) (by string)
+
 	unmanaged
 	memoryTables
 	binlogs

@@ -231,7 +231,7 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {
 			// Kill a primary that begins to shut down, unless it is the only server: then no commit waits for a replica.
-			return n.sup.WatchShutdown(ctx, n.restartUnmanaged, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
+			return n.sup.WatchShutdown(ctx, n.awaitStop, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
 		group.Go(func() error { return n.obs.RunPolls(ctx) })

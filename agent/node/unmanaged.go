@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"ha/agent/node/internal/nodeutil"
@@ -15,6 +16,34 @@ const (
 	// unmanagedRetry is how often to check whether an unmanaged mysqld can be restarted.
 	unmanagedRetry = 250 * time.Millisecond
 )
+
+// awaitStop waits until mysqld is asked to shut down, and returns who asked. An unmanaged mysqld is restarted
+// first, or, if it serves as the primary, as soon as it stops serving.
+func (n *Node) awaitStop(ctx context.Context) (by string) {
+	for {
+		n.restartUnmanaged(ctx)
+		if n.md.StartedByAgent() || ctx.Err() != nil {
+			return n.md.AwaitStop(ctx)
+		}
+		serving, cancel := context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		watcher.Go(func() {
+			defer cancel()
+			for wait.Sleep(serving, unmanagedRetry) {
+				if !n.fence.IsOpen() {
+					return
+				}
+			}
+		})
+		by = n.md.AwaitStop(serving)
+		exited := serving.Err() == nil
+		cancel()
+		watcher.Wait()
+		if by != "" || exited {
+			return by
+		}
+	}
+}
 
 // restartUnmanaged restarts a mysqld that an operator, a package or an init system has started. It lacks
 // the options and plugins that ha needs to replicate and to rebuild. The function returns when the running

@@ -80,8 +80,9 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 
 // WatchShutdown kills a mysqld that begins to shut down while mustKill returns true. A primary's clean shutdown
 // takes seconds, and returns OK for unacknowledged commits once its replicas disconnect. A kill makes the
-// shutdown an ordinary crash instead. onProcess is called once for each new mysqld process.
-func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.Context), mustKill func() bool) error {
+// shutdown an ordinary crash instead. awaitStop is called once for each new mysqld process. It returns who asked
+// that process to shut down, or "" if it exited without a request.
+func (s *Supervisor) WatchShutdown(ctx context.Context, awaitStop func(context.Context) string, mustKill func() bool) error {
 	defer s.poisoning.Wait()
 	if !s.md.Alive() && s.md.WasStopped() != "" { // perhaps as part of a host shutdown
 		s.RecordReplicaStopped()
@@ -98,8 +99,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 			continue
 		}
 		exited := s.md.Exited()
-		onProcess(ctx)
-		if by := s.md.AwaitStop(ctx); by != "" {
+		if by := awaitStop(ctx); by != "" {
 			now := s.clock.Boottime()
 			s.stopped.update(func() { s.stopped.by, s.stopped.at, s.stopped.inProgress = by, now, true })
 			if mustKill() && !s.cfg.InMaintenance() {

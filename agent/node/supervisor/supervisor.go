@@ -46,10 +46,8 @@ type Server interface {
 	Poison(ctx context.Context) error   // keeps mysqld from returning OK for waiting commits
 	Stop(ctx context.Context) error     // clean shutdown
 	StopFast(ctx context.Context) error // shutdown of a server whose data will be replaced
-	// AwaitStop returns who asked mysqld to shut down, or "" if it exited without such a request.
-	AwaitStop(ctx context.Context) (by string)
-	WasStopped() (by string) // who shut down the previous process
-	ReleasedUnacked() bool   // whether the last shutdown returned OK for commits that no replica had acknowledged
+	WasStopped() (by string)            // who shut down the previous process
+	ReleasedUnacked() bool              // whether the last shutdown returned OK for commits that no replica had acknowledged
 }
 
 // Config configures a [Supervisor]. All callbacks are required, and run without its locks.
