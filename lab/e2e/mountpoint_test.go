@@ -119,7 +119,7 @@ func TestMountPoint(t *testing.T) {
 	if err := os.Rename(dump, filepath.Join(data, ".dump")); err != nil {
 		t.Fatal(err)
 	}
-	c.exec(node, "SET PERSIST max_connect_errors = 177")
+	c.asRoot(node, "SET PERSIST max_connect_errors = 177")
 	c.copied(node, "--in-place")
 	if got := c.value(node, "SELECT @@max_connect_errors"); got != "177" {
 		t.Errorf("a persisted 177 is %s after the rebuild", got)

@@ -60,7 +60,7 @@ func (e *e2e) notified(more string) *inbox {
 			return false, err.Error()
 		}
 		page := self.State.SharedRecord("notify")
-		return notify.ParseOutbox(page.Text).By == string(self.Leader), page.Text
+		return self.Leader != "" && notify.ParseOutbox(page.Text).By == string(self.Leader), page.Text
 	})
 	return in
 }

@@ -180,7 +180,7 @@ func TestCopy(t *testing.T) {
 	if said := c.must(0, "rebuild", "--node", node, "--from", "best", "--dry-run"); !strings.Contains(said, "Nothing was changed") || c.value(node, "SELECT @@server_uuid") != uuid {
 		t.Errorf("said %s", said)
 	}
-	c.exec(node, "SET PERSIST max_connect_errors = 177")
+	c.asRoot(node, "SET PERSIST max_connect_errors = 177")
 	at := time.Now()
 	said = c.must(0, "rebuild", "--node", node, "--from", "best", "--wait", "50s")
 	if got := c.value(node, "SELECT @@max_connect_errors"); got != "177" {

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -57,10 +59,6 @@ func TestMemoryTablesRefilled(t *testing.T) {
 	c := copies{e}
 	st := e.healthy()
 	e.exec(st.Primary, "CREATE TABLE memory (id INT AUTO_INCREMENT PRIMARY KEY, v INT NOT NULL) ENGINE=MEMORY", "INSERT INTO memory (v) VALUES (1000), (2000), (3000)")
-	uuids := make(map[string]string)
-	for _, n := range e.Nodes {
-		uuids[n.Name] = c.value(n.Name, "SELECT @@server_uuid")
-	}
 	stop := e.memoryWriter()
 	for _, node := range []string{c.replicas(st)[0], st.Primary} {
 		at := time.Now()
@@ -83,16 +81,18 @@ func TestMemoryTablesRefilled(t *testing.T) {
 			want = c.value(primary, rows)
 			return got == want && set == executed, fmt.Sprintf("%s, want %s; %s, want %s", got, want, set, executed)
 		})
-		if c.value(n.Name, "SELECT @@server_uuid") != uuids[n.Name] {
-			t.Errorf("%s was copied again", n.Name)
+		// A new server_uuid would prove nothing: a former primary also gets one when its log is truncated.
+		if log, err := os.ReadFile(e.AgentLog(n.Name)); err != nil || bytes.Contains(log, []byte("rebuild started")) {
+			t.Errorf("%s was copied again: %v", n.Name, err)
 		}
 	}
 	t.Logf("all have %s", want)
 
 	node := c.replicas(e.healthy())[0]
+	uuid := c.value(node, "SELECT @@server_uuid")
 	c.must(0, "rebuild", "--node", node, "--from", "best", "--wait", "60s")
 	e.healthy()
-	if got := c.value(node, rows); got != want || c.value(node, "SELECT @@server_uuid") == uuids[node] {
+	if got := c.value(node, rows); got != want || c.value(node, "SELECT @@server_uuid") == uuid {
 		t.Errorf("a copy has %s, want %s", got, want)
 	}
 	if n, _ := strconv.Atoi(strings.Fields(want)[0]); n < 10 {
