@@ -133,7 +133,8 @@ func TestHungHookIsKilled(t *testing.T) {
 	dir := t.TempDir()
 	mark := filepath.Join(dir, "pid")
 	const timeout = 3 * time.Second // the shell must start and the queue must fill within it
-	b := run(t, dir, timeout, "sleep 100 & echo $! >"+mark+"; echo waiting; wait", say)
+	hangsOnce := "[ -e " + mark + " ] && exit; sleep 100 & echo $! >" + mark + "; echo waiting; wait"
+	b := run(t, dir, timeout, hangsOnce, say)
 	b.Opened(1)
 	b.eventually("it runs", func() bool { _, err := os.Stat(mark); return err == nil })
 	began := time.Now()
