@@ -66,7 +66,7 @@ test-ci: deps ## run what CI adds to make test: 8.0, 8.4, some end-to-end tests,
 race: deps ## run the tests that need no server with the race detector
 	@scripts/test.sh race_all bubble_race sim_race
 
-e2e: deps-tests ## run all end-to-end tests (40 minutes)
+e2e: deps-tests ## run all end-to-end tests (50 minutes)
 	go test ./lab/e2e -count=1 -v -timeout 2h
 
 test-mysql: deps deps-mysql ## run the tests on real servers with MySQL 8.4, or MYSQL=8.0
