@@ -19,6 +19,7 @@ const (
 	CodeAsync            = "HA-ASYNC"
 	CodeAutoPosition     = "HA-AUTO-POSITION"
 	CodeBackupFailed     = "HA-BACKUP-FAILED"
+	CodeBackupKey        = "HA-BACKUP-KEY"
 	CodeBackupOld        = "HA-BACKUP-OLD"
 	CodeBackupUnverified = "HA-BACKUP-UNVERIFIED"
 	CodeBadBackup        = "HA-BAD-BACKUP"

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/internal/size"
 )
@@ -23,6 +24,15 @@ type Backup struct {
 	Verify      string `toml:"verify"`
 	Throttle    string `toml:"throttle"` // limit on a backup's network transfer rate, in bytes per second
 	WithoutRows bool   `toml:"without_rows"`
+	// Compress stores backups compressed. Recipients and FullEvery imply it.
+	Compress bool `toml:"compress,omitempty"`
+	// Recipients are the public keys that backups and archived binary logs are encrypted to.
+	Recipients crypt.Recipients `toml:"recipients,omitempty"`
+	// IdentityFile holds the private keys. A host without it can write encrypted backups but not read them.
+	IdentityFile string `toml:"identity_file,omitempty"`
+	// FullEvery is the interval between full backups; the scheduled backups in between are incremental. If it is
+	// empty, every backup is full.
+	FullEvery string `toml:"full_every,omitempty"`
 }
 
 const (
@@ -34,6 +44,7 @@ const (
 
 func (b *Backup) setDefaults() {
 	b.To, b.CredentialsFile = absolute(b.To), absolute(b.CredentialsFile)
+	b.IdentityFile = absolute(b.IdentityFile)
 	b.S3 = strings.Trim(b.S3, "/")
 	if b.Schedule != "" {
 		setDefault(&b.Verify, defaultVerify)
@@ -48,6 +59,15 @@ func (b *Backup) KeepFor() time.Duration { return span(b.Keep) }
 
 // VerifyEvery returns Verify as a duration, or 0 for never.
 func (b *Backup) VerifyEvery() time.Duration { return span(b.Verify) }
+
+// FullInterval returns FullEvery as a duration, or 0 if every backup is full.
+func (b *Backup) FullInterval() time.Duration { return span(b.FullEvery) }
+
+// Packed reports whether backups are stored in compressed parts rather than as a plain data directory.
+func (b *Backup) Packed() bool { return b.Compress || len(b.Recipients) > 0 || b.FullEvery != "" }
+
+// Identities returns the file with the private keys.
+func (b *Backup) Identities() crypt.IdentityFile { return crypt.IdentityFile(b.IdentityFile) }
 
 func span(text string) time.Duration {
 	d, err := schedule.ParseSpan(text)
@@ -70,6 +90,12 @@ func (c *Config) checkBackup(f *problems) {
 	b := &c.Backup
 	c.checkBackupDir(f)
 	b.checkStore(f)
+	if err := b.Recipients.Check(); err != nil {
+		f.add("backup.recipients", "%s; `ha backup keygen` creates a key pair", err)
+	}
+	if b.FullEvery != "" && b.FullInterval() == 0 {
+		f.add("backup.full_every", `%q is not a valid duration: use something like "7d"`, b.FullEvery)
+	}
 	if b.Schedule == "" {
 		if b.Keep != "" {
 			f.add("backup.keep", "only a node that takes backups deletes old ones: set backup.schedule, or remove backup.keep")

@@ -3,7 +3,7 @@ package config
 import "testing"
 
 func TestBackupWarnings(t *testing.T) {
-	for b, want := range map[Backup]string{
+	for b, want := range map[*Backup]string{
 		{Schedule: "@daily", Keep: "1m"}:       "backup.keep",
 		{Schedule: "@every 5m", Keep: "12m"}:   "backup.keep",
 		{Schedule: "@daily", Keep: "30s"}:      "backup.keep",

@@ -69,7 +69,7 @@ func (c *Config) resolve(dir string) {
 	for _, p := range []*string{
 		&c.SecretFile, &c.DataDir, &c.RuntimeDir, &c.MySQL.DataDir, &c.MySQL.Socket,
 		&c.MySQL.PidFile, &c.MySQL.LogFile, &c.MySQL.DefaultsFile, &c.Archive.Dir, &c.HTTP.TokenFile, &c.HTTP.Certificate, &c.HTTP.Key,
-		&c.Notify.WebhookFile, &c.Notify.HeadersFile, &c.Backup.To, &c.Backup.CredentialsFile,
+		&c.Notify.WebhookFile, &c.Notify.HeadersFile, &c.Backup.To, &c.Backup.CredentialsFile, &c.Backup.IdentityFile,
 	} {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)

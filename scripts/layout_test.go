@@ -31,6 +31,7 @@ type rule struct {
 var rules = map[string]rule{
 	// Helpers and shared vocabulary.
 	"internal":          {layer: 0},
+	"internal/crypt":    {layer: 0, also: "coded"},
 	"internal/fsutil":   {layer: 0, also: "internal/platform"},
 	"internal/schedule": {layer: 0, also: "mysqlctl/gtid"},
 	"coded":             {layer: 0},
@@ -69,9 +70,10 @@ var rules = map[string]rule{
 	"status/explain":   {layer: 3, also: "status"},
 	"doctor":           {layer: 3},
 	"verify":           {layer: 3},
-	"backup/archive":   {layer: 3},
-	"backup":           {layer: 3, also: "backup/archive"},
-	"backup/s3":        {layer: 3, also: "backup backup/archive backup/s3"},
+	"backup/objects":   {layer: 3},
+	"backup/archive":   {layer: 3, also: "backup/objects"},
+	"backup":           {layer: 3, also: "backup/archive backup/objects"},
+	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/s3"},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
 
 	// The daemon's foundations. Each part of the node imports only those before it.
