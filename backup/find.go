@@ -54,11 +54,17 @@ func (r Window) Extended(other Window) Window {
 
 // WindowOf returns the recovery window of the given backups and binary logs.
 func WindowOf(ctx context.Context, all []Stored, logs archive.Logs) (Window, error) {
-	var r Window
 	names, err := logs.Names(ctx)
-	if err != nil || len(names) == 0 {
-		return r, err
+	for _, run := range slices.Backward(archive.Runs(names)) { // a replay cannot cross a missing log
+		if r, err := windowOfRun(ctx, all, logs, run); err != nil || !r.From.IsZero() {
+			return r, err
+		}
 	}
+	return Window{}, err
+}
+
+func windowOfRun(ctx context.Context, all []Stored, logs archive.Logs, names []string) (Window, error) {
+	var r Window
 	first, err := archive.Head(ctx, logs, names[0])
 	if err != nil {
 		return r, err

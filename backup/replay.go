@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"ha/backup/archive"
 	"ha/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
@@ -48,7 +47,7 @@ func ParseUntil(text, logs string) (binlog.Until, error) {
 
 // logs returns, in order, the local binary logs to replay on a backup with the given GTID set, and their total size.
 func (r *Restore) logs(have gtid.Set) (names []string, size int64, err error) {
-	if r.Logs == "" || r.Archive != nil {
+	if r.Logs == "" {
 		return nil, 0, nil
 	}
 	return r.logsIn(r.Logs, have)
@@ -116,12 +115,12 @@ func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (
 }
 
 // stageLogs returns the binary log files to replay. It first downloads remote logs, and copies local logs that an agent might remove.
-func (r *Restore) stageLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
-	if r.Archive != nil {
-		return r.fetchLogs(ctx, have, progress)
+func (r *Restore) stageLogs(ctx context.Context, m *Restored, progress func(Progress)) ([]string, error) {
+	if stored := r.storedLogs(); stored != nil {
+		return r.fetchLogs(ctx, stored, m, progress)
 	}
 	for try := 1; ; try++ {
-		names, _, err := r.logs(have)
+		names, _, err := r.logs(m.Executed)
 		if err == nil {
 			err = r.copyUncompressed(names)
 		}
@@ -157,34 +156,6 @@ func (r *Restore) copyUncompressed(names []string) error {
 	return nil
 }
 
-// fetchLogs downloads the binary logs to replay on a backup with the given GTID set, as far as --until requires.
-func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
-	dir := filepath.Join(r.dir(), "logs")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, coded.Failed("create a directory for the logs: %w", err)
-	}
-	names, err := r.Archive.Names(ctx)
-	if err != nil {
-		return nil, err
-	}
-	head := func(i int) (binlog.Head, error) { return archive.Head(ctx, r.Archive, names[i]) }
-	first := firstNeeded(len(names), have, r.Until, head)
-	for _, name := range names[first:] {
-		progress(Progress{Phase: "fetch logs"})
-		if err := r.Archive.Fetch(ctx, name, dir); err != nil {
-			return nil, coded.Failed("download the binary logs: %w", err)
-		}
-		if h, err := headOf(filepath.Join(dir, name)); err == nil && !r.Until.Time.IsZero() && !h.First.Before(r.Until.Time) {
-			break
-		}
-	}
-	logs, size, err := r.logsIn(dir, have)
-	if err != nil {
-		return nil, err
-	}
-	return logs, requireSpace(dir, 2*size, restoreSpaceHint) // twice the size, because the server writes the replayed transactions to its own binary log
-}
-
 func headOf(name string) (binlog.Head, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -197,6 +168,10 @@ func headOf(name string) (binlog.Head, error) {
 // prepare extracts the transactions to replay from the binary logs and stores them next to the restored data.
 func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
 	found, err := server.PrepareReplay(ctx, m.Executed, logs, r.Until)
+	if r.Fallback && (errors.Is(err, binlog.ErrGap) || errors.Is(err, binlog.ErrUnreadable)) {
+		m.LogDamage = err.Error()
+		found, err = r.prepareIntact(ctx, server, m, logs, err)
+	}
 	switch {
 	case errors.Is(err, binlog.ErrGap):
 		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the binary logs that hold the missing transactions, or use a newer backup")
@@ -205,11 +180,32 @@ func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Resto
 	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("encrypted binary logs can be read only by the server that wrote them: use an archive, or fetch the logs with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, binlog.ErrUnreadable):
-		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or use --until to stop before the damage; `mysqlbinlog --verify-binlog-checksum` shows how far the log can be read")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage with --until or --fallback; `mysqlbinlog --verify-binlog-checksum` shows how far the log can be read")
 	case err != nil:
 		return found, coded.Failed("read the binary logs: %w", err)
 	}
 	return found, r.checkReached(m, found)
+}
+
+// prepareIntact prepares the replay again, up to the gap or damage that made it fail with the error cause.
+func (r *Restore) prepareIntact(ctx context.Context, server *mysqlctl.Server, m *Restored, logs []string, cause error) (mysqlctl.Replayed, error) {
+	bad := slices.IndexFunc(logs, func(name string) bool { return strings.HasPrefix(cause.Error(), filepath.Base(name)+": ") })
+	if bad < 0 {
+		return mysqlctl.Replayed{}, cause
+	}
+	intact := slices.Clone(logs[:bad])
+	if part := filepath.Join(r.dir(), "intact"); errors.Is(cause, binlog.ErrUnreadable) && fsutil.Copy(logs[bad], part, os.O_TRUNC, 0o600) == nil {
+		if w, _, err := binlog.Open(part); err == nil && w.Close() == nil { // truncates the copy at the damage
+			intact = append(intact, part)
+		}
+	}
+	prepared, _ := filepath.Glob(filepath.Join(r.data(), "relay-bin.[0-9]*"))
+	for _, name := range prepared {
+		if err := os.Remove(name); err != nil {
+			return mysqlctl.Replayed{}, err
+		}
+	}
+	return server.PrepareReplay(ctx, m.Executed, intact, r.Until)
 }
 
 // tooLate refuses a backup that already holds transactions after --until.

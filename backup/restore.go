@@ -15,6 +15,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
@@ -46,7 +47,11 @@ type Restore struct {
 	Log   *slog.Logger
 	// From and Archive, if set, supply the backup and the binary logs from a remote store instead of local directories.
 	From    Source
-	Archive Remote
+	Archive *archive.Stored
+	// Identities holds the private keys for encrypted backups and logs.
+	Identities crypt.IdentityFile
+	// Fallback restores the newest intact state if something later is damaged or missing.
+	Fallback bool
 	// Opened is called by Rescue when its temporary server accepts connections.
 	Opened func(Restored) error
 
@@ -59,13 +64,6 @@ type Source interface {
 	Manifest(ctx context.Context) (xtra.Manifest, error)
 	// CopyTo writes the data to an empty directory and verifies them against the manifest.
 	CopyTo(ctx context.Context, dir string, progress func(n int64)) error
-}
-
-// Remote is an archive whose logs must be downloaded.
-type Remote interface {
-	archive.Logs
-	String() string
-	Fetch(ctx context.Context, name, dir string) error
 }
 
 // directory is a Source for a local backup.
@@ -96,6 +94,8 @@ type Restored struct {
 	Reached bool `json:"reached"`
 	// Torn is the name of the last binary log if it ends in the middle of a transaction. That transaction is not replayed.
 	Torn string `json:"torn,omitempty"`
+	// LogDamage is why the replay stopped early, which it does only with Restore.Fallback.
+	LogDamage string `json:"log_damage,omitempty"`
 	// Moment is the commit time of the last replayed transaction, or the backup's time if nothing was replayed.
 	Moment time.Time `json:"moment,omitzero"`
 	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
@@ -148,14 +148,14 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 		return out, 0, unusable(r.Backup, err)
 	}
 	out.Moment = cmp.Or(out.Copied, out.Ended)
-	logs, size, err := r.logs(out.Executed)
+	_, size, err := r.logsNeeded(ctx, out.Executed)
 	if err == nil {
 		err = r.checkUnlogged(ctx, &out)
 	}
 	if err != nil {
 		return out, 0, err
 	}
-	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out, logs) // twice the logs' size, because the server writes the replayed transactions to its own binary log
+	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out) // twice the logs' size, because the server writes the replayed transactions to its own binary log
 }
 
 // clear removes the files that an interrupted restore left in the work directory. The caller holds the directory's lock.
@@ -312,7 +312,7 @@ func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progr
 // open starts a temporary mysqld on the restored files and replays the binary logs. If that mysqld
 // does not start, the files are never moved into the data directory.
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
-	logs, err := r.stageLogs(ctx, m.Executed, progress)
+	logs, err := r.stageLogs(ctx, m, progress)
 	if err != nil {
 		return err
 	}

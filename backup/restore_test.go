@@ -146,7 +146,7 @@ func TestStagedLogsSurviveCompression(t *testing.T) {
 	}
 	pack("binlog.000001")
 	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "data")}, Logs: dir}
-	names, err := r.stageLogs(t.Context(), gtid.Set{}, nil)
+	names, err := r.stageLogs(t.Context(), &Restored{}, nil)
 	if err != nil || len(names) != 3 {
 		t.Fatalf("%v, %v", names, err)
 	}

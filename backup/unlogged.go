@@ -68,7 +68,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	loads, err := r.archive().Unlogged(ctx)
 	if err != nil {
 		return coded.Failed("read the archive's record of writes that bypassed the binary log: %w", err).
-			WithHint("if unlogged.json in the archive is damaged, move it away to restore without this check")
+			WithHint("if unlogged.json or state.json in the archive is damaged, move it away to restore without this check")
 	}
 	i := slices.IndexFunc(loads, func(load archive.Span) bool { return m.Began.Before(load.To) })
 	switch {

@@ -10,6 +10,7 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
 )
 
 // logsEnd describes how far the binary logs reach, as determined before the replay.
@@ -24,16 +25,23 @@ type logsEnd struct {
 
 // archive returns the source of the binary logs.
 func (r *Restore) archive() archive.Logs {
-	if r.Archive != nil {
-		return r.Archive
+	if stored := r.storedLogs(); stored != nil {
+		return stored
 	}
 	return archive.Dir(r.Logs)
 }
 
 // endOf finds the time at which the last binary log ends. Read errors are ignored here; the replay reports them.
-func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
-	if r.Archive != nil {
-		logs, _ = r.Archive.Names(ctx)
+func (r *Restore) endOf(ctx context.Context, have gtid.Set) (end logsEnd) {
+	var logs []string
+	stored := r.storedLogs()
+	if stored == nil {
+		logs, _, _ = r.logs(have)
+	} else {
+		newest := stored.Newest(ctx)
+		if logs, _ = stored.Names(ctx); len(logs) > 0 && !archive.Reaches(logs[len(logs)-1], newest) {
+			return end // the download names what is missing
+		}
 	}
 	if len(logs) == 0 || r.Until.Time.IsZero() {
 		return end
@@ -43,10 +51,10 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	}
 	name := logs[len(logs)-1]
 	switch compressed := strings.HasSuffix(name, binlog.CompressedSuffix); {
-	case r.Archive != nil && compressed: // the end time of a compressed remote log is the start time of the next log
-		_, end.complete, _ = r.Archive.End(ctx, name)
-	case r.Archive != nil:
-		_, end.last, _ = r.Archive.End(ctx, name)
+	case stored != nil && compressed: // the end time of a compressed remote log is the start time of the next log
+		_, end.complete, _ = stored.End(ctx, name)
+	case stored != nil:
+		_, end.last, _ = stored.End(ctx, name)
 	case !compressed:
 		if _, at, err := binlog.ReadEnd(name); err == nil {
 			end.last = at
@@ -56,7 +64,7 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 }
 
 // checkUntil refuses an --until time that the backup and logs clearly cannot reach, before any data is copied.
-func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) error {
+func (r *Restore) checkUntil(ctx context.Context, m *Restored) error {
 	if r.Until.Time.IsZero() {
 		return nil
 	}
@@ -64,7 +72,7 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	if r.Until.Time.Before(m.Moment) {
 		return tooLate(fmt.Errorf("the backup contains the data as of %s", m.Moment.Format(time.RFC3339)))
 	}
-	if r.end = r.endOf(ctx, logs); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
+	if r.end = r.endOf(ctx, m.Executed); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
 		return r.errNotReached(m, r.end.last)
 	}
 	return nil
@@ -75,6 +83,8 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 	switch {
 	case found.Reached:
+		m.LogDamage = ""
+	case m.LogDamage != "":
 	case !r.Until.GTID.IsEmpty():
 		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` shows which transactions the binary logs contain")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):

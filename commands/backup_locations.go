@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -29,21 +28,10 @@ type backupLocation struct {
 }
 
 // backupLocations returns the configured backup directory, then the S3 bucket. Each location is given both the local
-// and the uploaded binary logs, because the uploaded logs lack the last few minutes.
+// and the uploaded binary logs, because the uploaded logs lack the last few seconds.
 func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation, error) {
-	var logs []archive.Logs
-	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
-		logs = append(logs, archive.Dir(cfg.Archive.Dir))
-	}
-	store, err := s3.OpenConfigured(&cfg.Backup)
-	if store != nil {
-		var all []*s3.Logs
-		all, err = store.Archives(ctx)
-		for _, l := range all {
-			logs = append(logs, l)
-		}
-	}
-	archive.LatestFirst(ctx, logs)
+	logs, err := s3.ArchivesOf(ctx, cfg)
+	store, _ := s3.OpenConfigured(&cfg.Backup) // ArchivesOf has returned the same error
 	var out []backupLocation
 	if cfg.Backup.To != "" {
 		p := backupLocation{Store: backup.Dir(cfg.Backup.To), logs: logs}
@@ -181,7 +169,7 @@ func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []
 	where := r.Logs
 	for i := range places {
 		if r.Logs != "" {
-			places[i].logs = []archive.Logs{archive.Dir(r.Logs)}
+			places[i].logs = []archive.Logs{archive.Open(r.Logs, cfg.Backup.Identities())}
 		}
 		if len(places[i].logs) > 0 {
 			where = places[i].String()
@@ -249,7 +237,7 @@ func (f backupChoice) applyTo(r *backup.Restore) {
 	switch l := f.logs.(type) {
 	case archive.Dir:
 		r.Logs = string(l)
-	case backup.Remote:
+	case *archive.Stored:
 		r.Logs, r.Archive = l.String(), l
 	}
 }

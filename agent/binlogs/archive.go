@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"ha/agent/component"
@@ -14,6 +15,7 @@ import (
 	"ha/api"
 	"ha/api/local"
 	"ha/backup/archive"
+	"ha/backup/s3"
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -23,7 +25,8 @@ import (
 
 type archiver struct {
 	*component.Env
-	archive *archive.Archive
+	archive  *archive.Archive
+	storeErr error // why the configured bucket cannot be used
 }
 
 // NewArchive returns the component that archives this server's binary logs, or nil if no archive is configured.
@@ -35,8 +38,14 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
-	svc.archive = archive.New(archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
-		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }})
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
+		Spool: filepath.Join(svc.Config.DataDir, archive.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
+		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }}
+	var store *s3.Store
+	if store, svc.storeErr = s3.OpenConfigured(&svc.Config.Backup); store != nil {
+		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
+	}
+	svc.archive = archive.New(cfg)
 	return svc
 }
 
@@ -143,8 +152,16 @@ func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}
 }
 
 func (svc *archiver) Problems() []raftfsm.Problem {
+	var out []raftfsm.Problem
 	if s := svc.archive.Status(); s.Code != "" {
-		return []raftfsm.Problem{{Code: s.Code, Text: s.Problem}}
+		out = append(out, raftfsm.Problem{Code: s.Code, Text: s.Problem})
 	}
-	return nil
+	text := svc.archive.UploadProblem()
+	if svc.storeErr != nil {
+		text = svc.storeErr.Error()
+	}
+	if text != "" {
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied to the object store: " + text})
+	}
+	return out
 }

@@ -13,7 +13,6 @@ import (
 	"ha/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
-	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 )
 
@@ -95,9 +94,9 @@ func beganAfterReset(dir, reset string) error {
 	if string(recorded) == reset {
 		return nil
 	}
-	var logs []int
+	var logs []string
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		logs, err = logstore.Files(dir)
+		logs, err = archive.Open(dir, "").Names(context.Background())
 	}
 	if err == nil && len(logs) > 0 {
 		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move those logs to another directory, and take a new backup", dir)

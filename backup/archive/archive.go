@@ -1,4 +1,4 @@
-// Package archive stores the cluster's binary logs in a directory, for `ha restore --binlogs`.
+// Package archive stores the cluster's binary logs in a directory and a bucket, for `ha restore --binlogs`.
 // The files have no gaps across restarts and failovers, and hold only transactions that the
 // cluster can no longer lose.
 package archive
@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
 	"ha/coded"
+	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -50,6 +52,14 @@ type Config struct {
 	// Unlogged, if set, returns when data was last written without the binary log (sql_log_bin=0).
 	// It returns the current time while such a load is running, and zero if there never was one.
 	Unlogged func() time.Time
+	// Spool is a directory on this host for temporary files. Recipients and Bucket need it.
+	Spool string
+	// Recipients are the public keys that the logs are encrypted to, if any.
+	Recipients crypt.Recipients
+	// Bucket, if set, returns the copy in the object store of the archive with the given ID.
+	Bucket func(id string) *Stored
+	// Interval is how often new logs are stored in the bucket and, with encryption, in Dir.
+	Interval time.Duration
 	Size     int64 // size at which a log file is rotated; default 64 MB
 	Log      *slog.Logger
 }
@@ -60,6 +70,9 @@ type Status struct {
 	Has  gtid.Set  // transactions that are archived, or were committed before the archive began
 	// Code and Problem explain why archiving has stopped. They are empty while it works.
 	Code, Problem string
+
+	id  string          // the archive's ID; empty until the archive is opened with a spool
+	end logstore.Extent // the position up to which the log files are durable
 }
 
 // Archive writes binary logs to one directory. Create it with New and call Run once.
@@ -70,6 +83,9 @@ type Archive struct {
 	meter xtra.Meter
 	// large is the size of the last transaction if that transaction alone filled a log file, and otherwise 0.
 	large int64
+
+	shipper shipper
+	begin   beginning
 
 	mu     sync.Mutex
 	status Status
@@ -84,8 +100,22 @@ func New(cfg Config) *Archive {
 // Status returns the current state. It is safe for concurrent use.
 func (a *Archive) Status() Status {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.status
+	st := a.status
+	a.mu.Unlock()
+	a.shipper.mu.Lock()
+	defer a.shipper.mu.Unlock()
+	if st.Code == "" && a.shipper.dirErr != "" {
+		st.Code, st.Problem = coded.CodeArchiveFailed, a.shipper.dirErr
+	}
+	return st
+}
+
+// textOf returns an error's message with its hint.
+func textOf(err error) string {
+	if own, ok := errors.AsType[*coded.Error](err); ok && own.Hint != "" {
+		return err.Error() + "; " + own.Hint
+	}
+	return err.Error()
 }
 
 func failed(err error) error {
@@ -99,6 +129,11 @@ func failed(err error) error {
 // in Status. Errors of the MySQL server do not, because the agent reports those separately.
 func (a *Archive) Run(ctx context.Context) {
 	var wg sync.WaitGroup
+	if a.cfg.Spool != "" {
+		_ = os.RemoveAll(a.work()) // left by a killed agent
+		defer a.shipLast(ctx)
+		wg.Go(func() { a.ship(ctx) })
+	}
 	defer wg.Wait()
 	if a.cfg.Primary != nil {
 		wg.Go(func() { a.recordComplete(ctx) })
@@ -142,13 +177,15 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 		return failed(err)
 	}
 	defer release()
-	if a.store, err = logstore.Open(a.cfg.Dir, a.cfg.Size, true, a.cfg.Log); err != nil {
+	id, err := a.open(ctx)
+	if err != nil {
 		return failed(err)
 	}
 	defer func() { err = errors.Join(err, failed(a.store.Close())) }()
 	have, err := a.checkContinuity(ctx)
 	a.mu.Lock()
 	a.status.UpTo, a.status.Has = a.store.LastCommit(), have
+	a.status.id, a.status.end = id, a.store.End()
 	a.mu.Unlock()
 	if err != nil {
 		return err
@@ -175,7 +212,9 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	a.store.Before = purged
+	if a.store.End().Number == 0 {
+		a.store.Before = purged
+	}
 	have, err := a.store.Set()
 	if err != nil {
 		return have, failed(err)
@@ -204,7 +243,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		return failed(a.sync())
 	case s.Begins == nil:
 		if err := a.meter.Take(len(s.Raw)); err != nil {
-			return a.diskFull(err)
+			return a.diskFull(a.meter.Dir, err)
 		}
 		if err := a.store.Append(s.Raw); err != nil {
 			return failed(err)
@@ -214,7 +253,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 			return err
 		}
 		if err := a.reserve(s.Begins.Length); err != nil {
-			return a.diskFull(err)
+			return a.diskFull(a.meter.Dir, err)
 		}
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
@@ -233,7 +272,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 // transaction filled a whole file, there must also be space to compress that file.
 func (a *Archive) reserve(length int64) error {
 	if a.large > 0 {
-		if err := xtra.CheckSpace(a.cfg.Dir, a.large); err != nil {
+		if err := xtra.CheckSpace(a.meter.Dir, a.large); err != nil {
 			return err
 		}
 	}
@@ -241,9 +280,9 @@ func (a *Archive) reserve(length int64) error {
 }
 
 // diskFull rewrites an out-of-space error without byte counts, so that its text stays constant and is logged only once.
-func (a *Archive) diskFull(err error) error {
+func (a *Archive) diskFull(dir string, err error) error {
 	if errors.Is(err, xtra.ErrNoSpace) {
-		err = fmt.Errorf("%w in %s: archiving is paused so as not to fill the disk, and resumes when space is freed", xtra.ErrNoSpace, a.cfg.Dir)
+		err = fmt.Errorf("%w in %s: archiving is paused so as not to fill the disk, and resumes when space is freed", xtra.ErrNoSpace, dir)
 	}
 	return failed(err)
 }
@@ -283,6 +322,6 @@ func (a *Archive) sync() error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status = Status{UpTo: a.store.LastCommit(), Has: has}
+	a.status = Status{UpTo: a.store.LastCommit(), Has: has, id: a.status.id, end: a.store.End()}
 	return nil
 }

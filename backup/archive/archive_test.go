@@ -254,7 +254,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("mysqlbinlog: %v\n%s", err, out)
 	}
 	early := schedule.Backup{Set: backup}
-	removed, err := Prune(r.ctx, Dir(r.dir), []schedule.Backup{early, {Set: r.executed()}})
+	removed, err := Prune(r.ctx, Dir(r.dir), []schedule.Backup{early, {Set: r.executed()}}, KeepNone)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +262,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("removed are %v, left %v", removed, left)
 	}
 	r.replayed(copied, backup, r.files(r.dir))
-	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Backup{{Set: r.executed()}}); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
+	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Backup{{Set: r.executed()}}, KeepNone); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
 		t.Errorf("without a backup that needs them %v are removed, and %v left; %v", removed, r.files(r.dir), err)
 	}
 	if at := r.a.Status().UpTo; time.Since(at) > 5*time.Minute || time.Since(at) < -time.Minute {

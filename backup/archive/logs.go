@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -25,6 +27,7 @@ import (
 type Logs interface {
 	// Names lists the files, oldest first.
 	Names(ctx context.Context) ([]string, error)
+	// Open returns a decrypted log, which is compressed if the name ends in .zst.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	Remove(ctx context.Context, name string) error
 	// End returns the GTID set and the commit time that a file ends with. The set is empty if it is unknown.
@@ -33,7 +36,7 @@ type Logs interface {
 	Unlogged(ctx context.Context) ([]Span, error)
 }
 
-// Dir is an archive's directory.
+// Dir gives access to the unencrypted files in an archive's directory. [Open] also finds the encrypted logs.
 type Dir string
 
 // Names lists the log files, oldest first. A file that exists in both compressed and uncompressed form is listed once.
@@ -62,6 +65,15 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return f, err
 }
 
+// Size returns the uncompressed size of a file.
+func (d Dir) Size(_ context.Context, name string) (int64, error) {
+	size, err := binlog.UncompressedSize(filepath.Join(string(d), name))
+	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, binlog.CompressedSuffix) {
+		return binlog.UncompressedSize(filepath.Join(string(d), name+binlog.CompressedSuffix))
+	}
+	return size, err
+}
+
 // Remove removes a file.
 func (d Dir) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(string(d), name))
@@ -88,7 +100,11 @@ func LatestFirst(ctx context.Context, all []Logs) {
 }
 
 // Head returns the GTID set that precedes a log file and the time of the file's first transaction.
+// It needs no private key.
 func Head(ctx context.Context, l Logs, name string) (binlog.Head, error) {
+	if s, ok := l.(*Stored); ok {
+		return s.head(ctx, name)
+	}
 	in, err := l.Open(ctx, name)
 	if err != nil {
 		return binlog.Head{}, err
@@ -129,16 +145,19 @@ func (d Dir) ID() (string, error) {
 		return "", err
 	}
 	id := strings.ToLower(rand.Text())
-	return id, os.WriteFile(name, []byte(id+"\n"), 0o640) //nolint:gosec // not secret; same mode as the logs
+	return id, fsutil.ReplaceDurably(name, []byte(id+"\n"), 0o640)
 }
 
 // minFiles is how many of the newest log files are never pruned. The last file is still being
 // written, and the file before it may be in the middle of compression.
 const minFiles = 2
 
+// KeepNone lets [Prune] remove every file that no backup needs.
+const KeepNone = math.MaxInt
+
 // Prune removes the oldest log files that no backup needs, and returns their names. It removes them in order, so
-// that an interruption leaves no gap.
-func Prune(ctx context.Context, l Logs, backups []schedule.Backup) ([]string, error) {
+// that an interruption leaves no gap. It stops before the file with the number keep, unless keep is [KeepNone].
+func Prune(ctx context.Context, l Logs, backups []schedule.Backup, keep int) ([]string, error) {
 	names, err := l.Names(ctx)
 	if err != nil {
 		return nil, err
@@ -150,7 +169,10 @@ func Prune(ctx context.Context, l Logs, backups []schedule.Backup) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	spare = max(min(spare, len(names)-minFiles), 0)
+	if spare > 0 { // all pieces of a file stay or go together, because they may be merged meanwhile
+		keep = min(keep, Number(names[spare]), Number(names[len(names)-1])-minFiles+1)
+		spare = slices.IndexFunc(names, func(name string) bool { return Number(name) >= keep })
+	}
 	for i, name := range names[:spare] {
 		if err := l.Remove(ctx, name); err != nil {
 			return names[:i], err

@@ -1,7 +1,6 @@
 package s3_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,12 +13,9 @@ import (
 	"time"
 
 	"ha/backup"
-	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
 	"ha/coded"
-	"ha/internal/schedule"
-	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -144,7 +140,6 @@ func TestStore(t *testing.T) {
 			t.Errorf("the store has %q", got)
 		}
 	})
-	t.Run("logs", func(t *testing.T) { logs(t, s) })
 	t.Run("refused", func(t *testing.T) {
 		other := c
 		other.Place = "nowhere/mysql"
@@ -155,73 +150,6 @@ func TestStore(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	})
-}
-
-func logs(t *testing.T, s *s3.Store) {
-	dir := archive.Dir(t.TempDir())
-	text, err := os.ReadFile("../../mysqlctl/testdata/crashed.binlog")
-	must(t, err)
-	for _, name := range []string{"binlog.000001", "binlog.000002", "binlog.000003"} {
-		must(t, os.WriteFile(filepath.Join(string(dir), name), text, 0o600))
-	}
-	must(t, binlog.Compress(filepath.Join(string(dir), "binlog.000001")))
-	must(t, os.Remove(filepath.Join(string(dir), "binlog.000001")))
-	id, err := dir.ID()
-	must(t, err)
-	l := s.Logs(id)
-	has := func(want string) {
-		t.Helper()
-		names, err := l.Names(t.Context())
-		if got := strings.Join(names, " "); err != nil || got != want {
-			t.Errorf("there are %q, not %q; %v", got, want, err)
-		}
-	}
-	must(t, l.CopyFrom(t.Context(), dir, false))
-	has("binlog.000001.zst")
-	must(t, l.CopyFrom(t.Context(), dir, true))
-	has("binlog.000001.zst") // the next file is not compressed yet, and there must be no gap
-	must(t, binlog.Compress(filepath.Join(string(dir), "binlog.000002")))
-	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
-	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
-	must(t, l.CopyFrom(t.Context(), dir, true))
-	has("binlog.000001.zst binlog.000002.zst binlog.000003")
-	if c, err := l.Complete(t.Context()); err != nil || c.Until.Day() != 31 {
-		t.Errorf("complete until %s; %v", c.Until, err)
-	}
-	for loads, record := range []string{"[]", `[{"from": "2026-01-31T11:00:00Z", "to": "2026-01-31T11:01:00Z"}]`} {
-		must(t, os.WriteFile(filepath.Join(string(dir), "unlogged.json"), []byte(record), 0o600))
-		must(t, l.CopyFrom(t.Context(), dir, false))
-		if spans, err := l.Unlogged(t.Context()); err != nil || len(spans) != loads {
-			t.Errorf("loads %v, want %d; %v", spans, loads, err)
-		}
-	}
-
-	want, err := archive.Head(t.Context(), dir, "binlog.000001.zst")
-	must(t, err)
-	if got, err := archive.Head(t.Context(), l, "binlog.000001.zst"); err != nil || !got.First.Equal(want.First) || !got.Before.Equal(want.Before) {
-		t.Errorf("%+v, not %+v; %v", got, want, err)
-	}
-	_, wantEnd, err := dir.End(t.Context(), "binlog.000003")
-	must(t, err)
-	if _, end, err := l.End(t.Context(), "binlog.000003"); err != nil || !end.Equal(wantEnd) || end.IsZero() {
-		t.Errorf("the end is %s, not %s; %v", end, wantEnd, err)
-	}
-	to := t.TempDir()
-	must(t, l.Fetch(t.Context(), "binlog.000003", to))
-	if got, err := os.ReadFile(filepath.Join(to, "binlog.000003")); err != nil || !bytes.Equal(got, text) {
-		t.Errorf("%d bytes of %d came; %v", len(got), len(text), err)
-	}
-	all, err := s.Archives(t.Context())
-	if err != nil || len(all) != 1 {
-		t.Errorf("%d archives; %v", len(all), err)
-	}
-	everything := []schedule.Backup{{Set: want.Before}}
-	must(t, s.Prune(t.Context(), everything, time.Now().Add(-time.Hour), id))
-	has("binlog.000002.zst binlog.000003")
-	must(t, l.CopyFrom(t.Context(), dir, true))
-	has("binlog.000002.zst binlog.000003") // pruned files are not uploaded again
-	must(t, s.Prune(t.Context(), everything, time.Now().Add(time.Hour), "another"))
-	has("")
 }
 
 // Credentials come from a file or the environment, never from a metadata server.

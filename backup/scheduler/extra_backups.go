@@ -66,16 +66,21 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	if now, err := os.Stat(n.firstPath); err == nil && os.SameFile(now, n.firstFile) && now.Size() >= n.firstFile.Size() {
 		return &n.begin
 	}
-	names, err := archive.Dir(dir).Names(ctx)
+	logs := archive.Open(dir, "")
+	names, err := logs.Names(ctx)
 	if err != nil || len(names) == 0 {
 		return nil
 	}
 	path := filepath.Join(dir, names[0])
 	file, err := os.Stat(path)
 	if err != nil {
+		path = filepath.Join(dir, archive.PiecesDir, names[0])
+		file, err = os.Stat(path)
+	}
+	if err != nil {
 		return nil
 	}
-	head, err := archive.Head(ctx, archive.Dir(dir), names[0])
+	head, err := archive.Head(ctx, logs, names[0])
 	if err != nil {
 		return nil
 	}

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/backup"
-	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/coded"
 	"ha/internal/schedule"
@@ -68,7 +67,7 @@ type Scheduler struct {
 	location backup.Store
 	began    time.Time // when New was called
 
-	take, prunes, try, copy, logs task
+	take, prunes, try, copy task
 
 	// Only Run uses these fields.
 	copied   bool      // true if all backups have been uploaded to the object store
@@ -95,9 +94,6 @@ func New(cfg Config) *Scheduler {
 
 // Run runs the schedule until ctx is done.
 func (s *Scheduler) Run(ctx context.Context) {
-	if s.cfg.Store != nil && s.cfg.Archive != "" {
-		go s.copyLogs(ctx)
-	}
 	for ctx.Err() == nil {
 		s.round(ctx)
 		_ = wait.For(ctx, s.pause())
@@ -305,10 +301,7 @@ func (s *Scheduler) prune(ctx context.Context) error {
 	if err != nil || s.cfg.Archive == "" {
 		return err
 	}
-	logs, err := archive.Prune(ctx, s.prunableLogs(ctx), left)
-	if errors.Is(err, errNotCopied) {
-		err = nil
-	}
+	logs, err := s.pruneLogs(ctx, left)
 	if len(logs) > 0 {
 		s.cfg.Log.Info("old binary logs deleted from the archive", "first", logs[0], "last", logs[len(logs)-1])
 	}
@@ -375,7 +368,6 @@ func (s *Scheduler) Problems() []raftfsm.Problem {
 	}
 	add(coded.CodeBackupFailed, "old backups or binary logs are not deleted: ", s.prunes.text())
 	add(coded.CodeBackupFailed, "backups are not copied to the object store: ", s.copy.text())
-	add(coded.CodeBackupFailed, "binary logs are not copied to the object store: ", s.logs.text())
 	add(coded.CodeBackupOld, "", s.overdue(time.Now()))
 	for _, reason := range s.reasons {
 		add(coded.CodeBackupOld, "", reason)

@@ -11,12 +11,12 @@ import (
 
 	"ha/api"
 	"ha/backup"
+	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/coded"
 	"ha/config"
 	"ha/config/host"
 	"ha/internal/schedule"
-	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -164,7 +164,7 @@ func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 	}
 	if !svc.Config.Witness {
 		r := svc.restoreTest(b.Where)
-		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has no binary logs yet
+		if logs, err := archive.Open(r.Logs, "").Names(ctx); err == nil && len(logs) == 0 { // the archive has no binary logs yet
 			r.Logs = ""
 		}
 		if store != nil {

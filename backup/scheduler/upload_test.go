@@ -1,42 +1,14 @@
 package scheduler
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"ha/backup"
-	"ha/backup/archive"
 	"ha/internal/schedule"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
-
-// A log is deleted only after it was completely uploaded.
-func TestOnlyUploadedLogsAreDeleted(t *testing.T) {
-	for _, tt := range []struct {
-		name  string
-		there []string
-		goes  bool
-	}{
-		{"binlog.000005.zst", nil, false},
-		{"binlog.000005.zst", []string{"binlog.000005"}, false}, // only partly uploaded
-		{"binlog.000005.zst", []string{"binlog.000004.zst"}, false},
-		{"binlog.000005.zst", []string{"binlog.000004.zst", "binlog.000005.zst"}, true},
-		{"binlog.000005.zst", []string{"binlog.000006.zst"}, true},
-	} {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, tt.name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		err := copiedLogs{archive.Dir(dir), tt.there}.Remove(t.Context(), tt.name)
-		if tt.goes != (err == nil) || err != nil && !errors.Is(err, errNotCopied) {
-			t.Errorf("the store has %v: %v", tt.there, err)
-		}
-	}
-}
 
 // A backup that the store would prune at once is not uploaded.
 func TestExpiredBackupsAreNotUploaded(t *testing.T) {

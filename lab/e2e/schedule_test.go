@@ -142,20 +142,17 @@ func TestScheduleStore(t *testing.T) {
 	moment := time.Now()
 	e.exec(primary, "DROP TABLE app.precious")
 	e.archived("n3", time.Now())
-	here, err := archive.Dir(logs).Names(t.Context())
+	id, err := archive.Dir(logs).ID()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.root("n3").ExecContext(t.Context(), "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS"); err != nil { // the archive begins another file
-		t.Fatal(err)
-	}
 	e.eventually(90*time.Second, "the logs in the store", func() (bool, string) {
-		all, err := store.Archives(t.Context())
-		if err != nil || len(all) == 0 {
-			return false, fmt.Sprint(all, err)
+		there, err := store.Logs(id, "").Names(t.Context())
+		if err != nil || len(there) == 0 {
+			return false, fmt.Sprint(there, err)
 		}
-		there, err := all[0].Names(t.Context())
-		return slices.Contains(there, here[len(here)-1]+".zst"), fmt.Sprint(there, err)
+		_, end, err := store.Logs(id, "").End(t.Context(), there[len(there)-1])
+		return end.After(moment.Add(2 * time.Second)), fmt.Sprint(end, err)
 	})
 	e.exec(primary, "CREATE TABLE app.local_only (id INT PRIMARY KEY)")
 	late := time.Now()

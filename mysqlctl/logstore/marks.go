@@ -21,7 +21,8 @@ type Extent struct {
 	Size   int64 // the offset in the file
 }
 
-func (e Extent) before(o Extent) bool {
+// Before reports whether e lies before o.
+func (e Extent) Before(o Extent) bool {
 	return e.Number < o.Number || e.Number == o.Number && e.Size < o.Size
 }
 
@@ -59,7 +60,7 @@ func OpenMarks(dirs []string, node, log string) *Marks {
 		}
 		if of != log {
 			m.other = m.other || at != Extent{}
-		} else if m.at.before(at) {
+		} else if m.at.Before(at) {
 			m.at = at
 		}
 	}
@@ -83,7 +84,7 @@ func (m *Marks) Durable() (Extent, error) {
 
 // Advance records that the stored binary log has been synced to disk up to the given position.
 func (m *Marks) Advance(at Extent) {
-	if m.at.before(at) {
+	if m.at.Before(at) {
 		m.at = at
 		_ = m.write() // a failure is harmless, because the position recorded earlier is still synced
 	}

@@ -34,6 +34,7 @@ type Store struct {
 	format    []byte         // the current Format_description event
 	newFormat bool           // the source has started a new binary log since the last file here was created
 	Before    gtid.Set       // the GTID set at which the store starts; used only while the store has no files
+	after     Extent         // where the logs end that ContinueAfter named
 	syncedAt  time.Time
 	at        time.Time // commit time of the last durable transaction
 }
@@ -121,6 +122,14 @@ func (s *Store) Set() (gtid.Set, error) {
 		return s.Before, nil
 	}
 	return s.last.Set()
+}
+
+// ContinueAfter makes the next file follow logs that are stored elsewhere and are newer than the store's own.
+// They end at the position end, with the GTID set and the commit time given.
+func (s *Store) ContinueAfter(end Extent, set gtid.Set, at time.Time) error {
+	err := s.Close()
+	s.last, s.number, s.after, s.Before, s.at = nil, end.Number, end, set, at
+	return err
 }
 
 // SetFormat records a Format_description event, which the source sends on each new connection and for
@@ -219,7 +228,7 @@ func (s *Store) Sync() error {
 // End returns the position after the last complete transaction.
 func (s *Store) End() Extent {
 	if s.last == nil {
-		return Extent{}
+		return s.after
 	}
 	return Extent{s.number, s.last.Size()}
 }
