@@ -63,6 +63,7 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 	return configured(
 		archive,
 		binlogs.NewPurger(env, db.admin, archive),
+		binlogs.NewSearch(env, db.admin),
 		db.certs,
 		db.witnessLog,
 		endpoint.NewAddresses(env),

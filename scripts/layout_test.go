@@ -51,6 +51,7 @@ var rules = map[string]rule{
 	"mysqlctl/process":   {layer: 1},
 	"mysqlctl/datadir":   {layer: 1},
 	"mysqlctl/binlog":    {layer: 1, also: "mysqlctl/flavor"},
+	"mysqlctl/binlog/*":  {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/logstore":  {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/conn":      {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
 	"mysqlctl/compare":   {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
@@ -74,6 +75,7 @@ var rules = map[string]rule{
 	"backup/archive":   {layer: 3, also: "backup/objects"},
 	"backup":           {layer: 3, also: "backup/archive backup/objects"},
 	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/s3"},
+	"backup/search":    {layer: 3, also: "backup/archive"},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
 
 	// The daemon's foundations. Each part of the node imports only those before it.

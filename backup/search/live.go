@@ -1,0 +1,115 @@
+package search
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/api/stream"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// queryTimeout limits each query that a search sends to the server.
+const queryTimeout = 20 * time.Second
+
+// Live searches the binary logs of a running server, up to the transactions that it has executed now.
+func Live(ctx context.Context, server *mysqlctl.Server, f *Filter, report func(Progress)) (Result, error) {
+	s := newSearcher(f, report)
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	end, purged, err := server.History(limited)
+	if err != nil {
+		return Result{}, err
+	}
+	files, err := server.Binlogs()
+	if err != nil {
+		return Result{}, err
+	}
+	s.result.cover(began)
+	skip := purged.Union(f.Searched)
+	if gap := purged.Minus(f.Searched); !f.Searched.IsEmpty() && !gap.IsEmpty() {
+		s.warn("the transactions %s are neither in the archive nor in the server's binary logs", gap)
+	}
+	for i, file := range slices.Backward(files) {
+		if skip.Contains(end) || s.beforeSince(file.Closed) || s.full() {
+			break
+		}
+		s.progress.File, s.progress.Left = file.Name, i
+		before, err := gtidsBefore(ctx, server, file.Name)
+		if err != nil {
+			return Result{}, err
+		}
+		if err := s.scanServer(ctx, server, before.Union(skip), end); ctx.Err() != nil {
+			return Result{}, ctx.Err()
+		} else if err != nil && !errors.Is(err, errLate) {
+			s.damaged(file.Name, err)
+		}
+		end = end.Intersect(before)
+	}
+	return s.finish(), nil
+}
+
+func gtidsBefore(ctx context.Context, server *mysqlctl.Server, file string) (gtid.Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return server.BinlogBefore(ctx, file)
+}
+
+// scanServer reads the transactions in upTo that are not in have.
+func (s *searcher) scanServer(ctx context.Context, server *mysqlctl.Server, have, upTo gtid.Set) error {
+	ctx, cancel := context.WithCancel(ctx)
+	r, w := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		w.CloseWithError(server.CopyTransactions(ctx, w, have, upTo))
+	}()
+	_, err := s.scan(ctx, r, nil)
+	cancel()
+	_ = r.Close()
+	<-done
+	return err
+}
+
+// Note is one line of an agent's response to a search. Exactly one field is set.
+type Note struct {
+	Progress *Progress    `json:"progress,omitempty"`
+	Result   *Result      `json:"result,omitempty"`
+	Error    *coded.Error `json:"error,omitempty"`
+}
+
+// Ask has the agent at addr search the binary logs of its server. client must come from wire.StreamClient.
+func Ask(ctx context.Context, client *http.Client, addr string, q Query, report func(Progress)) (Result, error) {
+	in, err := stream.Open(ctx, client, addr, api.PathBinlogSearch, q)
+	if err != nil && strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound, " ", http.StatusText(http.StatusNotFound))) {
+		return Result{}, coded.Errorf(coded.ExitRefused, "the agent at %s cannot search binary logs: it is starting, is a witness, or runs an older release", addr).
+			WithHint("Choose another node with --node, or run the command on that host with --binlogs DIR.")
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	defer in.Close()
+	for d := json.NewDecoder(in); ; {
+		var note Note
+		switch err := d.Decode(&note); {
+		case err != nil:
+			return Result{}, coded.Unreachable("lost the connection to the agent at %s: %w", addr, in.Because(err)).WithHint("Run the search again.")
+		case note.Error != nil:
+			return Result{}, note.Error
+		case note.Result != nil:
+			return *note.Result, nil
+		case note.Progress != nil:
+			report(*note.Progress)
+		}
+	}
+}

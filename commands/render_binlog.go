@@ -1,0 +1,134 @@
+package commands
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"ha/backup/search"
+	"ha/internal/size"
+	"ha/mysqlctl/binlog/summary"
+)
+
+// maxChangeLines is how many changes of one transaction the table shows.
+const maxChangeLines = 10
+
+// renderSearch formats the result of `ha binlog search`. flags is appended to the command that undoes a transaction.
+func renderSearch(r search.Result, f *search.Filter, flags string) string {
+	var b strings.Builder
+	var rows []table.Row
+	for _, t := range r.Transactions {
+		rows = append(rows, transactionRows(t, f.Selected(t))...)
+	}
+	if len(rows) == 0 {
+		b.WriteString("no transaction matches\n")
+	} else {
+		b.WriteString(plainTable(table.Row{"time", "gtid", "size", "kind", "table", "rows", "statement"}, rows) + "\n\n")
+	}
+	fmt.Fprintf(&b, "searched %s", strings.Join(r.Sources, " and "))
+	if !r.To.IsZero() {
+		fmt.Fprintf(&b, " from %s up to %s", searchTime(r.From), searchTime(r.To))
+	}
+	b.WriteString("\n")
+	if r.Limited {
+		fmt.Fprintf(&b, "stopped at the limit of %d: for earlier transactions, raise --limit or set --until\n", f.Limit)
+	}
+	for _, w := range r.Warnings {
+		fmt.Fprintf(&b, "warning: %s\n", w)
+	}
+	for _, t := range slices.Backward(r.Transactions) {
+		if what := restoredTables(f.Selected(t)); len(what) > 0 {
+			fmt.Fprintf(&b, "to get the data back as they were before the transaction of %s:\n  ha restore %s --until %s%s\n",
+				searchTime(t.Time), strings.Join(what, " "), t.GTID, flags)
+			break
+		}
+	}
+	return b.String()
+}
+
+func searchTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000 MST") }
+
+// transactionRows returns a line for each change of a transaction, beginning with the selected ones.
+func transactionRows(t summary.Transaction, selected []summary.Change) (rows []table.Row) {
+	changes := slices.Clone(selected[:min(len(selected), maxChangeLines)])
+	for _, c := range t.Changes {
+		if len(changes) < maxChangeLines && !slices.Contains(changes, c) {
+			changes = append(changes, c)
+		}
+	}
+	for _, c := range changes {
+		count := "-"
+		if c.Uncounted {
+			count = "?"
+		} else if c.IsDML() {
+			count = fmt.Sprint(c.Rows)
+		}
+		rows = append(rows, table.Row{"", "", "", c.Kind, dash(changedName(c)), count, ""})
+	}
+	if more := len(t.Changes) - len(changes); more > 0 {
+		rows = append(rows, table.Row{"", "", "", "", fmt.Sprintf("and %d more", more), "", ""})
+	}
+	if len(rows) == 0 {
+		rows = append(rows, table.Row{"", "", "", "empty", "-", "-", ""})
+	}
+	statement := []rune(strings.Join(strings.Fields(t.Statement), " "))
+	if len(statement) > 100 {
+		statement = append(statement[:97], '.', '.', '.')
+	}
+	first := rows[0]
+	first[0], first[1], first[2], first[6] = eventTime(t.Time.UnixMilli()), t.GTID, size.Text(t.Bytes), string(statement)
+	return rows
+}
+
+var (
+	plainName     = regexp.MustCompile(`^[\pL\pN_$-]+$`)
+	plainArgument = regexp.MustCompile(`^[\pL\pN_./:-]+$`)
+)
+
+// changedName returns schema.table as --table takes it, or "" if the change concerns no table.
+func changedName(c summary.Change) string {
+	quote := func(name string) string {
+		if plainName.MatchString(name) {
+			return name
+		}
+		return "`" + strings.ReplaceAll(name, "`", "``") + "`"
+	}
+	switch {
+	case c.Schema == "":
+		return ""
+	case c.Table == "":
+		return quote(c.Schema) + ".*"
+	}
+	return quote(c.Schema) + "." + quote(c.Table)
+}
+
+// restoredTables returns the flags of `ha restore` for the tables that existed before the changes and were affected.
+func restoredTables(changes []summary.Change) (names []string) {
+	var created []string
+	for _, c := range changes {
+		name := "--table " + shellArgument(changedName(c))
+		if c.Table == "" {
+			name = "--schema " + shellArgument(strings.TrimSuffix(changedName(c), ".*"))
+		}
+		switch {
+		case c.Kind == summary.Create || c.NewName:
+			created = append(created, name)
+		case c.Schema == "", c.Schema == "mysql", c.Schema == "ha", c.Kind == summary.Other, c.Table == "" && c.Kind != summary.Drop:
+		case !slices.Contains(names, name) && !slices.Contains(created, name):
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// shellArgument quotes text for a shell, if necessary.
+func shellArgument(text string) string {
+	if plainArgument.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

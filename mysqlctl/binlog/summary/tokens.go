@@ -1,0 +1,186 @@
+package summary
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+)
+
+const (
+	// maxQuery is how much of a statement is examined, and maxShown how much of it is reported.
+	maxQuery = 256 << 10
+	maxShown = 1000
+
+	modeANSIQuotes         = 1 << 2
+	modeNoBackslashEscapes = 1 << 20
+)
+
+// latin1Collations lists the IDs of the collations of latin1.
+var latin1Collations = []int64{5, 8, 15, 31, 47, 48, 49, 94}
+
+// query is the content of a Query event.
+type query struct {
+	schema, text string
+	sqlMode      int64
+}
+
+func readQuery(b *body, kind replication.EventType) (q query) {
+	b.skip(8)
+	schemaSize := b.number(1)
+	b.skip(2)
+	statusSize := b.number(2)
+	if kind == replication.EXECUTE_LOAD_QUERY_EVENT {
+		b.skip(13)
+	}
+	end, collation := b.left()-statusSize, int64(0)
+	for more := true; more && b.ok() && b.left() > end; { // mysqld writes these status variables first
+		switch b.number(1) {
+		case 0, 3: // flags, auto_increment
+			b.skip(4)
+		case 1:
+			q.sqlMode = b.number(8)
+		case 6: // catalog
+			b.skip(b.number(1))
+		case 4:
+			collation, more = b.number(2), false
+		default:
+			more = false
+		}
+	}
+	b.skip(b.left() - end)
+	q.schema = string(b.take(nil, schemaSize))
+	b.skip(1)
+	text := b.take(nil, min(b.left(), maxQuery))
+	// Statements that the server generates are in UTF-8, whatever the client's character set is.
+	if q.text = string(text); !utf8.Valid(text) && slices.Contains(latin1Collations, collation) {
+		runes := make([]rune, len(text))
+		for i, c := range text {
+			runes[i] = rune(c)
+		}
+		q.text = string(runes)
+	}
+	return q
+}
+
+type tokenKind int
+
+const (
+	symbol tokenKind = iota
+	word
+	quotedName
+	literal
+)
+
+// token is a word, quoted name, string literal or symbol of a statement.
+type token struct {
+	kind   tokenKind
+	raw    string
+	spaced bool // white space or a comment precedes it
+}
+
+func (t token) is(words ...string) bool {
+	return (t.kind == word || t.kind == symbol) && slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, t.raw) })
+}
+
+// name returns the identifier that the token stands for.
+func (t token) name() string {
+	name := t.raw
+	if t.kind == quotedName {
+		quote := name[:1]
+		name = strings.ReplaceAll(strings.TrimSuffix(name[1:], quote), quote+quote, quote)
+	}
+	return strings.ToValidUTF8(name, "?")
+}
+
+// tokens splits the statement. It drops comments, but keeps the content of executable comments.
+func (q query) tokens() (out []token) {
+	spaced, executable := false, false
+	for rest := q.text; rest != ""; {
+		t, size := token{spaced: spaced}, 1
+		spaced = true
+		switch c := rest[0]; {
+		case c <= ' ':
+		case strings.HasPrefix(rest, "/*!"):
+			size, executable = len(rest)-len(strings.TrimLeft(rest[3:], "0123456789")), true
+		case executable && strings.HasPrefix(rest, "*/"):
+			size, executable = 2, false
+		case strings.HasPrefix(rest, "/*"):
+			size = 2 + through(rest[2:], "*/")
+		case c == '#', strings.HasPrefix(rest, "--") && (len(rest) == 2 || rest[2] <= ' '):
+			size = through(rest, "\n")
+		default:
+			t.kind, size = q.measure(rest)
+			t.raw, spaced = rest[:size], false
+			out = append(out, t)
+		}
+		rest = rest[size:]
+	}
+	return out
+}
+
+// through returns the length of text up to and including end, or its whole length.
+func through(text, end string) int {
+	_, after, _ := strings.Cut(text, end)
+	return len(text) - len(after)
+}
+
+// measure returns the kind and length of the token at the start of text.
+func (q query) measure(text string) (tokenKind, int) {
+	switch c := text[0]; {
+	case c == '`', c == '"' && q.sqlMode&modeANSIQuotes != 0:
+		return quotedName, quotedSize(text, false)
+	case c == '\'', c == '"':
+		return literal, quotedSize(text, q.sqlMode&modeNoBackslashEscapes == 0)
+	}
+	size := 0
+	for size < len(text) && inWord(text[size]) {
+		size++
+	}
+	if size == 0 {
+		return symbol, 1
+	}
+	return word, size
+}
+
+func inWord(c byte) bool {
+	return c >= utf8.RuneSelf || c == '_' || c == '$' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
+}
+
+func quotedSize(text string, escapes bool) int {
+	for i := 1; i < len(text); i++ {
+		switch {
+		case text[i] == '\\' && escapes, text[i] == text[0] && i+1 < len(text) && text[i+1] == text[0]:
+			i++
+		case text[i] == text[0]:
+			return i + 1
+		}
+	}
+	return len(text)
+}
+
+// shown formats a statement for display. It replaces string literals other than account names, and
+// stops where credentials or a query begin.
+func shown(tokens []token) string {
+	var b strings.Builder
+	for i, t := range tokens {
+		if t.spaced && i > 0 {
+			b.WriteByte(' ')
+		}
+		if b.Len() > maxShown {
+			b.WriteString("...")
+			break
+		}
+		account := i > 0 && tokens[i-1].is("@") || i+1 < len(tokens) && tokens[i+1].is("@")
+		if t.kind == literal && !account {
+			t.raw = "'?'"
+		}
+		b.WriteString(t.raw)
+		if t.is("IDENTIFIED", "OPTIONS") || t.is("PASSWORD") && tokens[0].is("SET") || t.is("SELECT", "ROW") && tokens[0].is("CREATE") {
+			b.WriteString(" ...")
+			break
+		}
+	}
+	return strings.ToValidUTF8(b.String(), "?")
+}
