@@ -21,6 +21,8 @@ func (a *Agent) routes() http.Handler {
 	early := addRoutes(a.readOnly(), a.early.all)
 	early.HandleFunc("GET "+api.PathCertificates, certs.Unavailable(a.cfg.Name))
 	early.HandleFunc("POST "+api.PathBackup, transfer.Unavailable)
+	early.HandleFunc("POST "+api.PathSnapshot, transfer.Unavailable)
+	early.HandleFunc("POST "+api.PathSnapshot+"/", transfer.Unavailable)
 	early.HandleFunc("POST "+api.PathCopy, transfer.Unavailable)
 	return a.conn.RejectAbandoned(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux := early

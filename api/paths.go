@@ -71,6 +71,19 @@ const (
 const (
 	// PathBackup takes POST BackupRequest → a backup of the agent's mysqld, as an xtra stream.
 	PathBackup = "/v1/backup"
+	// PathSnapshot takes POST SnapshotRequest → progress and then the snapshot's description, as an xtra stream. A snapshot is
+	// a clone that the agent keeps while a client fetches a packed backup from it, through the paths below.
+	PathSnapshot = "/v1/snapshot"
+	// PathSnapshotHold takes POST SnapshotRef → an endless stream. While it is open, no other backup replaces the snapshot.
+	PathSnapshotHold = "/v1/snapshot/hold"
+	// PathSnapshotBase takes POST, with ?id=, the block checksums of the backup that an incremental backup builds on.
+	PathSnapshotBase = "/v1/snapshot/base"
+	// PathSnapshotPlan takes POST SnapshotRef → progress and then a SnapshotPlan, as an xtra stream.
+	PathSnapshotPlan = "/v1/snapshot/plan"
+	// PathSnapshotObject takes POST SnapshotRef → one object of the packed backup.
+	PathSnapshotObject = "/v1/snapshot/object"
+	// PathSnapshotRelease takes POST SnapshotRef, and deletes the snapshot.
+	PathSnapshotRelease = "/v1/snapshot/release"
 	// PathCopy takes POST CopyRequest → the copy tool's output, as an xtra stream ending in a CopyEnd.
 	PathCopy = "/v1/copy"
 	// PathVerify takes POST AskVerify → one JSON VerifyNote per line, the last with a Result. The

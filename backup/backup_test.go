@@ -54,7 +54,7 @@ func TestDelete(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := writeBackups(t, strings.Fields(c.have)...)
-			if _, err := Delete(dir, c.keep); err != nil {
+			if _, err := Delete(t.Context(), Dir(dir), c.keep); err != nil {
 				t.Fatal(err)
 			}
 			entries, _ := os.ReadDir(dir)
@@ -76,7 +76,7 @@ func TestDeleteKeepsRunningBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	deleted, err := Delete(dir, 1)
+	deleted, err := Delete(t.Context(), Dir(dir), 1)
 	if err != nil || len(deleted) != 0 {
 		t.Errorf("%v, %v", deleted, err)
 	}
@@ -87,7 +87,7 @@ func TestDeleteKeepsRunningBackup(t *testing.T) {
 	if left, err := Leftovers(dir); err != nil || len(left) != 1 || filepath.Join(dir, left[0]) != path {
 		t.Errorf("%v, %v", left, err)
 	}
-	if deleted, err = Delete(dir, 1); err != nil || len(deleted) != 1 {
+	if deleted, err = Delete(t.Context(), Dir(dir), 1); err != nil || len(deleted) != 1 {
 		t.Errorf("%v, %v", deleted, err)
 	}
 	if err := unix.Access(path, unix.F_OK); err == nil {
@@ -103,7 +103,7 @@ func TestMakePartialDuringLeftoverScan(t *testing.T) {
 	for range 4 {
 		looking.Go(func() {
 			for ctx.Err() == nil {
-				if _, err := Delete(dir, 1); err != nil && !errors.Is(err, os.ErrNotExist) {
+				if _, err := Delete(t.Context(), Dir(dir), 1); err != nil && !errors.Is(err, os.ErrNotExist) {
 					t.Error(err)
 				}
 			}

@@ -21,10 +21,14 @@ const Best = "best"
 // surveyTimeout limits how long an agent may take to report its node's state.
 const surveyTimeout = 3 * time.Second
 
+// usualLag is the lag up to which the donor of the last backup is chosen again.
+const usualLag = time.Minute
+
 // Choose selects the node to back up, and explains the choice in why. If from is the name or ID of a member, it
 // selects that member. Otherwise it prefers the eligible replica with the least lag, and then the primary.
+// The replica named usual, if any, is preferred while it keeps up, because an incremental backup needs the donor of its base.
 // It asks the agents at addrs directly, so it works without a coordinator.
-func Choose(ctx context.Context, client *http.Client, addrs []string, from string) (donor raftfsm.Member, why string, err error) {
+func Choose(ctx context.Context, client *http.Client, addrs []string, from, usual string) (donor raftfsm.Member, why string, err error) {
 	s, v := survey(ctx, client, addrs)
 	if len(v.Nodes) == 0 {
 		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` shows what is wrong")
@@ -33,7 +37,7 @@ func Choose(ctx context.Context, client *http.Client, addrs []string, from strin
 	if from != Best && from != "" {
 		return chooseNamed(&s, &v, from)
 	}
-	return chooseBest(&s, &v)
+	return chooseBest(&s, &v, usual)
 }
 
 // survey queries every agent. It returns the newest cluster state among the responses, and each node's report.
@@ -83,7 +87,7 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 	return raftfsm.Member{}, "", coded.Usage("there is no node %q", from).WithHint("Nodes: %s; or use --from best to let ha choose.", strings.Join(names, ", "))
 }
 
-func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, error) {
+func chooseBest(s *raftfsm.State, v *raftfsm.View, usual string) (raftfsm.Member, string, error) {
 	var reasons []string
 	var replicas, others []raftfsm.Member // others are used only if no replica is eligible
 	for _, m := range s.DataMembers() {
@@ -104,7 +108,9 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, erro
 	slices.Sort(reasons)
 	because := strings.Join(reasons, "; ")
 	lag := func(m raftfsm.Member) time.Duration { return v.Node(m.ID).Report.Replica.Lag }
-	switch {
+	switch i := slices.IndexFunc(replicas, func(m raftfsm.Member) bool { return m.Name == usual && lag(m) <= usualLag }); {
+	case i >= 0:
+		return replicas[i], "the donor of the last backup", nil
 	case len(replicas) > 0:
 		m := slices.MinFunc(replicas, func(a, b raftfsm.Member) int { return cmp.Or(cmp.Compare(lag(a), lag(b)), cmp.Compare(a.Name, b.Name)) })
 		return m, fmt.Sprintf("the replica with the least lag (%.1f s)", lag(m).Seconds()), nil

@@ -58,7 +58,7 @@ func TestChoose(t *testing.T) {
 			if c.change != nil {
 				c.change(&s, v.Nodes[0].Report, v.Nodes[1].Report, v.Nodes[2].Report)
 			}
-			donor, why, err := chooseBest(&s, &v)
+			donor, why, err := chooseBest(&s, &v, "")
 			if c.from != Best {
 				donor, why, err = chooseNamed(&s, &v, c.from)
 			}

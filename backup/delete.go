@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"ha/coded"
 	"ha/internal/fsutil"
@@ -19,35 +20,42 @@ type Deleted struct {
 	Why  string `json:"why"`
 }
 
-// Delete removes interrupted and old backups from dir. keep is the number of complete backups to retain for each
-// cluster (at least one). Damaged backups are left for an operator to inspect.
-func Delete(dir string, keep int) ([]Deleted, error) {
-	all, err := Dir(dir).Backups(context.Background())
+// AbandonedAfter is the idle time after which an unfinished backup in a bucket counts as interrupted. A bucket has no locks.
+const AbandonedAfter = 48 * time.Hour
+
+// Delete removes interrupted and old backups from a store. keep is the number of complete backups to retain for each
+// cluster (at least one); the backups that those need stay too. Damaged backups are left for an operator to inspect.
+func Delete(ctx context.Context, store Store, keep int) ([]Deleted, error) {
+	all, err := store.Backups(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// Sort by time, because an operator may have renamed a backup.
 	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
-	out := []Deleted{}
+	dir, isDir := store.(Dir)
+	why := map[string]string{}
 	whole := map[string]int{} // number of complete backups seen for each cluster
 	for _, b := range all {
-		path := filepath.Join(dir, b.Name)
-		why := ""
 		switch {
-		case b.State == xtra.BackupPartial && !xtra.DirLocked(path):
-			why = "it was never finished"
+		case b.State == xtra.BackupPartial && (isDir && !xtra.DirLocked(b.Where) || !isDir && time.Since(b.At) > AbandonedAfter):
+			why[b.Name] = "it was never finished"
 		case b.State == xtra.BackupWhole:
 			if whole[b.Cluster]++; whole[b.Cluster] > max(keep, 1) {
-				why = "it is older than the backups that --keep retains"
+				why[b.Name] = "it is older than the backups that --keep retains"
 			}
 		}
-		if why == "" {
-			continue
+	}
+	out := []Deleted{}
+	for _, b := range deletable(all, func(b *Stored) bool { return why[b.Name] != "" }) {
+		if isDir {
+			err = remove(dir.Path(b.Name), os.RemoveAll)
+		} else {
+			err = store.Remove(ctx, b.Name)
 		}
-		if err := remove(path, os.RemoveAll); err != nil {
+		if err != nil {
 			return out, coded.Failed("delete %s: %w", b.Name, err)
 		}
-		out = append(out, Deleted{b.Name, why})
+		out = append(out, Deleted{b.Name, why[b.Name]})
 	}
 	return out, nil
 }

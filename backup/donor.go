@@ -7,7 +7,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,6 +56,8 @@ type Donor struct {
 
 	running sync.Mutex // held during a backup or its cleanup
 	cloning atomic.Bool
+	// snapshot is the clone that is kept for a packed backup, or nil. running is held as long as it exists.
+	snapshot atomic.Pointer[snapshot]
 
 	statsMu sync.Mutex
 	stats   DonorStats
@@ -155,19 +156,15 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 // ServeHTTP answers an api.BackupRequest with a backup stream.
 func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req api.BackupRequest
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&req); err != nil {
-		api.WriteError(w, coded.Usage("read request: %w", err))
-		return
-	}
-	if !d.running.TryLock() {
-		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for that backup to finish, or choose another donor with --from"))
-		return
-	}
-	defer d.running.Unlock()
-	if err := d.check(); err != nil {
+	if err := readRequest(w, r, &req); err != nil {
 		api.WriteError(w, err)
 		return
 	}
+	if err := d.begin(r.Context()); err != nil {
+		api.WriteError(w, err)
+		return
+	}
+	defer d.running.Unlock()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	s, err := xtra.NewSender(stream.NewWriter(ctx, w, req.Throttle))
@@ -193,6 +190,21 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Cloning reports whether mysqld is being cloned for a backup. No other server can clone it meanwhile.
 func (d *Donor) Cloning() bool { return d.cloning.Load() }
+
+// begin locks d.running unless it refuses the backup. It first deletes a snapshot that no client uses.
+func (d *Donor) begin(ctx context.Context) error {
+	if snap := d.snapshot.Load(); snap != nil {
+		snap.evict(ctx)
+	}
+	if !d.running.TryLock() {
+		return coded.Busy("%s is taking another backup", d.Node).WithHint("wait for that backup to finish, or choose another donor with --from")
+	}
+	err := d.check()
+	if err != nil {
+		d.running.Unlock()
+	}
+	return err
+}
 
 // check refuses a backup if the node is busy or short of space.
 func (d *Donor) check() error {
@@ -238,18 +250,9 @@ func dirSize(dir string) (uint64, error) {
 
 // take clones the data, sends the cloned files to the client and then deletes them.
 func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
-	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
-	if err := os.RemoveAll(d.dir()); err != nil {
-		return m, err
-	}
 	defer d.remove(os.RemoveAll) // delete at full speed, because the client is waiting for the error
-	if _, err := d.place().MakeWorkParent(); err != nil {
-		return m, err
-	}
-	if err := makeDirLike(d.dir(), d.Server.DataDir); err != nil {
-		return m, err
-	}
-	if err := watchSpace(ctx, d.dir(), d.spaceHint(), func(ctx context.Context) error { return d.makeCopy(ctx, s, req, &m) }); err != nil {
+	m, err := d.freshCopy(ctx, s, req)
+	if err != nil {
 		return m, err
 	}
 	total, err := dirSize(d.data())
@@ -268,6 +271,22 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
 		return nil
 	})
+}
+
+// freshCopy creates the work directory and makes the copy in it, while it watches the free space.
+func (d *Donor) freshCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
+	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
+	if err := os.RemoveAll(d.dir()); err != nil {
+		return m, err
+	}
+	if _, err := d.place().MakeWorkParent(); err != nil {
+		return m, err
+	}
+	if err := makeDirLike(d.dir(), d.Server.DataDir); err != nil {
+		return m, err
+	}
+	err := watchSpace(ctx, d.dir(), d.spaceHint(), func(ctx context.Context) error { return d.makeCopy(ctx, s, req, &m) })
+	return m, err
 }
 
 // makeCopy clones the data and prepares the cloned files for sending.

@@ -20,6 +20,8 @@ import (
 	"ha/xtra"
 )
 
+const fetchSpaceHint = "free disk space in the backup directory (ha backup delete), or choose another directory with --to"
+
 // Progress describes the progress of a backup or restore.
 type Progress = api.BackupProgress
 
@@ -35,11 +37,10 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	if err != nil {
 		return m, err
 	}
-	const hint = "free disk space in the backup directory (ha backup delete), or choose another directory with --to"
 	data := filepath.Join(part, xtra.BackupData)
 	if err = os.Mkdir(data, 0o700); err == nil {
-		err = watchSpace(ctx, dir, hint, func(ctx context.Context) (err error) {
-			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return requireSpace(dir, total, hint) },
+		err = watchSpace(ctx, dir, fetchSpaceHint, func(ctx context.Context) (err error) {
+			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return requireSpace(dir, total, fetchSpaceHint) },
 				func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 					return xtra.Receive(ctx, in, data, note, took)
 				})
@@ -68,8 +69,8 @@ type Receiver interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// FetchTo is like Fetch, but stores the backup in a Receiver.
-func FetchTo(ctx context.Context, client *http.Client, addr, cluster string, to Receiver, req api.BackupRequest, progress func(Progress)) (xtra.Manifest, error) {
+// fetchTo is like Fetch, but stores the backup in a Receiver.
+func fetchTo(ctx context.Context, client *http.Client, addr, cluster string, to Receiver, req api.BackupRequest, progress func(Progress)) (xtra.Manifest, error) {
 	name := xtra.BackupName(time.Now(), cluster)
 	m, err := receive(ctx, client, addr, req, progress, func(int64) error { return nil },
 		func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {

@@ -3,11 +3,8 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
-	"path/filepath"
 	"time"
 
-	"ha/coded"
 	"ha/xtra"
 )
 
@@ -28,6 +25,12 @@ type Entry struct {
 	Keys []string `json:"keys,omitempty"`
 	// Verified is the time of the last restore test.
 	Verified time.Time `json:"verified,omitzero"`
+	// ChecksumsOnly is true if that test compared the checksums but did not restore the backup.
+	ChecksumsOnly bool `json:"checksums_only,omitempty"`
+	// The remaining fields are set for a packed backup.
+	Stored     int64    `json:"stored_bytes,omitempty"`
+	Base       string   `json:"base,omitempty"` // the backup that an incremental backup builds on
+	Recipients []string `json:"recipients,omitempty"`
 }
 
 // List describes the backups in dir, oldest first. It checks file sizes, not contents.
@@ -52,28 +55,15 @@ func Entries(all []Stored) []Entry {
 			}
 		case xtra.BackupWhole:
 			e.Cluster, e.Donor, e.MySQL, e.Executed = b.Cluster, b.Donor, b.MySQL, b.Executed.String()
-			e.Began, e.Ended, e.Bytes, e.Files, e.Keys = b.Began, b.Ended, b.Bytes, len(b.Files), b.Keys
+			e.Began, e.Ended, e.Bytes, e.Files, e.Keys = b.Began, b.Ended, b.Bytes, b.FileCount(), b.Keys
 			if b.LastTest != nil {
-				e.Verified = b.LastTest.At
+				e.Verified, e.ChecksumsOnly = b.LastTest.At, b.LastTest.ChecksumsOnly
+			}
+			if p := b.Packed; p != nil {
+				e.Stored, e.Base, e.Recipients = p.Stored, p.Base, p.Recipients
 			}
 		}
 		out = append(out, e)
 	}
 	return out
-}
-
-// Verify reads a whole backup. The error names the first file that differs from the manifest.
-func Verify(ctx context.Context, path string, progress func(Progress)) (xtra.Manifest, error) {
-	at := Progress{Phase: "verify"}
-	if m, err := xtra.ReadManifest(path); err == nil {
-		at.Total = m.Bytes
-	}
-	m, err := xtra.VerifyBackup(ctx, path, func(n int64) {
-		at.Done += n
-		progress(at)
-	})
-	if err != nil && !errors.Is(err, context.Canceled) {
-		return m, coded.Failed("%s is damaged: %w", path, err).WithHint("`ha backup list %s` shows the other backups", filepath.Dir(filepath.Clean(path)))
-	}
-	return m, err
 }

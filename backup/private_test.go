@@ -40,11 +40,6 @@ func fileExists(path string) bool {
 	return err == nil
 }
 
-// interrupted is a Source whose copy is canceled.
-type interrupted struct{ endless }
-
-func (interrupted) CopyTo(context.Context, string, func(int64)) error { return context.Canceled }
-
 // A rescue removes the files of its killed server, but not those of a running one.
 func TestRescueRemovesServerFiles(t *testing.T) {
 	if runtime.GOOS != "linux" {
@@ -69,7 +64,7 @@ func TestRescueRemovesServerFiles(t *testing.T) {
 			stdin.Close()
 			_ = server.Wait()
 		}
-		r := &Restore{Server: c, From: interrupted{}, Opened: func(Restored) error { return nil }}
+		r := &Restore{Server: c, From: endless{err: context.Canceled}, Backup: "b", Opened: func(Restored) error { return nil }}
 		if _, err := r.Rescue(t.Context(), func(Progress) {}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("the rescue ended with %v", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/backup/archive"
+	"ha/backup/objects"
+	"ha/backup/pack"
 	"ha/coded"
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
@@ -45,13 +48,18 @@ type Restore struct {
 	Logs  string
 	Until binlog.Until
 	Log   *slog.Logger
-	// From and Archive, if set, supply the backup and the binary logs from a remote store instead of local directories.
-	From    Source
+	// From, if set, is the location of the backup. Otherwise Backup is read as a directory.
+	From objects.Store
+	// Throttle limits how fast the backup is read, in bytes per second. 0 means no limit.
+	Throttle int64
+	// Archive, if set, supplies the binary logs from a remote store instead of a local directory.
 	Archive *archive.Stored
-	// Identities holds the private keys for encrypted backups and logs.
+	// Identities has the private keys for encrypted backups and logs.
 	Identities crypt.IdentityFile
-	// Fallback restores the newest intact state if something later is damaged or missing.
+	// Fallback accepts an earlier moment than the requested one if a backup or a log is damaged.
 	Fallback bool
+	// Planned, if set, makes the restore a dry run, and receives its plan.
+	Planned func(Plan) error
 	// Opened is called by Rescue when its temporary server accepts connections.
 	Opened func(Restored) error
 
@@ -59,30 +67,13 @@ type Restore struct {
 	end    logsEnd
 }
 
-// Source gives access to the manifest and files of one backup.
-type Source interface {
-	Manifest(ctx context.Context) (xtra.Manifest, error)
-	// CopyTo writes the data to an empty directory and verifies them against the manifest.
-	CopyTo(ctx context.Context, dir string, progress func(n int64)) error
-}
-
-// directory is a Source for a local backup.
-type directory string
-
-func (d directory) Manifest(context.Context) (xtra.Manifest, error) {
-	return xtra.ReadManifest(string(d))
-}
-
-func (d directory) CopyTo(ctx context.Context, dir string, progress func(n int64)) error {
-	_, err := xtra.CopyBackup(ctx, string(d), dir, progress)
-	return err
-}
-
 func (r *Restore) source() Source {
-	if r.From != nil {
-		return r.From
+	s := Source{r.From, path.Base(r.Backup), r.Identities}
+	if r.From == nil {
+		s = SourceAt(r.Backup, r.Identities)
 	}
-	return directory(r.Backup)
+	s.Store = objects.Throttled(s.Store, r.Throttle)
+	return s
 }
 
 // Restored is the result of a restore.
@@ -144,8 +135,12 @@ func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, e
 
 // plan reads the manifest, checks that the target r.Until can be reached, and estimates the disk space needed.
 func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error) {
-	if out.Manifest, err = r.source().Manifest(ctx); err != nil {
+	var chain pack.Chain
+	if out.Manifest, chain, err = r.source().open(ctx); err != nil {
 		return out, 0, unusable(r.Backup, err)
+	}
+	if err := chain.CheckKeys(r.Identities); err != nil {
+		return out, 0, err
 	}
 	out.Moment = cmp.Or(out.Copied, out.Ended)
 	_, size, err := r.logsNeeded(ctx, out.Executed)
@@ -419,17 +414,18 @@ func chownTo(path, name string, chown func(string, int, int) error) error {
 
 // unusable converts an error from reading a backup into an error for the operator, with a hint if it is damaged.
 func unusable(path string, err error) error {
-	if errors.Is(err, context.Canceled) {
+	if errors.Is(err, context.Canceled) || coded.Word(err) == coded.CodeBackupKey {
 		return err
 	}
-	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
-		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %w", path, err).WithHint("use another backup: `ha backup list %s`", locationOf(path))
+	if IsDamage(err) {
+		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %w", path, err).
+			WithHint("use another backup (`ha backup list %s`), or add --fallback to restore the newest moment that is intact", LocationOf(path))
 	}
 	return coded.Failed("copy %s: %w", path, err)
 }
 
-// locationOf returns the location of a backup in the form that `ha backup list` accepts.
-func locationOf(path string) string {
+// LocationOf returns the location of a backup in the form that `ha backup list` accepts.
+func LocationOf(path string) string {
 	if strings.Contains(path, "://") {
 		return path[:strings.LastIndex(path, "/")]
 	}

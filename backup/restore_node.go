@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -29,10 +30,17 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 			return Restored{}, err
 		}
 	}
+	r.Server, r.StartTimeout, r.Identities = host.MysqldConfig(&cfg, 1, host.RandomHex(16)), cfg.MySQL.StartTimeout, cfg.Backup.Identities()
+	if r.Planned != nil {
+		p, err := r.dryRun(ctx)
+		if p.Seconds > 0 { // show the plan even if there is not enough space
+			err = cmp.Or(r.Planned(p), err)
+		}
+		return Restored{}, err
+	}
 	if err := host.PrepareDirs(&cfg); err != nil {
 		return Restored{}, coded.Failed("prepare the directories that mysqld writes to: %w", err)
 	}
-	r.Server, r.StartTimeout = host.MysqldConfig(&cfg, 1, host.RandomHex(16)), cfg.MySQL.StartTimeout
 	if r.Opened != nil {
 		return r.Rescue(ctx, progress)
 	}

@@ -161,7 +161,7 @@ func TestStagedLogsSurviveCompression(t *testing.T) {
 
 func TestLocationOf(t *testing.T) {
 	for path, want := range map[string]string{"/backup/1": "/backup", "/backup/1/": "/backup", "1": ".", "s3://bucket/mysql/1": "s3://bucket/mysql"} {
-		if got := locationOf(path); got != want {
+		if got := LocationOf(path); got != want {
 			t.Errorf("%s is in %s", path, got)
 		}
 	}

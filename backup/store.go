@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"ha/backup/objects"
+	"ha/backup/pack"
 	"ha/coded"
 	"ha/internal/schedule"
 	"ha/xtra"
@@ -24,6 +26,8 @@ type Store interface {
 	Remove(ctx context.Context, name string) error
 	// Mark records the result of a restore test.
 	Mark(ctx context.Context, name string, t RestoreTest) error
+	// Objects returns the store's files. Each backup is a directory in it.
+	Objects() objects.Store
 }
 
 // Stored is a backup in a store.
@@ -42,6 +46,8 @@ type RestoreTest struct {
 	At time.Time `json:"at"`
 	// Damage is why the backup cannot be restored, or "" if it can.
 	Damage string `json:"damage,omitempty"`
+	// ChecksumsOnly is true if the backup was not restored, because the host has no mysqld or no private key.
+	ChecksumsOnly bool `json:"checksums_only,omitempty"`
 }
 
 // SetTestResult sets k.LastTest from the contents of RestoreTestFile, and marks k as broken if the test failed.
@@ -56,6 +62,17 @@ func (k *Stored) SetTestResult(text []byte) {
 	}
 }
 
+// CheckParts marks the packed backup k as broken unless the given files have the names and sizes of its objects.
+func (k *Stored) CheckParts(files []objects.Info) {
+	sizes := make(map[string]int64, len(files))
+	for _, f := range files {
+		sizes[f.Name] = f.Size
+	}
+	if err := pack.CheckSizes(k.Packed, sizes); err != nil {
+		k.State, k.Why = xtra.BackupBroken, err.Error()
+	}
+}
+
 // Dir is a directory of backups.
 type Dir string
 
@@ -64,8 +81,11 @@ func (d Dir) String() string { return string(d) }
 // Path returns the directory of the named backup.
 func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
 
+// Objects returns the directory's files.
+func (d Dir) Objects() objects.Store { return objects.Dir(d) }
+
 // Backups lists the backups, oldest first.
-func (d Dir) Backups(context.Context) ([]Stored, error) {
+func (d Dir) Backups(ctx context.Context) ([]Stored, error) {
 	all, err := xtra.ListBackups(string(d))
 	if err != nil {
 		return nil, coded.Failed("list backups: %w", err)
@@ -76,10 +96,18 @@ func (d Dir) Backups(context.Context) ([]Stored, error) {
 		if info, err := os.Stat(filepath.Join(d.Path(b.Name), xtra.ManifestFile)); err == nil && info.ModTime().After(b.Ended) {
 			out[i].At = info.ModTime()
 		}
+		if b.State == xtra.BackupWhole && b.Packed != nil {
+			files, err := objects.Dir(d.Path(b.Name)).List(ctx, "")
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, coded.Failed("list backups: %w", err)
+			}
+			out[i].CheckParts(files)
+		}
 		if text, err := os.ReadFile(filepath.Join(d.Path(b.Name), RestoreTestFile)); err == nil {
 			out[i].SetTestResult(text)
 		}
 	}
+	CheckChains(out)
 	return out, nil
 }
 
@@ -101,11 +129,13 @@ func (d Dir) Mark(_ context.Context, name string, t RestoreTest) error {
 	return os.Rename(part, filepath.Join(d.Path(name), RestoreTestFile))
 }
 
-// Tidy removes what interrupted backups left in a directory.
-func (d Dir) Tidy() error {
+// Tidy removes what interrupted backups left in a directory, unless they can still be resumed.
+func (d Dir) Tidy(ctx context.Context) error {
 	left, err := Leftovers(string(d))
 	for _, name := range left {
-		err = errors.Join(err, remove(d.Path(name), os.RemoveAll))
+		if readCheckpoint(ctx, d, name) == nil {
+			err = errors.Join(err, remove(d.Path(name), os.RemoveAll))
+		}
 	}
 	return err
 }
@@ -135,7 +165,11 @@ func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep tim
 	}
 	left = Copies(Own(all, cluster))
 	before := ancestors(all, left, now, keep)
-	for _, c := range schedule.Expired(left, now, keep) {
+	expired := schedule.Expired(left, now, keep)
+	isExpired := func(b *Stored) bool {
+		return slices.ContainsFunc(expired, func(c schedule.Backup) bool { return c.Name == b.Name })
+	}
+	for _, c := range Copies(deletable(all, isExpired)) {
 		if err := s.Remove(ctx, c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return removed, nil, coded.Failed("delete %s: %w", c.Name, err)
 		}

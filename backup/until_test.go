@@ -85,23 +85,6 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	}
 }
 
-// endless is a backup that is larger than its manifest says.
-type endless struct{}
-
-func (endless) Manifest(context.Context) (xtra.Manifest, error) { return xtra.Manifest{}, nil }
-
-func (endless) CopyTo(ctx context.Context, dir string, _ func(int64)) error {
-	if err := os.WriteFile(filepath.Join(dir, "ibdata1"), make([]byte, 39<<20), 0o600); err != nil {
-		return err
-	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(30 * time.Second):
-		return errors.New("nobody stopped it")
-	}
-}
-
 func TestEveryRestoreStopsAtTheReserve(t *testing.T) {
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=40m"); err != nil {
@@ -113,7 +96,7 @@ func TestEveryRestoreStopsAtTheReserve(t *testing.T) {
 	for name, run := range map[string]func(*Restore, context.Context, func(Progress)) (Restored, error){
 		"restore": (*Restore).Run, "trial": (*Restore).Try, "rescue": (*Restore).Rescue,
 	} {
-		r := &Restore{Server: mysqlctl.Config{DataDir: data}, From: endless{}}
+		r := &Restore{Server: mysqlctl.Config{DataDir: data}, From: endless{}, Backup: "b"}
 		if name == "rescue" {
 			r.Opened = func(Restored) error { return nil }
 		}

@@ -1,20 +1,25 @@
 package commands
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/backup"
 	"ha/backup/s3"
 	"ha/coded"
+	"ha/internal/crypt"
+	"ha/internal/fsutil"
 	"ha/internal/size"
 )
 
@@ -23,14 +28,20 @@ func backupCommand() *cli.Command {
 		Name:  "backup",
 		Usage: "take a backup, or list, verify and delete backups",
 		Description: "A backup is a data directory that mysqld can start on, plus a manifest with checksums.\n" +
-			"It has a temporary name until it is complete, and is taken from a replica if possible.\n" +
+			"With --compress, --recipient or --incremental, or their settings in the configuration, it is\n" +
+			"stored in compressed parts instead. A backup is listed only when it is complete, and is\n" +
+			"taken from a replica if possible.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 6 no agent answers, 9 the donor is busy, 130\n" +
-			"interrupted. A failed backup leaves no files behind.",
+			"interrupted. A failed backup leaves no files behind, unless --resume can complete it.",
 		Flags: clientFlags(
-			&cli.StringFlag{Name: "to", Usage: "`DIR` to store the backup in (default: backup.to in the configuration)"},
+			&cli.StringFlag{Name: "to", Usage: "`DIR` or s3://BUCKET/PREFIX to store the backup in (default: backup.to, or else backup.s3)"},
 			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` to back up, or \"best\" to choose a replica with little lag"},
 			&cli.StringFlag{Name: "throttle", Usage: "network `RATE` limit in bytes per second, like 100MB"},
 			&cli.BoolFlag{Name: "without-rows", Usage: "take the backup even if non-InnoDB tables will be empty in it"},
+			&cli.BoolFlag{Name: "compress", Usage: "compress the backup with zstd"},
+			&cli.StringSliceFlag{Name: "recipient", Usage: "encrypt the backup to this public `KEY`; may be repeated (default: backup.recipients)"},
+			&cli.BoolFlag{Name: "incremental", Usage: "store only the pages that have changed since the last backup"},
+			&cli.BoolFlag{Name: "resume", Usage: "complete an interrupted compressed backup instead of taking a new one"},
 			outputFlag("text", "json"),
 		),
 		Action: takeBackup,
@@ -40,86 +51,42 @@ func backupCommand() *cli.Command {
 				Description: "Without DIR, lists the locations in the configuration and shows the time range\n" +
 					"available for point-in-time recovery.",
 				Flags: []cli.Flag{
-					&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}},
+					agentConfigFlag(),
 					outputFlag("table", "json"),
 				},
 				Action: listBackups,
 			},
 			{
 				Name: "verify", Usage: "check a backup against its manifest", ArgsUsage: "DIR/NAME",
-				Description: "Exit codes: 0 intact, 1 damaged (the output names the damaged file).",
-				Action:      verifyBackup,
+				Description: "Reads the whole backup, and the backups that it builds on. DIR may be s3://BUCKET/PREFIX.\n" +
+					"An encrypted backup is decrypted if there is a private key; otherwise only its checksums are compared.\n" +
+					"Exit codes: 0 intact, 1 damaged (the output names the damaged file), 3 the key does not fit.",
+				Flags:  []cli.Flag{agentConfigFlag(), identityFlag()},
+				Action: verifyBackup,
 			},
 			{
 				Name: "delete", Usage: "delete all but the newest backups of each cluster", ArgsUsage: "DIR",
-				Description: "Also deletes the leftovers of interrupted backups. Damaged backups are kept.",
-				Flags:       []cli.Flag{&cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}},
-				Action:      deleteBackups,
+				Description: "DIR may be s3://BUCKET/PREFIX. Also deletes the leftovers of interrupted backups. Damaged\n" +
+					"backups are kept, and so is every backup that a kept incremental backup builds on.",
+				Flags:  []cli.Flag{&cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}, agentConfigFlag()},
+				Action: deleteBackups,
+			},
+			{
+				Name: "keygen", Usage: "create a key pair for encrypted backups", ArgsUsage: "FILE",
+				Description: "Writes the private key to FILE, which must not exist, and prints the public key for\n" +
+					"backup.recipients. Keep a copy of FILE away from the cluster: no backup can be restored without it.",
+				Action: createBackupKey,
 			},
 		},
 	}
 }
 
-func takeBackup(c *cli.Context) error {
-	dir := c.String("to")
-	if dir == "" {
-		cfg, err := hostConfig(c)
-		if err != nil {
-			return err
-		}
-		dir = cfg.Backup.To
-	}
-	if dir == "" {
-		return coded.Usage("ha backup: --to is missing").WithHint("Name the backup directory: ha backup --to DIR")
-	}
-	rate, err := throttle(c, 1)
-	if err != nil {
-		return err
-	}
-	cluster, st, err := statusOf(c)
-	if err != nil {
-		return err
-	}
-	stream, err := cluster.Stream()
-	if err != nil {
-		return err
-	}
-	defer stream.CloseIdleConnections()
-	var agents []string
-	for _, n := range st.Nodes {
-		if n.Agent == "up" && n.Address != "" {
-			agents = append(agents, n.Address)
-		}
-	}
-	donor, why, err := backup.Choose(c.Context, stream, agents, c.String("from"))
-	if err != nil {
-		return err
-	}
-	prog := newProgress(c.App.ErrWriter)
-	defer prog.done()
-	prog.line(fmt.Sprintf("backup of %s: %s", donor.Name, why))
-	left, err := backup.Leftovers(dir)
-	if err != nil {
-		return coded.Failed("list %s: %w", dir, err)
-	}
-	for _, name := range left {
-		prog.line(fmt.Sprintf("%s is left over from an interrupted backup: remove it with ha backup delete", filepath.Join(dir, name)))
-	}
-	m, err := backup.Fetch(c.Context, stream, donor.Address, dir, api.BackupRequest{Throttle: rate, WithoutRows: c.Bool("without-rows")}, meter(prog))
-	prog.done()
-	if err != nil {
-		return err
-	}
-	if wantsJSON(c) {
-		return printJSON(c.App.Writer, m)
-	}
-	if len(m.Without) > 0 {
-		prog.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
-	}
-	printKeys(prog, m.Keys, m.Donor)
-	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", filepath.Join(dir, m.Name),
-		size.Text(m.Bytes), len(m.Files), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
-	return err
+func agentConfigFlag() cli.Flag {
+	return &cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}}
+}
+
+func identityFlag() cli.Flag {
+	return &cli.StringFlag{Name: "identity", Usage: "`FILE` with the private key for encrypted backups and logs (default: backup.identity_file)"}
 }
 
 // printKeys prints the keys needed to restore an encrypted backup.
@@ -178,26 +145,69 @@ func renderBackups(list []backup.Entry) string {
 	if len(list) == 0 {
 		return "no backups\n"
 	}
+	packed := slices.ContainsFunc(list, func(b backup.Entry) bool { return b.Stored > 0 })
+	row := func(kind, stored any, cells ...any) table.Row { // a list of plain backups has no columns for the kind and the stored size
+		if packed {
+			return slices.Insert(cells, 3, stored, kind)
+		}
+		return cells
+	}
 	rows := make([]table.Row, 0, len(list))
 	for _, b := range list {
 		if b.State != "whole" {
-			rows = append(rows, table.Row{b.Name, b.State, "", "", "", b.Why})
+			rows = append(rows, row("", "", b.Name, b.State, "", "", "", b.Why))
 			continue
 		}
-		rows = append(rows, table.Row{b.Name, b.State, size.Text(b.Bytes), b.Donor, b.MySQL, b.Executed})
+		rows = append(rows, row(backupKind(b.Base, b.Recipients), size.Text(cmp.Or(b.Stored, b.Bytes)), b.Name, b.State, size.Text(b.Bytes), b.Donor, b.MySQL, b.Executed))
 	}
-	return plainTable(table.Row{"name", "state", "size", "donor", "mysql", "gtid executed"}, rows) + "\n"
+	return plainTable(row("kind", "stored", "name", "state", "size", "donor", "mysql", "gtid executed"), rows) + "\n"
+}
+
+func backupKind(base string, recipients []string) string {
+	kind := "full"
+	if base != "" {
+		kind = "incremental"
+	}
+	if len(recipients) > 0 {
+		kind += ", encrypted"
+	}
+	return kind
 }
 
 func verifyBackup(c *cli.Context) error {
+	where := strings.TrimSuffix(c.Args().First(), "/")
+	cfg, err := hostConfig(c)
+	inBucket := strings.HasPrefix(where, s3.Scheme)
+	if err != nil && (inBucket || c.IsSet("config")) { // a directory can be verified without the configuration
+		return err
+	}
+	keys := crypt.IdentityFile(cmp.Or(c.String("identity"), cfg.Backup.IdentityFile))
+	source := backup.SourceAt(where, keys)
+	if inBucket {
+		store, err := openStore(&cfg, backup.LocationOf(where))
+		if err != nil {
+			return err
+		}
+		source = backup.Source{Store: store.Objects(), Name: path.Base(where), Keys: keys}
+	}
 	prog := newProgress(c.App.ErrWriter)
-	m, err := backup.Verify(c.Context, c.Args().First(), meter(prog))
+	v, err := source.Verify(c.Context, meter(prog))
 	prog.done()
+	if backup.IsDamage(err) || errors.Is(err, fs.ErrNotExist) {
+		return coded.Failed("%s is damaged: %w", where, err).WithHint("`ha backup list %s` shows the other backups", backup.LocationOf(where))
+	}
 	if err != nil {
 		return err
 	}
-	printKeys(prog, m.Keys, m.Donor)
-	_, err = fmt.Fprintf(c.App.Writer, "%s is whole: %s in %d files\n", c.Args().First(), size.Text(m.Bytes), len(m.Files))
+	printKeys(prog, v.Keys, v.Donor)
+	text := fmt.Sprintf("%s is whole: %s in %d files", c.Args().First(), size.Text(v.Bytes), v.FileCount())
+	if v.Bases > 0 {
+		text += fmt.Sprintf(", in a chain of %d backups", v.Bases+1)
+	}
+	if v.ChecksumsOnly {
+		text += "\nonly the checksums of the encrypted files were compared; add --identity to check that your key decrypts them"
+	}
+	_, err = fmt.Fprintln(c.App.Writer, text)
 	return err
 }
 
@@ -205,15 +215,48 @@ func deleteBackups(c *cli.Context) error {
 	if c.Int("keep") < 1 {
 		return coded.Usage("ha backup delete: --keep must be 1 or more").WithHint("The newest complete backup is never deleted.")
 	}
-	if _, err := os.Stat(c.Args().First()); errors.Is(err, os.ErrNotExist) {
-		return coded.Usage("there is no directory %s", c.Args().First())
+	where := c.Args().First()
+	var store backup.Store = backup.Dir(where)
+	if strings.HasPrefix(where, s3.Scheme) {
+		cfg, err := hostConfig(c)
+		if err != nil {
+			return err
+		}
+		if store, err = openStore(&cfg, where); err != nil {
+			return err
+		}
+	} else if _, err := os.Stat(where); errors.Is(err, os.ErrNotExist) {
+		return coded.Usage("there is no directory %s", where)
 	}
-	deleted, err := backup.Delete(c.Args().First(), c.Int("keep"))
+	deleted, err := backup.Delete(c.Context, store, c.Int("keep"))
 	for _, d := range deleted {
 		fmt.Fprintf(c.App.Writer, "deleted %s: %s\n", d.Name, d.Why)
 	}
 	if err == nil && len(deleted) == 0 {
 		_, err = fmt.Fprintln(c.App.Writer, "nothing to delete")
 	}
+	return err
+}
+
+func createBackupKey(c *cli.Context) error {
+	private, public, err := crypt.NewIdentity()
+	if err != nil {
+		return err
+	}
+	name := c.Args().First()
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return coded.Usage("%s already exists, and may be the only key to your backups", name).WithHint("Name a new file.")
+	}
+	if err != nil {
+		return coded.Failed("create the key file: %w", err)
+	}
+	_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", public, private)
+	if err = errors.Join(err, f.Sync(), f.Close(), fsutil.SyncDir(filepath.Dir(name))); err != nil {
+		return errors.Join(coded.Failed("write the key file: %w", err), os.Remove(name))
+	}
+	fmt.Fprintf(c.App.ErrWriter, "The private key is in %s. Keep a copy away from the cluster: no backup can be restored without it.\n"+
+		"Add the public key to backup.recipients:\n", name)
+	_, err = fmt.Fprintln(c.App.Writer, public)
 	return err
 }

@@ -57,6 +57,17 @@ func storeAt(cfg *config.Config, name string) bool {
 	return true
 }
 
+// openStore opens a directory or, with the endpoint and the credentials in cfg, an s3://BUCKET/PREFIX URL.
+func openStore(cfg *config.Config, where string) (backup.Store, error) {
+	if !storeAt(cfg, where) {
+		return backup.Dir(where), nil
+	}
+	if cfg.Backup.S3 == "" {
+		return nil, coded.Usage("%s names no bucket", where).WithHint("Use s3://BUCKET/PREFIX.")
+	}
+	return s3.OpenConfigured(&cfg.Backup)
+}
+
 // scheduled is the output of `ha backup list` for one location.
 type scheduled struct {
 	Place string `json:"place"`
@@ -135,6 +146,9 @@ func (s scheduled) restorableText() string {
 	}
 	if last != nil {
 		text += "\n" + last.Name + " was verified at " + last.Verified.UTC().Format(time.RFC3339)
+		if last.ChecksumsOnly {
+			text += ", by its checksums only: a restore test needs a mysqld and backup.identity_file"
+		}
 	}
 	return text
 }
@@ -150,14 +164,23 @@ type backupChoice struct {
 // backup directory, found lists the backups that can reach the requested point, best first.
 func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []backupChoice, err error) {
 	r = backup.Restore{Backup: c.Args().First(), Logs: c.String("binlogs"), Log: slog.New(slog.DiscardHandler)}
+	if r.Throttle, err = throttle(c, 1); err != nil {
+		return r, nil, err
+	}
+	r.Fallback, cfg.Backup.IdentityFile = c.Bool("fallback"), cmp.Or(c.String("identity"), cfg.Backup.IdentityFile)
+	if strings.HasPrefix(r.Backup, s3.Scheme) {
+		r.Backup = strings.TrimSuffix(r.Backup, "/")
+	}
 	name := path.Base(r.Backup)
 	stored := strings.HasPrefix(r.Backup, s3.Scheme) && storeAt(cfg, s3.Scheme+path.Dir(strings.TrimPrefix(r.Backup, s3.Scheme)))
 	if r.Backup != "" && !stored {
 		if r.Logs == "" && c.IsSet("until") {
 			r.Logs = cfg.Archive.Dir
 		}
-		r.Until, err = backup.ParseUntil(c.String("until"), r.Logs)
-		return r, nil, err
+		if r.Until, err = backup.ParseUntil(c.String("until"), r.Logs); err == nil && r.Fallback {
+			found, err = withEarlier(c.Context, &r)
+		}
+		return r, found, err
 	}
 	places, err := backupLocations(c.Context, cfg)
 	if len(places) == 0 && err == nil {
@@ -185,7 +208,16 @@ func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []
 		found = append(found, some...)
 	}
 	if stored {
-		found = slices.DeleteFunc(found, func(f backupChoice) bool { return f.Name != name })
+		found = slices.DeleteFunc(found, func(f backupChoice) bool { return f.Name > name || f.Name < name && !r.Fallback })
+	} else {
+		name = ""
+	}
+	found, damage := skipDamaged(c.Context, places, found, name, r.Until)
+	if damage != nil && (!r.Fallback || len(found) == 0) {
+		return r, nil, damage
+	}
+	if damage != nil {
+		fmt.Fprintf(c.App.ErrWriter, "%s: falling back to an earlier backup\n", damage)
 	}
 	if len(found) == 0 {
 		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is not a complete backup, or cannot be restored to the requested point", r.Backup)))
@@ -213,7 +245,7 @@ func (p backupLocation) suitableBackups(ctx context.Context, replay bool, until 
 }
 
 // restoreFirst restores the first backup in found, or the backup that r names if found is empty.
-// If a backup turns out to be newer than --until because of clock skew, it tries the next one.
+// It tries the next one if a backup turns out to be newer than --until because of clock skew, or, with --fallback, to be damaged.
 func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []backupChoice, prog *progress) (m backup.Restored, err error) {
 	if len(found) == 0 {
 		return backup.RestoreNode(c.Context, cfg, *r, meter(prog))
@@ -221,7 +253,10 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 	for _, f := range found {
 		f.applyTo(r)
 		prog.line("restoring " + f.Where)
-		if m, err = backup.RestoreNode(c.Context, cfg, *r, meter(prog)); coded.Word(err) != coded.CodeTooLate {
+		m, err = backup.RestoreNode(c.Context, cfg, *r, meter(prog))
+		if r.Fallback && coded.Word(err) == coded.CodeBadBackup {
+			prog.line(err.Error())
+		} else if coded.Word(err) != coded.CodeTooLate {
 			break
 		}
 	}
@@ -232,7 +267,7 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 func (f backupChoice) applyTo(r *backup.Restore) {
 	r.Backup, r.Logs, r.From, r.Archive = f.Where, "", nil, nil
 	if f.store != nil {
-		r.From = f.store.Source(f.Name)
+		r.From = f.store.Objects()
 	}
 	switch l := f.logs.(type) {
 	case archive.Dir:

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"io"
 	"os/signal"
 	"syscall"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/backup"
+	"ha/config"
 	"ha/internal/size"
 )
 
@@ -26,7 +28,7 @@ func restoreCommand() *cli.Command {
 			"Exit codes: 0 done, 1 failed, 3 refused, 9 another restore is running, 130 interrupted.\n" +
 			"A failed restore leaves no files behind.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}},
+			agentConfigFlag(),
 			&cli.StringFlag{Name: "listen", Usage: "the agent's listen `ADDRESS`, as for ha agent"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, as for ha agent"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret, as for ha agent"},
@@ -37,6 +39,10 @@ func restoreCommand() *cli.Command {
 			&cli.StringFlag{Name: "until", Usage: "stop the replay before this `TIME|GTID`, like 2026-01-31T12:00:00Z"},
 			&cli.BoolFlag{Name: "found", Usage: "restore for a new cluster even though the configuration sets join and bootstrap_expect"},
 			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
+			identityFlag(),
+			&cli.StringFlag{Name: "throttle", Usage: "`RATE` limit for reading the backup, in bytes per second, like 100MB"},
+			&cli.BoolFlag{Name: "fallback", Usage: "if a backup or a log is damaged, restore the newest moment that is intact"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "show the backup, the logs, the space and the time needed, and change nothing"},
 			outputFlag("text", "json"),
 		},
 		Action: restore,
@@ -79,6 +85,9 @@ func restore(c *cli.Context) error {
 			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
 		}
 	}
+	if c.Bool("dry-run") {
+		return printPlan(c, cfg, r, found)
+	}
 	m, err := restoreFirst(c, cfg, &r, found, prog)
 	if err != nil || r.Opened != nil {
 		return err
@@ -91,6 +100,27 @@ func restore(c *cli.Context) error {
 		}
 	}
 	return report(m, cfg.MySQL.DataDir, next)
+}
+
+// printPlan prints what the restore would do. It fails if the restore would be refused.
+func printPlan(c *cli.Context, cfg config.Config, r backup.Restore, found []backupChoice) error {
+	r.Planned = func(p backup.Plan) error { return printResult(c, p, planText(p)) }
+	_, err := restoreFirst(c, cfg, &r, found, newProgress(io.Discard))
+	return err
+}
+
+func planText(p backup.Plan) string {
+	text := fmt.Sprintf("backup: %s, taken at %s\n", p.Backup, p.Taken.UTC().Format(time.RFC3339))
+	if len(p.Bases) > 0 {
+		text += fmt.Sprintf("chain:  %d backups, beginning with the full backup %s\n", len(p.Bases)+1, p.Bases[len(p.Bases)-1])
+	}
+	text += fmt.Sprintf("data:   %s, from %s in the store\n", size.Text(p.Bytes), size.Text(p.ReadBytes))
+	logs := "none"
+	if p.Logs != "" {
+		logs = fmt.Sprintf("%s in %d files from %s", size.Text(p.LogBytes), p.LogFiles, p.Logs)
+	}
+	return text + fmt.Sprintf("logs:   %s\nspace:  %s in %s, which has %s free\ntime:   roughly %s\nnothing was changed\n",
+		logs, size.Text(p.Space), p.Dir, size.Text(p.Free), time.Duration(p.Seconds)*time.Second)
 }
 
 // restoreConfig returns the path of the host's default configuration file. It returns "" if the command

@@ -73,9 +73,10 @@ var rules = map[string]rule{
 	"verify":           {layer: 3},
 	"backup/objects":   {layer: 3},
 	"backup/archive":   {layer: 3, also: "backup/objects"},
-	"backup":           {layer: 3, also: "backup/archive backup/objects"},
-	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/s3"},
 	"backup/search":    {layer: 3, also: "backup/archive"},
+	"backup/pack":      {layer: 3, also: "backup/objects"},
+	"backup":           {layer: 3, also: "backup/archive backup/objects backup/pack"},
+	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
 
 	// The daemon's foundations. Each part of the node imports only those before it.

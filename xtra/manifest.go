@@ -26,7 +26,9 @@ import (
 const (
 	ManifestFile = "manifest.json"
 	BackupData   = "data"
-	Partial      = ".partial"
+	// PackedSums is a file that every packed backup has. Such a backup has no BackupData.
+	PackedSums = "SHA256SUMS"
+	Partial    = ".partial"
 	// PartialName is the pattern of a backup's name while it is being made.
 	PartialName = "backup-*" + Partial
 )
@@ -40,7 +42,23 @@ const (
 	withoutSum     = 1
 	manifestFormat = 2
 	withKeys       = 3
+	packed         = 4 // the data are in compressed parts, not in BackupData
 )
+
+// ErrNewerFormat means that a later release of ha wrote the backup.
+var ErrNewerFormat = errors.New("upgrade ha to read it")
+
+// Packed describes the objects of a packed backup. Package backup/pack defines their format.
+type Packed struct {
+	// Base is the name of the backup that an incremental backup builds on. It is empty in a full backup.
+	Base string `json:"base,omitempty"`
+	// Recipients are the public keys that the data are encrypted to.
+	Recipients []string `json:"recipients,omitempty"`
+	Files      int      `json:"files"`
+	Parts      int      `json:"parts"`
+	Stored     int64    `json:"stored_bytes"` // the size of all objects except the manifest
+	SumsSHA256 string   `json:"sha256sums_sha256"`
+}
 
 // Manifest describes the contents of a backup. Fields are only ever added.
 type Manifest struct {
@@ -62,6 +80,8 @@ type Manifest struct {
 	Without []string `json:"without,omitempty"`
 	// Keys are the ids of the keyring keys that the data are encrypted with.
 	Keys []string `json:"keys,omitempty"`
+	// Packed is set if the backup is not a plain data directory. Tree is then empty.
+	Packed *Packed `json:"packed,omitempty"`
 	// Sum is the SHA-256 of the manifest, computed with this field empty.
 	Sum string `json:"manifest_sha256"`
 	Tree
@@ -72,19 +92,45 @@ func BackupName(t time.Time, cluster string) string {
 	return t.UTC().Format("20060102T150405Z") + "-" + cluster
 }
 
-// WriteManifest completes the backup in dir. The data files must already be durable.
-func WriteManifest(dir string, m Manifest) error {
+// FileCount returns the number of data files.
+func (m *Manifest) FileCount() int {
+	if m.Packed != nil {
+		return m.Packed.Files
+	}
+	return len(m.Files)
+}
+
+// Base returns the name of the backup that an incremental backup builds on, and "" for a full backup.
+func (m *Manifest) Base() string {
+	if m.Packed == nil {
+		return ""
+	}
+	return m.Packed.Base
+}
+
+// EncodeManifest returns the contents of ManifestFile.
+func EncodeManifest(m Manifest) ([]byte, error) {
 	m.Format, m.Sum = manifestFormat, ""
-	if len(m.Keys) > 0 {
+	switch {
+	case m.Packed != nil:
+		m.Format = packed
+	case len(m.Keys) > 0:
 		m.Format = withKeys
 	}
 	text, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sum := sha256.Sum256(text)
 	m.Sum = hex.EncodeToString(sum[:])
-	if text, err = json.MarshalIndent(m, "", " "); err != nil {
+	text, err = json.MarshalIndent(m, "", " ")
+	return append(text, '\n'), err
+}
+
+// WriteManifest completes the backup in dir. The data files must already be durable.
+func WriteManifest(dir string, m Manifest) error {
+	text, err := EncodeManifest(m)
+	if err != nil {
 		return err
 	}
 	name := filepath.Join(dir, ManifestFile)
@@ -92,7 +138,7 @@ func WriteManifest(dir string, m Manifest) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(text, '\n'))
+	_, err = f.Write(text)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -109,11 +155,19 @@ func ReadManifest(dir string) (Manifest, error) {
 	if err != nil {
 		return m, err
 	}
+	return DecodeManifest(text)
+}
+
+// DecodeManifest parses and checks the contents of ManifestFile.
+func DecodeManifest(text []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return m, fmt.Errorf("%s: %w", ManifestFile, err)
 	}
-	if m.Format < withoutSum || m.Format > withKeys {
-		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d", ManifestFile, m.Format, withKeys)
+	if m.Format < withoutSum {
+		return m, fmt.Errorf("%s has the invalid format %d", ManifestFile, m.Format)
+	}
+	if m.Format > packed {
+		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d: %w", ManifestFile, m.Format, packed, ErrNewerFormat)
 	}
 	// Hash the file's text, not the decoded struct, which would lack any fields that a newer release has written.
 	sum := sha256.Sum256(bytes.Replace(bytes.TrimSuffix(text, []byte("\n")), []byte(m.Sum), nil, 1))
@@ -123,6 +177,9 @@ func ReadManifest(dir string) (Manifest, error) {
 	paths := slices.Clone(m.Dirs)
 	for _, f := range m.Files {
 		paths = append(paths, f.Path)
+	}
+	if m.Base() != "" {
+		paths = append(paths, m.Base())
 	}
 	for _, path := range paths {
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
@@ -223,7 +280,7 @@ type Backup struct {
 	Manifest
 }
 
-// ListBackups returns the backups in dir, oldest first. It ignores other entries.
+// ListBackups returns the backups in dir, oldest first. It ignores other entries, and does not check the parts of packed backups.
 func ListBackups(dir string) ([]Backup, error) {
 	entries, err := os.ReadDir(dir) // sorted by name, and so by time
 	if err != nil {
@@ -246,7 +303,7 @@ func ListBackups(dir string) ([]Backup, error) {
 		}
 		if b.Manifest, err = ReadManifest(path); err == nil {
 			err = checkSizes(filepath.Join(path, BackupData), b.Files)
-		} else if _, statErr := os.Stat(filepath.Join(path, BackupData)); statErr != nil && errors.Is(err, ErrIncomplete) {
+		} else if errors.Is(err, ErrIncomplete) && !fsutil.Exists(filepath.Join(path, BackupData)) && !fsutil.Exists(filepath.Join(path, PackedSums)) {
 			continue // not a backup
 		}
 		if err != nil {

@@ -277,5 +277,23 @@ func writeFile(ctx context.Context, name string, r io.Reader, progress func(n in
 	return sum, cmp.Or(err, out.Close())
 }
 
+// CopyChecked copies r to a new file, or only reads it if name is "". It returns ErrDiffers unless the contents are those of want.
+func CopyChecked(ctx context.Context, name string, r io.Reader, want File, progress func(n int64)) (err error) {
+	got := File{Path: want.Path}
+	count := func(n int64) {
+		got.Size += n
+		progress(n)
+	}
+	if name == "" {
+		got.SHA256, err = copySum(ctx, io.Discard, r, count)
+	} else {
+		got.SHA256, err = writeFile(ctx, name, r, count)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", want.Path, err)
+	}
+	return SameTree(Tree{Files: []File{got}}, Tree{Files: []File{want}})
+}
+
 // Sync makes everything below dir durable.
 func Sync(dir string) error { return platform.SyncAll(dir) }

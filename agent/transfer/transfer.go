@@ -46,6 +46,7 @@ func (svc *service) Run(ctx context.Context) error {
 
 func (svc *service) Routes(mux *http.ServeMux) {
 	mux.Handle("POST "+api.PathBackup, svc.donor)
+	backup.SnapshotRoutes(mux, svc.donor)
 	mux.Handle("POST "+api.PathCopy, svc.copier)
 }
 

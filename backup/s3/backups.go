@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,14 +9,14 @@ import (
 	"io"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"ha/backup"
-	"ha/coded"
+	"ha/backup/objects"
+	"ha/backup/pack"
 	"ha/internal/wait"
 	"ha/xtra"
 )
@@ -51,6 +50,7 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Stored, error) {
 		out = append(out, k)
 	}
 	slices.SortFunc(out, func(a, b backup.Stored) int { return strings.Compare(a.Name, b.Name) })
+	backup.CheckChains(out)
 	return out, nil
 }
 
@@ -67,11 +67,11 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 		}
 		return k, nil
 	}
-	m, err := s.manifest(ctx, name)
+	m, err := pack.ReadManifest(ctx, s.Objects(), name)
 	switch {
 	case ctx.Err() != nil:
 		return k, ctx.Err()
-	case errors.Is(err, errManifest):
+	case backup.IsDamage(err), errors.Is(err, xtra.ErrNewerFormat):
 		k.State, k.Why = xtra.BackupBroken, err.Error()
 		return k, nil
 	case err != nil:
@@ -81,6 +81,13 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 	if manifest.at.After(k.At) {
 		k.At = manifest.at
 	}
+	if m.Packed != nil {
+		var parts []objects.Info
+		for name, o := range files {
+			parts = append(parts, objects.Info{Name: name, Size: o.size})
+		}
+		k.CheckParts(parts)
+	}
 	for _, f := range m.Files {
 		if o, ok := files[path.Join(xtra.BackupData, f.Path)]; !ok || o.size != f.Size {
 			k.State, k.Why = xtra.BackupBroken, fmt.Sprintf("%s %s: it has %d bytes, not %d", f.Path, xtra.ErrDiffers, o.size, f.Size)
@@ -88,46 +95,13 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 		}
 	}
 	if _, ok := files[backup.RestoreTestFile]; ok {
-		text, err := s.read(ctx, path.Join(name, backup.RestoreTestFile))
+		text, err := objects.Read(ctx, s.Objects(), path.Join(name, backup.RestoreTestFile))
 		if err != nil {
 			return k, err
 		}
 		k.SetTestResult(text)
 	}
 	return k, nil
-}
-
-func (s *Store) read(ctx context.Context, name string) ([]byte, error) {
-	in, err := s.get(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	text, err := io.ReadAll(in)
-	return text, s.failed("read", err)
-}
-
-// errManifest means that a manifest was downloaded but is invalid.
-var errManifest = errors.New("its manifest is damaged")
-
-// manifest downloads a manifest to a temporary file, so that xtra.ReadManifest can verify it.
-func (s *Store) manifest(ctx context.Context, name string) (m xtra.Manifest, err error) {
-	text, err := s.read(ctx, path.Join(name, xtra.ManifestFile))
-	if err != nil {
-		return m, err
-	}
-	dir, err := os.MkdirTemp("", "ha-manifest-*")
-	if err != nil {
-		return m, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := os.WriteFile(filepath.Join(dir, xtra.ManifestFile), text, 0o600); err != nil {
-		return m, err
-	}
-	if m, err = xtra.ReadManifest(dir); err != nil {
-		return m, fmt.Errorf("%w: %w", errManifest, err)
-	}
-	return m, nil
 }
 
 // Remove removes a backup, manifest first, so that a half-removed backup never looks complete.
@@ -139,16 +113,8 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range all {
-		if err := s.remove(ctx, o.name); err != nil {
-			return err
-		}
-	}
-	return nil
+	return backup.InParallel(ctx, all, func(ctx context.Context, o object) error { return s.remove(ctx, o.name) })
 }
-
-// abandonedAfter is the idle time after which an unfinished upload counts as abandoned.
-const abandonedAfter = 48 * time.Hour
 
 // Tidy removes a cluster's abandoned uploads.
 func (s *Store) Tidy(ctx context.Context, cluster string) error {
@@ -157,7 +123,7 @@ func (s *Store) Tidy(ctx context.Context, cluster string) error {
 		return err
 	}
 	for _, b := range all {
-		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > abandonedAfter {
+		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > backup.AbandonedAfter {
 			if err := s.Remove(ctx, b.Name); err != nil {
 				return err
 			}
@@ -169,60 +135,6 @@ func (s *Store) Tidy(ctx context.Context, cluster string) error {
 // Mark records the result of a restore test.
 func (s *Store) Mark(ctx context.Context, name string, t backup.RestoreTest) error {
 	return s.putJSON(ctx, path.Join(name, backup.RestoreTestFile), t)
-}
-
-// Copy uploads the backup in dir. It skips the files that an interrupted upload has already stored with the right checksum.
-func (s *Store) Copy(ctx context.Context, dir string) error {
-	m, err := xtra.ReadManifest(dir)
-	if err != nil {
-		return coded.Failed("copy %s: %w", dir, err)
-	}
-	there, err := s.list(ctx, m.Name+"/"+xtra.BackupData+"/")
-	if err != nil {
-		return err
-	}
-	for _, f := range m.Files {
-		name := path.Join(m.Name, xtra.BackupData, f.Path)
-		if slices.ContainsFunc(there, func(o object) bool { return o.name == name && o.size == f.Size }) {
-			sum, err := s.metadata(ctx, name, sumKey)
-			if err != nil {
-				return err
-			}
-			if sum == f.SHA256 {
-				continue
-			}
-		}
-		if err := s.copyFile(ctx, filepath.Join(dir, xtra.BackupData, filepath.FromSlash(f.Path)), name, f); err != nil {
-			return coded.Failed("copy %s: %w", dir, err)
-		}
-	}
-	return s.finish(ctx, dir, m.Name)
-}
-
-// copyFile uploads a file and verifies its checksum.
-func (s *Store) copyFile(ctx context.Context, from, name string, want xtra.File) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	sum := sha256.New()
-	if err := s.put(ctx, name, io.TeeReader(in, sum), want.Size, map[string]string{sumKey: want.SHA256}); err != nil {
-		return err
-	}
-	if got := hex.EncodeToString(sum.Sum(nil)); got != want.SHA256 {
-		return errors.Join(fmt.Errorf("%s %w: its SHA-256 is %s, not %s", want.Path, xtra.ErrDiffers, got, want.SHA256), s.remove(ctx, name))
-	}
-	return nil
-}
-
-// finish completes the upload of a backup by uploading the manifest from the local directory dir.
-func (s *Store) finish(ctx context.Context, dir, name string) error {
-	text, err := os.ReadFile(filepath.Join(dir, xtra.ManifestFile))
-	if err != nil {
-		return err
-	}
-	return s.put(ctx, path.Join(name, xtra.ManifestFile), bytes.NewReader(text), int64(len(text)), nil)
 }
 
 // Receive uploads the files of a backup stream. The backup is incomplete until Finish is called.
@@ -237,69 +149,12 @@ func (s *Store) Receive(ctx context.Context, name string, in io.Reader, note fun
 }
 
 // Finish completes a received backup by uploading its manifest.
-func (s *Store) Finish(ctx context.Context, m xtra.Manifest) (err error) {
-	dir, err := os.MkdirTemp("", "ha-manifest-*")
+func (s *Store) Finish(ctx context.Context, m xtra.Manifest) error {
+	text, err := xtra.EncodeManifest(m)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := xtra.WriteManifest(dir, m); err != nil {
-		return err
-	}
-	return s.finish(ctx, dir, m.Name)
-}
-
-// Source returns a backup.Source from which a restore can download the named backup.
-func (s *Store) Source(name string) backup.Source { return source{s, name} }
-
-type source struct {
-	*Store
-	name string
-}
-
-func (s source) Manifest(ctx context.Context) (xtra.Manifest, error) {
-	m, err := s.manifest(ctx, s.name)
-	if errors.Is(err, errManifest) {
-		return m, fmt.Errorf("%w: %w", xtra.ErrIncomplete, err)
-	}
-	return m, err
-}
-
-// CopyTo downloads the backup's files to dir and verifies them against the manifest.
-func (s source) CopyTo(ctx context.Context, dir string, progress func(n int64)) error {
-	m, err := s.Manifest(ctx)
-	if err != nil {
-		return err
-	}
-	for _, d := range m.Dirs {
-		if err := os.Mkdir(filepath.Join(dir, filepath.FromSlash(d)), 0o750); err != nil {
-			return err
-		}
-	}
-	return s.compare(ctx, m, func(file string) string { return filepath.Join(dir, filepath.FromSlash(file)) }, progress)
-}
-
-// Verify downloads a backup and verifies it against its manifest, without storing it.
-func (s *Store) Verify(ctx context.Context, name string) error {
-	b := source{s, name}
-	m, err := b.Manifest(ctx)
-	if err != nil {
-		return err
-	}
-	return b.compare(ctx, m, func(string) string { return os.DevNull }, func(int64) {})
-}
-
-// compare downloads each file of the backup to the path to(file), and verifies the checksums against the manifest.
-func (s source) compare(ctx context.Context, m xtra.Manifest, to func(file string) string, progress func(n int64)) error {
-	got := xtra.Tree{Dirs: m.Dirs}
-	for _, f := range m.Files {
-		sum, err := s.fetch(ctx, path.Join(s.name, xtra.BackupData, f.Path), to(f.Path), progress)
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.Path, err)
-		}
-		got.Files = append(got.Files, xtra.File{Path: f.Path, Size: f.Size, SHA256: sum})
-	}
-	return xtra.SameTree(got, m.Tree)
+	return objects.Write(ctx, s.Objects(), path.Join(m.Name, xtra.ManifestFile), text)
 }
 
 // fetch downloads an object to a file. After an error it retries from the beginning.

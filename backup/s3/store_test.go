@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/backup"
+	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
 	"ha/coded"
@@ -80,12 +81,13 @@ func TestStore(t *testing.T) {
 		good, err := os.ReadFile(name)
 		must(t, err)
 		must(t, os.WriteFile(name, []byte("wrong"), 0o600))
-		if err := s.Copy(t.Context(), path); !errors.Is(err, xtra.ErrDiffers) {
+		if err := s.Copy(t.Context(), path, 0); !errors.Is(err, xtra.ErrDiffers) {
 			t.Errorf("%v", err)
 		}
-		if got := states(t, s); got != "partial" {
+		if got := states(t, s); got != "partial" && got != "" {
 			t.Errorf("the store has %q", got)
 		}
+		must(t, objects.Write(t.Context(), s.Objects(), m.Name+"/data/stray", nil)) // the other uploads may have been canceled
 		must(t, s.Tidy(t.Context(), cluster))
 		if got := states(t, s); got != "partial" {
 			t.Errorf("a copy that may go on is removed: %q", got)
@@ -95,10 +97,10 @@ func TestStore(t *testing.T) {
 	t.Run("interrupted", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := s.Copy(ctx, path); !errors.Is(err, context.Canceled) {
+		if err := s.Copy(ctx, path, 0); !errors.Is(err, context.Canceled) {
 			t.Errorf("%v", err)
 		}
-		must(t, s.Copy(t.Context(), path))
+		must(t, s.Copy(t.Context(), path, 0))
 		if got := states(t, s); got != "whole" {
 			t.Errorf("the store has %q", got)
 		}
@@ -111,11 +113,12 @@ func TestStore(t *testing.T) {
 		}
 		to := t.TempDir()
 		var bytes int64
-		must(t, s.Source(m.Name).CopyTo(t.Context(), to, func(n int64) { bytes += n }))
+		must(t, backup.Source{Store: s.Objects(), Name: m.Name}.CopyTo(t.Context(), to, func(n int64) { bytes += n }))
 		if bytes != m.Bytes {
 			t.Errorf("%d bytes of %d came", bytes, m.Bytes)
 		}
-		must(t, s.Verify(t.Context(), m.Name))
+		_, err = backup.Source{Store: s.Objects(), Name: m.Name}.Verify(t.Context(), func(backup.Progress) {})
+		must(t, err)
 		must(t, os.Rename(to, filepath.Join(dir, "data")))
 		text, err := os.ReadFile(filepath.Join(path, xtra.ManifestFile))
 		must(t, err)
@@ -131,7 +134,7 @@ func TestStore(t *testing.T) {
 		}
 		must(t, s.Mark(t.Context(), m.Name, backup.RestoreTest{At: time.Now()}))
 		later, _ := writeBackup(t, dir, time.Now().UTC().Add(time.Minute))
-		must(t, s.Copy(t.Context(), later))
+		must(t, s.Copy(t.Context(), later, 0))
 		removed, left, err := backup.Prune(t.Context(), s, cluster, time.Now().Add(time.Hour), time.Minute)
 		if err != nil || len(removed) != 1 || removed[0].Name != m.Name || len(left) != 1 {
 			t.Errorf("removed %v, left %v; %v", removed, left, err)

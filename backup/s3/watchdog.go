@@ -39,7 +39,16 @@ func (w *watchdog) because(err error) error {
 	return err
 }
 
-func (w *watchdog) reader(r io.Reader) io.Reader { return watchedReader{w, r} }
+// reader returns a reader that resets the watchdog. It can seek if r can, which spares the minio library a copy in memory.
+func (w *watchdog) reader(r io.Reader) io.Reader {
+	if seeker, ok := r.(io.Seeker); ok {
+		return struct {
+			io.Reader
+			io.Seeker
+		}{watchedReader{w, r}, seeker}
+	}
+	return watchedReader{w, r}
+}
 
 type watchedReader struct {
 	*watchdog

@@ -10,6 +10,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/archive"
+	"ha/internal/crypt"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
@@ -30,14 +31,17 @@ type needs struct {
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
-	if n.sufficient != nil && len(missingBackupReasons(n.sufficient, cfg.Cluster(), begin, unlogged)) == 0 {
+	reasonsFor := func(all []backup.Stored) []string {
+		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
+	}
+	if n.sufficient != nil && len(reasonsFor(n.sufficient)) == 0 {
 		return nil
 	}
 	all, err := store.Backups(ctx)
 	if err != nil {
 		return nil
 	}
-	reasons := missingBackupReasons(all, cfg.Cluster(), begin, unlogged)
+	reasons := reasonsFor(all)
 	if n.sufficient = nil; len(reasons) == 0 {
 		n.sufficient = all
 	}
@@ -110,4 +114,13 @@ func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, 
 		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
 	}
 	return reasons
+}
+
+// missingKeyReasons returns a reason for an extra backup if encryption has been turned on, or the keys have changed.
+func missingKeyReasons(own []backup.Stored, to crypt.Recipients) []string {
+	current := func(b backup.Stored) bool { return b.Packed != nil && to.Same(b.Packed.Recipients) }
+	if len(to) == 0 || len(own) == 0 || slices.ContainsFunc(own, current) {
+		return nil
+	}
+	return []string{"no backup is encrypted to the keys in backup.recipients yet"}
 }

@@ -9,14 +9,17 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ha/backup"
+	"ha/backup/pack"
 	"ha/backup/s3"
 	"ha/coded"
+	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -56,9 +59,15 @@ type Config struct {
 	Donor func(ctx context.Context) error
 	// Take writes a new backup to Dir or, if Dir is empty, to Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
-	// Try tests that the backup b can be restored.
+	// Try tests that the backup b can be restored. If the host cannot restore it, Try compares its checksums.
 	Try func(ctx context.Context, b backup.Stored) error
-	Log *slog.Logger
+	// ChecksumsOnly, if set, reports whether Try would only compare the checksums of b.
+	ChecksumsOnly func(b backup.Stored) bool
+	// Recipients are the keys that new backups are encrypted to. If there are any, no unencrypted backup is uploaded.
+	Recipients crypt.Recipients
+	// Throttle limits uploads to Store, in bytes per second. 0 means no limit.
+	Throttle int64
+	Log      *slog.Logger
 }
 
 // Scheduler schedules the backups of one node. Create it with New and call Run once.
@@ -268,7 +277,7 @@ func (s *Scheduler) takeOne(ctx context.Context) error {
 		s.setLast(began)
 		s.copied = false
 		s.cfg.Took(ctx, began)
-		s.cfg.Log.Info("backup taken", "name", m.Name, "donor", m.Donor, "bytes", m.Bytes, "took", time.Since(began).Round(time.Millisecond))
+		s.cfg.Log.Info("backup taken", "name", m.Name, "base", m.Base(), "donor", m.Donor, "bytes", m.Bytes, "took", time.Since(began).Round(time.Millisecond))
 		s.clean(ctx)
 		return nil
 	})
@@ -278,7 +287,7 @@ func (s *Scheduler) takeOne(ctx context.Context) error {
 func (s *Scheduler) clean(ctx context.Context) {
 	var err error
 	if s.cfg.Dir != "" {
-		err = backup.Dir(s.cfg.Dir).Tidy()
+		err = backup.Dir(s.cfg.Dir).Tidy(ctx)
 	}
 	s.prunes.done(ctx, errors.Join(err, s.prune(ctx)), s.cfg.Log, "old backups or binary logs not deleted")
 }
@@ -340,13 +349,16 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 		}
 		return err
 	}
-	t := backup.RestoreTest{At: time.Now()}
+	t := backup.RestoreTest{At: time.Now(), ChecksumsOnly: s.cfg.ChecksumsOnly != nil && s.cfg.ChecksumsOnly(newest)}
 	if damaged {
+		if piece, ok := errors.AsType[*pack.DamageError](err); ok && slices.ContainsFunc(all, func(b backup.Stored) bool { return b.Name == piece.Backup }) {
+			newest.Name = piece.Backup // marking a damaged base also marks every backup that builds on it
+		}
 		t.Damage = err.Error()
 		s.needs.sufficient = nil
 	} else {
 		s.nextTest = t.At.Add(s.cfg.Verify)
-		s.cfg.Log.Info("backup verified", "name", newest.Name, "took", time.Since(began).Round(time.Millisecond))
+		s.cfg.Log.Info("backup verified", "name", newest.Name, "checksums_only", t.ChecksumsOnly, "took", time.Since(began).Round(time.Millisecond))
 	}
 	return errors.Join(err, s.location.Mark(ctx, newest.Name, t))
 }

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -69,8 +68,9 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 	}
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
 		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
+		ChecksumsOnly: svc.checksumsOnly, Throttle: c.Backup.Rate(), Recipients: c.Backup.Recipients,
 		Donor: func(ctx context.Context) error {
-			_, _, err := svc.bestDonor(ctx)
+			_, _, err := svc.bestDonor(ctx, "")
 			return err
 		},
 		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) }})
@@ -119,66 +119,72 @@ func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
 	}
 }
 
-// bestDonor chooses the donor of a scheduled backup.
-func (svc *Service) bestDonor(ctx context.Context) (donor raftfsm.Member, why string, err error) {
+// bestDonor chooses the donor of a scheduled backup. usual is the donor of the base backup, or "".
+func (svc *Service) bestDonor(ctx context.Context, usual string) (donor raftfsm.Member, why string, err error) {
 	s := svc.Cluster.State()
 	var agents []string
 	for _, m := range s.DataMembers() {
 		agents = append(agents, m.Address)
 	}
-	return backup.Choose(ctx, svc.Streams, agents, backup.Best)
+	return backup.Choose(ctx, svc.Streams, agents, backup.Best, usual)
 }
 
-// takeBackup takes a backup from the best donor.
+// location returns where scheduled backups are written: the directory, or else the bucket.
+func (svc *Service) location() (backup.Store, error) {
+	if c := &svc.Config.Backup; c.To == "" {
+		return s3.OpenConfigured(c)
+	}
+	return backup.Dir(svc.Config.Backup.To), nil
+}
+
+// takeBackup takes a backup from the best donor, or completes an interrupted one.
 func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
-	donor, why, err := svc.bestDonor(ctx)
-	if err != nil {
-		return xtra.Manifest{}, err
-	}
 	c := &svc.Config.Backup
-	svc.Log.Info("scheduled backup begins", "donor", donor.Name, "why", why, "to", cmp.Or(c.To, c.S3))
-	req, quiet := api.BackupRequest{Throttle: c.Rate(), WithoutRows: c.WithoutRows}, func(backup.Progress) {}
-	if c.To != "" {
-		return backup.Fetch(ctx, svc.Streams, donor.Address, c.To, req, quiet)
-	}
-	store, err := s3.OpenConfigured(c)
+	to, err := svc.location()
 	if err != nil {
 		return xtra.Manifest{}, err
 	}
-	return backup.FetchTo(ctx, svc.Streams, donor.Address, svc.Cluster.ClusterID(), store, req, quiet)
+	job := backup.Job{Client: svc.Streams, To: to, Cluster: svc.Cluster.ClusterID(), Packed: c.Packed(), KeepCanceled: true,
+		Incremental: c.FullEvery != "", FullEvery: c.FullInterval(), Choose: svc.bestDonor,
+		Request:  api.SnapshotRequest{BackupRequest: api.BackupRequest{Throttle: c.Rate(), WithoutRows: c.WithoutRows}, Recipients: c.Recipients},
+		Progress: func(backup.Progress) {}, Note: func(text string) { svc.Log.Info("scheduled backup", "note", text, "to", to.String()) }}
+	if job.Packed {
+		if m, err := job.Resume(ctx); !errors.Is(err, backup.ErrNothingToResume) {
+			return m, err
+		}
+	}
+	return job.Take(ctx)
 }
 
 // restoreTest returns a Restore that tests the backup at path on a temporary server next to the live server.
 func (svc *Service) restoreTest(path string) *backup.Restore {
-	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log}
+	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log,
+		Identities: svc.Config.Backup.Identities()}
 }
 
-// tryBackup runs a restore test. A witness has no mysqld, so it only verifies the checksums.
+// checksumsOnly reports whether this node cannot restore b: a witness has no mysqld, and an encrypted backup needs a private key.
+func (svc *Service) checksumsOnly(b backup.Stored) bool {
+	c := &svc.Config.Backup
+	return svc.Config.Witness || c.IdentityFile == "" && (len(c.Recipients) > 0 || b.Packed != nil && len(b.Packed.Recipients) > 0)
+}
+
+// tryBackup runs a restore test, or verifies the checksums if this node cannot restore the backup.
 func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
-	var store *s3.Store
-	var err error
-	if svc.Config.Backup.To == "" {
-		if store, err = s3.OpenConfigured(&svc.Config.Backup); err != nil {
-			return err
-		}
+	from, err := svc.location()
+	if err != nil {
+		return err
 	}
-	if !svc.Config.Witness {
+	if !svc.checksumsOnly(b) {
 		r := svc.restoreTest(b.Where)
 		if logs, err := archive.Open(r.Logs, "").Names(ctx); err == nil && len(logs) == 0 { // the archive has no binary logs yet
 			r.Logs = ""
 		}
-		if store != nil {
-			r.From = store.Source(b.Name)
-		}
+		r.From = from.Objects()
 		_, err := r.Try(ctx, func(backup.Progress) {})
 		return err
 	}
-	if store != nil {
-		err = store.Verify(ctx, b.Name)
-	} else {
-		_, err = backup.Verify(ctx, b.Where, func(backup.Progress) {})
-	}
-	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
+	_, err = backup.Source{Store: from.Objects(), Name: b.Name, Keys: svc.Config.Backup.Identities()}.Verify(ctx, func(backup.Progress) {})
+	if backup.IsDamage(err) {
 		return coded.Refused(coded.CodeBadBackup, "%w", err)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	"ha/internal/schedule"
 )
 
-// copyAll uploads the backups that the store lacks, newest first, and prunes the store.
+// copyAll uploads the backups that the store lacks, newest first but each after its base, and prunes the store.
 func (s *Scheduler) copyAll(ctx context.Context) error {
 	store, cluster := s.cfg.Store, s.cfg.Cluster()
 	there, err := store.Backups(ctx)
@@ -19,9 +19,18 @@ func (s *Scheduler) copyAll(ctx context.Context) error {
 		if here, err = s.location.Backups(ctx); err != nil {
 			return err
 		}
-		for _, b := range slices.Backward(notUploaded(backup.Own(here, cluster), backup.Own(there, cluster), time.Now(), s.cfg.Keep)) {
+		uploaded := backup.Own(there, cluster)
+		wanted := notUploaded(backup.Own(here, cluster), uploaded, time.Now(), s.cfg.Keep)
+		wanted = slices.DeleteFunc(wanted, func(b backup.Stored) bool { // taken before encryption was turned on
+			return len(s.cfg.Recipients) > 0 && (b.Packed == nil || len(b.Packed.Recipients) == 0)
+		})
+		slices.Reverse(wanted)
+		for _, b := range backup.WithBases(wanted, here) {
+			if slices.ContainsFunc(uploaded, func(t backup.Stored) bool { return t.Name == b.Name }) {
+				continue
+			}
 			began := time.Now()
-			if err := store.Copy(ctx, b.Where); err != nil {
+			if err := store.Copy(ctx, b.Where, s.cfg.Throttle); err != nil {
 				return err
 			}
 			s.cfg.Log.Info("backup copied", "name", b.Name, "to", store.String(), "took", time.Since(began).Round(time.Millisecond))

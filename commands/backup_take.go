@@ -1,0 +1,122 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"ha/api"
+	"ha/backup"
+	"ha/backup/s3"
+	"ha/coded"
+	"ha/internal/crypt"
+	"ha/internal/size"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// backupJob returns the backup that the flags and the host's configuration ask for, without the connection to the cluster.
+func backupJob(c *cli.Context) (job backup.Job, err error) {
+	cfg, err := hostConfig(c)
+	if err != nil { // the configuration may ask for encryption, so the backup cannot go ahead without it
+		return job, err
+	}
+	to := cmp.Or(c.String("to"), cfg.Backup.To)
+	if to == "" && cfg.Backup.S3 != "" {
+		to = s3.Scheme + cfg.Backup.S3
+	}
+	if to == "" {
+		return job, coded.Usage("ha backup: --to is missing").WithHint("Name the backup directory: ha backup --to DIR")
+	}
+	recipients := cfg.Backup.Recipients
+	if c.IsSet("recipient") {
+		recipients = crypt.Recipients(c.StringSlice("recipient"))
+	}
+	if err := recipients.Check(); err != nil {
+		return job, coded.Usage("invalid recipient: %w", err).WithHint("`ha backup keygen FILE` creates a key pair and prints the public key.")
+	}
+	job.Request = api.SnapshotRequest{BackupRequest: api.BackupRequest{WithoutRows: c.Bool("without-rows")}, Recipients: recipients}
+	if job.Request.Throttle, err = throttle(c, 1); err != nil {
+		return job, err
+	}
+	job.Incremental = c.Bool("incremental")
+	job.Packed = c.Bool("compress") || job.Incremental || len(recipients) > 0 || cfg.Backup.Packed()
+	job.To, err = openStore(&cfg, to)
+	return job, err
+}
+
+func takeBackup(c *cli.Context) error {
+	job, err := backupJob(c)
+	if err != nil {
+		return err
+	}
+	cluster, st, err := statusOf(c)
+	if err != nil {
+		return err
+	}
+	if job.Client, err = cluster.Stream(); err != nil {
+		return err
+	}
+	defer job.Client.CloseIdleConnections()
+	var agents []string
+	for _, n := range st.Nodes {
+		if n.Agent == "up" && n.Address != "" {
+			agents = append(agents, n.Address)
+		}
+	}
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
+	job.Cluster, job.Progress, job.Note = st.Cluster, meter(prog), prog.line
+	job.Choose = func(ctx context.Context, usual string) (raftfsm.Member, string, error) {
+		return backup.Choose(ctx, job.Client, agents, c.String("from"), usual)
+	}
+	m, err := runBackup(c, &job)
+	prog.done()
+	if err != nil {
+		return err
+	}
+	if wantsJSON(c) {
+		return printJSON(c.App.Writer, m)
+	}
+	if len(m.Without) > 0 {
+		prog.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
+	}
+	printKeys(prog, m.Keys, m.Donor)
+	where := filepath.Join(job.To.String(), m.Name)
+	if strings.HasPrefix(job.To.String(), s3.Scheme) {
+		where = job.To.String() + "/" + m.Name
+	}
+	text := fmt.Sprintf("%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", where,
+		size.Text(m.Bytes), m.FileCount(), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
+	if p := m.Packed; p != nil {
+		text += fmt.Sprintf("%s: %s stored\n", backupKind(p.Base, p.Recipients), size.Text(p.Stored))
+	}
+	_, err = fmt.Fprint(c.App.Writer, text)
+	return err
+}
+
+func runBackup(c *cli.Context, job *backup.Job) (xtra.Manifest, error) {
+	if c.Bool("resume") {
+		m, err := job.Resume(c.Context)
+		if errors.Is(err, backup.ErrNothingToResume) {
+			err = coded.Refused(coded.CodeNoBackup, "%s: %w", job.To, err).
+				WithHint("take a new backup, without --resume; the donor keeps its copy of the data for %s, and only until the next backup", backup.ResumeWithin)
+		}
+		return m, err
+	}
+	if dir, ok := job.To.(backup.Dir); ok {
+		left, err := backup.Leftovers(string(dir))
+		if err != nil {
+			return xtra.Manifest{}, coded.Failed("list %s: %w", dir, err)
+		}
+		for _, name := range left {
+			job.Note(dir.Path(name) + " is left over from an interrupted backup: remove it with ha backup delete")
+		}
+	}
+	return job.Take(c.Context)
+}
