@@ -2,12 +2,9 @@ package s3
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -17,7 +14,6 @@ import (
 	"ha/backup"
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/internal/wait"
 	"ha/xtra"
 )
 
@@ -155,43 +151,4 @@ func (s *Store) Finish(ctx context.Context, m xtra.Manifest) error {
 		return err
 	}
 	return objects.Write(ctx, s.Objects(), path.Join(m.Name, xtra.ManifestFile), text)
-}
-
-// fetch downloads an object to a file. After an error it retries from the beginning.
-func (s *Store) fetch(ctx context.Context, name, to string, progress func(n int64)) (sum string, err error) {
-	for pause, try := time.Second, 1; ; pause, try = 2*pause, try+1 {
-		var done int64
-		if sum, err = s.fetchOnce(ctx, name, to, func(n int64) { done += n; progress(n) }); err == nil || try == tries || ctx.Err() != nil {
-			return sum, err
-		}
-		progress(-done)
-		_ = wait.For(ctx, pause)
-	}
-}
-
-func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n int64)) (string, error) {
-	ctx, watch := withWatchdog(ctx)
-	defer watch.stop()
-	in, err := s.get(ctx, name)
-	if err != nil {
-		return "", err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(&xtra.Paced{File: out}, sum, counter(progress)), watch.reader(in))
-	if err = errors.Join(s.failed("read", watch.because(err)), out.Close()); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(sum.Sum(nil)), nil
-}
-
-type counter func(n int64)
-
-func (c counter) Write(p []byte) (int, error) {
-	c(int64(len(p)))
-	return len(p), nil
 }
