@@ -51,6 +51,8 @@ type Status struct {
 	Verdict *Verdict `json:"verdict,omitempty"`
 	// Follows is set for a cluster that follows an external source and has no primary yet.
 	Follows *Follows `json:"follows,omitempty"`
+	// RecoveryPoint is nil unless a node has an archive and a place for backups.
+	RecoveryPoint *RecoveryPoint `json:"recovery_point,omitempty"`
 	// Doing is what the coordinator is doing or waiting for; empty if it is idle.
 	Doing string `json:"doing,omitempty"`
 	// Paused is true if automatic failover is paused.
@@ -59,6 +61,16 @@ type Status struct {
 	Request *RequestStatus `json:"request,omitempty"`
 	// Source is the name of the agent that answered.
 	Source string `json:"source"`
+}
+
+// RecoveryPoint is the newest moment that could be restored if all hosts were lost now.
+type RecoveryPoint struct {
+	Time *time.Time `json:"time"` // null if no backup is known
+	// BehindSeconds is the period whose writes would be lost. It is 0 if there were none, and null if Time is null.
+	BehindSeconds *float64 `json:"behind_seconds"`
+	Place         string   `json:"place"`    // the bucket or directory with the backups
+	OffHost       bool     `json:"off_host"` // false for a directory, which may be lost with its host
+	Node          string   `json:"node"`     // the name of the node that archives the logs
 }
 
 // VIPStatus is a virtual IP and the node that holds it.

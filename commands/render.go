@@ -26,6 +26,7 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	if v := st.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not != "" && st.Health == api.HealthDegraded {
 		b.WriteString(v.Summary + "\n")
 	}
+	b.WriteString(recoveryPointLine(st.RecoveryPoint))
 	b.WriteString(vipTable(st))
 	if wide && st.Cluster != "" {
 		fmt.Fprintf(&b, "\ncluster %s, answered by %s\n", st.Cluster, st.Source)
@@ -94,6 +95,25 @@ func nodeTable(st api.Status, wide bool, p painter) string {
 		}
 	}
 	return strings.Join(out, "\n")
+}
+
+// recoveryPointLine states the newest moment that could be restored if all hosts were lost.
+func recoveryPointLine(p *api.RecoveryPoint) string {
+	switch {
+	case p == nil:
+		return ""
+	case p.Time == nil || p.BehindSeconds == nil:
+		return "no recovery point yet in " + p.Place + "\n"
+	}
+	behind := "up to date"
+	if *p.BehindSeconds > 0 {
+		behind = (time.Duration(*p.BehindSeconds) * time.Second).String() + " behind"
+	}
+	line := fmt.Sprintf("recovery point %s (%s) in %s", p.Time.Local().Format(time.DateTime), behind, p.Place)
+	if !p.OffHost {
+		line += ", if it and the archive survive " + p.Node
+	}
+	return line + "\n"
 }
 
 // vipTable returns the table of virtual IPs, or "" if there are none.

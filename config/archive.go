@@ -12,6 +12,9 @@ type Archive struct {
 	Interval time.Duration `toml:"interval,omitzero"`
 }
 
+// SpoolDir is the subdirectory of data_dir where binary logs wait to be encrypted.
+const SpoolDir = "spool"
+
 const (
 	defaultArchiveInterval = 10 * time.Second
 	minArchiveInterval     = time.Second

@@ -52,6 +52,10 @@ func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
 	return out
 }
 
+func isNetworkFS(kind string) bool {
+	return strings.HasPrefix(kind, "nfs") || slices.Contains([]string{"cifs", "smb3", "ceph", "fuse.sshfs", "fuse.glusterfs", "fuse.s3fs", "fuse.rclone"}, kind)
+}
+
 // disks checks the file systems of MySQL's and the agent's data directories.
 func (h *Host) disks() (out []finding) {
 	seen := map[string]bool{}
@@ -65,7 +69,7 @@ func (h *Host) disks() (out []finding) {
 			out = append(out, finding{code: code, text: fmt.Sprintf("%s (%s): %s", d.whose, d.dir, text)})
 		}
 		switch {
-		case strings.HasPrefix(m.Type, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.Type):
+		case isNetworkFS(m.Type):
 			report(coded.CodeNetworkDisk, "stored on a network file system ("+m.Type+"): if the network fails, mysqld and anything that monitors it will hang")
 		case m.Type == "tmpfs", m.Type == "ramfs":
 			report(coded.CodeMemoryDisk, "stored in memory ("+m.Type+"): a power loss or a reboot destroys all of it")

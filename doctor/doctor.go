@@ -38,7 +38,7 @@ type finding struct {
 
 // CheckHost checks the host without querying mysqld; see [Host.CheckServer].
 func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
-	found := slices.Concat(h.configWarnings(), h.otherManagers(), h.clock(), h.missingDisk())
+	found := slices.Concat(h.configWarnings(), h.otherManagers(), h.clock(), h.missingDisk(), h.backupEncryption())
 	if !h.Config.Witness {
 		found = slices.Concat(found, h.mysqlUnits(), h.unitFile(), h.unmanagedMysqld(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.address())
 		if !h.Agent { // a running agent has already logged these

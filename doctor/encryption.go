@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl"
 )
 
@@ -15,7 +16,9 @@ func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []find
 		return nil
 	}
 	var places []string
-	if c := h.Config; c.Archive.Dir != "" {
+	if c := h.Config; c.Archive.Dir != "" && len(c.Backup.Recipients) > 0 {
+		places = append(places, "the archive's spool "+filepath.Join(c.DataDir, config.SpoolDir))
+	} else if c.Archive.Dir != "" {
 		places = append(places, "the archive "+c.Archive.Dir)
 		if c.Backup.S3 != "" {
 			places = append(places, "its copy in s3://"+c.Backup.S3)

@@ -108,6 +108,8 @@ type Report struct {
 	// Archived is the commit time of the last transaction in the node's binary log archive. It is zero if
 	// there is no archive, or the archive is empty.
 	Archived time.Time `json:"archived,omitzero"`
+	// RecoveryPoint is nil unless the node has an archive and a place for backups.
+	RecoveryPoint *RecoveryPoint `json:"recovery_point,omitempty"`
 
 	// LeaseEpoch is the epoch of the lease that the node holds, or 0.
 	LeaseEpoch uint64 `json:"lease_epoch,omitempty"`
@@ -196,4 +198,15 @@ type Grant struct {
 	Reader time.Duration `json:"reader,omitempty"`
 	// IdleInterval is the interval until the next report if nothing changes, or 0 for the usual interval.
 	IdleInterval time.Duration `json:"rest,omitempty"`
+}
+
+// RecoveryPoint is the newest moment that could be restored from one place if all hosts were lost.
+type RecoveryPoint struct {
+	Time time.Time `json:"time,omitzero"` // zero if no backup is known
+	// Behind is the period whose writes would be lost, and 0 if there were none. If Time is zero, it is how long
+	// the agent has been running. More than Limit is a problem.
+	Behind  time.Duration `json:"behind,omitempty"`
+	Limit   time.Duration `json:"limit"`
+	Place   string        `json:"place"`
+	OffHost bool          `json:"off_host,omitempty"` // Place is a bucket
 }

@@ -66,6 +66,7 @@ func Build(in Input) api.Status {
 	for _, m := range b.members {
 		b.memberIssues(m)
 	}
+	b.recoveryPoint()
 	b.survivalIssue()
 	return b.finish()
 }

@@ -228,6 +228,13 @@ func TestStatus(t *testing.T) {
 		{"a replica's full disk", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-DISK-FULL", Text: "the disk is full"}}
 		}, api.HealthDegraded, []string{"HA-DISK-FULL"}},
+		{"a recovery point that is far behind", func(in *Input) {
+			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Hour, Limit: time.Minute}
+		}, api.HealthOK, []string{"HA-RECOVERY-POINT"}},
+		{"one of two recovery points is far behind", func(in *Input) {
+			in.Reports["a2"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Limit: time.Minute}
+			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Hour, Limit: time.Minute}
+		}, api.HealthOK, nil},
 		{"an archive that stands", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
 		}, api.HealthOK, []string{"HA-ARCHIVE-GAP"}},

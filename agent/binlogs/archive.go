@@ -14,9 +14,11 @@ import (
 	"ha/agent/rpc"
 	"ha/api"
 	"ha/api/local"
+	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/coded"
+	"ha/config"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -26,7 +28,8 @@ import (
 type archiver struct {
 	*component.Env
 	archive  *archive.Archive
-	storeErr error // why the configured bucket cannot be used
+	point    *recoveryPoint // nil if the node knows of no place for backups
+	storeErr error          // why the configured bucket cannot be used
 }
 
 // NewArchive returns the component that archives this server's binary logs, or nil if no archive is configured.
@@ -39,17 +42,55 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
-		Spool: filepath.Join(svc.Config.DataDir, archive.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
+		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
 		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }}
 	var store *s3.Store
 	if store, svc.storeErr = s3.OpenConfigured(&svc.Config.Backup); store != nil {
 		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
 	}
 	svc.archive = archive.New(cfg)
+	svc.point = svc.newRecoveryPoint(store)
 	return svc
 }
 
+// newRecoveryPoint tracks the recovery point of the bucket or, if none is configured, of the directories.
+func (svc *archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
+	var place backup.Store
+	switch c := &svc.Config.Backup; {
+	case store != nil:
+		place = store
+	case c.To != "" && c.S3 == "":
+		place = backup.Dir(c.To)
+	default:
+		return nil
+	}
+	return &recoveryPoint{logs: svc.archive.Reach, log: svc.Log, began: time.Now(),
+		point: raftfsm.RecoveryPoint{Place: place.String(), OffHost: store != nil, Limit: svc.Config.Archive.Every() + pointGrace},
+		backups: func(ctx context.Context) ([]backup.Stored, error) {
+			all, err := place.Backups(ctx)
+			return backup.Own(all, svc.Cluster.ClusterID()), err
+		},
+		primary: func(ctx context.Context) *raftfsm.Report {
+			s := svc.Cluster.State()
+			if s.External == nil {
+				return primaryReport(ctx, svc.HTTP, s)
+			}
+			if m, ok := s.Member(s.WithReceiverAsPrimary().Primary); ok {
+				return reportOf(ctx, svc.HTTP, m)
+			}
+			return nil
+		}}
+}
+
 func (svc *archiver) Run(ctx context.Context) error {
+	if svc.point != nil {
+		done := make(chan struct{})
+		defer component.AwaitStop(done)
+		go func() {
+			defer close(done)
+			svc.point.run(ctx)
+		}()
+	}
 	svc.archive.Run(ctx)
 	return nil
 }
@@ -60,6 +101,9 @@ func (svc *archiver) Measure(in *metrics.Input) {
 
 func (svc *archiver) ConfigureNode(c *node.Config) {
 	c.Archived = func() time.Time { return svc.archive.Status().UpTo }
+	if svc.point != nil {
+		c.RecoveryPoint = svc.point.report
+	}
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
 }
 

@@ -44,9 +44,10 @@ func busy(t *testing.T) Input {
 		Backups: backup.DonorStats{Done: 2, Failed: 1, Last: time.Unix(1700000000, 0)},
 		Report: &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Version: "9.7.0", Waiting: 3, WaitingFor: 1500 * time.Millisecond, NoTx: 5,
 			Executed: set(t, uuid+":1-10"), Received: set(t, uuid+":1-14"), DataSize: 1000, DiskFree: 5000, Archived: time.Unix(1700000001, 5e8),
-			Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: 2 * time.Second},
-			VIPs:    []raftfsm.VIPReport{{Addr: "192.0.2.9", Held: true}},
-			Rebuild: &raftfsm.RebuildReport{Phase: "copy", Bytes: 10, Total: 100}},
+			RecoveryPoint: &raftfsm.RecoveryPoint{Time: time.Unix(1700000001, 0), Behind: 4 * time.Second},
+			Replica:       &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: 2 * time.Second},
+			VIPs:          []raftfsm.VIPReport{{Addr: "192.0.2.9", Held: true}},
+			Rebuild:       &raftfsm.RebuildReport{Phase: "copy", Bytes: 10, Total: 100}},
 		Cluster: &Cluster{Copies: 1, Failed: map[string]int{"db3": 2}, Status: api.Status{Health: api.HealthDegraded, Acks: 1, AcksWanted: 1,
 			Nodes: []api.NodeStatus{{Name: "db1", Role: "primary", Agent: "up"}, {Name: "db2", Role: "replica", Agent: "up", Attached: true, LagSeconds: &lag, Missing: &missing, TakeoverSeconds: &takeover},
 				{Name: "db3", Role: "replica", Agent: "down", TakeoverNot: "is silent"}},
@@ -70,7 +71,7 @@ func TestScrape(t *testing.T) {
 		`ha_outage_seconds_bucket{kind="failover",le="0.5"} 1`, `ha_outage_seconds_count{kind="switchover"} 0`,
 		`ha_cluster_issue{code="HA-LAG",node="db2",severity="warning"} 1`, `ha_cluster_issue{code="HA-PAUSED",node="",severity="info"} 1`,
 		`ha_cluster_node_takeover_seconds{node="db2"} 1.5`, `ha_cluster_node_takeover_seconds{node="db3"} +Inf`, `ha_cluster_node_lag_transactions{node="db2"} 7`,
-		`ha_cluster_node_copies_failed{node="db3"} 2`,
+		`ha_cluster_node_copies_failed{node="db3"} 2`, `ha_recovery_point_behind_seconds{node="db2"} 4`,
 	} {
 		if !strings.Contains(got, want+"\n") {
 			t.Errorf("no %s", want)

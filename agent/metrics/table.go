@@ -118,6 +118,16 @@ var Groups = []Group{
 				stamp(in.Report.Archived, put)
 			}
 		}},
+		{"ha_recovery_point_timestamp_seconds", Gauge, "Newest moment that could be restored from this node's bucket, or else its directories, if all hosts were lost now", nodeLabel, func(in *Input, put emit) {
+			if r := in.Report; r != nil && r.RecoveryPoint != nil {
+				stamp(r.RecoveryPoint.Time, put)
+			}
+		}},
+		{"ha_recovery_point_behind_seconds", Gauge, "Period whose writes would be lost with all hosts; 0 if the stored logs have every transaction", nodeLabel, func(in *Input, put emit) {
+			if r := in.Report; r != nil && r.RecoveryPoint != nil && !r.RecoveryPoint.Time.IsZero() {
+				put(r.RecoveryPoint.Behind.Seconds())
+			}
+		}},
 		{"ha_vip_held", Gauge, "Whether the node holds the virtual IP", []string{"node", "address"}, func(in *Input, put emit) {
 			if in.Report != nil {
 				for _, v := range in.Report.VIPs {

@@ -83,6 +83,8 @@ type Config struct {
 	Problems func() []raftfsm.Problem
 	// Archived, if set, returns the commit time of the newest transaction in the binary log archive.
 	Archived func() time.Time
+	// RecoveryPoint, if set, returns the newest moment that this node's backups and archive can restore.
+	RecoveryPoint func() *raftfsm.RecoveryPoint
 	// Integrity, if set, reports changes that bypassed the binary log.
 	Integrity func() *raftfsm.Integrity
 	// Send delivers a report to the coordinator and returns its grant. It is called concurrently.
@@ -286,6 +288,9 @@ func (n *Node) newReport() raftfsm.Report {
 	}
 	if n.cfg.Archived != nil {
 		r.Archived = n.cfg.Archived()
+	}
+	if n.cfg.RecoveryPoint != nil {
+		r.RecoveryPoint = n.cfg.RecoveryPoint()
 	}
 	if n.cfg.Integrity != nil {
 		r.Integrity = n.cfg.Integrity()

@@ -71,8 +71,11 @@ func newRig(t *testing.T) *rig {
 }
 
 // run starts the archive; r.stop stops it.
-func (r *rig) run() {
-	r.a = New(Config{Dir: r.dir, Source: r.Node.Server, Safe: r.Safe, Size: 4 << 10, Log: slog.New(slog.DiscardHandler)})
+func (r *rig) run() { r.start(Config{}) }
+
+func (r *rig) start(c Config) {
+	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Server, r.Safe, 4<<10, slog.New(slog.DiscardHandler)
+	r.a = New(c)
 	ctx, cancel := context.WithCancel(r.ctx)
 	done := make(chan struct{})
 	go func() { r.a.Run(ctx); close(done) }()

@@ -71,7 +71,7 @@ func (a *Archive) ship(ctx context.Context) {
 	}
 	var last Status
 	var lastAt time.Time
-	for wait.For(ctx, shipTick) == nil {
+	for wait.Idle(ctx, shipTick) == nil {
 		st := a.Status()
 		if st.id == "" || !due(&st, &last, time.Since(lastAt), a.cfg.Interval) {
 			continue

@@ -15,9 +15,6 @@ import (
 // appended to or repaired after a crash without the private key. The log files have one sequence of numbers,
 // whether they are in the spool, in the archive directory or in pieces.
 
-// SpoolDir is the name of the spool in the agent's data directory.
-const SpoolDir = "spool"
-
 // workDir is the subdirectory of Config.Spool for temporary files.
 const workDir = "work"
 

@@ -235,8 +235,10 @@ var Groups = []Group{
 	}},
 	{"Disk space, restores and encryption", []Code{
 		{coded.CodeBackupKey, "A backup or an archived binary log is encrypted, and the private key is missing or does not fit.", "Name the file with the private key: `--identity` or `backup.identity_file`. `ha backup list -o json` shows the public keys of each backup."},
+		{coded.CodeBackupClear, "`ha doctor`: backups or archived binary logs go to a bucket or a network file system unencrypted.", "Create a key pair with `ha backup keygen`, add the public key to `backup.recipients`, and restart the agent."},
+		{coded.CodeBackupKeyOpen, "`ha doctor`: other users can read the file with the private keys for backups.", "Make `backup.identity_file` readable only by the user that runs the agent."},
 		{coded.CodeKeyring, "A backup is encrypted with keys that this host's keyring lacks.", "Load a keyring in mysqld's configuration, and copy or migrate the donor's keys into it. See docs/guides/security.md#encryption-at-rest."},
-		{coded.CodeClearCopy, "The binary log is encrypted, but `ha` stores unencrypted copies of it.", "Put the listed locations on encrypted storage, or stop using them: remove `[archive]`, and run `ha config set acks_by=mysqld`. See docs/guides/security.md#encryption-at-rest."},
+		{coded.CodeClearCopy, "The binary log is encrypted, but `ha` stores unencrypted copies of it.", "Put the listed locations on encrypted storage, or stop using them: set `backup.recipients`, which leaves only a spool in `data_dir`, or remove `[archive]`; and run `ha config set acks_by=mysqld`. See docs/guides/security.md#encryption-at-rest."},
 		{coded.CodeTablespace, "mysqld has started without some tablespaces: their files are missing or damaged, or the keyring lacks their key. Those tables cannot be read there, and a copy or backup of this server lacks them.", "Put the files or the keyring back and run `ha mysqld restart NODE`, or run `ha rebuild --node NODE --from best`; on the primary, switch over first. If no server has the table, restore or drop it."},
 	}},
 	{"Bootstrap and restarts", []Code{
@@ -264,6 +266,7 @@ var Groups = []Group{
 	{"Scheduled backups", []Code{
 		{coded.CodeBackupFailed, "A scheduled backup, its copy to the object store or the deletion of old ones failed. The agent tries again.", "Fix the cause given in the message, such as a full or unmounted disk or the object store. If no node is available for a backup, the backup is taken as soon as a node becomes available."},
 		{coded.CodeBackupOld, "Two scheduled backups in a row were missed, or the latest backup cannot be restored up to the present. The message gives the reason.", "See `HA-BACKUP-FAILED`, if it is also reported, and the log of the agent on NODE."},
+		{coded.CodeRecoveryPoint, "If all hosts were lost now, more than five minutes of writes would be lost, or there is no backup to restore.", "Fix the archive or backup problem that is also reported, or start the archiving node. If `ha backup list` shows no backup that the logs follow, take one."},
 		{coded.CodeBackupUnverified, "A backup failed its restore test on a temporary server.", "If the message says that the backup is damaged, check the disk and remove the backup: a new one is taken immediately. Otherwise follow the advice in the message."},
 		{coded.CodeNoBackup, "No backup can be restored to that point in time.", "`ha backup list` shows the time ranges that can be restored."},
 	}},

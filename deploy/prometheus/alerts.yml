@@ -45,6 +45,14 @@ groups:
         annotations:
           summary: 'The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
           description: 'Find out why the job that runs `ha backup` fails, or take a backup manually.'
+      - alert: HaRecoveryPointBehind
+        # The last value still counts after the archiving node has gone silent. Raise the limit if archive.interval is long.
+        expr: time() - max by (job) (max_over_time(ha_recovery_point_timestamp_seconds[7d])) > 300 unless min by (job) (ha_recovery_point_behind_seconds) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'If all hosts of {{ $labels.job }} were lost now, the last {{ $value | humanizeDuration }} could not be restored'
+          description: 'Run `ha status` to see why binary logs or backups do not reach their store.'
 
   # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite
   - name: "ha: The cluster"

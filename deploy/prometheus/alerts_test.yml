@@ -149,3 +149,17 @@ tests:
             exp_annotations:
               summary: 'The last backup of ha is 2d 1h 0m 0s old'
               description: 'Find out why the job that runs `ha backup` fails, or take a backup manually.'
+
+  - name: the recovery point advances for ten minutes, and then its node goes silent
+    interval: 1m
+    input_series:
+      - {series: 'ha_recovery_point_timestamp_seconds{job="ha",instance="a",node="db1"}', values: '0+60x10 stale'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: HaRecoveryPointBehind}
+      - eval_time: 20m
+        alertname: HaRecoveryPointBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ha}
+            exp_annotations:
+              summary: 'If all hosts of ha were lost now, the last 10m 0s could not be restored'
+              description: 'Run `ha status` to see why binary logs or backups do not reach their store.'

@@ -1,0 +1,58 @@
+package status
+
+import (
+	"cmp"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// recoveryPoint sets the best of the recovery points that the nodes report, and adds an issue if it is far behind.
+func (b *statusBuilder) recoveryPoint() {
+	var best *raftfsm.RecoveryPoint
+	var node string
+	for _, m := range b.members {
+		seen := b.Reports[m.ID]
+		if seen.Report == nil || seen.Report.RecoveryPoint == nil {
+			continue
+		}
+		p := *seen.Report.RecoveryPoint
+		if !b.up(m.ID) { // a silent node stores nothing
+			p.Behind += seen.Age
+		}
+		if best == nil || comparePoints(&p, best) < 0 {
+			best, node = &p, m.Name
+		}
+	}
+	if best == nil {
+		return
+	}
+	b.st.RecoveryPoint = &api.RecoveryPoint{Place: best.Place, OffHost: best.OffHost, Node: node}
+	if !best.Time.IsZero() {
+		b.st.RecoveryPoint.Time, b.st.RecoveryPoint.BehindSeconds = &best.Time, new(best.Behind.Seconds())
+	}
+	switch {
+	case best.Behind <= best.Limit:
+	case best.Time.IsZero():
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "", "if all hosts were lost now, %s knows of no backup in %s to restore", node, best.Place)
+	default:
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "", "if all hosts were lost now, %s could be restored only up to %s, which is %s behind",
+			best.Place, best.Time.Format(time.RFC3339), best.Behind.Round(time.Second))
+	}
+}
+
+// comparePoints orders recovery points, best first. One that certainly survives the hosts is better than a newer one.
+func comparePoints(a, b *raftfsm.RecoveryPoint) int {
+	rank := func(p *raftfsm.RecoveryPoint) int {
+		switch {
+		case p.Time.IsZero():
+			return 2
+		case !p.OffHost:
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Behind, b.Behind))
+}
