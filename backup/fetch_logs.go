@@ -27,20 +27,27 @@ func (r *Restore) storedLogs() *archive.Stored {
 }
 
 // logsNeeded returns the number and the uncompressed size of the logs that a replay on a backup with the given
-// GTID set reads. It downloads none of them. It fails early if the private key does not fit.
+// GTID set reads. It downloads none of them. It fails early if the private key does not fit, or a piece is missing.
 func (r *Restore) logsNeeded(ctx context.Context, have gtid.Set) (count int, size int64, err error) {
 	stored := r.storedLogs()
 	if stored == nil {
 		names, size, err := r.logs(have)
 		return len(names), size, err
 	}
-	names, _, err := r.namesNeeded(ctx, stored, have)
+	newest := stored.Newest(ctx)
+	names, next, err := r.namesNeeded(ctx, stored, have)
 	if err != nil || len(names) == 0 {
 		return 0, 0, err
 	}
 	for _, name := range []string{names[0], names[len(names)-1]} {
 		if err := stored.CheckKey(ctx, name); err != nil {
 			return 0, 0, err
+		}
+	}
+	if !r.Fallback && (len(archive.Runs(names)) > 1 || next == "" && !archive.Reaches(names[len(names)-1], newest)) {
+		f := logFetch{Restore: r, stored: stored, backup: have, set: have}
+		if err := f.run(ctx, func(Progress) {}); errors.Is(err, errLogMissing) {
+			return 0, 0, f.refusal(coded.CodeLogGap, err)
 		}
 	}
 	for _, name := range names {
@@ -110,10 +117,15 @@ func (r *Restore) fetchLogs(ctx context.Context, stored *archive.Stored, m *Rest
 		m.LogDamage = err.Error()
 		return f.paths, nil
 	}
-	if f.last.Before(m.Moment) {
-		return nil, coded.Refused(code, "%w", err).WithHint("no transaction after the backup is intact: use another archive with --binlogs, or restore only the backup with --fallback")
+	return nil, f.refusal(code, err)
+}
+
+// refusal reports a damaged or missing log, and how far the logs before it reach.
+func (f *logFetch) refusal(code string, err error) error {
+	if f.backup.Contains(f.set) {
+		return coded.Refused(code, "%w", err).WithHint("--fallback restores the backup and whatever is intact after it, and --binlogs names another archive")
 	}
-	return nil, coded.Refused(code, "%w", err).WithHint("the logs are intact up to --until %s; --fallback restores every intact transaction, and --binlogs names another archive",
+	return coded.Refused(code, "%w", err).WithHint("the logs are intact up to --until %s; --fallback restores every intact transaction, and --binlogs names another archive",
 		f.last.UTC().Format(time.RFC3339Nano))
 }
 
@@ -121,7 +133,7 @@ func (r *Restore) fetchLogs(ctx context.Context, stored *archive.Stored, m *Rest
 type logFetch struct {
 	*Restore
 	stored *archive.Stored
-	dir    string
+	dir    string // where the copies go; if it is "", only the headers are read
 	backup gtid.Set
 
 	paths []string  // the intact copies
@@ -157,28 +169,37 @@ func (f *logFetch) run(ctx context.Context, progress func(Progress)) error {
 // fetch copies one log, and reports whether it contains the stop point. The replay checks the logs that are not pieces.
 func (f *logFetch) fetch(ctx context.Context, previous, name string) (reached bool, err error) {
 	if !archive.IsPiece(name) {
-		path, err := f.stored.Fetch(ctx, name, f.dir)
-		if err == nil {
-			f.paths = append(f.paths, path)
-		}
-		return false, err
+		return false, f.download(ctx, name)
 	}
 	h, err := archive.Head(ctx, f.stored, name)
 	if err != nil {
 		return false, err
 	}
-	if archive.IsPiece(previous) && !f.set.Contains(h.Before) {
-		what := cmp.Or(archive.Missing(previous, name), "the piece after "+previous)
+	if (previous == "" || archive.IsPiece(previous)) && !f.set.Contains(h.Before) {
+		what := "the log before " + name
+		if previous != "" {
+			what = cmp.Or(archive.Missing(previous, name), what)
+		}
 		return false, fmt.Errorf("%s is %w in %s, with the transactions %s", what, errLogMissing, f.stored, h.Before.Minus(f.set))
 	}
 	set, last, err := f.stored.End(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	path, err := f.stored.Fetch(ctx, name, f.dir)
-	if err != nil {
+	if err := f.download(ctx, name); err != nil {
 		return false, err
 	}
-	f.paths, f.set, f.last = append(f.paths, path), f.set.Union(set), later(f.last, last)
+	f.set, f.last = f.set.Union(set), later(f.last, last)
 	return f.passed(set, last), nil
+}
+
+func (f *logFetch) download(ctx context.Context, name string) error {
+	if f.dir == "" {
+		return nil
+	}
+	path, err := f.stored.Fetch(ctx, name, f.dir)
+	if err == nil {
+		f.paths = append(f.paths, path)
+	}
+	return err
 }

@@ -194,10 +194,8 @@ func (r *Restore) prepareIntact(ctx context.Context, server *mysqlctl.Server, m 
 		return mysqlctl.Replayed{}, cause
 	}
 	intact := slices.Clone(logs[:bad])
-	if part := filepath.Join(r.dir(), "intact"); errors.Is(cause, binlog.ErrUnreadable) && fsutil.Copy(logs[bad], part, os.O_TRUNC, 0o600) == nil {
-		if w, _, err := binlog.Open(part); err == nil && w.Close() == nil { // truncates the copy at the damage
-			intact = append(intact, part)
-		}
+	if part := filepath.Join(r.dir(), "intact"); errors.Is(cause, binlog.ErrUnreadable) && binlog.CopyIntact(logs[bad], part) == nil {
+		intact = append(intact, part)
 	}
 	prepared, _ := filepath.Glob(filepath.Join(r.data(), "relay-bin.[0-9]*"))
 	for _, name := range prepared {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -200,6 +202,12 @@ func (a *Archive) tidy(ctx context.Context, now time.Time) error {
 	a.shipper.mu.Lock()
 	shipped := a.shipper.inDir.end.Number
 	a.shipper.mu.Unlock()
+	unfinished, _ := filepath.Glob(filepath.Join(a.cfg.Dir, PiecesDir, "*.piece.writing")) // left by a killed agent
+	for _, name := range unfinished {
+		if info, err := os.Stat(name); err == nil && now.Sub(info.ModTime()) > mergedFor {
+			_ = os.Remove(name)
+		}
+	}
 	have := dir.current()
 	err := dir.tidy(ctx, now)
 	if err == nil && len(have) > 0 {
