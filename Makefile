@@ -174,6 +174,12 @@ THROTTLE ?= 40MB
 bench-rebuild: deps ## rebuild and backup of SIZE=5 GB at THROTTLE=40MB, compared with CLONE
 	go run ./bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
 
+# KEEP is a directory that keeps the loaded data for later runs.
+CASES ?= compare files large
+bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and restic; options: CASES, KEEP
+	@scripts/deps.sh bench-backup
+	@status=0; for name in $(CASES); do go run ./bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
+
 bench-writes: deps ## write throughput in each acknowledgement mode (needs cc)
 	go run ./bench/writes
 

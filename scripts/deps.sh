@@ -5,6 +5,7 @@
 #   deps.sh               Debian packages (ip, iptables, ps, gcc, ...), the Go modules, and MySQL 9.7
 #                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
+#   deps.sh bench-backup  restic and sysbench, for the backup benchmark
 #   deps.sh mariadb       MariaDB and mariadb-backup; their tests are skipped without them
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
 #   deps.sh debian        a root directory of Debian unstable with mysql-server, for the
@@ -52,6 +53,8 @@ absent_packages() {
 		gcc gcc
 		libc6-dev /usr/include/stdio.h
 		git git
+		age age
+		zstd zstd
 	LIST
 }
 
@@ -564,6 +567,16 @@ if [[ ${1:-} == tests ]]; then
 	get_chromium
 	get_seaweedfs
 	((${#missing[@]} == 0)) || [[ ${HA_DEPS_OPTIONAL:-} == 1 ]] || exit 1
+	exit 0
+fi
+
+if [[ ${1:-} == bench-backup ]]; then
+	exec 9>"$deps/.lock"
+	flock 9
+	for tool in restic sysbench; do
+		command -v "$tool" >/dev/null || install_packages "$tool"
+	done
+	((${#missing[@]} == 0)) || exit 1
 	exit 0
 fi
 
