@@ -53,6 +53,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		restart.NewService(env, conn),
 		transfer.NewMemoryDonor(env),
 		localdb.NewDoctor(env, e.members.Status),
+		localdb.NewRelay(env),
 	)
 }
 

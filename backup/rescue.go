@@ -39,12 +39,16 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	}
 	release, err := xtra.LockDir(r.dir())
 	if errors.Is(err, xtra.ErrLocked) {
-		return out, coded.Busy("another `ha restore --rescue` is running in %s", r.dir()).WithHint("stop that command first")
+		return out, coded.Busy("another `ha restore --rescue` is running in %s", r.dir()).WithHint("stop that command first; a restore of tables counts as one too")
 	}
 	if err != nil {
 		return out, coded.Failed("%w", err)
 	}
 	defer release()
+	// The server of a killed rescue survives if it runs as another user.
+	if err := StopTemporary(TemporaryServer(r.Server, r.data(), os.DevNull, r.suffix(), r.Log), true); err != nil {
+		return out, coded.Failed("stop the temporary server of an earlier restore: %w", err)
+	}
 	if err := r.clear(); err != nil {
 		return out, err
 	}
@@ -72,11 +76,24 @@ func (r *Restore) removeServerFiles() {
 	}
 }
 
-// keepOpen waits until ctx is done or the server exits.
+// Work uses the temporary server of a rescue. The account can read all its data.
+type Work func(ctx context.Context, m Restored, account mysqlctl.Account) error
+
+type workKey struct{}
+
+// WithWork returns a context that makes a rescue call work and then end, instead of waiting for an interrupt.
+func WithWork(ctx context.Context, work Work) context.Context {
+	return context.WithValue(ctx, workKey{}, work)
+}
+
+// keepOpen runs the work given to [WithWork], or else waits until ctx is done or the server exits.
 func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Restored) error {
 	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
+	}
+	if work, ok := ctx.Value(workKey{}).(Work); ok {
+		return work(ctx, *m, r.Server.Account)
 	}
 	for server.Alive() {
 		if err := wait.For(ctx, rescuePoll); err != nil {

@@ -60,7 +60,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 		OnUsageError:   usageError,
 		Commands: []*cli.Command{
 			agentCommand(), statusCommand(), switchoverCommand(), takeoverCommand(), cutoverCommand(), failoverCommand(), pauseCommand(), resumeCommand(), doctorCommand(),
-			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(), drillCommand(), connectCommand(), recoverCommand(), backupCommand(), restoreCommand(), binlogCommand(), stepDownCommand(), keygenCommand(), secretCommand(), sandboxCommand(), completionCommand(), manCommand(), removableCommand(), versionCommand(),
+			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(), drillCommand(), connectCommand(), recoverCommand(), backupCommand(), withTableFlags(restoreCommand()), binlogCommand(), stepDownCommand(), keygenCommand(), secretCommand(), sandboxCommand(), completionCommand(), manCommand(), removableCommand(), versionCommand(),
 		},
 	}
 	prepare(app.Commands)

@@ -66,6 +66,10 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	job, err := planTables(c, r.Until, prog)
+	if err != nil {
+		return err
+	}
 	report := func(m backup.Restored, where, next string) error {
 		prog.done()
 		if wantsJSON(c) {
@@ -74,6 +78,9 @@ func restore(c *cli.Context) error {
 		printGaps(prog, m)
 		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
+	}
+	if job != nil {
+		return restoreTables(c, cfg, r, found, job, prog)
 	}
 	if c.Bool("rescue") {
 		if !signal.Ignored(syscall.SIGHUP) { // handle SIGHUP, so that the temporary data is removed if the terminal closes

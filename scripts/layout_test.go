@@ -55,6 +55,7 @@ var rules = map[string]rule{
 	"mysqlctl/logstore":  {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/conn":      {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
 	"mysqlctl/compare":   {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
+	"mysqlctl/tablecopy": {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
 	"mysqlctl/mysqltest": {layer: 1, also: "mysqlctl mysqlctl/*"},
 	"raftnode":           {layer: 1, also: "raftfsm wire"},
 
@@ -77,6 +78,7 @@ var rules = map[string]rule{
 	"backup/pack":      {layer: 3, also: "backup/objects"},
 	"backup":           {layer: 3, also: "backup/archive backup/objects backup/pack"},
 	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
+	"backup/tables":    {layer: 3},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
 
 	// The daemon's foundations. Each part of the node imports only those before it.

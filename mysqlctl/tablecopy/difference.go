@@ -1,0 +1,187 @@
+package tablecopy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// sampleKeys is how many keys of missing and of changed rows are reported.
+const sampleKeys = 5
+
+// Difference describes how the live table differs from the copy.
+type Difference struct {
+	// Key lists the columns that identify a row. Without a key, a changed row counts as missing and as only live.
+	Key         []string `json:"key,omitempty"`
+	Missing     int64    `json:"missing"`
+	Changed     int64    `json:"changed"`
+	OnlyLive    int64    `json:"only_live"`
+	MissingKeys []string `json:"missing_keys,omitempty"`
+	ChangedKeys []string `json:"changed_keys,omitempty"`
+	// Columns describes the columns that were added, dropped or changed in the live table.
+	Columns []string `json:"column_changes,omitempty"`
+	// Insert and Update put back the missing and the changed rows. Each is empty if there are no such rows.
+	Insert string `json:"insert_sql,omitempty"`
+	Update string `json:"update_sql,omitempty"`
+}
+
+// pair is a copy, with the alias c, and the live table, with the alias l.
+type pair struct {
+	copied  Name
+	live    *Table
+	columns []column // those of the copy that both tables store
+	key     []column
+}
+
+func (t *Table) find(name string) (column, bool) {
+	i := slices.IndexFunc(t.columns, func(c column) bool { return strings.EqualFold(c.name, name) })
+	if i < 0 {
+		return column{}, false
+	}
+	return t.columns[i], true
+}
+
+// columnChanges describes how the columns of live differ from those of old.
+func columnChanges(old, live *Table) (changes []string) {
+	for _, c := range old.columns {
+		switch now, ok := live.find(c.name); {
+		case !ok:
+			changes = append(changes, quote(c.name)+" is no longer in the live table, and is not put back")
+		case now.fullType != c.fullType || now.charset != c.charset:
+			changes = append(changes, fmt.Sprintf("%s changed from %s to %s", quote(c.name),
+				strings.TrimSpace(c.fullType+" "+c.charset), strings.TrimSpace(now.fullType+" "+now.charset)))
+		}
+	}
+	for _, c := range live.columns {
+		if _, ok := old.find(c.name); !ok {
+			changes = append(changes, quote(c.name)+" is new, and gets its default in the rows that are put back")
+		}
+	}
+	return changes
+}
+
+// Compare compares the live table with a copy that has the definition old. It locks no rows.
+func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Table) (Difference, error) {
+	d := Difference{Key: old.key, Columns: columnChanges(old, live)}
+	p := pair{copied: copied, live: live}
+	for _, c := range old.stored() {
+		if now, ok := live.find(c.name); ok && !now.generated {
+			p.columns = append(p.columns, c)
+		}
+	}
+	for _, name := range old.key {
+		if _, ok := live.find(name); !ok {
+			return d, fmt.Errorf("the live table lacks the key column %s", quote(name))
+		}
+		c, _ := old.find(name)
+		p.key = append(p.key, c)
+	}
+	var err error
+	switch {
+	case len(p.columns) == 0:
+		err = fmt.Errorf("%s and %s have no column in common", copied, live.Name)
+	case len(p.key) == 0:
+		err = s.compareWhole(ctx, p, &d)
+	default:
+		err = s.compareByKey(ctx, p, &d)
+	}
+	return d, err
+}
+
+// bytesOf returns an expression with the exact value of a column in the table with the given alias, in a form
+// that is the same for both tables.
+func (p pair) bytesOf(alias string, c column) string {
+	v := alias + "." + quote(c.name)
+	switch now, _ := p.live.find(c.name); {
+	case c.isJSON() && alias == "l" && now.isJSON():
+		v = reparsed(v)
+	case c.kind == "float":
+		v += " + 0e0"
+	case c.charset != now.charset:
+		v = "CONVERT(" + v + " USING utf8mb4)"
+	}
+	return "CAST(" + v + " AS BINARY)"
+}
+
+// same returns the condition that a column has the same value in both tables. Strings are compared
+// byte by byte, because a collation may ignore case and trailing spaces.
+func (p pair) same(c column) string {
+	if c.charset != "" || c.isJSON() {
+		return p.bytesOf("l", c) + " <=> " + p.bytesOf("c", c)
+	}
+	return "l." + quote(c.name) + " <=> c." + quote(c.name)
+}
+
+// shown returns an expression with a readable value of a key column.
+func shown(c column) string {
+	v := "c." + quote(c.name)
+	if strings.Contains(c.kind, "binary") || strings.Contains(c.kind, "blob") || c.kind == "bit" {
+		return "CONCAT('0x', HEX(" + v + "))"
+	}
+	return v
+}
+
+// counts reads one row of numbers.
+func (s *Session) counts(ctx context.Context, query string, into ...*int64) error {
+	rows, err := s.text(ctx, query)
+	if err != nil {
+		return err
+	}
+	for i, n := range into {
+		*n, _ = strconv.ParseInt(rows[0][i], 10, 64) // the sum of no rows is NULL
+	}
+	return nil
+}
+
+func (s *Session) compareByKey(ctx context.Context, p pair, d *Difference) error {
+	live := p.live.SQL()
+	join := live + " l ON " + joined(p.key, " AND ", func(c column) string { return "l." + quote(c.name) + " = c." + quote(c.name) })
+	from := " FROM " + p.copied.SQL() + " c LEFT JOIN " + join
+	missing := "l." + quote(p.key[0].name) + " IS NULL"
+	differs := "NOT (" + joined(p.columns, " AND ", p.same) + ")"
+	changed := "NOT (" + missing + ") AND " + differs
+	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[4]s", missing, changed, live, from),
+		&d.Missing, &d.Changed, &d.OnlyLive)
+	sample := func(where string) (keys []string) {
+		if err != nil {
+			return nil
+		}
+		var rows [][]string
+		rows, err = s.text(ctx, fmt.Sprintf("SELECT %s%s WHERE %s ORDER BY %s LIMIT %d", joined(p.key, ", ", shown), from, where, names(p.key, "c."), sampleKeys))
+		return mapped(rows, func(r []string) string { return "(" + strings.Join(r, ", ") + ")" })
+	}
+	if d.Missing > 0 {
+		d.MissingKeys = sample(missing)
+		d.Insert = p.insert() + "\n " + from + "\n  WHERE " + missing + "\n  ORDER BY " + names(p.key, "c.")
+	}
+	if d.Changed > 0 {
+		d.ChangedKeys = sample(changed)
+		set := joined(p.columns, ", ", func(c column) string { return "l." + quote(c.name) + " = c." + quote(c.name) })
+		d.Update = "UPDATE " + p.copied.SQL() + " c JOIN " + join + "\n  SET " + set + "\n  WHERE " + differs
+	}
+	return err
+}
+
+func (p pair) insert() string {
+	return "INSERT INTO " + p.live.SQL() + " (" + names(p.columns, "") + ")\n  SELECT " + names(p.columns, "c.")
+}
+
+// digest returns an expression with a hash of a whole row.
+func (p pair) digest(alias string) string {
+	return "SHA2(CONCAT(" + joined(p.columns, ", ", func(c column) string { return "IFNULL(SHA2(" + p.bytesOf(alias, c) + ", 256), '-')" }) + "), 256)"
+}
+
+// compareWhole compares tables without a key. A row that the copy has three times and the live table once is missing twice.
+func (s *Session) compareWhole(ctx context.Context, p pair, d *Difference) error {
+	from := fmt.Sprintf(" FROM (SELECT %s, %s AS ha_row, ROW_NUMBER() OVER (PARTITION BY %[2]s) AS ha_n FROM %[3]s c) c\n"+
+		"  LEFT JOIN (SELECT %[4]s AS ha_row, COUNT(*) AS ha_n FROM %[5]s l GROUP BY 1) l ON l.ha_row = c.ha_row",
+		names(p.columns, "c."), p.digest("c"), p.copied.SQL(), p.digest("l"), p.live.SQL())
+	const missing = "c.ha_n > IFNULL(l.ha_n, 0)"
+	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[3]s", missing, p.live.SQL(), from), &d.Missing, &d.OnlyLive)
+	if d.Missing > 0 {
+		d.Insert = p.insert() + "\n " + from + "\n  WHERE " + missing
+	}
+	return err
+}

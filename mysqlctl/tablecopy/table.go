@@ -1,0 +1,223 @@
+package tablecopy
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ha/mysqlctl/flavor"
+)
+
+// Name is the name of a table, or of a schema if Table is empty.
+type Name struct {
+	Schema string `json:"schema"`
+	Table  string `json:"table,omitempty"`
+}
+
+// String returns the name as schema.table, without quotes.
+func (n Name) String() string {
+	if n.Table == "" {
+		return n.Schema
+	}
+	return n.Schema + "." + n.Table
+}
+
+// SQL returns the quoted name.
+func (n Name) SQL() string {
+	if n.Table == "" {
+		return quote(n.Schema)
+	}
+	return quote(n.Schema) + "." + quote(n.Table)
+}
+
+// where returns the condition that selects the table in information_schema.
+func (n Name) where() string {
+	return " WHERE TABLE_SCHEMA = " + flavor.Quote(n.Schema) + " AND TABLE_NAME = " + flavor.Quote(n.Table)
+}
+
+func quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+// IsSystemSchema reports whether a schema belongs to MySQL or to ha.
+func IsSystemSchema(name string) bool {
+	return slices.Contains([]string{"mysql", "sys", "information_schema", "performance_schema", "ha"}, name)
+}
+
+// Table is the definition of a table.
+type Table struct {
+	Name
+	// Engine is the storage engine, or "" for a view.
+	Engine string
+	// Rows is the server's estimate of the number of rows.
+	Rows int64
+	// Parents are the tables that its foreign keys refer to. Children are those that a DELETE on it cascades to.
+	Parents, Children []Name
+
+	columns     []column
+	key         []string // the primary key, or else a unique key without NULL
+	body        string   // CREATE TABLE after the name, without constraints
+	constraints []string // foreign keys and checks
+	triggers    []trigger
+}
+
+type column struct {
+	name, kind, fullType, charset string
+	generated                     bool
+}
+
+type trigger struct{ name, mode, statement string }
+
+// stored returns the columns that are not generated.
+func (t *Table) stored() []column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c column) bool { return c.generated })
+}
+
+// Omitted names the constraints and triggers, which a copy does not have.
+func (t *Table) Omitted() []string {
+	return append(mapped(t.constraints, func(text string) string {
+		m := constraint.FindStringSubmatch(",\n  " + text)
+		return strings.ToLower(m[2]) + " " + m[1]
+	}), mapped(t.triggers, func(g trigger) string { return "trigger " + quote(g.name) })...)
+}
+
+// Exists reports whether a schema, table or view has the name.
+func (s *Session) Exists(ctx context.Context, n Name) (bool, error) {
+	query := "SELECT COUNT(*) FROM information_schema.TABLES" + n.where()
+	if n.Table == "" {
+		query = "SELECT COUNT(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = " + flavor.Quote(n.Schema)
+	}
+	found, err := s.count(ctx, query)
+	return found > 0, err
+}
+
+// Contents returns the tables of a schema, and describes its views, routines and events.
+func (s *Session) Contents(ctx context.Context, schema string) (tables, others []string, err error) {
+	is := "_SCHEMA = " + flavor.Quote(schema)
+	if tables, err = s.column(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE"+is+" ORDER BY 1"); err != nil {
+		return nil, nil, err
+	}
+	for _, query := range []string{
+		"SELECT 'view', TABLE_NAME FROM information_schema.VIEWS WHERE TABLE",
+		"SELECT ROUTINE_TYPE, ROUTINE_NAME FROM information_schema.ROUTINES WHERE ROUTINE",
+		"SELECT 'event', EVENT_NAME FROM information_schema.EVENTS WHERE EVENT",
+	} {
+		rows, err := s.text(ctx, query+is+" ORDER BY 2")
+		if err != nil {
+			return nil, nil, err
+		}
+		others = append(others, mapped(rows, func(r []string) string { return strings.ToLower(r[0]) + " " + quote(r[1]) })...)
+	}
+	return tables, others, nil
+}
+
+// SchemaOptions returns the clauses of CREATE DATABASE that follow the schema's name.
+func (s *Session) SchemaOptions(ctx context.Context, schema string) (string, error) {
+	found, err := s.column(ctx, "SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = "+flavor.Quote(schema))
+	if len(found) == 0 {
+		return "", err
+	}
+	return " COLLATE " + found[0], err
+}
+
+// Describe returns a table's definition, or nil if there is no such table. For a view, it sets only the name.
+func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
+	rows, err := s.text(ctx, "SELECT ENGINE, TABLE_ROWS FROM information_schema.TABLES"+n.where())
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	t := &Table{Name: n, Engine: rows[0][0]}
+	if t.Engine == "" {
+		return t, nil
+	}
+	t.Rows, _ = strconv.ParseInt(rows[0][1], 10, 64) // NULL if unknown
+	for _, read := range []func(context.Context, *Table) error{s.readColumns, s.readKey, s.readBody, s.readTriggers, s.readRelatives} {
+		if err := read(ctx, t); err != nil {
+			return nil, fmt.Errorf("read the definition of %s: %w", n, err)
+		}
+	}
+	return t, nil
+}
+
+func (s *Session) readColumns(ctx context.Context, t *Table) error {
+	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION FROM information_schema.COLUMNS"+t.where()+" ORDER BY ORDINAL_POSITION")
+	for _, r := range rows {
+		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], generated: r[4] != ""})
+	}
+	return err
+}
+
+func (s *Session) readKey(ctx context.Context, t *Table) error {
+	rows, err := s.text(ctx, "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE FROM information_schema.STATISTICS"+t.where()+
+		" AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX")
+	for _, first := range rows {
+		parts := slices.DeleteFunc(slices.Clone(rows), func(r []string) bool { return r[0] != first[0] })
+		if !slices.ContainsFunc(parts, func(r []string) bool { return r[1] == "" || r[2] == "YES" }) {
+			t.key = mapped(parts, func(r []string) string { return r[1] })
+			break
+		}
+	}
+	return err
+}
+
+const quotedName = "`(?:[^`]|``)*`"
+
+var (
+	createHead = regexp.MustCompile("^CREATE TABLE " + quotedName)
+	// constraint matches the start of a foreign key or check in SHOW CREATE TABLE, which prints one on each line.
+	constraint = regexp.MustCompile(",\n  CONSTRAINT (" + quotedName + ") (FOREIGN KEY|CHECK) ")
+)
+
+// readBody separates the constraints from the rest of the definition. A copy cannot have them: their names are
+// unique in a schema, and its foreign keys would block or follow changes of the live tables.
+func (s *Session) readBody(ctx context.Context, t *Table) error {
+	if err := s.exec(ctx, "USE "+quote(t.Schema)); err != nil {
+		return err
+	}
+	rows, err := s.text(ctx, "SHOW CREATE TABLE "+t.SQL())
+	if err != nil {
+		return err
+	}
+	t.body = createHead.ReplaceAllString(rows[0][1], "")
+	for {
+		at := constraint.FindStringIndex(t.body)
+		if at == nil {
+			return nil
+		}
+		rest, _, _ := strings.Cut(t.body[at[1]:], "\n")
+		end := at[1] + len(strings.TrimSuffix(rest, ","))
+		t.constraints = append(t.constraints, strings.TrimLeft(t.body[at[0]:end], ",\n "))
+		t.body = t.body[:at[0]] + t.body[end:]
+	}
+}
+
+func (s *Session) readTriggers(ctx context.Context, t *Table) error {
+	names, err := s.column(ctx, "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = "+flavor.Quote(t.Schema)+
+		" AND EVENT_OBJECT_TABLE = "+flavor.Quote(t.Table)+" ORDER BY ACTION_ORDER, TRIGGER_NAME")
+	for _, name := range names {
+		rows, err := s.text(ctx, "SHOW CREATE TRIGGER "+Name{t.Schema, name}.SQL())
+		if err != nil {
+			return err
+		}
+		t.triggers = append(t.triggers, trigger{name: name, mode: rows[0][1], statement: rows[0][2]})
+	}
+	return err
+}
+
+func (s *Session) readRelatives(ctx context.Context, t *Table) error {
+	const from = " FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE "
+	schema, table := flavor.Quote(t.Schema), flavor.Quote(t.Table)
+	parents, err := s.text(ctx, "SELECT DISTINCT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME"+from+"CONSTRAINT_SCHEMA = "+schema+" AND TABLE_NAME = "+table)
+	if err != nil {
+		return err
+	}
+	for _, r := range parents {
+		t.Parents = append(t.Parents, Name{r[0], r[1]})
+	}
+	children, err := s.text(ctx, "SELECT DISTINCT CONSTRAINT_SCHEMA, TABLE_NAME"+from+"DELETE_RULE IN ('CASCADE', 'SET NULL') AND UNIQUE_CONSTRAINT_SCHEMA = "+schema+" AND REFERENCED_TABLE_NAME = "+table)
+	for _, r := range children {
+		t.Children = append(t.Children, Name{r[0], r[1]})
+	}
+	return err
+}
