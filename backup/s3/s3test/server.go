@@ -4,10 +4,12 @@ package s3test
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -20,7 +22,6 @@ import (
 const (
 	user, password = "ha-test", "only for tests on this host"
 	bucket         = "backups"
-	port           = "8333"
 	upWithin       = 90 * time.Second
 )
 
@@ -43,7 +44,11 @@ func Start(t testing.TB, ip string) s3.Config {
 		t.Fatal(err)
 	}
 	defer log.Close()
+	// weed also opens Unix sockets in /tmp that are named after its ports, so servers on different addresses need different ports.
+	first := 11000 + 4*int(crc32.ChecksumIEEE([]byte(ip))%2000)
+	port := strconv.Itoa(first)
 	cmd := exec.Command(program, "server", "-dir="+dir, "-ip="+ip, "-ip.bind="+ip, "-s3", "-s3.config="+identities, "-s3.port="+port,
+		fmt.Sprint("-master.port=", first+1), fmt.Sprint("-volume.port=", first+2), fmt.Sprint("-filer.port=", first+3),
 		"-s3.port.iceberg=0", "-s3.localSocket="+dir+"/s3.sock", "-filer.localSocket="+dir+"/filer.sock",
 		"-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20")
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir, "PATH=" + os.Getenv("PATH")}, log, log
@@ -55,6 +60,9 @@ func Start(t testing.TB, ip string) s3.Config {
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-ended
+		for i, service := range []string{"s3", "master", "volume", "filer"} {
+			_ = os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", service, 10000+first+i))
+		}
 		if t.Failed() {
 			text, _ := os.ReadFile(log.Name())
 			t.Logf("weed:\n%s", text[max(0, len(text)-3000):])
