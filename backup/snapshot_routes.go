@@ -104,13 +104,11 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 		}
 		return snap.snapshotInfo, nil
 	})
-	switch {
-	case snap == nil:
+	// If the snapshot exists, err may only mean that the client hung up as soon as it had the ID. An unused snapshot expires.
+	if snap == nil {
 		d.Log.Warn("backup failed", "err", err)
 		d.count(err)
 		d.running.Unlock()
-	case err != nil: // the client has not learned the snapshot's ID
-		snap.release()
 	}
 }
 
