@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -136,7 +137,7 @@ func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Un
 	var begin gtid.Set
 	if len(names) > 0 {
 		head, err := archive.Head(ctx, logs, names[0])
-		if err != nil {
+		if err != nil && !errors.Is(err, archive.ErrDamaged) { // the restore reports the damage if it needs that log
 			return nil, coded.Failed("binary logs: %w", err)
 		}
 		begin = head.Before

@@ -153,6 +153,9 @@ func printGaps(prog *progress, m backup.Restored) {
 	if m.Torn != "" {
 		prog.line(m.Torn + " ends in the middle of a transaction (the file was still being written, or was only partly copied): later changes were not replayed")
 	}
+	if m.LogDamage != "" {
+		prog.line("warning: the restore stopped early, because " + m.LogDamage)
+	}
 	if m.Unlogged != nil {
 		prog.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
