@@ -79,21 +79,14 @@ func (r *Restore) removeServerFiles() {
 // Work uses the temporary server of a rescue. The account can read all its data.
 type Work func(ctx context.Context, m Restored, account mysqlctl.Account) error
 
-type workKey struct{}
-
-// WithWork returns a context that makes a rescue call work and then end, instead of waiting for an interrupt.
-func WithWork(ctx context.Context, work Work) context.Context {
-	return context.WithValue(ctx, workKey{}, work)
-}
-
-// keepOpen runs the work given to [WithWork], or else waits until ctx is done or the server exits.
+// keepOpen runs r.Work, or else waits until ctx is done or the server exits.
 func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Restored) error {
 	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
 	}
-	if work, ok := ctx.Value(workKey{}).(Work); ok {
-		return work(ctx, *m, r.Server.Account)
+	if r.Work != nil {
+		return r.Work(ctx, *m, r.Server.Account)
 	}
 	for server.Alive() {
 		if err := wait.For(ctx, rescuePoll); err != nil {

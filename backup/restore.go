@@ -62,6 +62,8 @@ type Restore struct {
 	Planned func(Plan) error
 	// Opened is called by Rescue when its temporary server accepts connections.
 	Opened func(Restored) error
+	// Work, if set, is called after Opened. Rescue then ends, instead of waiting for an interrupt.
+	Work Work
 
 	isTest bool // true for a restore test, whose data is discarded and during which the live server may be running
 	end    logsEnd

@@ -165,7 +165,7 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, found []
 	}
 	var result tables.Result
 	var failed error
-	c.Context = backup.WithWork(c.Context, func(ctx context.Context, m backup.Restored, account mysqlctl.Account) error {
+	r.Work = func(ctx context.Context, m backup.Restored, account mysqlctl.Account) error {
 		source, err := tablecopy.Open(ctx, conn.NewConfig("unix", m.Socket, account.User, account.Password))
 		if err != nil {
 			failed = coded.Failed("log in to the temporary server: %w", err)
@@ -174,7 +174,7 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, found []
 		defer source.Close()
 		result, failed = job.Run(ctx, source)
 		return failed
-	})
+	}
 	m, err := restoreFirst(c, cfg, &r, found, prog)
 	prog.done()
 	if len(result.Tables) == 0 {
