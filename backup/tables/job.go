@@ -122,7 +122,20 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 		return result, j.abandon(ctx, primary, stage, fmt.Errorf("rename the copies: %w", err), "either all copies are complete and have their names, or none exists")
 	}
 	j.compare(ctx, primary, all, &result)
+	if ctx.Err() != nil {
+		j.endComparison(ctx, stage)
+	}
 	return result, context.Cause(ctx)
+}
+
+// endComparison stops an interrupted comparison on the primary.
+func (j *Job) endComparison(ctx context.Context, stage *tablecopy.Stage) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	if primary, err := j.Cluster.Connect(ctx); err == nil {
+		_ = primary.EndStage(ctx, stage.ID) // if this fails, the query ends by itself
+		primary.Close()
+	}
 }
 
 var errPrimaryChanged = errors.New("the primary changed")
@@ -202,7 +215,7 @@ func (j *Job) load(ctx context.Context, source, primary *tablecopy.Session, stag
 		return fmt.Errorf("load %s: %w", w.Name, err)
 	}
 	var verified int64
-	err = primary.Verify(ctx, source, w.Table, staged, func() {
+	r.Regenerated, err = primary.Verify(ctx, source, w.Table, staged, func() {
 		if verified%1000 == 0 {
 			j.Progress("verifying "+w.String(), fmt.Sprintf("%d of %d rows", verified, r.Rows))
 		}

@@ -35,6 +35,8 @@ type Table struct {
 	Cascades []string `json:"cascades,omitempty"`
 	// InexactJSON counts the rows in which a value inside a JSON document has changed its type.
 	InexactJSON int64 `json:"inexact_json,omitempty"`
+	// Regenerated is true if a stored generated column has other values in the copy than it had.
+	Regenerated bool `json:"regenerated,omitempty"`
 }
 
 // compare fills in the result. The copies exist by now, so a failure is reported for its table only.
@@ -72,7 +74,7 @@ func (w *work) compare(ctx context.Context, primary *tablecopy.Session, script *
 		return err
 	}
 	r.Difference = &d
-	script.PutBack(live, d, slices.ContainsFunc(live.Parents, restored))
+	script.PutBack(live, d)
 	for _, child := range w.Children {
 		if d.Missing > 0 && !restored(child) {
 			r.Cascades = append(r.Cascades, child.String())
@@ -128,6 +130,7 @@ func (t Table) lines() (lines []string) {
 		add(len(d.Key) > 0, "different in the live table: "+sampled(d.Changed, d.Key, d.ChangedKeys))
 		add(true, "only in the live table, left alone: "+rows(d.OnlyLive))
 		add(len(d.Key) == 0, "warning: the table has no key, so a changed row counts as missing, and the SQL inserts its old version too")
+		add(d.KeysReused, "warning: AUTO_INCREMENT was reset, as by TRUNCATE, so the different rows may be new ones with old keys; the UPDATE would overwrite them")
 		for _, change := range d.Columns {
 			add(true, "column "+change)
 		}
@@ -135,5 +138,6 @@ func (t Table) lines() (lines []string) {
 	add(len(t.Omitted) > 0, "not in the copy: "+strings.Join(t.Omitted, ", "))
 	add(len(t.Cascades) > 0, "warning: a DELETE also changes "+strings.Join(t.Cascades, ", ")+" through foreign keys; restore those tables too")
 	add(t.InexactJSON > 0, "warning: in "+rows(t.InexactJSON)+", a DECIMAL, date or binary value inside a JSON document became a JSON number or string")
+	add(t.Regenerated, "warning: generated columns have other values in the copy; if they depend on the time zone, set yours in the SQL in place of '+00:00'")
 	return lines
 }

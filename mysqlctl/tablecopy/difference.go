@@ -3,6 +3,7 @@ package tablecopy
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,8 @@ type Difference struct {
 	ChangedKeys []string `json:"changed_keys,omitempty"`
 	// Columns describes the columns that were added, dropped or changed in the live table.
 	Columns []string `json:"column_changes,omitempty"`
+	// KeysReused is true if the live table's AUTO_INCREMENT counter went back, so that changed rows may be new ones.
+	KeysReused bool `json:"keys_reused,omitempty"`
 	// Insert and Update put back the missing and the changed rows. Each is empty if there are no such rows.
 	Insert string `json:"insert_sql,omitempty"`
 	Update string `json:"update_sql,omitempty"`
@@ -86,8 +89,19 @@ func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Ta
 		err = s.compareWhole(ctx, p, &d)
 	default:
 		err = s.compareByKey(ctx, p, &d)
+		d.KeysReused = d.Changed > 0 && live.counter() > 0 && live.counter() < old.counter()
 	}
 	return d, err
+}
+
+var autoIncrement = regexp.MustCompile(`\n\) [^\n]*? AUTO_INCREMENT=(\d+)`)
+
+// counter returns the next AUTO_INCREMENT value, or 0 if none has been used.
+func (t *Table) counter() (n uint64) {
+	if m := autoIncrement.FindStringSubmatch(t.body); m != nil {
+		n, _ = strconv.ParseUint(m[1], 10, 64) // only digits match
+	}
+	return n
 }
 
 // bytesOf returns an expression with the exact value of a column in the table with the given alias, in a form
@@ -173,8 +187,21 @@ func (p pair) digest(alias string) string {
 	return "SHA2(CONCAT(" + joined(p.columns, ", ", func(c column) string { return "IFNULL(SHA2(" + p.bytesOf(alias, c) + ", 256), '-')" }) + "), 256)"
 }
 
+var integerType = regexp.MustCompile(`^(tiny|small|medium|big)?int(\(1\))?( unsigned)?$`)
+
+// sameText reports whether a value has the same text in both columns. For example, 1.50 becomes 1.5000 in a wider DECIMAL.
+func sameText(a, b column) bool {
+	return a.fullType == b.fullType || a.charset != "" && b.charset != "" && (a.kind == "char" || b.kind != "char") ||
+		integerType.MatchString(a.fullType) && integerType.MatchString(b.fullType)
+}
+
 // compareWhole compares tables without a key. A row that the copy has three times and the live table once is missing twice.
 func (s *Session) compareWhole(ctx context.Context, p pair, d *Difference) error {
+	for _, c := range p.columns {
+		if now, _ := p.live.find(c.name); !sameText(c, now) { // every row would count as missing, and be inserted again
+			return fmt.Errorf("the table has no key, and %s changed from %s to %s", quote(c.name), c.fullType, now.fullType)
+		}
+	}
 	from := fmt.Sprintf(" FROM (SELECT %s, %s AS ha_row, ROW_NUMBER() OVER (PARTITION BY %[2]s) AS ha_n FROM %[3]s c) c\n"+
 		"  LEFT JOIN (SELECT %[4]s AS ha_row, COUNT(*) AS ha_n FROM %[5]s l GROUP BY 1) l ON l.ha_row = c.ha_row",
 		names(p.columns, "c."), p.digest("c"), p.copied.SQL(), p.digest("l"), p.live.SQL())

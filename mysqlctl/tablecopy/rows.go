@@ -154,26 +154,38 @@ func (c *checksum) add(row []any) {
 	c.sum[1] += binary.BigEndian.Uint64(digest[8:])
 }
 
-// Verify reads t on the source and its copy on this server, and fails if any value differs. It calls
-// progress for each row of the copy.
-func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied Name, progress func()) error {
-	var want, got checksum
-	expected := joined(t.stored(), ", ", func(c column) string {
+// Verify reads t on the source and its copy on this server, and fails if any copied value differs. regenerated is
+// true if a stored generated column has other values in the copy. It calls progress for each row of the copy.
+func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied Name, progress func()) (regenerated bool, err error) {
+	columns := t.stored()
+	n := len(columns)
+	for _, c := range t.columns {
+		if c.generated && !c.virtual {
+			columns = append(columns, c)
+		}
+	}
+	var want, got, wantAll, gotAll checksum
+	add := func(copied, all *checksum, row []any) {
+		if copied.add(row[:n]); len(row) > n {
+			all.add(row)
+		}
+	}
+	expected := joined(columns, ", ", func(c column) string {
 		if c.isJSON() {
 			return reparsed(quote(c.name))
 		}
 		return c.selected()
 	})
-	if err := source.read(ctx, t.Name, expected, func(row []any) error { want.add(row); return nil }); err != nil {
-		return err
+	if err := source.read(ctx, t.Name, expected, func(row []any) error { add(&want, &wantAll, row); return nil }); err != nil {
+		return false, err
 	}
-	if err := s.read(ctx, copied, joined(t.stored(), ", ", column.selected), func(row []any) error { got.add(row); progress(); return nil }); err != nil {
-		return err
+	if err := s.read(ctx, copied, joined(columns, ", ", column.selected), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
+		return false, err
 	}
 	if got != want {
-		return fmt.Errorf("the checksum of the copy (%d rows) differs from that of the restored table (%d rows)", got.rows, want.rows)
+		return false, fmt.Errorf("the checksum of the copy (%d rows) differs from that of the restored table (%d rows)", got.rows, want.rows)
 	}
-	return nil
+	return gotAll != wantAll, nil
 }
 
 // InexactJSON counts the rows of t with a JSON document that its text does not reproduce exactly.

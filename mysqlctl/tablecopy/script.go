@@ -7,20 +7,38 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// scriptHead makes the mysql client's session keep all values, and read without locking the live table's rows.
-const scriptHead = "SET NAMES utf8mb4;\n" +
-	"SET SESSION sql_mode = 'STRICT_ALL_TABLES," + exactMode + "', time_zone = '+00:00', autocommit = 1, transaction_isolation = 'READ-COMMITTED';\n"
+// scriptMode makes the mysql client's session keep all values.
+const scriptMode = "SET SESSION sql_mode = 'STRICT_ALL_TABLES," + exactMode + "';\n"
+
+// scriptHead also makes the session read without locking the live table's rows.
+const scriptHead = "SET NAMES utf8mb4;\n" + scriptMode +
+	"SET SESSION time_zone = '+00:00', autocommit = 1, transaction_isolation = 'READ-COMMITTED';\n"
 
 // Script collects the statements that undo a mistake, for the mysql client. The zero value is an empty script.
 type Script struct {
-	schemas                              []string
-	renames, rows, constraints, triggers string
+	schemas                                []string
+	checks, renames, foreignKeys, triggers string
+	repairs                                []repair
+}
+
+// repair is a live table that lacks rows or has changed ones.
+type repair struct {
+	live *Table
+	Difference
 }
 
 func comment(text string) string { return "-- " + strings.ReplaceAll(text, "\n", "\n-- ") + "\n" }
 
 func withoutChecks(statements string) string {
 	return "SET SESSION foreign_key_checks = 0;\n" + statements + "SET SESSION foreign_key_checks = 1;\n"
+}
+
+// addTo returns the statements that add constraints to a table.
+func addTo(n Name, constraints []string) string {
+	if len(constraints) == 0 {
+		return ""
+	}
+	return "USE " + quote(n.Schema) + ";\nALTER TABLE " + n.SQL() + "\n  ADD " + strings.Join(constraints, ",\n  ADD ") + ";\n"
 }
 
 // Recreate adds the statements that turn a copy into the dropped table t, with its constraints and triggers.
@@ -33,9 +51,16 @@ func (s *Script) Recreate(t *Table, copied Name, schemaOptions string) {
 	if copied != t.Name {
 		s.renames += use + "RENAME TABLE " + copied.SQL() + " TO " + t.SQL() + ";\n"
 	}
-	if len(t.constraints) > 0 {
-		s.constraints += use + "ALTER TABLE " + t.SQL() + "\n  ADD " + strings.Join(t.constraints, ",\n  ADD ") + ";\n"
+	var checks, keys []string
+	for _, text := range t.constraints {
+		if constraint.FindStringSubmatch(",\n  " + text)[2] == "CHECK" {
+			checks = append(checks, text)
+		} else {
+			keys = append(keys, text)
+		}
 	}
+	s.checks += addTo(copied, checks) // this rebuilds the table and blocks writes, so it precedes the RENAME
+	s.foreignKeys += addTo(t.Name, keys)
 	for _, g := range t.triggers {
 		end := ";;"
 		for strings.Contains(g.statement, end) {
@@ -46,35 +71,70 @@ func (s *Script) Recreate(t *Table, copied Name, schemaOptions string) {
 }
 
 // PutBack adds the statement that inserts the missing rows. It adds the UPDATE of changed rows as a comment, because
-// that also reverts good changes. If related is true, the rows may refer to others that the script inserts later.
-func (s *Script) PutBack(live *Table, d Difference, related bool) {
-	if d.Insert+d.Update == "" {
-		return
-	}
-	s.rows += "USE " + quote(live.Schema) + ";\n"
-	if len(live.triggers) > 0 {
-		s.rows += comment("The triggers of " + live.String() + " run for each row.")
-	}
-	if d.Insert != "" {
-		insert := d.Insert + ";\n"
-		if related {
-			insert = withoutChecks(insert)
-		}
-		s.rows += comment("Inserts every row that "+live.String()+" lacks, including any that were deleted on purpose since.") + insert
-	}
-	if d.Update != "" {
-		s.rows += comment("WARNING: this UPDATE also reverts all good changes made to these rows since.\n"+
-			"To run it, narrow its WHERE clause as needed and remove the comment marks.") + comment(d.Update+";")
+// that also reverts good changes.
+func (s *Script) PutBack(live *Table, d Difference) {
+	if d.Insert+d.Update != "" {
+		s.repairs = append(s.repairs, repair{live, d})
 	}
 }
 
-// String returns the script, or "" if there is nothing to do.
-func (s *Script) String() string {
-	text := s.renames + s.rows
-	if s.constraints != "" {
-		text += comment("The foreign keys are added without checking the existing rows.") + withoutChecks(s.constraints)
+// text returns the statements of a repair. If cyclic is true, its rows may refer to others that are inserted later.
+func (r repair) text(cyclic bool) string {
+	text := "USE " + quote(r.live.Schema) + ";\n"
+	if len(r.live.triggers) > 0 {
+		text += comment("The triggers of " + r.live.String() + " run for each row.")
 	}
-	if text += s.triggers; text == "" {
+	if r.Insert != "" {
+		insert := r.Insert + ";\n"
+		if cyclic {
+			insert = comment("The rows may refer to rows that are inserted later, so none of their foreign keys is checked.") + withoutChecks(insert)
+		}
+		text += comment("Inserts every row that "+r.live.String()+" lacks, including any that were deleted on purpose since.") + insert
+	}
+	if r.Update != "" {
+		text += comment("WARNING: this UPDATE also reverts all good changes made to these rows since.\n"+
+			"To run it, narrow its WHERE clause as needed and remove the comment marks.") + comment(r.Update+";")
+	}
+	return text
+}
+
+// rows returns the repairs with parents before their children, so that the foreign keys can be checked.
+func (s *Script) rows() string {
+	var b strings.Builder
+	begun, done := map[Name]bool{}, map[Name]bool{}
+	var write func(r repair)
+	write = func(r repair) {
+		if begun[r.live.Name] {
+			return
+		}
+		begun[r.live.Name] = true
+		cyclic := false
+		for _, parent := range s.repairs {
+			if parent.Insert != "" && slices.Contains(r.live.Parents, parent.live.Name) {
+				write(parent)
+				cyclic = cyclic || !done[parent.live.Name]
+			}
+		}
+		b.WriteString(r.text(cyclic))
+		done[r.live.Name] = true
+	}
+	for _, r := range s.repairs {
+		write(r)
+	}
+	return b.String()
+}
+
+// String returns the script, or "" if there is nothing to do. Clients can write to a table as soon as it is renamed,
+// so its foreign keys and triggers precede the inserts, which can take long or fail.
+func (s *Script) String() string {
+	text := s.checks + s.renames
+	if s.foreignKeys != "" {
+		text += comment("The foreign keys are added without checking the existing rows.") + withoutChecks(s.foreignKeys)
+	}
+	if s.triggers != "" {
+		text += s.triggers + scriptMode
+	}
+	if text += s.rows(); text == "" {
 		return ""
 	}
 	return scriptHead + text

@@ -64,6 +64,16 @@ func (g *Stage) Publish(ctx context.Context) error {
 	return g.s.exec(ctx, "RENAME TABLE "+strings.Join(g.renames, ", "))
 }
 
+// EndStage ends the session of the stage with the given ID, if this server has it. A server finishes a query
+// even if its client has gone, and keeps its metadata locks until then.
+func (s *Session) EndStage(ctx context.Context, id string) error {
+	holder, err := s.count(ctx, "SELECT IFNULL(IS_USED_LOCK("+flavor.Quote(id)+"), 0)")
+	if err != nil || holder == 0 {
+		return err
+	}
+	return s.exec(ctx, fmt.Sprintf("KILL %d", holder))
+}
+
 // Leftover is a temporary table of a stage that has ended.
 type Leftover struct {
 	Name

@@ -64,7 +64,7 @@ type Table struct {
 
 type column struct {
 	name, kind, fullType, charset string
-	generated                     bool
+	generated, virtual            bool
 }
 
 type trigger struct{ name, mode, statement string }
@@ -141,9 +141,9 @@ func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
 }
 
 func (s *Session) readColumns(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION FROM information_schema.COLUMNS"+t.where()+" ORDER BY ORDINAL_POSITION")
+	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA FROM information_schema.COLUMNS"+t.where()+" ORDER BY ORDINAL_POSITION")
 	for _, r := range rows {
-		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], generated: r[4] != ""})
+		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL")})
 	}
 	return err
 }

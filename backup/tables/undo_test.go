@@ -1,0 +1,158 @@
+package tables
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/mysqltest"
+)
+
+// restore creates a schema, and restores it from the same server. mistake is called between the load and the comparison.
+func (s *server) restore(ctx context.Context, schema, create string, mistake func()) (Result, error) {
+	s.t.Helper()
+	s.mysql("SET sql_require_primary_key = 0; CREATE DATABASE " + schema + "; USE " + schema + "; " + create)
+	items, err := Parse(nil, schema, "", binlog.Until{})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	source, err := s.Connect(ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer source.Close()
+	var once sync.Once
+	job := Job{Items: items, Cluster: s, Progress: func(step, _ string) {
+		if strings.HasPrefix(step, "comparing") {
+			once.Do(mistake)
+		}
+	}}
+	return job.Run(ctx, source)
+}
+
+// undo is restore with a mistake in SQL.
+func (s *server) undo(schema, create, mistake string) Result {
+	s.t.Helper()
+	r, err := s.restore(s.t.Context(), schema, create, func() { s.mysql("SET sql_require_primary_key = 0; USE " + schema + "; " + mistake) })
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return r
+}
+
+// comparing waits until a comparison runs on the server, or until none does.
+func (s *server) comparing(want bool) {
+	s.t.Helper()
+	const query = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SELECT SUM(%'"
+	for end := time.Now().Add(20 * time.Second); (s.mysql(query) != "") != want; time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.t.Errorf("a comparison is running: %v", !want)
+			return
+		}
+	}
+}
+
+// fails runs a script that must stop with the given error.
+func (s *server) fails(script, want string) {
+	s.t.Helper()
+	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), "mysql"), "--no-defaults", "-uroot", "-NS", s.Config.Socket)
+	cmd.Stdin = strings.NewReader(script)
+	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), want) {
+		s.t.Errorf("got %q, want %s from:\n%s", out, want, script)
+	}
+}
+
+func (s *server) returns(query, want string) {
+	s.t.Helper()
+	if got := strings.TrimSpace(s.mysql(query)); got != want {
+		s.t.Errorf("%s: got %q, want %q", query, got, want)
+	}
+}
+
+func (s *server) reports(r Result, want string) {
+	s.t.Helper()
+	if !strings.Contains(r.Text(), want) {
+		s.t.Errorf("%q is not in:\n%s", want, r.Text())
+	}
+}
+
+func TestUndoHazards(t *testing.T) {
+	node := mysqltest.Start(t, 1)[0]
+	if err := node.ConfigureSource(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	(&server{Node: node, t: t}).mysql("SET GLOBAL read_only = OFF")
+	run := func(name string, test func(*server)) {
+		t.Run(name, func(t *testing.T) { test(&server{Node: node, t: t}) })
+	}
+	const family = `CREATE TABLE users (id INT PRIMARY KEY, mail CHAR(9) UNIQUE); INSERT INTO users VALUES (1, 'ann');
+CREATE TABLE orders (id INT PRIMARY KEY, user INT, FOREIGN KEY (user) REFERENCES users (id) ON DELETE CASCADE); INSERT INTO orders VALUES (1, 1);`
+
+	run("a parent that cannot be inserted leaves no orphans", func(s *server) {
+		r := s.undo("taken", family, "DELETE FROM users; INSERT INTO users VALUES (2, 'ann')")
+		s.fails(r.SQL, "ERROR 1062")
+		s.returns("SELECT COUNT(*) FROM taken.orders", "0")
+	})
+	run("a parent that was not restored is checked", func(s *server) {
+		s.mysql("CREATE DATABASE stock; CREATE TABLE stock.items (id INT PRIMARY KEY); INSERT INTO stock.items VALUES (1)")
+		r := s.undo("other", family+"ALTER TABLE orders ADD item INT DEFAULT 1, ADD FOREIGN KEY (item) REFERENCES stock.items (id)",
+			"DELETE FROM users; DELETE FROM stock.items")
+		s.fails(r.SQL, "ERROR 1452")
+	})
+	run("rows that refer to each other come back", func(s *server) {
+		r := s.undo("cycle", family+`ALTER TABLE users ADD last INT DEFAULT 1, ADD FOREIGN KEY (last) REFERENCES orders (id);
+CREATE TABLE tree (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES tree (id)); INSERT INTO tree VALUES (2, NULL), (1, 2)`,
+			"SET foreign_key_checks = 0; DELETE FROM users; DELETE FROM orders; DELETE FROM tree")
+		s.mysql(r.SQL)
+		s.returns("SELECT COUNT(*) FROM cycle.users, cycle.orders, cycle.tree", "2")
+	})
+	run("a changed type does not duplicate rows without a key", func(s *server) {
+		r := s.undo("wider", "CREATE TABLE a (n DECIMAL(5,2)); INSERT INTO a VALUES (1); CREATE TABLE b (n INT, s VARCHAR(3)); INSERT INTO b VALUES (1, 'x'), (2, 'y')",
+			"ALTER TABLE a MODIFY n DECIMAL(9,4); ALTER TABLE b MODIFY n BIGINT, MODIFY s TEXT; DELETE FROM b WHERE n = 1")
+		s.mysql(r.SQL)
+		s.returns("SELECT COUNT(*) FROM wider.a; SELECT COUNT(*) FROM wider.b", "1\n2")
+		s.reports(r, "not compared")
+	})
+	run("a generated value that depends on the time zone", func(s *server) {
+		s.reports(s.undo("zone", `SET time_zone = '+09:00'; CREATE TABLE a (id INT PRIMARY KEY, ts TIMESTAMP, day DATE AS (DATE(ts)) STORED);
+INSERT INTO a (id, ts) VALUES (1, '2026-01-02 03:00:00')`, ""), "generated columns")
+	})
+	run("keys that were used again after TRUNCATE", func(s *server) {
+		s.reports(s.undo("reused", "CREATE TABLE a (id INT AUTO_INCREMENT PRIMARY KEY, v INT); INSERT INTO a (v) VALUES (1), (2), (3)",
+			"TRUNCATE a; INSERT INTO a (v) VALUES (9)"), "AUTO_INCREMENT")
+	})
+	run("a dropped table is complete before other rows are inserted", func(s *server) {
+		r := s.undo("whole", `CREATE TABLE a (id INT PRIMARY KEY, CHECK (id > 0)); CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.id = NEW.id + 1;
+CREATE TABLE b (id INT PRIMARY KEY, u INT UNIQUE); INSERT INTO b VALUES (1, 1)`, "DROP TABLE a; UPDATE b SET id = 2")
+		if strings.Index(r.SQL, "CHECK") > strings.Index(r.SQL, "RENAME") {
+			s.t.Errorf("adding the check blocks writes to the live table:\n%s", r.SQL)
+		}
+		s.fails(r.SQL, "ERROR 1062")
+		s.returns("INSERT INTO whole.a VALUES (1); SELECT id FROM whole.a", "2")
+		s.fails("INSERT INTO whole.a VALUES (-5)", "a_chk_1")
+	})
+	run("an interrupt ends the comparison on the server", func(s *server) {
+		ctx, cancel := context.WithCancel(s.t.Context())
+		defer cancel()
+		var watcher sync.WaitGroup
+		_, err := s.restore(ctx, "slow", `CREATE TABLE a (id INT PRIMARY KEY, n INT);
+INSERT INTO a WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 999) SELECT i, i FROM n`, func() {
+			s.mysql(`SET sql_require_primary_key = 0; USE slow; DROP TABLE a; CREATE TABLE a (n INT); INSERT INTO a SELECT x.n FROM slow_restored.a x, slow_restored.a y LIMIT 20000;
+ALTER TABLE a ADD id INT AS (ASCII(SHA2(REPEAT(n, 1000000), 512))) VIRTUAL`) // reading this key takes minutes
+			watcher.Go(func() {
+				defer cancel()
+				s.comparing(true)
+			})
+		})
+		if watcher.Wait(); !errors.Is(err, context.Canceled) {
+			s.t.Errorf("got %v", err)
+		}
+		s.comparing(false)
+	})
+}
