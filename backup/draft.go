@@ -79,15 +79,17 @@ func (d *draft) close() {
 	d.unlock = func() {}
 }
 
-// publish writes the manifest, and returns the backup's final name.
+// publish writes the manifest, and returns the backup's final name. The checkpoint is deleted last, so that
+// the backup can be resumed until it is complete. A checkpoint in a complete backup is ignored.
 func (d *draft) publish(ctx context.Context, m xtra.Manifest) (name string, err error) {
-	if err := d.Delete(ctx, checkpointFile); err != nil {
-		return "", err
-	}
 	if dir, ok := d.store.(Dir); ok {
+		if err := d.Delete(ctx, xtra.ManifestFile); err != nil { // an interrupted attempt may have written it
+			return "", err
+		}
 		if name, err = publish(string(dir), dir.Path(d.name), m); err == nil {
 			d.close()
 			_ = os.Remove(filepath.Join(dir.Path(name), xtra.LockFile))
+			_ = os.Remove(filepath.Join(dir.Path(name), checkpointFile))
 		}
 		return name, err
 	}
@@ -96,7 +98,10 @@ func (d *draft) publish(ctx context.Context, m xtra.Manifest) (name string, err 
 	if err != nil {
 		return "", err
 	}
-	return d.name, retry(ctx, func() error { return objects.Write(ctx, d, xtra.ManifestFile, text) })
+	if err = retry(ctx, func() error { return objects.Write(ctx, d, xtra.ManifestFile, text) }); err == nil {
+		_ = d.Delete(ctx, checkpointFile)
+	}
+	return d.name, err
 }
 
 // discardTimeout limits the removal of a failed backup. What is left is removed later, like any interrupted backup.
