@@ -42,6 +42,9 @@ func CheckChains(all []Stored) {
 				b.State, b.Why = xtra.BackupBroken, "it needs the backup "+name+", which is missing"
 			case base.State != xtra.BackupWhole || base.Packed == nil:
 				b.State, b.Why = xtra.BackupBroken, "it needs the backup "+name+", which is damaged"
+				if base.Why != "" {
+					b.Why += ": " + base.Why
+				}
 			}
 		}
 	}
