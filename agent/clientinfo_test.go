@@ -8,6 +8,7 @@ import (
 
 	"ha/api/locate"
 	"ha/config"
+	"ha/internal/crypt"
 )
 
 // Commands find an agent that was started without a configuration file through the file that it writes.
@@ -19,6 +20,11 @@ func TestClientInfoFile(t *testing.T) {
 	}
 	note := filepath.Join(dir, locate.NoteFile)
 	c := config.Config{Listen: "192.0.2.1", DataDir: dir, RuntimeDir: dir, SecretFile: secret, MySQL: config.MySQL{DataDir: "/data/mysql"}}
+	_, public, err := crypt.NewIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Backup.Recipients = crypt.Recipients{public, public}
 	a, err := New(c, testLog(t), "test")
 	if err != nil {
 		t.Skip(err) // no mysqld
@@ -30,7 +36,7 @@ func TestClientInfoFile(t *testing.T) {
 	if err != nil || found.Secret != "0123456789abcdef0123" || !slices.Equal(found.Addrs, []string{"192.0.2.1:8801"}) {
 		t.Errorf("%+v, %v", found, err)
 	}
-	if read, err := config.Load(note); err != nil || read.MySQL.DataDir != "/data/mysql" {
+	if read, err := config.Load(note); err != nil || read.MySQL.DataDir != "/data/mysql" || !slices.Equal(read.Backup.Recipients, c.Backup.Recipients) {
 		t.Errorf("%+v, %v", read, err)
 	}
 

@@ -108,5 +108,8 @@ func (a *Agent) writeClientInfo() error {
 	} else {
 		text += fmt.Sprintf("\n[mysql]\ndata_dir = %q\n", a.cfg.MySQL.DataDir)
 	}
+	if to := a.cfg.Backup.Recipients; len(to) > 0 { // otherwise `ha backup` would not encrypt
+		text += fmt.Sprintf("\n[backup]\nrecipients = [\"%s\"]\n", strings.Join(to, `", "`))
+	}
 	return os.WriteFile(path, []byte(text), 0o600)
 }

@@ -36,7 +36,10 @@ func (r *Restore) logsNeeded(ctx context.Context, have gtid.Set) (count int, siz
 	}
 	newest := stored.Newest(ctx)
 	names, next, err := r.namesNeeded(ctx, stored, have)
-	if err != nil || len(names) == 0 {
+	if err == nil && len(names) == 0 {
+		err = coded.Usage("%s has no binary logs", stored).WithHint("name another archive with --binlogs, or restore the backup without logs")
+	}
+	if err != nil {
 		return 0, 0, err
 	}
 	for _, name := range []string{names[0], names[len(names)-1]} {

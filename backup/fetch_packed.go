@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"sync"
@@ -97,6 +98,9 @@ func (t *transfer) resume(ctx context.Context, name string) (m xtra.Manifest, er
 	stop, err := t.Snapshot.hold(ctx)
 	switch {
 	case coded.Word(err) == coded.CodeBackupFailed:
+		if _, err := objects.Read(ctx, t.draft, xtra.ManifestFile); !errors.Is(err, fs.ErrNotExist) { // a bucket has no locks, so its owner may have completed it
+			return m, ErrNothingToResume
+		}
 		return m, errors.Join(ErrNothingToResume, t.draft.discard(ctx))
 	case coded.ExitCode(err) == coded.ExitUnreachable:
 		return m, fmt.Errorf("%w: %w", ErrNothingToResume, err)

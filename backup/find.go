@@ -67,6 +67,9 @@ func WindowOf(ctx context.Context, all []Stored, logs archive.Logs) (Window, err
 func windowOfRun(ctx context.Context, all []Stored, logs archive.Logs, names []string) (Window, error) {
 	var r Window
 	first, err := archive.Head(ctx, logs, names[0])
+	if errors.Is(err, archive.ErrDamaged) && len(names) > 1 {
+		return windowOfRun(ctx, all, logs, names[1:])
+	}
 	if err != nil {
 		return r, err
 	}

@@ -342,7 +342,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	cancel()
 	if missing := r.checkKeys(ctx, server, m, err); missing != nil {
 		err = missing
-	} else if err != nil {
+	} else if err != nil && ctx.Err() == nil {
 		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}

@@ -19,6 +19,9 @@ import (
 // ResumeWithin is how long a donor keeps the snapshot of an interrupted backup.
 const ResumeWithin = 15 * time.Minute
 
+// hungAfter is how long a connected client may fetch nothing before another backup can replace its snapshot.
+const hungAfter = 5 * time.Minute
+
 // evictTimeout limits how long a new backup waits for the previous snapshot to be deleted. The client gets no data meanwhile.
 const evictTimeout = stream.Stall / 2
 
@@ -37,7 +40,8 @@ type snapshot struct {
 	pace   sharedPace
 
 	held     atomic.Bool  // a client has a hold request open
-	lastUse  atomic.Int64 // Unix time of the last request
+	requests atomic.Int32 // the other requests that are running
+	lastUse  atomic.Int64 // Unix time at which the last of those ended
 	stored   atomic.Bool  // the client has reported success
 	failure  atomic.Pointer[error]
 	release  context.CancelFunc // begins the deletion
@@ -93,7 +97,7 @@ func (d *Donor) keep(gently context.Context, s *snapshot) {
 func (s *snapshot) awaitExpiry(ctx context.Context) error {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
-	for s.held.Load() || time.Since(time.Unix(s.lastUse.Load(), 0)) < ResumeWithin {
+	for s.usedWithin(ResumeWithin) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -103,6 +107,11 @@ func (s *snapshot) awaitExpiry(ctx context.Context) error {
 	return errSnapshotGone
 }
 
+// usedWithin reports whether the client has made progress. Its hold request proves none, because it stays open if the client hangs.
+func (s *snapshot) usedWithin(d time.Duration) bool {
+	return s.requests.Load() > 0 || time.Since(time.Unix(s.lastUse.Load(), 0)) < d
+}
+
 func (s *snapshot) touch() { s.lastUse.Store(time.Now().Unix()) }
 
 // fail records why the snapshot is unusable. Later requests are answered with that error.
@@ -110,7 +119,7 @@ func (s *snapshot) fail(err error) { s.failure.CompareAndSwap(nil, &err) }
 
 // evict deletes the snapshot unless a client is using it, and waits for that.
 func (s *snapshot) evict(ctx context.Context) {
-	if s.held.Load() && s.released.Err() == nil {
+	if s.held.Load() && s.usedWithin(hungAfter) && s.released.Err() == nil {
 		return
 	}
 	s.hurry()

@@ -40,7 +40,11 @@ func SnapshotRoutes(mux *http.ServeMux, d *Donor) {
 				ctx, cancel := context.WithCancel(r.Context())
 				defer cancel()
 				defer context.AfterFunc(s.released, cancel)()
-				defer s.touch()
+				if path != api.PathSnapshotHold {
+					s.requests.Add(1)
+					defer s.requests.Add(-1)
+					defer s.touch()
+				}
 				err = serve(s, w, r.WithContext(ctx), ref)
 			}
 			if err != nil {

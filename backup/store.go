@@ -157,7 +157,7 @@ func Copies(all []Stored) []schedule.Backup {
 }
 
 // Prune removes the cluster's backups that are not needed for point-in-time recovery within the retention period keep.
-// left lists the backups whose binary logs must be kept: the remaining ones, and those that ancestors returns.
+// left lists the backups whose binary logs must be kept: those that have not expired, and those that ancestors returns.
 func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Backup, err error) {
 	all, err := s.Backups(ctx)
 	if err != nil {
@@ -175,7 +175,7 @@ func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep tim
 		}
 		removed = append(removed, c)
 	}
-	return removed, append(except(left, removed), before...), nil
+	return removed, append(except(left, expired), before...), nil
 }
 
 // ancestors returns the unexpired backups of the cluster from which this cluster was restored. They

@@ -8,6 +8,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -99,4 +100,24 @@ func (r *Restore) errNotReached(m *Restored, last time.Time) error {
 	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
 		WithHint("use --binlogs to supply later binary logs. To restore only up to the end of the available logs and lose any later writes, omit --until (if you name a backup, still pass --binlogs)")
+}
+
+// AwaitLogs waits at most limit for an archive to reach until, because a mistake is often undone before it has been
+// archived. It reports no errors: the restore does.
+func AwaitLogs(ctx context.Context, logs archive.Logs, until Until, limit time.Duration, progress func(Progress)) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r := Restore{Until: until}
+	for ; ctx.Err() == nil && (!until.Time.IsZero() || !until.GTID.IsEmpty()); wait.Sleep(ctx, time.Second) {
+		names, err := logs.Names(ctx)
+		if err != nil || len(names) == 0 {
+			return
+		}
+		set, at, err := logs.End(ctx, names[len(names)-1])
+		idle, _ := logs.Complete(ctx)
+		if err != nil || set.IsEmpty() || r.passed(set, later(at, idle.Until)) {
+			return
+		}
+		progress(Progress{Phase: "wait for the archive"})
+	}
 }

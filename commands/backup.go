@@ -193,6 +193,11 @@ func verifyBackup(c *cli.Context) error {
 	prog := newProgress(c.App.ErrWriter)
 	v, err := source.Verify(c.Context, meter(prog))
 	prog.done()
+	if v.Format == 0 && backup.IsDamage(err) {
+		if files, failed := source.Store.List(c.Context, source.Name); failed == nil && len(files) == 0 {
+			return coded.Failed("there is no backup %s", where).WithHint("`ha backup list %s` shows the backups", backup.LocationOf(where))
+		}
+	}
 	if backup.IsDamage(err) || errors.Is(err, fs.ErrNotExist) {
 		return coded.Failed("%s is damaged: %w", where, err).WithHint("`ha backup list %s` shows the other backups", backup.LocationOf(where))
 	}

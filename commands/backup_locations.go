@@ -207,6 +207,9 @@ func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []
 		err = cmp.Or(err, failed)
 		found = append(found, some...)
 	}
+	slices.SortStableFunc(found, func(a, b backupChoice) int { // prefer the archive that reaches furthest, wherever the backup is
+		return cmp.Compare(slices.Index(places[0].logs, a.logs), slices.Index(places[0].logs, b.logs))
+	})
 	if stored {
 		found = slices.DeleteFunc(found, func(f backupChoice) bool { return f.Name > name || f.Name < name && !r.Fallback })
 	} else {
@@ -221,6 +224,9 @@ func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []
 	}
 	if len(found) == 0 {
 		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is not a complete backup, or cannot be restored to the requested point", r.Backup)))
+	}
+	if replay && !c.IsSet("until") {
+		return r, found, checkNewest(c.App.ErrWriter, found[0], err, r.Fallback)
 	}
 	return r, found, nil
 }

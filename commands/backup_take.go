@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -23,7 +24,7 @@ import (
 // backupJob returns the backup that the flags and the host's configuration ask for, without the connection to the cluster.
 func backupJob(c *cli.Context) (job backup.Job, err error) {
 	cfg, err := hostConfig(c)
-	if err != nil { // the configuration may ask for encryption, so the backup cannot go ahead without it
+	if err != nil && (configPath(c) != "" || !errors.Is(err, fs.ErrPermission)) { // the configuration may ask for encryption, so the backup cannot go ahead without it
 		return job, err
 	}
 	to := cmp.Or(c.String("to"), cfg.Backup.To)

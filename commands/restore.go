@@ -14,6 +14,9 @@ import (
 	"ha/internal/size"
 )
 
+// archiveDelay is how long a transaction may take to reach the archive, in addition to archive.interval.
+const archiveDelay = 10 * time.Second
+
 func restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
@@ -80,6 +83,9 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	if job != nil {
+		if len(found) > 0 && found[0].logs != nil {
+			backup.AwaitLogs(c.Context, found[0].logs, r.Until, cfg.Archive.Every()+archiveDelay, meter(prog))
+		}
 		return restoreTables(c, cfg, r, found, job, prog)
 	}
 	if c.Bool("rescue") {

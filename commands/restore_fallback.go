@@ -2,6 +2,8 @@ package commands
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -75,4 +77,19 @@ func wouldBeChosen(b backup.Stored, found []backupChoice, until backup.Until) bo
 	}
 	first := &found[0].Stored
 	return (b.Packed != nil || first.Packed != nil) && b.Name > first.Name && sameCluster(&b, first)
+}
+
+// checkNewest warns if a restore to the end of the logs may not reach the newest moment. failed is the first error of the
+// search for backups and archives. If that error has left the restore without any logs, it needs --fallback.
+func checkNewest(w io.Writer, chosen backupChoice, failed error, fallback bool) error {
+	unreadable := failed != nil && coded.Word(failed) != coded.CodeNoBackup
+	switch archives := chosen.backupLocation.logs; {
+	case unreadable && chosen.logs == nil && !fallback:
+		return coded.Failed("%w", failed).WithHint("correct that, or add --fallback to restore %s without the binary logs", chosen.Where)
+	case unreadable:
+		fmt.Fprintf(w, "warning: later backups or binary logs may exist: %s\n", failed)
+	case chosen.logs != nil && chosen.logs != archives[0]:
+		fmt.Fprintf(w, "warning: the archive %s has later transactions, but no backup can be rolled forward with it\n", archives[0])
+	}
+	return nil
 }

@@ -107,7 +107,7 @@ func unknownKeys(path string, unknown []toml.Key, at map[string]position) error 
 func configKeys(t reflect.Type, prefix string) []string {
 	var keys []string
 	for f := range t.Fields() {
-		tag := f.Tag.Get("toml")
+		tag, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
 		switch {
 		case tag == "-":
 		case f.Type.Kind() == reflect.Struct:

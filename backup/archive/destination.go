@@ -268,11 +268,12 @@ func (d *destination) merge(ctx context.Context, have []piece) error {
 		}
 		file := have[:n]
 		have = have[n:]
-		p := toMerge(file, len(have) > 0)
-		if p.size() == 0 {
-			continue
+		p, closed, last := toMerge(file, len(have) > 0), len(have) > 0, file[n-1]
+		size, err := d.source.size(ctx, last.number)
+		if err == nil && closed && last.to < size { // the file's last piece is lost
+			p = piece{last.number, 0, size}
 		}
-		if size, err := d.source.size(ctx, p.number); err != nil || size < p.to { // the source no longer has these bytes
+		if p.size() == 0 || err != nil || size < p.to { // nothing to merge, or the source no longer has these bytes
 			continue
 		}
 		var before gtid.Set

@@ -89,11 +89,16 @@ func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) 
 }
 
 // LatestFirst sorts archives so that the one with the most recent transaction comes first. Unreadable archives come last.
+// Damaged logs at the end of an archive are passed over, so that a restore reports them instead of choosing an older archive.
 func LatestFirst(ctx context.Context, all []Logs) {
 	ends := map[Logs]time.Time{}
 	for _, l := range all {
-		if names, err := l.Names(ctx); err == nil && len(names) > 0 {
-			_, ends[l], _ = l.End(ctx, names[len(names)-1])
+		names, _ := l.Names(ctx)
+		for _, name := range slices.Backward(names[max(0, len(names)-maxPieces):]) {
+			if _, at, err := l.End(ctx, name); err == nil && !at.IsZero() {
+				ends[l] = at
+				break
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Logs) int { return ends[b].Compare(ends[a]) })
