@@ -25,8 +25,8 @@ type Host struct {
 	Agent bool
 	// Missing returns an error if a disk that the configuration needs is not mounted.
 	Missing func() error
-	// Locked returns the process that holds a lock on a file.
-	Locked func(file string) (pid int, locked bool)
+	// Locked returns the process that holds the locks in a data directory.
+	Locked func(dataDir string) (pid int, locked bool)
 }
 
 // finding is a problem that a check has found, with an optional automatic fix.

@@ -76,7 +76,7 @@ func (h *Host) mysqld() (pid int, ours bool) {
 	if h.Locked == nil {
 		return 0, false
 	}
-	pid, locked := h.Locked(filepath.Join(h.Config.MySQL.DataDir, "ibdata1"))
+	pid, locked := h.Locked(h.Config.MySQL.DataDir)
 	if !locked {
 		return 0, false
 	}

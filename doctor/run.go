@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"time"
 
 	"ha/api"
@@ -16,6 +15,7 @@ import (
 	"ha/coded"
 	"ha/config"
 	"ha/config/host"
+	"ha/mysqlctl/process"
 )
 
 // agentCheckTimeout is how long the agent may take to check its mysqld. Each query has its own timeout.
@@ -26,7 +26,7 @@ func NewHost(c *config.Config, file string) *Host {
 	if p, decides := host.InitialPaths(context.Background(), c, slog.New(slog.DiscardHandler)); decides {
 		c.ApplyPaths(p) // the agent will choose the same paths
 	}
-	return &Host{Root: "/", Config: c, File: file, Mysqld: host.StoredMysqldConfig(c), Locked: host.LockedBy,
+	return &Host{Root: "/", Config: c, File: file, Mysqld: host.StoredMysqldConfig(c), Locked: process.DataLockedBy,
 		Missing: func() error { return host.MissingDisk(c) }}
 }
 
@@ -61,7 +61,7 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 		}
 		d.Skipped = append(d.Skipped, "the agent's own checks: "+err.Error()) // older agents do not support this request
 	}
-	if pid, _ := host.LockedBy(filepath.Join(c.MySQL.DataDir, "ibdata1")); pid == 0 {
+	if pid, _ := process.DataLockedBy(c.MySQL.DataDir); pid == 0 {
 		d.Skipped = append(d.Skipped, "variables, accounts and tables: no mysqld is running on "+c.MySQL.DataDir)
 		return d, nil
 	}

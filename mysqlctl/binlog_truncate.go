@@ -12,12 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/process"
 )
 
 const (
@@ -141,14 +140,8 @@ func refuseUnreadable(err error) error {
 // dataLocked reports whether a process holds InnoDB's file lock. This also detects a mysqld in
 // another PID namespace.
 func (s *dataFiles) dataLocked() bool {
-	f, err := os.Open(filepath.Join(s.cfg.DataDir, "ibdata1"))
-	if err != nil {
-		return false
-	}
-	defer f.Close() // closing a file releases this process's locks on it, which is harmless because the agent holds none
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
-	return err == nil && lock.Type != unix.F_UNLCK
+	_, locked := process.DataLockedBy(s.cfg.DataDir)
+	return locked
 }
 
 // truncate saves the bytes to be removed, deletes auto.cnf so that the server gets a new server_uuid,

@@ -9,6 +9,7 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/process"
 )
 
 // A copy of a replica under load opens as a server of its own: its rows are those of
@@ -40,6 +41,9 @@ func TestCloneLocalOfAReplica(t *testing.T) {
 	close(stop)
 	if rows := <-stopped; rows == 0 {
 		t.Error("there was no load")
+	}
+	if _, locked := process.DataLockedBy(r.Value("SELECT @@datadir")); !locked {
+		t.Error("after the clone, the donor's data directory seems unused")
 	}
 	c.Options = append(c.Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	n := mysqltest.Wrap(t, c)

@@ -23,6 +23,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/process"
 	"ha/raftfsm"
 )
 
@@ -170,7 +171,7 @@ func (svc *Service) awaitContact(ctx context.Context) (addr string, p api.Ping, 
 // a mysqld is still running on them.
 func (svc *Service) checkExistingData(ctx context.Context) error {
 	c := svc.Config.MySQL
-	if pid, running := host.LockedBy(filepath.Join(c.DataDir, "ibdata1")); running {
+	if pid, running := process.DataLockedBy(c.DataDir); running {
 		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) is running on %s", pid, c.DataDir).
 			WithHint("the agent starts mysqld itself: stop this mysqld, make sure that nothing restarts it (systemctl disable mysql), and start the agent again")
 	}

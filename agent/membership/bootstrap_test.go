@@ -3,7 +3,6 @@ package membership
 import (
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +10,8 @@ import (
 	"ha/agent/component"
 	"ha/coded"
 	"ha/config"
-	"ha/config/host"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/process"
 )
 
 // A cluster is bootstrapped on existing data only if their server is stopped and is not a replica.
@@ -64,7 +63,7 @@ func TestMayTakeOver(t *testing.T) {
 	if err := try(); err != nil {
 		t.Errorf("a former replica: %v", err)
 	}
-	if _, locked := host.LockedBy(filepath.Join(c.DataDir, "ibdata1")); locked {
+	if _, locked := process.DataLockedBy(c.DataDir); locked {
 		t.Error("the server that looked still runs")
 	}
 }

@@ -1,13 +1,10 @@
 package host
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"ha/config"
 	"ha/xtra"
@@ -41,21 +38,4 @@ func UserSchemas(dir string) []string {
 func Unverified(c *config.Config) bool {
 	_, err := os.Stat(filepath.Join(c.MySQL.DataDir, xtra.UnverifiedFile))
 	return err == nil
-}
-
-// LockedBy returns the pid of the process that holds an fcntl lock on file. A running mysqld holds
-// such a lock on its InnoDB files.
-func LockedBy(file string) (pid int, locked bool) {
-	f, err := os.Open(file)
-	if err != nil {
-		return 0, false
-	}
-	defer f.Close()
-	l := unix.Flock_t{Type: unix.F_WRLCK}
-	for {
-		err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &l)
-		if !errors.Is(err, unix.EINTR) {
-			return int(l.Pid), err == nil && l.Type != unix.F_UNLCK
-		}
-	}
 }

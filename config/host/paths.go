@@ -15,6 +15,7 @@ import (
 
 	"ha/config"
 	"ha/mysqlctl"
+	"ha/mysqlctl/process"
 	"ha/raftnode"
 )
 
@@ -61,7 +62,7 @@ func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p co
 		log.Warn("cannot determine where clients expect mysqld's socket: placing it next to the data directory", "err", err)
 		return p, false
 	}
-	if _, ours := LockedBy(filepath.Join(m.DataDir, "ibdata1")); !ours && answersAt(socket) {
+	if _, ours := process.DataLockedBy(m.DataDir); !ours && answersAt(socket) {
 		log.Warn("another mysqld uses the default socket: placing this server's socket next to its data directory", "socket", socket)
 		return p, true
 	}

@@ -12,7 +12,7 @@ const scriptMode = "SET SESSION sql_mode = 'STRICT_ALL_TABLES," + exactMode + "'
 
 // scriptHead also makes the session read without locking the live table's rows.
 const scriptHead = "SET NAMES utf8mb4;\n" + scriptMode +
-	"SET SESSION time_zone = '+00:00', autocommit = 1, transaction_isolation = 'READ-COMMITTED';\n"
+	"SET SESSION time_zone = '+00:00', autocommit = 1, lock_wait_timeout = 60, transaction_isolation = 'READ-COMMITTED';\n"
 
 // Script collects the statements that undo a mistake, for the mysql client. The zero value is an empty script.
 type Script struct {
