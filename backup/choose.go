@@ -106,7 +106,7 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View, usual string) (raftfsm.Member
 		}
 	}
 	slices.Sort(reasons)
-	because := strings.Join(reasons, "; ")
+	because := cmp.Or(strings.Join(reasons, "; "), "the cluster has no replica")
 	lag := func(m raftfsm.Member) time.Duration { return v.Node(m.ID).Report.Replica.Lag }
 	switch i := slices.IndexFunc(replicas, func(m raftfsm.Member) bool { return m.Name == usual && lag(m) <= usualLag }); {
 	case i >= 0:

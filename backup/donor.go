@@ -25,6 +25,7 @@ import (
 	"ha/api/stream"
 	"ha/coded"
 	"ha/config"
+	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/xtra"
@@ -52,7 +53,9 @@ type Donor struct {
 	Self func() mysqlctl.Source
 	// Busy, if set, returns why this node cannot be backed up now, or "" if it can.
 	Busy func() string
-	Log  *slog.Logger
+	// MustEncrypt makes the donor refuse backups that are not encrypted.
+	MustEncrypt bool
+	Log         *slog.Logger
 
 	running sync.Mutex // held during a backup or its cleanup
 	cloning atomic.Bool
@@ -160,7 +163,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteError(w, err)
 		return
 	}
-	if err := d.begin(r.Context()); err != nil {
+	if err := d.begin(r.Context(), nil); err != nil {
 		api.WriteError(w, err)
 		return
 	}
@@ -192,7 +195,11 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (d *Donor) Cloning() bool { return d.cloning.Load() }
 
 // begin locks d.running unless it refuses the backup. It first deletes a snapshot that no client uses.
-func (d *Donor) begin(ctx context.Context) error {
+func (d *Donor) begin(ctx context.Context, to crypt.Recipients) error {
+	if d.MustEncrypt && len(to) == 0 {
+		return coded.Refused(coded.CodeNoDonor, "%s has backup.recipients, and does not send its data unencrypted", d.Node).
+			WithHint("add --recipient, or set backup.recipients on the host that takes the backup")
+	}
 	if snap := d.snapshot.Load(); snap != nil {
 		snap.evict(ctx)
 	}

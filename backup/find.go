@@ -74,6 +74,9 @@ func windowOfRun(ctx context.Context, all []Stored, logs archive.Logs, names []s
 		return r, err
 	}
 	_, to, err := logs.End(ctx, names[len(names)-1])
+	if errors.Is(err, archive.ErrDamaged) && len(names) > 1 {
+		return windowOfRun(ctx, all, logs, names[:len(names)-1])
+	}
 	if err != nil {
 		return r, err
 	}

@@ -89,7 +89,7 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 		err = crypt.Recipients(req.Recipients).Check()
 	}
 	if err == nil {
-		err = d.begin(r.Context())
+		err = d.begin(r.Context(), req.Recipients)
 	}
 	if err != nil {
 		api.WriteError(w, err)

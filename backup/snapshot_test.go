@@ -2,8 +2,11 @@ package backup
 
 import (
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,5 +45,16 @@ func TestSnapshotOfAHungClientIsDeleted(t *testing.T) {
 			s.hurry()
 			<-s.gone
 		})
+	}
+}
+
+func TestDonorWithRecipientsRefusesUnencryptedBackups(t *testing.T) {
+	d := &Donor{MustEncrypt: true}
+	for _, serve := range []http.HandlerFunc{d.ServeHTTP, d.serveSnapshot} {
+		w := httptest.NewRecorder()
+		serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader("{}")))
+		if w.Code == http.StatusOK || !strings.Contains(w.Body.String(), "does not send its data unencrypted") {
+			t.Errorf("status %d: %s", w.Code, w.Body)
+		}
 	}
 }

@@ -204,11 +204,15 @@ func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []
 	replay := c.IsSet("until") || r.Logs != "" || !stored && (!cfg.OnlyJoins() || c.Bool("rescue"))
 	for _, p := range places {
 		some, failed := p.suitableBackups(c.Context, replay, r.Until)
-		err = cmp.Or(err, failed)
+		err = worse(err, failed)
 		found = append(found, some...)
 	}
 	slices.SortStableFunc(found, func(a, b backupChoice) int { // prefer the archive that reaches furthest, wherever the backup is
-		return cmp.Compare(slices.Index(places[0].logs, a.logs), slices.Index(places[0].logs, b.logs))
+		order := cmp.Compare(slices.Index(places[0].logs, a.logs), slices.Index(places[0].logs, b.logs))
+		if order == 0 && !c.IsSet("until") && a.store != b.store { // the logs may end before the newer backup
+			order = b.Began.Compare(a.Began)
+		}
+		return order
 	})
 	if stored {
 		found = slices.DeleteFunc(found, func(f backupChoice) bool { return f.Name > name || f.Name < name && !r.Fallback })
@@ -242,7 +246,7 @@ func (p backupLocation) suitableBackups(ctx context.Context, replay bool, until 
 	}
 	for _, l := range logs {
 		some, failed := backup.FindIn(ctx, p, l, until)
-		err = cmp.Or(err, failed)
+		err = worse(err, failed)
 		for _, k := range some {
 			found = append(found, backupChoice{p, k, l})
 		}

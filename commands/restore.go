@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/backup"
+	"ha/backup/archive"
 	"ha/config"
 	"ha/internal/size"
 )
@@ -83,9 +84,11 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	if job != nil {
+		logs := archive.Open(r.Logs, "")
 		if len(found) > 0 && found[0].logs != nil {
-			backup.AwaitLogs(c.Context, found[0].logs, r.Until, cfg.Archive.Every()+archiveDelay, meter(prog))
+			logs = found[0].logs
 		}
+		backup.AwaitLogs(c.Context, logs, r.Until, cfg.Archive.Every()+archiveDelay, meter(prog))
 		return restoreTables(c, cfg, r, found, job, prog)
 	}
 	if c.Bool("rescue") {

@@ -2,8 +2,10 @@ package commands
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -84,7 +86,7 @@ func wouldBeChosen(b backup.Stored, found []backupChoice, until backup.Until) bo
 func checkNewest(w io.Writer, chosen backupChoice, failed error, fallback bool) error {
 	unreadable := failed != nil && coded.Word(failed) != coded.CodeNoBackup
 	switch archives := chosen.backupLocation.logs; {
-	case unreadable && chosen.logs == nil && !fallback:
+	case unreadable && chosen.logs == nil && !fallback && !errors.Is(failed, fs.ErrNotExist): // a new host lacks the directories
 		return coded.Failed("%w", failed).WithHint("correct that, or add --fallback to restore %s without the binary logs", chosen.Where)
 	case unreadable:
 		fmt.Fprintf(w, "warning: later backups or binary logs may exist: %s\n", failed)
@@ -92,4 +94,13 @@ func checkNewest(w io.Writer, chosen backupChoice, failed error, fallback bool) 
 		fmt.Fprintf(w, "warning: the archive %s has later transactions, but no backup can be rolled forward with it\n", archives[0])
 	}
 	return nil
+}
+
+// worse returns the first error, unless that only says that a location is empty or missing and the second says more.
+func worse(first, second error) error {
+	empty := func(err error) bool { return coded.Word(err) == coded.CodeNoBackup || errors.Is(err, fs.ErrNotExist) }
+	if first == nil || empty(first) && second != nil && !empty(second) {
+		return second
+	}
+	return first
 }

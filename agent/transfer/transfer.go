@@ -61,7 +61,7 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
 		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor,
-		Busy: svc.backupRefusal, Log: svc.Log}
+		Busy: svc.backupRefusal, MustEncrypt: len(svc.Config.Backup.Recipients) > 0, Log: svc.Log}
 }
 
 // selfAsDonor returns the address of this node's mysqld and the node's replication account.

@@ -204,7 +204,7 @@ func (f *firstError) Read(p []byte) (int, error) {
 		return 0, f.err
 	}
 	n, err := f.r.Read(p)
-	if err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+	if err != io.EOF { // a wrapped EOF is a failure
 		f.err = err
 	}
 	return n, err

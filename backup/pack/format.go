@@ -40,9 +40,10 @@ const (
 	// Workers is the number of parts that are transferred at the same time.
 	Workers = 4
 
-	// BlocksName and SumsName are the names of the two objects that hold checksums.
+	// BlocksName is the name of the object with the checksums of all blocks.
 	BlocksName = "blocks"
-	SumsName   = xtra.PackedSums
+	// SumsName is the name of the object with the checksums of the other objects.
+	SumsName = xtra.PackedSums
 
 	skippableFrame = 0x184D2A50 // the magic number of a frame that zstd ignores
 	maxExtentList  = 16 << 20
