@@ -113,7 +113,7 @@ copies-all: deps ## interrupt rebuilds, backups and restores in every way (partl
 	HA_COPIES=all go test ./lab/e2e -count=1 -v -timeout 1h -run 'TestCopy|TestRestore|TestBackupInterrupted'
 	go test ./lab -count=1 -v -timeout 1h -run '^TestCopies$$' -args -all
 
-backup-guide: deps-tests deps-mysql ## run the backup guides and kill -9 backups, on MySQL 8.4 and S3 (needs jq)
+backup-guide: deps-tests deps-mysql ## run the backup guides and kill -9 backups, on MySQL 8.4 and S3
 	HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld go test ./lab/e2e -count=1 -v -timeout 1h -run '^Test(BackupGuide|PackedBackupKilled)$$'
 
 lab-fast: deps ## inject a few host and network faults (root)

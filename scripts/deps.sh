@@ -53,6 +53,7 @@ absent_packages() {
 		gcc gcc
 		libc6-dev /usr/include/stdio.h
 		git git
+		jq jq
 		age age
 		zstd zstd
 	LIST

@@ -3,7 +3,7 @@
 // A packed backup consists of these objects. Those marked with * are compressed with zstd and then, if the
 // backup has recipients, encrypted with age.
 //
-//	part-0000001.tar.zst*  up to 15 MiB of data; the parts of a full backup together form a tar archive
+//	part-0000001.tar.zst*  up to 7.5 MiB of data; the parts of a full backup together form a tar archive
 //	part-0000001.zst*      in an incremental backup, blocks that differ from the base backup
 //	contents.json.zst*     the names and sizes of all files and directories
 //	blocks                 a checksum for each block of all files, changed or not
@@ -31,10 +31,10 @@ import (
 const (
 	// BlockSize is the unit in which changes are detected. It is InnoDB's default page size.
 	BlockSize = 16 << 10
-	// partBlocks is the number of blocks in a part. A part stays below 16 MiB, so one S3 request uploads it.
-	partBlocks = 960
-	// MaxPart is more than the size of a part, even if its data cannot be compressed.
-	MaxPart = 16 << 20
+	// partBlocks is the number of blocks in a part. Each worker holds a whole part in memory, and one S3 request uploads it.
+	partBlocks = 480
+	// MaxPart is room for a part whose data cannot be compressed.
+	MaxPart = 8 << 20
 	// chunkBlocks is the number of blocks that are read or written at a time.
 	chunkBlocks = 32
 	// Workers is the number of parts that are transferred at the same time.

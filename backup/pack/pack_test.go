@@ -166,14 +166,14 @@ func TestEveryBackupOfAChainRestores(t *testing.T) {
 
 func TestIncrementHasOnlyChangedBlocks(t *testing.T) {
 	f := newFixture(t, true)
-	f.write("t.ibd", 0, 1100*BlockSize)
+	f.write("t.ibd", 0, (partBlocks+100)*BlockSize)
 	if full := f.take("full", ""); full.Parts != 2 {
 		t.Errorf("the full backup has %d parts", full.Parts)
 	}
 	if same := f.take("same", "full"); same.Parts != 0 {
 		t.Errorf("without changes there are %d parts", same.Parts)
 	}
-	for _, block := range []int64{0, partBlocks - 1, partBlocks, 1099} {
+	for _, block := range []int64{0, partBlocks - 1, partBlocks, partBlocks + 99} {
 		f.write("t.ibd", block*BlockSize+100, 1)
 	}
 	if changed := f.take("changed", "same"); changed.Stored > 6*BlockSize {
