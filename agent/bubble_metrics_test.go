@@ -18,12 +18,14 @@ import (
 
 // absentMetrics maps the metrics that a cluster in a bubble does not export to the reason.
 var absentMetrics = map[string]string{
-	"ha_copy_done_bytes":                "nothing is copied",
-	"ha_copy_size_bytes":                "nothing is copied",
-	"ha_backup_last_timestamp_seconds":  "no backup is taken",
-	"ha_archive_up":                     "no archive is configured",
-	"ha_archive_last_timestamp_seconds": "no archive is configured",
-	"ha_vip_held":                       "no virtual IP is configured",
+	"ha_copy_done_bytes":                  "nothing is copied",
+	"ha_copy_size_bytes":                  "nothing is copied",
+	"ha_backup_last_timestamp_seconds":    "no backup is taken",
+	"ha_archive_up":                       "no archive is configured",
+	"ha_archive_last_timestamp_seconds":   "no archive is configured",
+	"ha_recovery_point_timestamp_seconds": "no archive is configured",
+	"ha_recovery_point_behind_seconds":    "no archive is configured",
+	"ha_vip_held":                         "no virtual IP is configured",
 }
 
 func (h *bubbleHost) scraped() string {
