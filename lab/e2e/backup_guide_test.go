@@ -234,7 +234,12 @@ func (g *guide) openWithoutHa(full backup.Stored) {
 
 // loseAllHosts destroys every node during writes, and restores the cluster from the bucket and the key.
 func (g *guide) loseAllHosts() {
-	g.grow(200)
+	undone := time.Now()
+	g.eventually(time.Minute, "the restored table in the bucket", func() (bool, string) { // the last seconds will be lost
+		p := g.status().RecoveryPoint
+		return p != nil && p.Time != nil && p.Time.After(undone), fmt.Sprint(p)
+	})
+	g.grow(1000)
 	g.typed("ha status || true")
 	stated := g.status().RecoveryPoint
 	if stated == nil || stated.Time == nil || !stated.OffHost {
