@@ -5,7 +5,7 @@
 // disjoint, non-adjacent intervals per (uuid, tag), so that equal sets have one
 // form only and every operation is one linear merge.
 //
-// Only MySQL's sets are supported. MariaDB's domain-server-number GTIDs do not parse.
+// A set can also hold MariaDB's domain-server-number GTIDs: see [DomainGTID].
 package gtid
 
 import (
@@ -110,10 +110,11 @@ func (s Set) Minus(t Set) Set {
 // Intersect returns the GTIDs that are in both s and t.
 func (s Set) Intersect(t Set) Set { return combine(s, t, intersectIntervals) }
 
-// Count returns the number of GTIDs in s, capped at math.MaxUint64.
+// Count returns the number of GTIDs in s, capped at math.MaxUint64. The servers of a domain share one
+// sequence, so each of its numbers counts once. To count a difference, use [Set.Beyond].
 func (s Set) Count() uint64 {
 	var total uint64
-	for _, src := range s.sources {
+	for _, src := range s.sequences() {
 		for _, iv := range src.intervals {
 			sum, carry := bits.Add64(total, iv.last-iv.first+1, 0)
 			if carry != 0 {
@@ -152,16 +153,22 @@ func (s Set) Only(uuid string) Set {
 
 // String formats the set as MySQL does, but on one line, such as
 // "uuid1:1-5:7:tag_a:1-3,uuid2:1". UUIDs and tags are sorted and in lower case,
-// and untagged intervals come first. The empty set is "".
+// and untagged intervals come first. The empty set is "". Domain GTIDs are written as MariaDB
+// writes them, such as "0-1-100,0-2-150", and a range of them as "0-2-120..150".
 func (s Set) String() string { return string(s.appendText(nil)) }
 
 func (s Set) appendText(b []byte) []byte {
-	for i, src := range s.sources {
-		if i == 0 || s.sources[i-1].uuid != src.uuid {
-			if i > 0 {
+	uuid := ""
+	for _, src := range s.sources {
+		if src.inDomain() {
+			continue
+		}
+		if src.uuid != uuid {
+			if uuid != "" {
 				b = append(b, ',')
 			}
-			b = append(b, src.uuid...)
+			uuid = src.uuid
+			b = append(b, uuid...)
 		}
 		if src.tag != "" {
 			b = append(b, ':')
@@ -176,7 +183,7 @@ func (s Set) appendText(b []byte) []byte {
 			}
 		}
 	}
-	return b
+	return s.appendDomainText(b)
 }
 
 // Binary encodes the set in the format of Previous_gtids events and COM_BINLOG_DUMP_GTID. A set without

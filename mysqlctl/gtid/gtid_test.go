@@ -60,7 +60,7 @@ func TestParseErrors(t *testing.T) {
 		{"short uuid", u1[1:] + ":1", `is not a server uuid`},
 		{"uuid without dashes", strings.ReplaceAll(u1, "-", "") + ":1", `is not a server uuid`},
 		{"uuid not hexadecimal", "g" + u1[1:] + ":1", `is not a server uuid`},
-		{"MariaDB", "0-1-100", `"0-1-100" is not a server uuid`},
+		{"a domain GTID without a number", "0-1", `"0-1" is not a server uuid`},
 		{"plus", "+" + u1 + ":1", `is not a server uuid`},
 		{"uuid alone", u1, "no intervals after uuid"},
 		{"uuid and colon", u1 + ":", `"" of uuid`},

@@ -19,7 +19,7 @@ const (
 // Parse parses a GTID set as MySQL prints it or as an operator types it. It accepts
 // white space, upper case and extra commas. Intervals may be in any order, and may
 // overlap or repeat. "" is the empty set. The intervals after a tag belong to that
-// tag, up to the next tag or UUID.
+// tag, up to the next tag or UUID. It also accepts domain GTIDs in the forms that [Set.String] writes.
 //
 // The error names the offending part. Parse rejects some input that MySQL accepts,
 // because a set that is silently smaller than intended can lose transactions:
@@ -64,6 +64,9 @@ func MustParse(s string) Set {
 // parseGroup parses the part of a set for one UUID, such as "uuid:1-5:7:tag_a:1", and adds it to found.
 func parseGroup(group string, found map[origin][]interval) error {
 	uuid, rest, ok := strings.Cut(group, ":")
+	if !ok && domainGroup.MatchString(group) {
+		return parseDomainGroup(domainGroup.FindStringSubmatch(group), found)
+	}
 	uuid = strings.ToLower(strings.TrimRight(uuid, space))
 	if !isUUID(uuid) {
 		return fmt.Errorf("%s is not a server uuid (want 8-4-4-4-12 hexadecimal digits)", quote(uuid))
