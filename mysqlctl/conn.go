@@ -9,6 +9,7 @@ import (
 
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/process"
 )
 
@@ -146,7 +147,7 @@ func readInfo(ctx context.Context, p *conn.Pool) (flavor.Info, error) {
 		return flavor.Info{}, err
 	}
 	defer p.Put(c, true)
-	return flavor.Inspect(ctx, c.Read, checkedNames)
+	return detect.Inspect(ctx, c.Read, checkedNames)
 }
 
 // Close closes the connections and leaves mysqld running.

@@ -14,6 +14,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 )
 
@@ -49,7 +50,7 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	if f.conn, err = f.db.Conn(ctx); err == nil {
 		var version string
 		if err = f.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err == nil {
-			f.flavor, err = flavor.ForVersion(version)
+			f.flavor, err = detect.ForVersion(version)
 		}
 	}
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 )
 
 // relayLogSize is the default max_relay_log_size. The receiver acknowledges nothing while the applier
@@ -23,7 +24,7 @@ func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return flavor.ForVersion(version)
+	return detect.ForVersion(version)
 }
 
 // InstalledVersion returns the version that mysqld --version prints, with any text that follows the number.

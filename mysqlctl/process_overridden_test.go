@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 )
 
 func TestOverridden(t *testing.T) {
@@ -18,7 +18,7 @@ func TestOverridden(t *testing.T) {
 // Each option that ha overrides has a reason to report.
 func TestEachOptionHasItsReason(t *testing.T) {
 	for _, version := range []string{"5.7.44", "8.0.36", "8.4.3", "9.7.4"} {
-		fl, err := flavor.ForVersion(version)
+		fl, err := detect.ForVersion(version)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"testing"
 
-	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 )
 
 func TestStartArgsOrder(t *testing.T) {
 	for _, version := range []string{"5.7.44-log", "8.0.21", "8.0.22", "8.0.36", "8.4.2", "9.7.4-2"} {
-		fl, err := flavor.ForVersion(version)
+		fl, err := detect.ForVersion(version)
 		if err != nil {
 			t.Fatal(err)
 		}

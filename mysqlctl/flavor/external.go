@@ -7,7 +7,7 @@ import (
 )
 
 // External operates on a server that no agent manages, while data are migrated into or out of the cluster.
-// Such a server may have any settings and plugins, so these methods need only a flavor from [ForVersion].
+// Such a server may have any settings and plugins, so these methods need only the server's version.
 type External interface {
 	// HasGTIDs reports whether the server gives its transactions GTIDs.
 	HasGTIDs(ctx context.Context, q Querier) (bool, error)

@@ -2,7 +2,8 @@
 // statements, variable names, error numbers and version checks.
 //
 // [Flavor] is the interface. Each subject has a file with its part of the interface and the types
-// of its results, and a file mysql_SUBJECT.go with the implementation for MySQL.
+// of its results, and a file mysql_SUBJECT.go with the implementation for MySQL. Package mariadb
+// implements the interface for MariaDB, and package detect chooses between the two.
 //
 // A method that returns a statement leaves it to the caller to run it, because the caller decides
 // whether it may be killed at a deadline. A method that reads takes a [Querier] and returns typed
@@ -44,9 +45,9 @@ type Info struct {
 	Version string
 }
 
-// ForVersion returns the flavor for a version such as "9.7.4-2" or "8.0.36-log". It knows nothing
-// about loaded plugins: use [Inspect] for a server that the agent manages.
-func ForVersion(version string) (Flavor, error) {
+// MySQL returns the flavor for a MySQL version such as "9.7.4-2" or "8.0.36-log". It knows nothing
+// about loaded plugins: use [InspectMySQL] for a server that the agent manages.
+func MySQL(version string) (Flavor, error) {
 	d, err := dialectOf(version)
 	if err != nil {
 		return nil, err
@@ -59,9 +60,9 @@ func Default() Flavor {
 	return newMySQL(dialect{major: 8, minor: 4, source: "source", replica: "replica"})
 }
 
-// Inspect identifies a running server and its plugins. watched names extra variables that every [Status]
-// should include, if the server has them.
-func Inspect(ctx context.Context, q Querier, watched []string) (Info, error) {
+// InspectMySQL identifies a running MySQL server and its plugins. watched names extra variables that every
+// [Status] should include, if the server has them.
+func InspectMySQL(ctx context.Context, q Querier, watched []string) (Info, error) {
 	var info Info
 	if err := q.One(ctx, []any{&info.Version, &info.UUID}, "SELECT @@version, @@server_uuid"); err != nil {
 		return info, err

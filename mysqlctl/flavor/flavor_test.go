@@ -75,7 +75,7 @@ func TestDialects(t *testing.T) {
 		}
 	}
 	for _, version := range []string{"", "10.11.19-MariaDB", "5.6.51"} {
-		if _, err := ForVersion(version); !errors.Is(err, ErrUnsupported) {
+		if _, err := MySQL(version); !errors.Is(err, ErrUnsupported) {
 			t.Errorf("%q: %v", version, err)
 		}
 	}

@@ -35,9 +35,9 @@ type Status struct {
 	// IgnoresTables is true if a replicate-ignore-table filter is set, for example by [Applier.IgnoreTables].
 	// That filter does not make Replica.Filtered true.
 	IgnoresTables bool
-	// Variables holds the values of the global variables whose names were passed to [Inspect].
+	// Variables holds the values of the global variables whose names were passed to [InspectMySQL].
 	Variables map[string]string
-	// PluginsChanged means that semi-sync plugins were loaded or unloaded since [Inspect] ran. It may be set even
+	// PluginsChanged means that semi-sync plugins were loaded or unloaded since [InspectMySQL] ran. It may be set even
 	// if reading the status failed.
 	PluginsChanged bool
 }

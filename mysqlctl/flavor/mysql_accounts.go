@@ -175,7 +175,7 @@ func (mysqlAccounts) HasUserAccounts(ctx context.Context, q Querier, agent strin
 }
 
 func (mysqlAccounts) LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error) {
-	return collect(ctx, q, func(rows *sql.Rows, l *LockedOut) error {
+	return Collect(ctx, q, func(rows *sql.Rows, l *LockedOut) error {
 		return rows.Scan(&l.Plugin, &l.Accounts, &l.Example)
 	}, `SELECT plugin, COUNT(*), MIN(CONCAT(User, '@', Host)) FROM mysql.user
 WHERE account_locked = 'N' AND plugin <> '' AND CAST(LOWER(plugin) AS BINARY) NOT IN

@@ -26,10 +26,10 @@ func (d mysqlApplier) ApplierStatus(ctx context.Context, q Querier) (ApplierStat
 		return a, err
 	}
 	for _, c := range sets["replica"] {
-		if isOn(strings.ToUpper(c["Replica_SQL_Running"])) {
+		if IsOn(strings.ToUpper(c["Replica_SQL_Running"])) {
 			a.Running++
 		}
-		if n := number(c["Last_SQL_Errno"]); n != 0 {
+		if n := Number(c["Last_SQL_Errno"]); n != 0 {
 			a.Error = ReplicaError{int(n), c["Last_SQL_Error"]}
 		}
 	}
@@ -67,7 +67,7 @@ func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) 
 }
 
 func (mysqlApplier) Applying(ctx context.Context, q Querier) (bool, error) {
-	workers, err := q.ids(ctx, "SELECT WORKER_ID FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> ''")
+	workers, err := q.IDs(ctx, "SELECT WORKER_ID FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> ''")
 	return len(workers) > 0, err
 }
 

@@ -39,8 +39,8 @@ SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.
 		return Retention{}, err
 	}
 	have := d.globals(sets)
-	seconds := max(number(have[expireSeconds]), 24*3600*number(have[expireDays])) // at most one of the two variables is set
-	r := Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: isOn(have[autoPurge])}
+	seconds := max(Number(have[expireSeconds]), 24*3600*Number(have[expireDays])) // at most one of the two variables is set
+	r := Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: IsOn(have[autoPurge])}
 	if hangs := sets["hangs"]; len(hangs) > 0 {
 		r.Stuck = hangs[0]["statement"]
 	}
@@ -57,7 +57,7 @@ func (d mysqlBinlog) Compression(ctx context.Context, q Querier, user string) (c
 
 func (d mysqlBinlog) Filters(ctx context.Context, q Querier, user string) (Filters, error) {
 	var f Filters
-	hung, err := q.ids(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO LIKE ?",
+	hung, err := q.IDs(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO LIKE ?",
 		user, d.showBinlog()+"%")
 	if err != nil {
 		return f, err

@@ -18,7 +18,7 @@ func firstNames(ctx context.Context, q Querier, query string) ([]string, error) 
 	ctx, cancel := context.WithTimeout(ctx, DiagnosticTimeout)
 	defer cancel()
 	query = strings.Replace(query, "SELECT ", fmt.Sprintf("SELECT /*+ MAX_EXECUTION_TIME(%d) */ ", DiagnosticTimeout.Milliseconds()), 1)
-	return collect(ctx, q, func(rows *sql.Rows, name *string) error {
+	return Collect(ctx, q, func(rows *sql.Rows, name *string) error {
 		var value sql.NullString
 		err := rows.Scan(&value)
 		*name = value.String

@@ -16,11 +16,11 @@ func (mysqlExternal) HasGTIDs(ctx context.Context, q Querier) (has bool, err err
 }
 
 func (mysqlExternal) Committed(ctx context.Context, q Querier) (gtid.Set, error) {
-	return readSet(ctx, q, "SELECT @@GLOBAL.gtid_executed")
+	return ReadSet(ctx, q, "SELECT @@GLOBAL.gtid_executed")
 }
 
 func (mysqlExternal) ActiveSources(ctx context.Context, q Querier) ([]string, error) {
-	return collect(ctx, q, func(rows *sql.Rows, address *string) error {
+	return Collect(ctx, q, func(rows *sql.Rows, address *string) error {
 		var host, port string
 		err := rows.Scan(&host, &port)
 		*address = net.JoinHostPort(host, port)

@@ -12,7 +12,8 @@ import (
 
 type mysqlGTIDs struct{}
 
-func readSet(ctx context.Context, q Querier, query string) (gtid.Set, error) {
+// ReadSet returns the GTID set that a query selects.
+func ReadSet(ctx context.Context, q Querier, query string) (gtid.Set, error) {
 	var text string
 	if err := q.One(ctx, []any{&text}, query); err != nil {
 		return gtid.Set{}, err
@@ -21,7 +22,7 @@ func readSet(ctx context.Context, q Querier, query string) (gtid.Set, error) {
 }
 
 func (mysqlGTIDs) Executed(ctx context.Context, q Querier) (gtid.Set, error) {
-	return readSet(ctx, q, "SELECT @@global.gtid_executed")
+	return ReadSet(ctx, q, "SELECT @@global.gtid_executed")
 }
 
 func (mysqlGTIDs) History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error) {

@@ -44,8 +44,8 @@ func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
 		return st, err
 	}
 	st.Variables = globals
-	st.ReadOnly, st.SuperReadOnly = isOn(globals["read_only"]), isOn(globals["super_read_only"])
-	st.Uptime = time.Duration(number(globals["uptime"])) * time.Second
+	st.ReadOnly, st.SuperReadOnly = IsOn(globals["read_only"]), IsOn(globals["super_read_only"])
+	st.Uptime = time.Duration(Number(globals["uptime"])) * time.Second
 	for _, now := range sets["now"] {
 		if st.Executed, err = gtid.Parse(now["executed"]); err != nil {
 			return st, err
@@ -58,7 +58,7 @@ func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
 		return st, err
 	}
 	st.addChannel(sets["replica"], sets["receiver"])
-	st.ReplicaAck, st.ReplicaAckWanted = isOn(ack), isOn(globals[d.semiReplica()])
+	st.ReplicaAck, st.ReplicaAckWanted = IsOn(ack), IsOn(globals[d.semiReplica()])
 	st.Source = d.sourceStatus(globals)
 	st.addThreads(sets["thread"])
 	return st, nil
@@ -83,12 +83,12 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	}
 	c := channels[0]
 	r := &ReplicaStatus{
-		SourceHost: c["Source_Host"], SourcePort: int(number(c["Source_Port"])), SourceUUID: c["Source_UUID"],
+		SourceHost: c["Source_Host"], SourcePort: int(Number(c["Source_Port"])), SourceUUID: c["Source_UUID"],
 		User: c["Source_User"], IOState: c["Replica_IO_Running"], SQLState: c["Replica_SQL_Running"],
-		IOError:  ReplicaError{int(number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
-		SQLError: ReplicaError{int(number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
+		IOError:  ReplicaError{int(Number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
+		SQLError: ReplicaError{int(Number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
 		Lag:      -1,
-		Delay:    time.Duration(number(c["SQL_Delay"])) * time.Second,
+		Delay:    time.Duration(Number(c["SQL_Delay"])) * time.Second,
 		Channels: len(channels), AutoPos: c["Auto_Position"] == "1",
 	}
 	for name, value := range c {
@@ -99,7 +99,7 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	ignored := strings.Split(strings.ReplaceAll(c["Replicate_Ignore_Server_Ids"], " ", ""), ",")
 	r.Filtered = r.Filtered || c["Source_Server_Id"] != "" && slices.Contains(ignored, c["Source_Server_Id"])
 	if c["Seconds_Behind_Source"] != "" {
-		r.Lag = time.Duration(number(c["Seconds_Behind_Source"])) * time.Second
+		r.Lag = time.Duration(Number(c["Seconds_Behind_Source"])) * time.Second
 	}
 	var arrival Row
 	for _, rc := range receivers {
@@ -123,8 +123,8 @@ func (st *Status) addThreads(rows []Row) {
 	for _, r := range rows {
 		if isWaitingState(r["state"]) {
 			st.Waiting++
-			wait := time.Duration(number(r["seconds"])) * time.Second
-			if ps := number(r["picoseconds"]); ps > 0 {
+			wait := time.Duration(Number(r["seconds"])) * time.Second
+			if ps := Number(r["picoseconds"]); ps > 0 {
 				wait = time.Duration(ps / 1000)
 			}
 			st.WaitingFor = max(st.WaitingFor, wait)
@@ -167,7 +167,7 @@ const maxFutureArrival = time.Second
 
 func arrivalOf(arrival Row) Arrival {
 	a := Arrival{Heartbeats: arrival["beats"], Age: -1, Complete: arrival["whole"] == "1"}
-	if age := time.Duration(number(arrival["age"])) * time.Microsecond; arrival["age"] != "" && age > -maxFutureArrival {
+	if age := time.Duration(Number(arrival["age"])) * time.Microsecond; arrival["age"] != "" && age > -maxFutureArrival {
 		a.Age = max(age, 0)
 	}
 	return a

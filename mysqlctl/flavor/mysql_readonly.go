@@ -19,7 +19,7 @@ func (mysqlReadOnly) OpenWrites() string {
 }
 
 func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (bool, error) {
-	ids, err := q.ids(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
+	ids, err := q.IDs(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
  AND PROCESSLIST_STATE IN ('Waiting for global read lock', 'Waiting for commit lock')`, user, fenceStatement)
 	return len(ids) > 0, err
 }
@@ -27,7 +27,7 @@ func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (b
 // Blockers looks for holders of the global lock or the commit lock, which SET GLOBAL super_read_only
 // takes in that order.
 func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Blocker, error) {
-	return collect(ctx, q, func(rows *sql.Rows, b *Blocker) error {
+	return Collect(ctx, q, func(rows *sql.Rows, b *Blocker) error {
 		var state string
 		var seconds, picoseconds int64
 		var idle bool
@@ -55,7 +55,7 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
 }
 
 func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error) {
-	return q.ids(ctx, `SELECT DISTINCT t.PROCESSLIST_ID
+	return q.IDs(ctx, `SELECT DISTINCT t.PROCESSLIST_ID
  FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
  WHERE (m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
  AND `+isClient+` AND t.PROCESSLIST_USER <> ?`, user)

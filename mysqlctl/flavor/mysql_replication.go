@@ -34,7 +34,7 @@ func receiverOptions(src Source) []option {
 		{"HOST", Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
 		{"USER", Quote(src.User)}, {"PASSWORD", Quote(src.Password)},
 		{"SSL", bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
-		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.heartbeat().Seconds(), 'f', 3, 64)},
+		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.HeartbeatPeriod().Seconds(), 'f', 3, 64)},
 		{"CONNECT_RETRY", "1"}, {"RETRY_COUNT", strconv.Itoa(math.MaxInt32)},
 	}
 }
@@ -120,10 +120,10 @@ func (mysqlReplication) Channel(ctx context.Context, q Querier) (Channel, error)
 }
 
 func (d mysqlReplication) Receiver(ctx context.Context, q Querier) (Receiver, error) {
-	all, err := collect(ctx, q, func(rows *sql.Rows, r *Receiver) error {
+	all, err := Collect(ctx, q, func(rows *sql.Rows, r *Receiver) error {
 		var status sql.NullString
 		err := rows.Scan(&r.State, &r.Error.Number, &r.Error.Text, &status)
-		r.Acks = isOn(status.String)
+		r.Acks = IsOn(status.String)
 		return err
 	}, `SELECT SERVICE_STATE, LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE,
  IF(SERVICE_STATE = 'ON', (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status'), NULL)

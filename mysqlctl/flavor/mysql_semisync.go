@@ -28,15 +28,15 @@ func (d dialect) sourceStatus(globals map[string]string) SourceStatus {
 	name := "rpl_semi_sync_" + d.source + "_"
 	return SourceStatus{
 		Plugin:       d.sourcePlugin,
-		Enabled:      isOn(globals[name+"enabled"]),
-		On:           isOn(globals[name+"status"]),
-		WaitForCount: int(number(globals[d.waitCount()])),
-		Clients:      int(number(globals[name+"clients"])),
-		NoTx:         number(globals[name+"no_tx"]),
-		YesTx:        number(globals[name+"yes_tx"]),
-		WaitSessions: int(number(globals[name+"wait_sessions"])),
+		Enabled:      IsOn(globals[name+"enabled"]),
+		On:           IsOn(globals[name+"status"]),
+		WaitForCount: int(Number(globals[d.waitCount()])),
+		Clients:      int(Number(globals[name+"clients"])),
+		NoTx:         Number(globals[name+"no_tx"]),
+		YesTx:        Number(globals[name+"yes_tx"]),
+		WaitSessions: int(Number(globals[name+"wait_sessions"])),
 		Lenient: d.sourcePlugin && (globals[name+"timeout"] != ackTimeout ||
-			!isOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
+			!IsOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
 	}
 }
 
@@ -94,9 +94,9 @@ func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid strin
 				return err
 			}
 			if strings.EqualFold(name, status) {
-				e.On = isOn(value)
+				e.On = IsOn(value)
 			} else {
-				e.Fallbacks = number(value)
+				e.Fallbacks = Number(value)
 			}
 		}
 		return nil
@@ -112,7 +112,7 @@ func (mysqlSemiSync) NewestDump(ctx context.Context, q Querier, within time.Dura
 }
 
 func (mysqlSemiSync) DumpSessions(ctx context.Context, q Querier, replicaUUID, account string) ([]uint64, error) {
-	return q.ids(ctx, `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t
+	return q.IDs(ctx, `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t
  JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
  WHERE u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid', '`+AcksFor+`') AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND <> 'Sleep'
  UNION SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_USER <> ''`, replicaUUID, account)

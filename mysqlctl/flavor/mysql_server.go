@@ -8,8 +8,12 @@ import (
 
 type mysqlServer struct{ dialect }
 
+func (mysqlServer) Product() string { return "MySQL" }
+
 func (d mysqlServer) Has(f Feature) bool {
 	switch f {
+	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, EmptyTransactions:
+		return true
 	case Clone:
 		return d.hasClone()
 	case CloneLoaded:

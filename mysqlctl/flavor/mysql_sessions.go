@@ -34,7 +34,7 @@ func (mysqlSessions) SessionExists(ctx context.Context, q Querier, id uint64) (b
 }
 
 func (mysqlSessions) WaitingCommits(ctx context.Context, q Querier) ([]uint64, error) {
-	return q.ids(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+waitingStates+" AND "+commits)
+	return q.IDs(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+waitingStates+" AND "+commits)
 }
 
 // Clients reads busy and idle sessions in one query, because two queries could miss a session that changes state.
@@ -66,7 +66,7 @@ func (mysqlSessions) Statements(ctx context.Context, q Querier, user string) (ma
 		Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
 	statements := make(map[uint64]string)
 	for _, r := range sets["own"] {
-		statements[uint64(number(r["id"]))] = r["info"]
+		statements[uint64(Number(r["id"]))] = r["info"]
 	}
 	return statements, err
 }

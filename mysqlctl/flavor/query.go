@@ -27,8 +27,8 @@ func (q Querier) One(ctx context.Context, dest []any, query string, args ...any)
 	}, query, args...)
 }
 
-// collect returns one value for each row of a query.
-func collect[T any](ctx context.Context, q Querier, scan func(*sql.Rows, *T) error, query string, args ...any) ([]T, error) {
+// Collect returns one value for each row of a query.
+func Collect[T any](ctx context.Context, q Querier, scan func(*sql.Rows, *T) error, query string, args ...any) ([]T, error) {
 	var all []T
 	err := q(ctx, func(rows *sql.Rows) error {
 		for all = nil; rows.Next(); {
@@ -45,11 +45,11 @@ func collect[T any](ctx context.Context, q Querier, scan func(*sql.Rows, *T) err
 
 // Column returns the values of a query that has one column.
 func Column[T any](ctx context.Context, q Querier, query string, args ...any) ([]T, error) {
-	return collect(ctx, q, func(rows *sql.Rows, v *T) error { return rows.Scan(v) }, query, args...)
+	return Collect(ctx, q, func(rows *sql.Rows, v *T) error { return rows.Scan(v) }, query, args...)
 }
 
-// ids reads a column of connection IDs and drops duplicates.
-func (q Querier) ids(ctx context.Context, query string, args ...any) ([]uint64, error) {
+// IDs reads a column of connection IDs and drops duplicates.
+func (q Querier) IDs(ctx context.Context, query string, args ...any) ([]uint64, error) {
 	ids, err := Column[uint64](ctx, q, query, args...)
 	seen := make(map[uint64]bool, len(ids))
 	return slices.DeleteFunc(ids, func(id uint64) bool {
@@ -132,10 +132,11 @@ func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, erro
 // modernWords converts the column names of SHOW SLAVE STATUS to those of SHOW REPLICA STATUS.
 var modernWords = strings.NewReplacer("Master", "Source", "Slave", "Replica")
 
-func isOn(value string) bool { return value == "ON" || value == "1" || value == "YES" }
+// IsOn reports whether the value of a variable or column means true.
+func IsOn(value string) bool { return value == "ON" || value == "1" || value == "YES" }
 
-// number parses an integer. It returns 0 for anything that is not a number.
-func number(value string) int64 {
+// Number parses an integer. It returns 0 for anything that is not a number.
+func Number(value string) int64 {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
 		f, _ := strconv.ParseFloat(value, 64)

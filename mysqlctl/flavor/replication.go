@@ -67,7 +67,8 @@ type Trust struct {
 	Source string
 }
 
-func (src Source) heartbeat() time.Duration {
+// HeartbeatPeriod returns Heartbeat, or its default.
+func (src Source) HeartbeatPeriod() time.Duration {
 	if src.Heartbeat > 0 {
 		return src.Heartbeat
 	}

@@ -4,6 +4,9 @@ import "context"
 
 // Server describes a server's features, variable names and command-line options.
 type Server interface {
+	// Product returns "MySQL" or "MariaDB". It is for messages, and for checking that two servers or a server
+	// and a backup are of one kind. To decide what to do with a server, use Has.
+	Product() string
 	// Has reports whether the server has a feature.
 	Has(Feature) bool
 	// Series returns the release series, such as "8.4". Starting a later series upgrades the data.
@@ -28,7 +31,7 @@ type Server interface {
 // Feature is a capability that not every server has.
 type Feature int
 
-// These are the features. Those whose names end in Loaded are detected only by [Inspect].
+// These are the features. Those whose names end in Loaded are detected only by [InspectMySQL].
 const (
 	Clone                 Feature = iota // the version supports CLONE
 	CloneLoaded                          // CLONE can be used now
@@ -40,6 +43,13 @@ const (
 	ErrorLogComponents                   // log_error_services selects the components that write the error log
 	BinlogCompression                    // whole transactions can be compressed
 	SkipsTornRelayEvent                  // after a crash, the applier can skip a partly written event in the relay log
+	SeveralAcks                          // a commit can wait for more than one acknowledgement
+	AgentAcks                            // an agent or a witness can receive the binary log and acknowledge commits
+	SuperReadOnly                        // a read-only server also refuses the writes of administrators
+	KeepsRelayLog                        // the relay log survives when both replication threads stop and start again
+	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which stands for the UUID
+	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
+	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 
 // Variable is a global variable whose name depends on the flavor or version.
@@ -71,6 +81,7 @@ type Startup struct {
 	Listen        []string // options for the address and port
 	InitFile      string
 	SkipPersisted bool // ignore mysqld-auto.cnf, because it would override required options
+	Truncate      bool // roll back the transactions that were not committed at the crash; requires the feature TruncatesOwnLog
 }
 
 // SystemSchemas is a list for SQL's IN operator, with the schemas that hold no user data.

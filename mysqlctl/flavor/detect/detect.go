@@ -1,0 +1,31 @@
+// Package detect chooses the flavor of a server: MySQL or MariaDB.
+package detect
+
+import (
+	"context"
+
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/mariadb"
+)
+
+// ForVersion returns the flavor for a version such as "8.0.36-log" or "10.11.14-MariaDB". It knows nothing
+// about loaded plugins: use [Inspect] for a server that the agent manages.
+func ForVersion(version string) (flavor.Flavor, error) {
+	if mariadb.Matches(version) {
+		return mariadb.ForVersion(version)
+	}
+	return flavor.MySQL(version)
+}
+
+// Inspect identifies a running server. watched names extra variables that every [flavor.Status] should
+// include, if the server has them.
+func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.Info, error) {
+	var version string
+	if err := q.One(ctx, []any{&version}, "SELECT @@version"); err != nil {
+		return flavor.Info{}, err
+	}
+	if mariadb.Matches(version) {
+		return mariadb.Inspect(ctx, q, watched)
+	}
+	return flavor.InspectMySQL(ctx, q, watched)
+}
