@@ -152,9 +152,9 @@ packages-test: deps ## install, upgrade and remove the packages under load (root
 	@lab/packages/root.sh $(abspath $(HA_DEPS_DIR))/packages/root
 	go test ./lab/packages -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/packages/root
 
-install-test: deps ## follow the installation guide on three fresh hosts (root; downloads 350 MB)
-	@scripts/deps.sh debian
-	go test ./lab/install -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/debian/root
+install-test: deps ## follow the installation guide on three fresh hosts (root; downloads 350 MB); option: FLAVOR
+	@scripts/deps.sh debian $(FLAVOR)
+	go test ./lab/install -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/debian$(if $(filter mariadb,$(FLAVOR)),-mariadb)/root
 
 ##@ Benchmarks
 

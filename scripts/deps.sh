@@ -8,8 +8,8 @@
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
 #   deps.sh mariadb       MariaDB and mariadb-backup; their tests are skipped without them
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
-#   deps.sh debian        a root directory of Debian unstable with mysql-server, for the
-#                         installation test (needs root)
+#   deps.sh debian [mariadb]  a root directory of Debian unstable with mysql-server, or of Debian 12
+#                         with mariadb-server, for the installation test (needs root)
 #
 #   HA_DEPS_DIR       where to install (default: .deps in the repository); clones can share it
 #   HA_MYSQLD         the path of your own mysqld; MySQL is then not downloaded
@@ -479,10 +479,10 @@ get_series() {
 
 # --- A fresh Debian, on request -----------------------------------------------
 
-# Creates $deps/debian/root with debootstrap. It equals a fresh host after "apt install mysql-server",
-# but no service is started.
-get_debian() {
-	local dir=$deps/debian log=$deps/debian.log source mirror keyring http_proxy=""
+# Creates DIR/root with debootstrap. It equals a fresh host after "apt install PACKAGES", but no
+# service is started.
+get_debian() { # DIR, suite, packages with the server first
+	local dir=$1 log=$1.log suite=$2 packages=("${@:3}") source mirror keyring http_proxy=""
 	[[ ! -e $dir/version ]] || return 0
 	if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
 		lack debian "debootstrap needs root, and Debian's apt-get"
@@ -502,20 +502,21 @@ get_debian() {
 	mirror=$(grep -oE -m 1 '(https?|file|copy):/[^ ]+' "$source" | head -n 1)
 	keyring=$(grep -oiE -m 1 'signed-by[:=] */[^] ]+' "$source" | sed 's/^[^/]*//')
 	eval "$(apt-config shell http_proxy Acquire::http::Proxy)"
-	say "creating a Debian root with mysql-server (about 350 MB to download) in $dir/root"
+	say "creating a Debian root with ${packages[0]} (about 350 MB to download) in $dir/root"
 	# The namespaces ensure that no mount or process outlives this step. The package checks that port
 	# 3306 is free, so it is installed in its own network namespace.
-	if ! http_proxy=$http_proxy unshare --mount --pid --fork --kill-child bash -e -s -- "$dir/root" "$mirror" "$keyring" >"$log" 2>&1 <<-'EOF'; then
-		root=$1 mirror=$2 keyring=$3
+	if ! http_proxy=$http_proxy unshare --mount --pid --fork --kill-child bash -e -s -- "$dir/root" "$mirror" "$keyring" "$suite" "${packages[@]}" >"$log" 2>&1 <<-'EOF'; then
+		root=$1 mirror=$2 keyring=$3 suite=$4
+		shift 4
 		export DEBIAN_FRONTEND=noninteractive LC_ALL=C
-		debootstrap --variant=minbase ${keyring:+--keyring="$keyring"} sid "$root" "$mirror"
+		debootstrap --variant=minbase ${keyring:+--keyring="$keyring"} "$suite" "$root" "$mirror"
 		mountpoint -q "$root/proc" || mount -t proc proc "$root/proc"
 		printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 		chmod 755 "$root/usr/sbin/policy-rc.d"
 		apt-config dump | grep -E '^Acquire::(https?::|Check-|Retries)' >"$root/etc/apt/apt.conf.d/00machine" || true
 		apt=(chroot "$root" apt-get -q -y -o Dpkg::Use-Pty=0)
-		"${apt[@]}" --download-only install mysql-server
-		unshare --net "${apt[@]}" install mysql-server
+		"${apt[@]}" --download-only install "$@"
+		unshare --net "${apt[@]}" install "$@"
 		"${apt[@]}" clean
 		rm "$root/usr/sbin/policy-rc.d" "$root/etc/apt/apt.conf.d/00machine"
 	EOF
@@ -523,7 +524,7 @@ get_debian() {
 		lack debian "debootstrap or apt-get failed (log: $log)"
 		return
 	fi
-	chroot "$dir/root" dpkg-query -W -f '${Version}\n' mysql-server >"$dir/version"
+	chroot "$dir/root" dpkg-query -W -f '${Version}\n' "${packages[0]}" >"$dir/version"
 }
 
 # --- Go modules -------------------------------------------------------------
@@ -584,9 +585,11 @@ fi
 if [[ ${1:-} == debian ]]; then
 	exec 9>"$deps/.lock"
 	flock 9
-	get_debian
+	system=("$deps/debian" sid mysql-server)
+	[[ ${2:-} != mariadb ]] || system=("$deps/debian-mariadb" bookworm mariadb-server mariadb-backup)
+	get_debian "${system[@]}"
 	((${#missing[@]} == 0)) || exit 1
-	say "a Debian with mysql-server $(cat "$deps/debian/version") in $deps/debian/root"
+	say "a Debian with ${system[2]} $(cat "${system[0]}/version") in ${system[0]}/root"
 	exit 0
 fi
 
