@@ -2,8 +2,22 @@
 
 SHELL := /bin/bash
 export HA_DEPS_DIR ?= $(CURDIR)/.deps
-# The mysqld that the tests start: your own, or the one that `make deps` downloads.
-export HA_MYSQLD ?= $(abspath $(HA_DEPS_DIR)/mysql/bin/mysqld)
+
+# FLAVOR is mysql or mariadb. MARIADB is 10.11 or 11.8, and implies FLAVOR=mariadb.
+FLAVOR ?= $(if $(MARIADB),mariadb)
+mysqld := $(abspath $(HA_DEPS_DIR))/mysql/bin/mysqld
+mariadbd := $(abspath $(HA_DEPS_DIR))/mariadb$(addprefix -,$(filter-out 10.11,$(MARIADB)))/bin/mariadbd
+
+# HA_MYSQLD is the server that the tests start. Without a FLAVOR it is your own, or else MySQL.
+ifeq ($(FLAVOR),)
+export HA_MYSQLD ?= $(mysqld)
+else ifeq ($(FLAVOR),mysql)
+export HA_MYSQLD := $(mysqld)
+else ifeq ($(FLAVOR),mariadb)
+export HA_MYSQLD := $(mariadbd)
+else
+$(error unknown FLAVOR "$(FLAVOR)": use FLAVOR=mysql or FLAVOR=mariadb)
+endif
 
 .DEFAULT_GOAL := help
 # No target is a file.
@@ -12,6 +26,7 @@ export HA_MYSQLD ?= $(abspath $(HA_DEPS_DIR)/mysql/bin/mysqld)
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
 		/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@printf '\nAdd FLAVOR=mariadb to use MariaDB 10.11 instead of MySQL, or MARIADB=11.8 for that series.\n'
 
 ##@ Everyday work
 
@@ -42,7 +57,7 @@ clean: ## remove the build output, but keep .deps
 
 ##@ Dependencies (other targets install what they need)
 
-deps: ## install MySQL (into .deps), system tools and Go modules
+deps: $(if $(filter mariadb,$(FLAVOR)),deps-mariadb) ## install the server (into .deps), system tools and Go modules
 	@scripts/deps.sh
 
 deps-tests: deps ## install HAProxy, Prometheus, Chromium and SeaweedFS
@@ -55,8 +70,8 @@ deps-mysql: ## install MySQL 8.4 from conda-forge, or 8.0 with MYSQL=8.0
 deps-older: ## install both 8.0 and 8.4, if conda-forge is available
 	@for series in 8.0 8.4; do scripts/deps.sh mysql $$series || echo "MySQL $$series will not be tested"; done
 
-deps-mariadb: ## install MariaDB and mariadb-backup
-	@scripts/deps.sh mariadb
+deps-mariadb: ## install MariaDB 10.11 and mariadb-backup, or 11.8 with MARIADB=11.8
+	@scripts/deps.sh mariadb $(MARIADB)
 
 ##@ More tests
 

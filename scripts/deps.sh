@@ -6,7 +6,8 @@
 #                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
-#   deps.sh mariadb       MariaDB and mariadb-backup; their tests are skipped without them
+#   deps.sh mariadb [SERIES]
+#                         MariaDB 10.11 from Debian 12, or 11.8 from Debian 13, in a private prefix
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
 #   deps.sh debian [mariadb]  a root directory of Debian unstable with mysql-server, or of Debian 12
 #                         with mariadb-server, for the installation test (needs root)
@@ -88,19 +89,19 @@ install_packages() {
 	fi
 }
 
-# --- MySQL ------------------------------------------------------------------
+# --- Servers from another Debian release --------------------------------------
 
-# Writes an apt source for the suite sid into directory $1 and prints its path. It copies this
+# Writes an apt source for the suite $2 into directory $1 and prints its path. It copies this
 # machine's Debian source and changes only the suite, so the mirror, keys and options stay the same.
-sid_source() {
-	local dir=$1 codename file
+suite_source() {
+	local dir=$1 suite=$2 codename file
 	# shellcheck source=/dev/null
 	codename=$(. /etc/os-release && echo "${VERSION_CODENAME:-stable}")
 	local suites=" $codename stable oldstable testing unstable sid "
 
 	for file in /etc/apt/sources.list.d/*.sources; do
 		[[ -e $file ]] || continue
-		if awk -v suites="$suites" '
+		if awk -v suites="$suites" -v suite="$suite" '
 			function take(   ok, n, i, s, want) {
 				want = 0
 				n = split(field["suites"], s, /[ \t\n]+/)
@@ -109,7 +110,7 @@ sid_source() {
 					&& (" " field["components"] " ") ~ /[ \t\n]main[ \t\n]/ \
 					&& tolower(field["enabled"]) !~ /no|false|off|0/
 				if (ok) {
-					print "Types: deb\nSuites: sid\nComponents: main\nTargets: Packages"
+					print "Types: deb\nSuites: " suite "\nComponents: main\nTargets: Packages"
 					printf "%s", rest
 					found = 1
 					exit
@@ -127,16 +128,16 @@ sid_source() {
 				if (keep) rest = rest $0 "\n"
 			}
 			END { if (!found) take(); exit !found }
-		' "$file" >"$dir/sid.sources"; then
-			echo "$dir/sid.sources"
+		' "$file" >"$dir/$suite.sources"; then
+			echo "$dir/$suite.sources"
 			return
 		fi
 	done
-	rm -f "$dir/sid.sources"
+	rm -f "$dir/$suite.sources"
 
 	for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do
 		[[ -e $file ]] || continue
-		if awk -v suites="$suites" '
+		if awk -v suites="$suites" -v suite="$suite" '
 			$1 != "deb" { next }
 			{
 				line = $0; sub(/[ \t]*#.*/, "", line); sub(/^[ \t]*deb[ \t]+/, "", line)
@@ -151,26 +152,110 @@ sid_source() {
 				for (i = at + 2; i <= n; i++) if (part[i] == "main") main = 1
 				if (!main) next
 				gsub(/(arch|target|pdiffs|snapshot)[+-]?=[^ \t]*/, "", options)
-				print "deb [ " options " target=Packages ] " part[at] " sid main"
+				print "deb [ " options " target=Packages ] " part[at] " " suite " main"
 				found = 1
 				exit
 			}
 			END { exit !found }
-		' "$file" >"$dir/sid.list"; then
-			echo "$dir/sid.list"
+		' "$file" >"$dir/$suite.list"; then
+			echo "$dir/$suite.list"
 			return
 		fi
 	done
-	rm -f "$dir/sid.list"
+	rm -f "$dir/$suite.list"
 	return 1
+}
+
+# unpack_suite NAME SUITE MB ADVICE PACKAGES [BARE_PACKAGES] unpacks packages of a Debian suite into
+# $work/root: PACKAGES with all their dependencies, BARE_PACKAGES without any. It sets triple and
+# loader for write_wrapper.
+unpack_suite() {
+	local name=$1 suite=$2 advice=$4 tool packages bare
+	read -ra packages <<<"$5"
+	read -ra bare <<<"${6:-}"
+	for tool in apt-get dpkg awk; do
+		if ! command -v "$tool" >/dev/null; then
+			lack "$name" "no $tool here; $advice"
+			return 1
+		fi
+	done
+	local arch source
+	arch=$(dpkg --print-architecture)
+	case $arch in
+	amd64) triple=x86_64-linux-gnu loader=ld-linux-x86-64.so.2 ;;
+	arm64) triple=aarch64-linux-gnu loader=ld-linux-aarch64.so.1 ;;
+	*)
+		lack "$name" "unsupported architecture $arch; $advice"
+		return 1
+		;;
+	esac
+
+	rm -rf "$work"
+	mkdir -p "$work"/{etc,state/lists/partial,cache/archives/partial,root/bin}
+	: >"$work/state/status"
+	if ! source=$(suite_source "$work/etc" "$suite"); then
+		lack "$name" "no Debian source in this machine's apt configuration; $advice"
+		return 1
+	fi
+	# apt reads this file (-c) after the machine's own, so proxy and authentication settings still
+	# apply. The empty status file makes apt download every dependency, including the C library.
+	cat >"$work/etc/apt.conf" <<-EOF
+		Dir::State "$work/state";
+		Dir::State::lists "$work/state/lists";
+		Dir::State::status "$work/state/status";
+		Dir::Cache "$work/cache";
+		Dir::Cache::archives "$work/cache/archives";
+		Dir::Etc::sourcelist "$source";
+		Dir::Etc::sourceparts "/dev/null";
+		Dir::Etc::preferences "/dev/null";
+		Dir::Etc::preferencesparts "/dev/null";
+		Dir::Log "$work";
+		APT::Default-Release "";
+		APT::Install-Recommends "false";
+		APT::Install-Suggests "false";
+		APT::Sandbox::User "";
+		Acquire::Languages { "none"; };
+		Acquire::Retries "3";
+		#clear APT::Architectures;
+		APT::Architectures { "$arch"; };
+		#clear APT::Update::Pre-Invoke;
+		#clear APT::Update::Post-Invoke;
+		#clear APT::Update::Post-Invoke-Success;
+		#clear DPkg::Pre-Invoke;
+		#clear DPkg::Post-Invoke;
+		#clear DPkg::Pre-Install-Pkgs;
+	EOF
+	local log=$deps/$name.log
+	say "downloading $name (about $3 MB) into $deps/$name"
+	if ! { apt-get -c "$work/etc/apt.conf" -q update &&
+		apt-get -c "$work/etc/apt.conf" -q -y --download-only install "${packages[@]}" &&
+		{ ((${#bare[@]} == 0)) || (cd "$work/cache/archives" && apt-get -c "$work/etc/apt.conf" -q download "${bare[@]}"); }; } >"$log" 2>&1; then
+		tail -n 20 "$log" >&2
+		lack "$name" "download failed (log: $log)"
+		return 1
+	fi
+
+	local root=$work/root deb
+	for deb in "$work"/cache/archives/*.deb; do
+		dpkg -x "$deb" "$root"
+	done
+	# Debian 12 still has some libraries in /lib.
+	if [[ -d $root/lib && ! -L $root/lib ]]; then
+		cp -al --remove-destination "$root/lib/." "$root/usr/lib"
+		rm -rf "$root/lib"
+	fi
+	# Remove what the server does not need: documentation, translations and Perl.
+	rm -rf "$root"/usr/share/{doc,man,locale,lintian,perl,perl5,gdb,gcc,info,bash-completion} \
+		"$root"/usr/share/perl* "$root/usr/lib/$triple"/perl* "$root/usr/lib/$triple"/libperl* \
+		"$root"/usr/bin/{*perl*,pod*,cpan*} "$root/usr/lib/$triple/gconv"
 }
 
 # Writes one wrapper into $1/bin for the program $2 (path in the prefix); the
 # other arguments are options that tell it where its own files are.
 write_wrapper() {
-	local root=$1 program=$2 options
+	local root=$1 program=$2 options=""
 	shift 2
-	printf -v options ' "%s"' "$@"
+	(($# == 0)) || printf -v options ' "%s"' "$@"
 	local wrapper=$root/bin/${program##*/}
 	cat >"$wrapper" <<-EOF
 		#!/bin/sh
@@ -206,6 +291,8 @@ write_wrapper() {
 	chmod 755 "$wrapper"
 }
 
+# --- MySQL ------------------------------------------------------------------
+
 # Starts the server in $1 on a throw-away data directory and loads the plugins
 # that ha needs.
 try_mysql() {
@@ -238,81 +325,14 @@ try_mysql() {
 
 get_mysql() {
 	if [[ -n ${HA_MYSQLD:-} && -x $HA_MYSQLD && $(realpath "$HA_MYSQLD") != "$prefix/bin/mysqld" ]]; then
-		say "using your own mysqld, $HA_MYSQLD"
+		[[ $(realpath "$HA_MYSQLD") == "$deps"/* ]] || say "using your own mysqld, $HA_MYSQLD"
 		return
 	fi
 	[[ $(cat "$prefix/.layout" 2>/dev/null) != "$prefix_layout" ]] || return 0
 
-	local tool
-	for tool in apt-get dpkg awk; do
-		if ! command -v "$tool" >/dev/null; then
-			lack mysql "no $tool here; install MySQL >= $want_mysql and set HA_MYSQLD to its mysqld"
-			return
-		fi
-	done
-	local arch triple loader source work=$deps/work
-	arch=$(dpkg --print-architecture)
-	case $arch in
-	amd64) triple=x86_64-linux-gnu loader=ld-linux-x86-64.so.2 ;;
-	arm64) triple=aarch64-linux-gnu loader=ld-linux-aarch64.so.1 ;;
-	*)
-		lack mysql "unsupported architecture $arch; set HA_MYSQLD to a mysqld >= $want_mysql"
-		return
-		;;
-	esac
-
-	rm -rf "$work"
-	mkdir -p "$work"/{etc,state/lists/partial,cache/archives/partial,root/bin}
-	: >"$work/state/status"
-	if ! source=$(sid_source "$work/etc"); then
-		lack mysql "no Debian source in this machine's apt configuration; set HA_MYSQLD to a mysqld >= $want_mysql"
-		return
-	fi
-	# apt reads this file (-c) after the machine's own, so proxy and authentication settings still
-	# apply. The empty status file makes apt download every dependency from sid, including the C library.
-	cat >"$work/etc/apt.conf" <<-EOF
-		Dir::State "$work/state";
-		Dir::State::lists "$work/state/lists";
-		Dir::State::status "$work/state/status";
-		Dir::Cache "$work/cache";
-		Dir::Cache::archives "$work/cache/archives";
-		Dir::Etc::sourcelist "$source";
-		Dir::Etc::sourceparts "/dev/null";
-		Dir::Etc::preferences "/dev/null";
-		Dir::Etc::preferencesparts "/dev/null";
-		Dir::Log "$work";
-		APT::Default-Release "";
-		APT::Install-Recommends "false";
-		APT::Install-Suggests "false";
-		APT::Sandbox::User "";
-		Acquire::Languages { "none"; };
-		Acquire::Retries "3";
-		#clear APT::Architectures;
-		APT::Architectures { "$arch"; };
-		#clear APT::Update::Pre-Invoke;
-		#clear APT::Update::Post-Invoke;
-		#clear APT::Update::Post-Invoke-Success;
-		#clear DPkg::Pre-Invoke;
-		#clear DPkg::Post-Invoke;
-		#clear DPkg::Pre-Install-Pkgs;
-	EOF
-	local log=$deps/mysql.log
-	say "downloading MySQL (about 80 MB) into $prefix"
-	if ! { apt-get -c "$work/etc/apt.conf" -q update &&
-		apt-get -c "$work/etc/apt.conf" -q -y --download-only install mysql-server-core mysql-client-core; } >"$log" 2>&1; then
-		tail -n 20 "$log" >&2
-		lack mysql "download failed (log: $log)"
-		return
-	fi
-
-	local root=$work/root deb version
-	for deb in "$work"/cache/archives/*.deb; do
-		dpkg -x "$deb" "$root"
-	done
-	# Remove what mysqld does not need: documentation, translations and Perl.
-	rm -rf "$root"/usr/share/{doc,man,locale,lintian,perl,perl5,gdb,gcc,info,bash-completion} \
-		"$root"/usr/share/perl* "$root/usr/lib/$triple"/perl* "$root/usr/lib/$triple"/libperl* \
-		"$root"/usr/bin/{*perl*,pod*,cpan*} "$root/usr/lib/$triple/gconv"
+	local triple loader tool version work=$deps/work root=$deps/work/root
+	unpack_suite mysql sid 80 "install MySQL >= $want_mysql and set HA_MYSQLD to its mysqld" \
+		"mysql-server-core mysql-client-core" || return 0
 
 	local place=('$prefix/usr/share/mysql' '$prefix/usr/lib/mysql/plugin')
 	write_wrapper "$root" usr/sbin/mysqld '--basedir=$prefix/usr' \
@@ -343,6 +363,88 @@ get_mysql() {
 	echo "$prefix_layout" >"$root/.layout"
 	rm -rf "$prefix"
 	mv "$root" "$prefix"
+	rm -rf "$work"
+}
+
+# --- MariaDB ----------------------------------------------------------------
+
+# The Debian release that has each series.
+declare -A mariadb_suites=([10.11]=bookworm [11.8]=trixie)
+# Increase this when the contents of the prefix change, so that it is rebuilt.
+mariadb_layout=1
+
+# Prints the name of a series' directory in $deps.
+mariadb_name() { if [[ $1 == 10.11 ]]; then echo mariadb; else echo "mariadb-$1"; fi; }
+
+# Creates a throw-away data directory with the programs in $1.
+try_mariadb() {
+	local dir user=() status=0
+	((EUID != 0)) || user=(--user=root)
+	dir=$(mktemp -d /tmp/ha-deps.XXXXXX)
+	"$1/bin/mariadb-install-db" --no-defaults "${user[@]}" --datadir="$dir/d" --tmpdir="$dir" --skip-test-db >"$dir/log" 2>&1 || status=1
+	((status == 0)) || tail -n 20 "$dir/log" >&2
+	rm -rf "$dir"
+	return "$status"
+}
+
+get_mariadb() {
+	local series=$1 suite=${mariadb_suites[$1]:-} name
+	if [[ -z $suite ]]; then
+		lack "mariadb $series" "use MARIADB=10.11 or MARIADB=11.8; for another series, set HA_MYSQLD to its mariadbd"
+		return
+	fi
+	name=$(mariadb_name "$series")
+	[[ $(cat "$deps/$name/.layout" 2>/dev/null) != "$mariadb_layout" ]] || return 0
+
+	local triple loader tool version work=$deps/work root=$deps/work/root
+	# The last two packages have the plugins and the remaining clients. They depend on Perl and Galera.
+	unpack_suite "$name" "$suite" 45 "install MariaDB $series and set HA_MYSQLD to its mariadbd" \
+		"mariadb-server-core mariadb-client-core mariadb-backup" "mariadb-server mariadb-client" || return 0
+	# mariadb-install-db would make the PAM helper setuid root.
+	rm -rf "$root"/usr/lib/mysql/plugin/auth_pam*
+
+	local share=usr/share/mariadb
+	[[ -d $root/$share/english ]] || share=usr/share/mysql
+	write_wrapper "$root" usr/sbin/mariadbd '--basedir=$prefix/usr' \
+		"--lc-messages-dir=\$prefix/$share" '--plugin-dir=$prefix/usr/lib/mysql/plugin'
+	for tool in mariadb mariadb-admin mariadb-binlog mariadb-dump; do
+		write_wrapper "$root" "usr/bin/$tool" "--character-sets-dir=\$prefix/$share/charsets" \
+			"--plugin-dir=\$prefix/usr/lib/$triple/libmariadb3/plugin"
+	done
+	for tool in mariadb-backup mbstream innochecksum my_print_defaults resolveip; do
+		write_wrapper "$root" "usr/bin/$tool"
+	done
+	# mariadb-install-db is a script that runs programs in bin and sbin of its --basedir. With these
+	# links the prefix is such a directory, and the programs are the wrappers.
+	rm -rf "$root"/{sbin,share,lib}
+	ln -s bin "$root/sbin"
+	ln -s usr/share usr/lib "$root"
+	cat >"$root/bin/mariadb-install-db" <<-'EOF'
+		#!/bin/sh
+		# Written by scripts/deps.sh. Runs mariadb-install-db with the programs and files of this prefix.
+		self=$(readlink -f -- "$0")
+		prefix=${self%/*/*}
+		exec "$prefix/usr/bin/mariadb-install-db" "$@" --basedir="$prefix"
+	EOF
+	chmod 755 "$root/bin/mariadb-install-db"
+
+	if ! version=$("$root/bin/mariadbd" --no-defaults --version 2>&1); then
+		lack "$name" "the downloaded server does not start: $version"
+		return
+	fi
+	version=$(sed -n 's/.* Ver \([0-9][0-9.]*\).*/\1/p' <<<"$version")
+	if [[ $version != "$series".* ]]; then
+		lack "$name" "Debian $suite has MariaDB $version, not $series"
+		return
+	fi
+	if ! try_mariadb "$root"; then
+		lack "$name" "MariaDB $version was downloaded but does not work here (see above)"
+		return
+	fi
+	echo "$version" >"$root/.version"
+	echo "$mariadb_layout" >"$root/.layout"
+	rm -rf "${deps:?}/$name"
+	mv "$root" "$deps/$name"
 	rm -rf "$work"
 }
 
@@ -400,14 +502,9 @@ unpack() { # NAME, MB, packages, programs below usr, option that prints the vers
 		lack "$1" "the downloaded program does not start: $version"
 		return
 	fi
-	sed -n '1s/.* based on //p;1s/^HAProxy version/HAProxy/p;1s/^promtool, version/Prometheus/p' <<<"$version" >"$work/root/.version"
+	sed -n '1s/^HAProxy version/HAProxy/p;1s/^promtool, version/Prometheus/p' <<<"$version" >"$work/root/.version"
 	mv "$work/root" "$root"
 	rm -rf "$work"
-}
-
-get_mariadb() {
-	unpack mariadb 20 "mariadb-server-core mariadb-client-core mariadb-backup" \
-		"sbin/mariadbd bin/mbstream bin/mariadb-install-db bin/mariadb-backup" --version
 }
 
 get_haproxy() { unpack haproxy 3 haproxy sbin/haproxy -v; }
@@ -495,7 +592,7 @@ get_debian() { # DIR, suite, packages with the server first
 	fi
 	rm -rf --one-file-system "$dir"
 	mkdir -p "$dir"
-	if ! source=$(sid_source "$dir"); then
+	if ! source=$(suite_source "$dir" sid); then
 		lack debian "no Debian source in this machine's apt configuration"
 		return
 	fi
@@ -555,9 +652,10 @@ up_to_date() {
 if [[ ${1:-} == mariadb ]]; then
 	exec 9>"$deps/.lock"
 	flock 9
-	get_mariadb
+	get_mariadb "${2:-10.11}"
 	((${#missing[@]} == 0)) || exit 1
-	say "$(cat "$deps/mariadb/.version") in $deps/mariadb"
+	root=$deps/$(mariadb_name "${2:-10.11}")
+	say "MariaDB $(cat "$root/.version") in $root"
 	exit 0
 fi
 
