@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/mariadb"
 )
 
 // words maps current SQL terms to older ones, most recently renamed first. GTID tags need 8.3, and the
@@ -40,3 +41,6 @@ func AtLeast(version string, major, minor, patch int) bool {
 	_, err := fmt.Sscanf(flavor.VersionNumber(version), "%d.%d.%d", &have[0], &have[1], &have[2])
 	return err == nil && slices.Compare(have, []int{major, minor, patch}) >= 0
 }
+
+// IsMariaDB reports whether a server's version, as @@version or --version gives it, is MariaDB's.
+func IsMariaDB(version string) bool { return mariadb.Matches(version) }
