@@ -58,5 +58,6 @@ func (s *binaryLogs) subscribe(ctx context.Context, serverID uint32, have gtid.S
 	if err != nil {
 		return nil, err
 	}
-	return binlog.Subscription{ServerID: serverID, Have: have, Heartbeat: dumpHeartbeat, ReadTimeout: dumpReadTimeout}.Begin(c)
+	byDomain := !s.conn.flavor().Has(flavor.SendsAnySet)
+	return binlog.Subscription{ServerID: serverID, Have: have, ByDomain: byDomain, Heartbeat: dumpHeartbeat, ReadTimeout: dumpReadTimeout}.Begin(c)
 }

@@ -123,7 +123,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if err != nil || len(files) == 0 {
 		return gtid.Set{}, err
 	}
-	set, err := binlog.LastSet(files)
+	set, err := binlog.Received(files)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
 	}

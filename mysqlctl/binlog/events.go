@@ -3,9 +3,13 @@ package binlog
 import (
 	"fmt"
 	"hash/crc32"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/go-mysql-org/go-mysql/replication"
+
+	"ha/mysqlctl/gtid"
 )
 
 // Event is a binary log event received from a source, exactly as it was logged, or a piece of a large event.
@@ -14,6 +18,7 @@ type Event struct {
 	Format bool      // a Format_description event
 	Idle   bool      // a heartbeat: the server has nothing to send
 	Begins *TxHeader // set for the first event of a transaction
+	Ends   bool      // this event or piece completes a transaction
 }
 
 // TxHeader holds what a GTID event records about its transaction.
@@ -22,10 +27,23 @@ type TxHeader struct {
 	Tag    string
 	Number uint64
 	At     time.Time // the original commit time
-	Length int64     // the size in bytes of all events of the transaction, including the GTID event
+	Length int64     // the size in bytes of all events of the transaction, including the GTID event; 0 in a stream from MariaDB
+}
+
+// Domain returns the GTID in MariaDB's form. ok is false for MySQL's GTIDs.
+func (b *TxHeader) Domain() (g gtid.DomainGTID, ok bool) {
+	id, ok := gtid.ServerIDOf(b.UUID)
+	if !ok {
+		return g, false
+	}
+	domain, err := strconv.ParseUint(strings.TrimPrefix(b.Tag, "d"), 10, 32)
+	return gtid.DomainGTID{Domain: uint32(domain), ServerID: id, Number: b.Number}, err == nil
 }
 
 func (b *TxHeader) String() string {
+	if g, ok := b.Domain(); ok {
+		return g.String()
+	}
 	if b.Tag != "" {
 		return fmt.Sprintf("%s:%s:%d", b.UUID, b.Tag, b.Number)
 	}
@@ -38,6 +56,7 @@ type Decoder struct {
 	checksums bool   // events end with a checksum
 	wanted    bool   // the caller needs the current event
 	sum       uint32 // CRC32 of the current event so far
+	current   extent // the transaction that is being received
 }
 
 // NewDecoder returns a decoder for a new binary log stream.
@@ -58,6 +77,12 @@ func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 			return sent, false, err
 		}
 	}
+	if sent.Begins != nil { // a transaction without a valid length has no known end, and a Writer refuses it
+		e.current, _ = beginExtent(sent.Begins, sent.Raw, e.checksums)
+	}
+	if e.wanted && !sent.Idle && !sent.Format {
+		sent.Ends, _ = e.current.add(sent.Raw) // an event outside a transaction ends none
+	}
 	return sent, e.wanted, nil
 }
 
@@ -71,8 +96,15 @@ func (e *Decoder) begin(sent *Event) error {
 		return err
 	case replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2:
 		sent.Idle = true
-	case replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.STOP_EVENT:
+	case replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.STOP_EVENT,
+		replication.MARIADB_GTID_LIST_EVENT, replication.MARIADB_BINLOG_CHECKPOINT_EVENT, replication.MARIADB_START_ENCRYPTION_EVENT:
 		e.wanted = false
+	case replication.MARIADB_GTID_EVENT:
+		start, err := parseDomainStart(sent.Raw)
+		if err != nil {
+			return err
+		}
+		sent.Begins = start.header()
 	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT:
 		parsed, err := e.parser.Parse(sent.Raw)
 		if err != nil {

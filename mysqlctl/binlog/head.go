@@ -71,6 +71,13 @@ func parseHead(text []byte) (h Head, begun bool, err error) {
 		if err != nil {
 			return h, r.begun, err
 		}
+		if e.kind == replication.MARIADB_GTID_EVENT {
+			start, err := r.domainStart(e)
+			if errors.Is(err, errTorn) {
+				break
+			}
+			return Head{r.previous, start.at}, r.begun, err
+		}
 		if e.kind != replication.GTID_EVENT && e.kind != replication.GTID_TAGGED_LOG_EVENT {
 			if off, err = r.step(off); err != nil {
 				return h, r.begun, err
@@ -107,6 +114,31 @@ func ReadEnd(name string) (set gtid.Set, at time.Time, err error) {
 	return set, at, err
 }
 
+// SetAt returns the GTID set of a binary log at an offset, which must lie between two transactions.
+func SetAt(name string, offset int64) (gtid.Set, error) {
+	f, size, err := openFile(name, os.O_RDONLY)
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	defer f.Close()
+	if offset < magicSize || offset > size {
+		return gtid.Set{}, fmt.Errorf("%s has %d bytes, so there is no event at offset %d", name, size, offset)
+	}
+	head, err := ReadHead(io.NewSectionReader(f, 0, size), false)
+	if err != nil {
+		return gtid.Set{}, fmt.Errorf("%s: %w", name, err)
+	}
+	r := newReader(f, offset)
+	if err := r.walk(); err != nil {
+		return gtid.Set{}, fmt.Errorf("%s: %w", name, err)
+	}
+	if r.torn > 0 {
+		return gtid.Set{}, fmt.Errorf("%s: offset %d is inside the event or transaction that begins at %d", name, offset, r.torn)
+	}
+	set, err := r.gtids.set()
+	return set.Union(head.Before), err // the offset may precede Previous_gtids
+}
+
 // encryptedMagic is the first four bytes of a binary log that was written with binlog_encryption=ON.
 var encryptedMagic = []byte{0xfd, 'b', 'i', 'n'}
 
@@ -118,8 +150,16 @@ func IsEncrypted(name string) bool {
 	}
 	defer f.Close()
 	magic := make([]byte, len(encryptedMagic))
-	_, err = io.ReadFull(f, magic)
-	return err == nil && bytes.Equal(magic, encryptedMagic)
+	if _, err := io.ReadFull(f, magic); err != nil || bytes.Equal(magic, encryptedMagic) {
+		return err == nil
+	}
+	formatSize, _, err := EventAt(f, magicSize) // MariaDB announces encryption in the second event
+	if err != nil {
+		return false
+	}
+	header := make([]byte, headerSize)
+	_, err = f.ReadAt(header, magicSize+formatSize)
+	return err == nil && startsEncryption(header)
 }
 
 // maxFormatSize is an upper bound on the size of a valid Format_description event.

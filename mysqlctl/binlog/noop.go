@@ -132,7 +132,7 @@ func (r *binlogReader) fillsGap(t transaction) (bool, error) {
 
 // ChangesNoRow reports whether raw, a complete event, is a Query event whose statement changes no row.
 func (e *Decoder) ChangesNoRow(raw []byte) (bool, error) {
-	if replication.EventType(raw[4]) != replication.QUERY_EVENT {
+	if !isQuery(replication.EventType(raw[4])) {
 		return false, nil
 	}
 	parsed, err := e.parser.Parse(raw)

@@ -1,5 +1,6 @@
 // Package binlog reads and writes binary logs: files on disk, and the stream that a source sends.
-// Nothing in it changes a running server.
+// Nothing in it changes a running server. It reads the formats of MySQL and MariaDB. Where the comments say
+// Previous_gtids, MariaDB has a Gtid_list event.
 package binlog
 
 import (
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math/bits"
 	"os"
 	"strings"
 	"time"
@@ -54,6 +56,7 @@ type binlogReader struct {
 	previous  gtid.Set // the GTID set in the Previous_gtids event
 	closed    bool     // a Rotate or Stop event was seen
 	head      int64    // offset after Previous_gtids
+	marker    int64    // offset after the last Binlog_checkpoint event
 	torn      int64    // offset of a trailing incomplete transaction, or 0
 	stray     event    // the last unexpected event outside a transaction
 	gtids     gtidCollector
@@ -68,7 +71,15 @@ type transaction struct {
 	tag      string
 	number   uint64
 	off, end int64
-	at       time.Time // the original commit time
+	at       time.Time    // the original commit time
+	domain   *domainStart // set in MariaDB's logs
+}
+
+func (t transaction) String() string {
+	if t.domain != nil {
+		return t.domain.id.String()
+	}
+	return fmt.Sprintf("%s:%d", uuidText(t.sid), t.number)
 }
 
 // newReader returns a reader of the first size bytes of a log. It verifies the checksums of the events that it parses.
@@ -159,18 +170,22 @@ func (r *binlogReader) header(off int64) (event, error) {
 	return e, nil
 }
 
-func (r *binlogReader) walk() error {
+// checkMagic checks the first bytes of the file. It returns errTorn if the file is shorter than those.
+func (r *binlogReader) checkMagic() error {
 	magic, err := r.at(0, magicSize)
-	if errors.Is(err, errTorn) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(magic, replication.BinLogFileHeader) {
+	if err == nil && !bytes.Equal(magic, replication.BinLogFileHeader) {
 		return fmt.Errorf("%w: the file begins with % x and may be encrypted", ErrUnreadable, magic)
 	}
-	for off := int64(len(magic)); off < r.size; {
+	return err
+}
+
+func (r *binlogReader) walk() error {
+	if err := r.checkMagic(); errors.Is(err, errTorn) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for off := int64(magicSize); off < r.size; {
 		next, err := r.step(off)
 		if errors.Is(err, errTorn) {
 			r.torn = off
@@ -204,69 +219,107 @@ func (r *binlogReader) step(off int64) (int64, error) {
 		}
 		r.inUse = binary.LittleEndian.Uint16(flags)&inUse != 0
 	case replication.PREVIOUS_GTIDS_EVENT:
-		raw, err := r.at(e.off, int(e.size))
-		if err != nil {
-			return 0, err
+		err = r.readPrevious(e, r.gtids.addPrevious)
+	case replication.MARIADB_GTID_LIST_EVENT:
+		if !r.begun { // any later list was sent by a source
+			err = r.readPrevious(e, r.gtids.addList)
 		}
-		body := raw[headerSize:]
-		if r.checksums {
-			body = body[:max(0, len(body)-checksumSize)]
+	case replication.MARIADB_BINLOG_CHECKPOINT_EVENT:
+		r.marker = e.end()
+	case replication.MARIADB_START_ENCRYPTION_EVENT:
+		var header []byte
+		if header, err = r.at(e.off, headerSize); err == nil && startsEncryption(header) {
+			err = errEncrypted
 		}
-		if err := r.gtids.addPrevious(body); err != nil {
-			return 0, err
-		}
-		if r.previous, err = r.gtids.set(); err != nil {
-			return 0, err
-		}
-		r.begun, r.head = true, e.end()
-	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT:
+	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT:
 		return r.transaction(e)
 	case replication.ROTATE_EVENT, replication.STOP_EVENT:
 		r.closed = true
 	default:
 		r.stray = e
 	}
-	return e.end(), nil
+	return e.end(), err
 }
 
-// transaction reads the transaction that begins with the GTID event e.
+// readPrevious reads the event that lists the GTIDs of earlier logs, and passes its body to decode.
+func (r *binlogReader) readPrevious(e event, decode func(body []byte) error) error {
+	raw, err := r.at(e.off, int(e.size))
+	if err != nil {
+		return err
+	}
+	body := raw[headerSize:]
+	if r.checksums {
+		body = body[:max(0, len(body)-checksumSize)]
+	}
+	if err := decode(body); err != nil {
+		return err
+	}
+	if r.previous, err = r.gtids.set(); err != nil {
+		return err
+	}
+	r.begun, r.head = true, e.end()
+	return nil
+}
+
+// transaction reads the transaction that begins with the GTID event e, and returns the offset that follows it.
 func (r *binlogReader) transaction(e event) (int64, error) {
-	parsed, err := r.parse(e)
-	if err != nil && r.onlyZeros(e.end()-checksumSize) {
-		return 0, errTorn
+	locate := r.uuidTransaction
+	if e.kind == replication.MARIADB_GTID_EVENT {
+		locate = r.domainTransaction
+	}
+	t, err := locate(e)
+	if errors.Is(err, errAbandoned) {
+		r.stray = e
+		return t.end, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	g, err := gtidOf(parsed)
-	if err != nil {
-		return 0, fmt.Errorf("at %d: %w", e.off, err)
-	}
-	sid, tag, number := bytes.Clone(g.SID), g.Tag.String(), g.GNO
-	end := e.off + int64(g.TransactionLength)
-	if g.TransactionLength == 0 { // MySQL 5.7 does not log the length
-		if end, err = r.findEnd(e.end()); err != nil {
-			return 0, err
-		}
-	}
-	if end < e.end() {
-		return 0, fmt.Errorf("%w: the transaction at %d has an invalid length of %d bytes", ErrUnreadable, e.off, g.TransactionLength)
-	}
-	if end > r.size {
-		return 0, errTorn
-	}
-	if end > r.size-verifyTail && !r.skim {
-		if _, err := r.verify(e.off, end); err != nil {
+	if t.end > r.size-verifyTail && !r.skim {
+		if _, err := r.verify(t.off, t.end); err != nil {
 			return 0, err
 		}
 	}
 	if r.each != nil {
-		if err := r.each(transaction{sid, tag, uint64(number), e.off, end, commitTime(g)}); err != nil {
+		if err := r.each(t); err != nil {
 			return 0, err
 		}
 	}
-	r.gtids.add(sid, tag, uint64(number), uint64(number)) // record the GTID only after the callback has accepted the transaction
-	return end, nil
+	// Record the GTID only after the callback has accepted the transaction.
+	if t.domain != nil {
+		r.gtids.addThrough(t.domain.id)
+	} else {
+		r.gtids.add(t.sid, t.tag, t.number, t.number)
+	}
+	return t.end, nil
+}
+
+// uuidTransaction finds the extent of the transaction that begins with MySQL's GTID event e.
+func (r *binlogReader) uuidTransaction(e event) (transaction, error) {
+	parsed, err := r.parse(e)
+	if err != nil && r.onlyZeros(e.end()-checksumSize) {
+		return transaction{}, errTorn
+	}
+	if err != nil {
+		return transaction{}, err
+	}
+	g, err := gtidOf(parsed)
+	if err != nil {
+		return transaction{}, fmt.Errorf("at %d: %w", e.off, err)
+	}
+	t := transaction{sid: bytes.Clone(g.SID), tag: g.Tag.String(), number: uint64(g.GNO), off: e.off, end: e.off + int64(g.TransactionLength), at: commitTime(g)}
+	if g.TransactionLength == 0 { // MySQL 5.7 does not log the length
+		if t.end, err = r.findEnd(e.end()); err != nil {
+			return t, err
+		}
+	}
+	if t.end < e.end() {
+		return t, fmt.Errorf("%w: the transaction at %d has an invalid length of %d bytes", ErrUnreadable, e.off, g.TransactionLength)
+	}
+	if t.end > r.size {
+		return t, errTorn
+	}
+	return t, nil
 }
 
 // commitTime returns the original commit time or, if that is unknown, the immediate commit time.
@@ -302,8 +355,8 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 			if err != nil {
 				return e, err
 			}
-			if sum != binary.LittleEndian.Uint32(want) {
-				if r.onlyZeros(e.end() - checksumSize) {
+			if wrong := sum ^ binary.LittleEndian.Uint32(want); wrong != 0 {
+				if r.onlyZeros(e.end() - checksumSize + int64(bits.TrailingZeros32(wrong)/8)) { // from the first wrong byte
 					return e, errTorn
 				}
 				return e, fmt.Errorf("%w: wrong checksum in the event at %d", ErrUnreadable, e.off)
@@ -406,7 +459,12 @@ func (r *binlogReader) loneStatement(t transaction) (e event, lone bool, err err
 	if e, err = r.header(t.off); err == nil {
 		e, err = r.header(e.end())
 	}
-	return e, err == nil && e.kind == replication.QUERY_EVENT && e.end() == t.end, err
+	return e, err == nil && isQuery(e.kind) && e.end() == t.end, err
+}
+
+// isQuery reports whether events of this type hold a statement.
+func isQuery(kind replication.EventType) bool {
+	return kind == replication.QUERY_EVENT || kind == replication.MARIADB_QUERY_COMPRESSED_EVENT
 }
 
 // gtidCollector builds a GTID set. It is optimized for consecutive numbers.
@@ -432,8 +490,8 @@ func (c *gtidCollector) addText(key, tag string, first, last uint64) {
 		c.runs = make(map[string][][2]uint64)
 	}
 	runs := c.runs[key]
-	if n := len(runs); n > 0 && runs[n-1][1]+1 == first {
-		runs[n-1][1] = last
+	if n := len(runs); n > 0 && runs[n-1][0] <= first && first <= runs[n-1][1]+1 {
+		runs[n-1][1] = max(runs[n-1][1], last)
 		return
 	}
 	c.runs[key] = append(runs, [2]uint64{first, last})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-mysql-org/go-mysql/replication"
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -44,11 +45,14 @@ func Dial(timeout time.Duration) client.Dialer {
 
 // Subscription holds the parameters with which a replica requests the binary log from its source.
 type Subscription struct {
-	ServerID    uint32
-	UUID        string // the replica's UUID; "" generates one
-	AcksFor     string // the UUID of the server on whose behalf the agent acknowledges: see [flavor.AcksFor]
-	Acks        bool   // the replica sends semi-sync acknowledgements
-	Have        gtid.Set
+	ServerID uint32
+	UUID     string // the replica's UUID; "" generates one
+	AcksFor  string // the UUID of the server on whose behalf the agent acknowledges: see [flavor.AcksFor]
+	Acks     bool   // the replica sends semi-sync acknowledgements
+	Have     gtid.Set
+	// ByDomain selects MariaDB's protocol, which sends the transactions after the latest GTID of each domain in Have.
+	// The source refuses the request if it has not executed those GTIDs.
+	ByDomain    bool
 	Heartbeat   time.Duration // heartbeat period of an idle source
 	ReadTimeout time.Duration // read timeout after the first event
 }
@@ -72,11 +76,27 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	if s.Acks {
 		settings = append(settings, "SET @rpl_semi_sync_replica = 1, @rpl_semi_sync_slave = 1")
 	}
+	request := s.setRequest()
+	if s.ByDomain {
+		const understandsGTIDs = 4
+		settings = append(settings, fmt.Sprintf("SET @mariadb_slave_capability = %d, @slave_gtid_strict_mode = 1, @slave_connect_state = %s",
+			understandsGTIDs, flavor.Quote(gtid.List(s.Have.Latest()))))
+		request = s.domainRequest()
+	}
 	for _, statement := range settings {
 		if _, err := c.Execute(statement); err != nil {
 			return nil, err
 		}
 	}
+	c.ResetSequence()
+	if err := c.WritePacket(request); err != nil {
+		return nil, err
+	}
+	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout), begins: true}, nil
+}
+
+// setRequest builds the packet that asks for all transactions outside a GTID set.
+func (s Subscription) setRequest() []byte {
 	set := s.Have.Binary()
 	p := append(make([]byte, 4, 64+len(set)), mysql.COM_BINLOG_DUMP_GTID)
 	p = binary.LittleEndian.AppendUint16(p, 4) // BINLOG_THROUGH_GTID
@@ -84,11 +104,15 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	p = binary.LittleEndian.AppendUint32(p, 0) // no file name
 	p = binary.LittleEndian.AppendUint64(p, 4)
 	p = binary.LittleEndian.AppendUint32(p, uint32(len(set)))
-	c.ResetSequence()
-	if err := c.WritePacket(append(p, set...)); err != nil {
-		return nil, err
-	}
-	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout), begins: true}, nil
+	return append(p, set...)
+}
+
+// domainRequest builds the packet that asks for the transactions after @slave_connect_state.
+func (s Subscription) domainRequest() []byte {
+	p := append(make([]byte, 4, 64), mysql.COM_BINLOG_DUMP)
+	p = binary.LittleEndian.AppendUint32(p, magicSize)
+	p = binary.LittleEndian.AppendUint16(p, replication.BINLOG_SEND_ANNOTATE_ROWS_EVENT)
+	return binary.LittleEndian.AppendUint32(p, s.ServerID)
 }
 
 // Stream is a connection on which a source sends its binary logs.

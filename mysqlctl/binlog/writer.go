@@ -20,14 +20,15 @@ import (
 // Writer writes the transactions received from a source, byte for byte, to a binary log file. It is not
 // safe for concurrent use.
 type Writer struct {
-	file   *os.File
-	out    *bufio.Writer
-	gtids  gtidCollector
-	at     time.Time // commit time of the last complete transaction
-	end    int64     // offset after the last complete transaction
-	synced int64     // bytes that are durable
-	begun  *TxHeader // the transaction that is being written
-	left   int64     // how many bytes of the current transaction are still to be written
+	file      *os.File
+	out       *bufio.Writer
+	gtids     gtidCollector
+	at        time.Time // commit time of the last complete transaction
+	end       int64     // offset after the last complete transaction
+	synced    int64     // bytes that are durable
+	begun     *TxHeader // the transaction that is being written
+	current   extent    // how much of that transaction is written
+	checksums bool      // events end with a CRC32
 }
 
 // Create creates a binary log with two events: the given Format_description, and a Previous_gtids that holds the
@@ -53,6 +54,10 @@ func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 // previousGTIDs builds a Previous_gtids event that is to be written at offset off.
 func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 	b, body, timestamp := BuilderFor(format), before.Binary(), binary.LittleEndian.Uint32(format)
+	if HasDomainGTIDs(format) {
+		body = listBody(before)
+		return b.event(timestamp, replication.MARIADB_GTID_LIST_EVENT, uint32(off)+b.size(body), 0, body)
+	}
 	return b.event(timestamp, replication.PREVIOUS_GTIDS_EVENT, uint32(off)+b.size(body), replication.LOG_EVENT_IGNORABLE_F, body)
 }
 
@@ -77,7 +82,7 @@ func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	l = &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
+	l = &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd(), checksums: r.checksums}
 	if err := l.truncate(); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
@@ -139,7 +144,7 @@ func (r *logReader) intactEnd() int64 { return max(r.end, r.head) }
 
 func (r *logReader) transactions(each func(transaction) error) error {
 	r.each = func(t transaction) error {
-		if t.off != r.intactEnd() { // a damaged GTID event was mistaken for an event of another type
+		if t.off != max(r.intactEnd(), r.marker) { // a damaged GTID event was mistaken for an event of another type
 			return fmt.Errorf("%w: no transaction begins at %d", ErrUnreadable, r.intactEnd())
 		}
 		if err := each(t); err != nil {
@@ -184,7 +189,7 @@ func DecodeSet(text []byte) (gtid.Set, error) {
 
 // truncate discards everything after the last complete transaction, and syncs the file.
 func (l *Writer) truncate() error {
-	l.begun, l.left = nil, 0
+	l.begun, l.current = nil, extent{}
 	l.out.Reset(l.file)
 	err := l.file.Truncate(l.end)
 	if err == nil {
@@ -202,27 +207,30 @@ func (l *Writer) Begin(b *TxHeader, event []byte) error {
 	if l.begun != nil {
 		return fmt.Errorf("%s begins inside transaction %s", b, l.begun)
 	}
-	if b.Length < int64(len(event)) {
-		return fmt.Errorf("%s has no valid transaction length", b)
+	current, err := beginExtent(b, event, l.checksums)
+	if err != nil {
+		return err
 	}
-	l.begun, l.left = b, b.Length
+	l.begun, l.current = b, current
 	return l.Append(event)
 }
 
 // Append writes the next event of the current transaction.
 func (l *Writer) Append(event []byte) error {
-	if l.begun == nil || int64(len(event)) > l.left {
+	complete, err := l.current.add(event)
+	if err != nil {
 		return fmt.Errorf("an event of %d bytes is outside any transaction, or exceeds its transaction's length (current transaction: %v)", len(event), l.begun)
 	}
-	if _, err := l.out.Write(event); err != nil {
+	if _, err := l.out.Write(event); err != nil || !complete {
 		return err
 	}
-	if l.left -= int64(len(event)); l.left > 0 {
-		return nil
-	}
 	b := l.begun
-	l.gtids.addText(b.UUID, b.Tag, b.Number, b.Number)
-	l.end, l.at, l.begun = l.end+b.Length, b.At, nil
+	if start := l.current.domain; start != nil {
+		l.gtids.addThrough(start.id)
+	} else {
+		l.gtids.addText(b.UUID, b.Tag, b.Number, b.Number)
+	}
+	l.end, l.at, l.begun = l.end+l.current.size, b.At, nil
 	return nil
 }
 

@@ -49,6 +49,7 @@ const (
 	KeepsRelayLog                        // the relay log survives when both replication threads stop and start again
 	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which stands for the UUID
 	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
+	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 
