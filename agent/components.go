@@ -26,12 +26,13 @@ import (
 type earlyComponents struct {
 	all []component.Component
 
-	vip      *endpoint.VIP
-	members  *membership.Service
-	recovery *recovery.Service
-	secrets  *secrets.Service
-	monitor  *monitor.Service
-	comparer *integrity.Comparer
+	vip       *endpoint.VIP
+	members   *membership.Service
+	installed *membership.Installation
+	recovery  *recovery.Service
+	secrets   *secrets.Service
+	monitor   *monitor.Service
+	comparer  *integrity.Comparer
 }
 
 // buildEarly creates the components that start before the node has joined. They are notified of role changes
@@ -39,7 +40,8 @@ type earlyComponents struct {
 func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	env, conn, e := a.env, a.conn, &a.early
 	e.vip = vip
-	e.members = membership.New(env, conn, vip.CheckUnused, a.notifyInit)
+	e.installed = &membership.Installation{Env: env, Version: a.sys.version}
+	e.members = membership.New(env, conn, e.installed, vip.CheckUnused, a.notifyInit)
 	e.recovery = recovery.New(env, conn, a.sys.network, a.stopWith)
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)

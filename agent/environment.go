@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"syscall"
@@ -17,10 +18,11 @@ type environment struct {
 	clock   lease.Clock                             // nil means the real clock
 	local   func(path string) (net.Listener, error) // listens on a Unix socket
 	mysqld  func(mysqlctl.Config) localdb.Base
+	version func(ctx context.Context, mysqld string) (string, error) // nil for a simulated server
 }
 
 func realHost(log *slog.Logger) environment {
-	return environment{local: listenUnix, mysqld: func(c mysqlctl.Config) localdb.Base {
+	return environment{local: listenUnix, version: mysqlctl.InstalledVersion, mysqld: func(c mysqlctl.Config) localdb.Base {
 		s := mysqlctl.New(c, log)
 		return localdb.Base{Mysqld: s, ReadID: s.ServerID, Admin: s}
 	}}

@@ -118,7 +118,8 @@ func (a *Agent) nodeConfig() node.Config {
 	return node.Config{ID: env.ID, Version: env.Version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,
 		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.conn.ClusterID, LastIndex: a.conn.Raft.LastIndex, Send: a.conn.SendReport,
 		Record: a.conn.RecordNow, InMaintenance: env.InMaintenance, Step: a.Step, Clock: a.sys.clock, Log: env.Log,
-		HangUp: func() { localdb.CloseConnections(env) },
+		CheckInstalled: a.early.installed.Check,
+		HangUp:         func() { localdb.CloseConnections(env) },
 		Alone: func() bool {
 			s := a.conn.State()
 			data := s.DataMembers()

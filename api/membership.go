@@ -23,6 +23,8 @@ type JoinRequest struct {
 	Was bool `json:"was,omitempty"`
 	// Level is the newest format version of the replicated state that the agent supports; 0 means 1.
 	Level int `json:"level,omitempty"`
+	// Flavor is the flavor of the node's installed mysqld. It is nil for a witness, and if the flavor is unknown.
+	Flavor *raftfsm.Flavor `json:"flavor,omitempty"`
 }
 
 // JoinReply is the response to JoinRequest.

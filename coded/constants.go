@@ -155,6 +155,8 @@ const (
 	CodeOldStore         = "HA-OLD-STORE"
 	CodeOption           = "HA-OPTION"
 	CodeOtherCluster     = "HA-OTHER-CLUSTER"
+	CodeOtherFlavor      = "HA-OTHER-FLAVOR"
+	CodeMySQLOnly        = "HA-MYSQL-ONLY"
 	CodeOtherManager     = "HA-OTHER-MANAGER"
 	CodeOtherPrimary     = "HA-OTHER-PRIMARY"
 	CodePaused           = "HA-PAUSED"

@@ -38,8 +38,8 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 // addAcker adds one eligible member to the ack set in the replicated state. The order that makes the member
 // start acknowledging is sent by a later decision.
 func (d ackPlanner) addAcker(p *NodeView) bool {
-	for _, m := range d.s.LogMembers() {
-		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
+	for _, m := range d.entrants(p) {
+		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) || !d.hasPlaceFor(p, m.ID) {
 			continue
 		}
 		d.commit(Command{Kind: CmdAcks, K: d.s.K, Why: m.Name + " enters the ack set",
@@ -69,7 +69,7 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() {
 		return false
 	}
-	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Minus(r.Position()).Count() <= maxEntryBacklog
+	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Beyond(r.Position()).Count() <= maxEntryBacklog
 }
 
 // AckProblems are the codes of reported problems that make a node's acknowledgements unreliable: the node may
@@ -111,7 +111,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if m, ok := d.s.Member(a.Node); ok && m.barredFromAcks() {
 		return true
 	}
-	if d.s.RebuildRequested(a.Node) {
+	if d.s.RebuildRequested(a.Node) || d.displaced(p, a.Node) {
 		return true
 	}
 	// Remove an acker whose agent is gone. Its mysqld still acknowledges, but a failover could not seal it

@@ -10,7 +10,7 @@ func (s *State) ThrottleHelps(id NodeID) bool {
 	if !s.IsAcker(id) {
 		return false
 	}
-	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Minus(s.Checkpoint(id)).Count() }
+	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Beyond(s.Checkpoint(id)).Count() }
 	witnesses := 0
 	for _, a := range s.Ackers {
 		switch m, _ := s.Member(a.Node); {

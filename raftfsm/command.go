@@ -91,6 +91,8 @@ type Command struct {
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
 	// Unverified is true if the member being promoted has reported that it may lack rows.
 	Unverified bool `json:"unverified,omitempty" level:"3"`
+	// Flavor is the flavor of Member. It becomes the cluster's if Member is the first data member.
+	Flavor Flavor `json:"flavor,omitzero" level:"3"`
 	// Level is the level that CmdLevel enables, or that a new cluster starts with.
 	Level int `json:"level,omitempty" level:"2"`
 }

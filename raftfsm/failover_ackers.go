@@ -12,12 +12,14 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 	if d.s.Primary != "" || d.s.cutsOver() { // the first primary has no replication accounts yet, so it gets its ackers later (R5)
 		ackers = d.initialAckers(c, executed, f)
 	}
+	var chained []Acker
 	if c.m.ID == d.target() {
-		ackers = append(ackers, d.chainedAckers(f)...)
+		chained = d.chainedAckers(f)
 	}
+	ackers = append(d.bestAckers(c.m.ID, ackers, len(chained)), chained...)
 	k := min(d.s.KPolicy(), len(ackers))
 	if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {
-		ackers = d.fallbackAckers(c.m.ID, executed, f)
+		ackers = d.bestAckers(c.m.ID, d.fallbackAckers(c.m.ID, executed, f), 0)
 		k = min(1, len(ackers))
 	}
 	for _, a := range d.unsealedAckers(c.m.ID, f) {

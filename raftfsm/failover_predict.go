@@ -192,7 +192,7 @@ func (d failoverPlanner) lossySuccessor(f []sealed, wanted NodeID) *sealed {
 func (r requirement) lackedBy(set gtid.Set) gtid.Set {
 	var least gtid.Set
 	for i, one := range r {
-		if lack := one.Minus(set); i == 0 || lack.Count() < least.Count() {
+		if lack := one.Beyond(set); i == 0 || lack.Count() < least.Count() {
 			least = lack
 		}
 	}
@@ -269,7 +269,7 @@ func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	case c != nil && c.SQLError != "":
 		return refuse(coded.CodeBehind, "cannot apply")
 	case d.running(p) && s.Phase != PhaseRevoke:
-		switch unreceived := p.Report.Executed.Minus(n.Report.Position()).Count(); {
+		switch unreceived := p.Report.Executed.Beyond(n.Report.Position()).Count(); {
 		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StalledAfter:
 			return refuse(coded.CodeNotFollowing, "does not receive")
 		case unfit.Code != "":

@@ -222,7 +222,7 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
-	lacks := d.s.Floor.Minus(n.Report.Executed)
+	lacks := d.s.Floor.Beyond(n.Report.Executed)
 	switch c := n.Report.Replica; {
 	case c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID:
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
@@ -241,6 +241,8 @@ func (d *judge) fitToDiscard(m Member) Refusal {
 		return m.refusal(coded.CodeIsPrimary, "is the primary")
 	case d.v.Node(m.ID).Report == nil:
 		return m.refusal(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
+	case d.otherFlavor(m.ID):
+		return m.refusal(coded.CodeOtherFlavor, "does not have "+d.s.Flavor.Name()+" installed, so it could not run on a copy of the cluster's data")
 	case d.v.Node(d.s.Primary).Report == nil:
 		return m.refusal(coded.CodeSilent, "cannot be compared with the primary, which does not answer")
 	case d.s.Outdated(m.ID) && d.s.Break.Lost:
@@ -318,7 +320,7 @@ func (d *judge) checkTarget(id NodeID) Refusal {
 	if r.Replica == nil {
 		return Refusal{Code: coded.CodeNotFollowing, Text: d.name(id) + " does not replicate from the primary"}
 	}
-	if lacks := p.Executed.Minus(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > maxSwitchoverBacklog {
+	if lacks := p.Executed.Beyond(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > maxSwitchoverBacklog {
 		return Refusal{Code: coded.CodeBehind, Text: fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
 	}
 	return Refusal{}

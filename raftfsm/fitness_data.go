@@ -59,6 +59,7 @@ var replicaProblems = map[string]grades{
 	coded.CodeOfflineMode:   cannotServe,
 	coded.CodeRefusesWrites: cannotServe,
 	coded.CodeDataRemoved:   incomplete,
+	coded.CodeOtherFlavor:   {UsePromote: lastResort, UseCutover: unfit},
 	coded.CodeGTIDOff:       cannotServe,
 	coded.CodeBinlogOff:     cannotServe,
 	coded.CodeNoSemisync:    cannotServe,
@@ -129,7 +130,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(filteredSource[use], coded.CodeBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}
 	if m, _ := d.s.Member(id); shrunk[use] > g && r != nil && r.Mysqld == MysqldRunning && r.ServerUUID == m.ServerUUID {
-		if lost := d.s.Checkpoint(id).Minus(r.Position()); !lost.IsEmpty() {
+		if lost := d.s.Checkpoint(id).Beyond(r.Position()); !lost.IsEmpty() {
 			found(shrunk[use], coded.CodeGTIDShrunk, "has lost transactions that it had executed: "+lost.String())
 		}
 	}

@@ -147,6 +147,9 @@ func (s mutation) putMember(c Command) string {
 			return "name " + m.Name + " is taken by " + string(o.ID)
 		}
 	}
+	if refusal := s.CheckFlavor(m, c.Flavor); refusal.Code != "" {
+		return refusal.Text
+	}
 	i, ok := s.memberIndex(m.ID)
 	if ok {
 		if s.Members[i] == m {
@@ -166,7 +169,7 @@ func (s mutation) putMember(c Command) string {
 		s.Members = slices.Insert(s.Members, i, m)
 	}
 	if s.Founder == "" && !m.Witness {
-		s.Founder = m.ID
+		s.Founder, s.Flavor = m.ID, c.Flavor
 	}
 	s.Version++
 	return ""
@@ -194,6 +197,9 @@ func (s mutation) removeMember(c Command) string {
 func (s mutation) setPolicy(c Command) string {
 	if s.Policy == *c.Policy {
 		return "unchanged"
+	}
+	if err := s.Flavor.CheckPolicy(*c.Policy); err != nil {
+		return err.Error()
 	}
 	s.Policy = *c.Policy
 	return ""
@@ -336,6 +342,9 @@ func (s mutation) checkStep(ackers []Acker, k int) string {
 func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 	if k < 0 {
 		return "k is negative"
+	}
+	if k > 1 && s.Flavor.OneAck {
+		return s.Flavor.Name() + " cannot wait for more than one acknowledgement"
 	}
 	if k > len(ackers) {
 		return "more acknowledgements are required than there are ackers"

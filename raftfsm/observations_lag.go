@@ -52,9 +52,9 @@ func (a Applying) BacklogText() string {
 
 // ApplyingOf returns a replica's Missing and Backlog counts from one report of the replica and one of the primary.
 func ApplyingOf(primary, replica *Report) Applying {
-	a := Applying{Backlog: replica.Received.Minus(replica.Executed).Count()}
+	a := Applying{Backlog: replica.Backlog()}
 	if primary != nil {
-		a.Missing = primary.Executed.Minus(replica.Executed).Count()
+		a.Missing = primary.Executed.Beyond(replica.Executed).Count()
 	}
 	return a
 }
@@ -151,10 +151,10 @@ func (obs *Observations) measureLag(n *observedNode, r *Report) *Report {
 		n.applying = ApplyMeter{}
 		return r
 	}
-	n.applying.Update(obs.clock, r.Executed.Count(), r.Received.Minus(r.Executed).Count(), r.Replica != nil && r.Replica.SQLRunning)
+	n.applying.Update(obs.clock, r.Executed.Count(), r.Backlog(), r.Replica != nil && r.Replica.SQLRunning)
 	n.applying.Missing = 0
 	if last := len(obs.history.samples); last > 0 {
-		n.applying.Missing = obs.history.samples[last-1].set.Minus(r.Executed).Count()
+		n.applying.Missing = obs.history.samples[last-1].set.Beyond(r.Executed).Count()
 	}
 	if r.Replica == nil || len(obs.history.samples) == 0 {
 		return r

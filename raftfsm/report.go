@@ -41,6 +41,7 @@ type Report struct {
 
 	// The remaining fields are from the last successful poll of mysqld.
 	Version       string   `json:"version,omitempty"`
+	Flavor        Flavor   `json:"flavor,omitzero"`
 	ServerUUID    string   `json:"server_uuid,omitempty"`
 	ReadOnly      bool     `json:"read_only"`
 	SuperReadOnly bool     `json:"super_read_only"`
@@ -121,6 +122,9 @@ type Report struct {
 
 // Position returns the transactions that the node holds according to the report.
 func (r *Report) Position() gtid.Set { return r.Executed.Union(r.Received) }
+
+// Backlog counts the transactions that the node has received and not yet executed.
+func (r *Report) Backlog() uint64 { return r.Position().Beyond(r.Executed).Count() }
 
 // Problem is a server setting or condition that endangers the cluster's guarantees, as an agent reports it.
 type Problem struct {

@@ -148,6 +148,8 @@ type State struct {
 	Members []Member `json:"members"` // sorted by ID
 	Founder NodeID   `json:"founder"` // the first data member; only it can be the first primary
 	Policy  Policy   `json:"policy"`
+	// Flavor is the kind of server that the data members run. It is meaningful once Founder is set.
+	Flavor Flavor `json:"flavor,omitzero" level:"3"`
 	// AgentPassword is the password of the agents' own local MySQL account.
 	AgentPassword string `json:"agent_password"`
 
@@ -248,7 +250,8 @@ func (s *State) DataMembers() []Member {
 }
 
 // KPolicy returns how many acknowledgements a commit should wait for: Policy.Acks, or by default half of the
-// members that receive the binary log and are not leaving. Members that are down count too.
+// members that receive the binary log and are not leaving. Members that are down count too. The result is never
+// more than the flavor can wait for.
 func (s *State) KPolicy() int {
 	n := 0
 	for _, m := range s.Members {
@@ -256,10 +259,14 @@ func (s *State) KPolicy() int {
 			n++
 		}
 	}
+	k := n / 2
 	if s.Policy.Acks >= 0 {
-		return min(s.Policy.Acks, max(n-1, 0))
+		k = min(s.Policy.Acks, max(n-1, 0))
 	}
-	return n / 2
+	if s.Flavor.OneAck {
+		return min(k, 1)
+	}
+	return k
 }
 
 // Acker returns a node's entry in the ack set.

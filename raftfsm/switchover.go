@@ -64,12 +64,15 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	}
 	p, _ := d.s.Member(d.s.Primary)
 	behind := func(m Member) uint64 {
-		return d.v.Node(p.ID).Report.Executed.Minus(d.v.Node(m.ID).Report.Executed).Count() / 100
+		return d.v.Node(p.ID).Report.Executed.Beyond(d.v.Node(m.ID).Report.Executed).Count() / 100
 	}
 	receives := func(m Member) bool { return d.v.Node(m.ID).Report.Replica.IORunning }
+	acknowledges := func(m Member) bool { // a spare is as good as an acker
+		return d.s.IsAcker(m.ID) || d.s.AckSetFull() && d.fitness(m.ID, UseAck).Code == ""
+	}
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
-			trueFirst(d.s.IsAcker(a.ID), d.s.IsAcker(b.ID)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
+			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
 			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
 }

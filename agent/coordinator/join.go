@@ -27,8 +27,16 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	m := req.Member
 	m.Follower = m.Follower && s.At(raftfsm.LevelFollower)
 	m.KeepsLog = m.KeepsLog && s.At(raftfsm.LevelKeepsLog)
-	if _, known := s.Member(m.ID); req.Was && !known {
+	_, known := s.Member(m.ID)
+	if req.Was && !known {
 		return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: m.Name + " was removed from the cluster"}
+	}
+	flavor := s.Flavor // a node whose flavor is unknown checks it before it starts mysqld
+	if req.Flavor != nil {
+		flavor = *req.Flavor
+	}
+	if refusal := s.CheckFlavor(m, flavor); refusal.Code != "" {
+		return api.JoinReply{Refused: true, Code: refusal.Code, Err: refusal.Text}
 	}
 	if old, taken := conflictingMember(&s, m); taken {
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
@@ -46,11 +54,11 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 			}
 		}
 	}
-	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
+	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m, Flavor: flavor}
 	if req.Level < raftfsm.LevelCurrent {
 		cmd.On = s.Version // drop the command if the state changes first: the cluster's feature level may be raised
 	}
-	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && cmd.On != 0 {
+	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && (cmd.On != 0 || s.Founder == "" && !known) {
 		return api.JoinReply{Err: "the join was not committed; try again"}
 	}
 	c.wake()

@@ -38,6 +38,9 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 		if err != nil {
 			return nil, coded.Usage("%w", err)
 		}
+		if err := s.Flavor.CheckPolicy(p); err != nil {
+			return nil, coded.Refused(coded.CodeMySQLOnly, "%w", err)
+		}
 		out = api.Policy{Settings: Settings(p)}
 		for i, was := range Settings(s.Policy) {
 			if now := out.Settings[i]; now.Value != was.Value {

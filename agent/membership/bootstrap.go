@@ -58,6 +58,9 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	policy := raftfsm.DefaultPolicy()
 	m := svc.member()
 	c := raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, External: svc.external, Level: raftfsm.LevelCurrent, At: time.Now().UnixMilli()}
+	if f := svc.installed.flavor(ctx); f != nil {
+		c.Flavor = *f
+	}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
 		return coded.Failed("bootstrap the cluster: %w", err)
 	}

@@ -45,10 +45,10 @@ func (svc *Service) member() raftfsm.Member {
 
 // joinRequest builds this node's request to join the cluster with the given ID. An empty ID matches any cluster.
 // The coordinator drops any fields that the cluster does not support yet.
-func (svc *Service) joinRequest(cluster string) api.JoinRequest {
+func (svc *Service) joinRequest(ctx context.Context, cluster string) api.JoinRequest {
 	m := svc.member()
 	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
-	return api.JoinRequest{Member: m, Cluster: cluster, Version: svc.Version, Level: raftfsm.LevelCurrent}
+	return api.JoinRequest{Member: m, Cluster: cluster, Version: svc.Version, Level: raftfsm.LevelCurrent, Flavor: svc.installed.flavor(ctx)}
 }
 
 // join sends join requests to the known agents and the configured join addresses, until a coordinator accepts
@@ -59,7 +59,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	if err := svc.markUnverified(); err != nil {
 		return coded.Failed("cannot mark the existing data as unverified: %w", err)
 	}
-	req := svc.joinRequest(dataOf)
+	req := svc.joinRequest(ctx, dataOf)
 	if named && dataOf == "" {
 		svc.Log.Warn("MySQL's data directory was used by an ha cluster, but that cluster's ID cannot be read until mysqld runs", "dir", svc.Config.MySQL.DataDir)
 	}
@@ -219,7 +219,7 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 // Announce sends this node's current configuration to the cluster. It may send it through any member, because
 // after a change of address the Raft leader cannot reach this node.
 func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
-	req := svc.joinRequest(svc.Cluster.ClusterID())
+	req := svc.joinRequest(ctx, svc.Cluster.ClusterID())
 	req.Was = req.Cluster != "" // a node that knows its cluster's ID must have been a member before
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil

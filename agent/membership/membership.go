@@ -29,6 +29,7 @@ type Service struct {
 	*component.Env
 	component.Defaults
 	conn       *cluster.Conn
+	installed  *Installation
 	checkVIP   func(context.Context) error
 	notifyInit func(state string)
 
@@ -42,8 +43,8 @@ type Service struct {
 
 // New returns the membership service. checkVIP must fail if another host is using one of the configured virtual IPs.
 // notifyInit reports progress to the init system.
-func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) error, notifyInit func(state string)) *Service {
-	return &Service{Env: env, conn: conn, checkVIP: checkVIP, notifyInit: notifyInit}
+func New(env *component.Env, conn *cluster.Conn, installed *Installation, checkVIP func(context.Context) error, notifyInit func(state string)) *Service {
+	return &Service{Env: env, conn: conn, installed: installed, checkVIP: checkVIP, notifyInit: notifyInit}
 }
 
 // Routes adds the HTTP routes that other hosts call to join or create a cluster.
@@ -57,7 +58,7 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 // data_dir, because that directory may be unmounted once the agent has stopped.
 func (svc *Service) RunAsMember(ctx context.Context) {
 	component.RunAll(ctx, svc.savePeers, func(ctx context.Context) {
-		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced)
+		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced, svc.installed.watch)
 	})
 }
 
@@ -160,8 +161,21 @@ func (svc *Service) keepAnnounced(ctx context.Context) {
 	}
 }
 
-// Problems reports agents of other clusters that gossip has discovered.
+// Problems reports an installed server or a role that does not suit the cluster's flavor, and other clusters.
 func (svc *Service) Problems() []raftfsm.Problem {
+	refusal := svc.installed.refusal()
+	if c := svc.Config; c.Witness && c.Acknowledge {
+		s := svc.Cluster.State()
+		refusal = s.CheckFlavor(raftfsm.Member{Name: c.Name, Witness: true, KeepsLog: true}, s.Flavor)
+	}
+	if refusal.Code == "" {
+		return svc.otherClusters()
+	}
+	return append(svc.otherClusters(), raftfsm.Problem{Code: refusal.Code, Text: "this host " + refusal.Predicate})
+}
+
+// otherClusters reports agents of other clusters that gossip has discovered.
+func (svc *Service) otherClusters() []raftfsm.Problem {
 	g := svc.conn.Gossip()
 	if g == nil {
 		return nil

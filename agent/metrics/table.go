@@ -84,7 +84,7 @@ var Groups = []Group{
 		})},
 		{"ha_replication_lag_seconds", Gauge, "Replication lag according to MySQL timestamps; used by /replica?lag=", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
 		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) {
-			put(float64(r.Received.Minus(r.Executed).Count()))
+			put(float64(r.Backlog()))
 		})},
 	}},
 	{"Raft", "Each agent exports these metrics for its own node.", []Metric{

@@ -51,7 +51,7 @@ func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) er
 		if err != nil {
 			return err
 		}
-		missing := set.Minus(pos.All())
+		missing := set.Beyond(pos.All())
 		if missing.IsEmpty() {
 			_, err := md.SealReplica(ctx)
 			return err

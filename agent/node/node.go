@@ -73,6 +73,8 @@ type Config struct {
 	Alone func() bool
 	// Record, if set, records a cluster event about this node.
 	Record func(ctx context.Context, text string) error
+	// CheckInstalled, if set, returns an error if the installed mysqld must not be started.
+	CheckInstalled func(context.Context) error
 	// StartTimeout limits a start of mysqld, including crash recovery. The default is 10 minutes.
 	StartTimeout time.Duration
 

@@ -54,6 +54,11 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 
 // tryStart prepares the data directory and starts mysqld. copying is true during a rebuild.
 func (n *Node) tryStart(ctx context.Context, copying bool) error {
+	if check := n.cfg.CheckInstalled; check != nil {
+		if err := check(ctx); err != nil {
+			return fmt.Errorf("%s: mysqld is not started: %w", coded.Word(err), err)
+		}
+	}
 	// First finish any interrupted swap of the data directory, because a half-moved directory
 	// could be mistaken for the empty directory of a new server.
 	if !copying || n.place.Interrupted() {

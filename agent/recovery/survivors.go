@@ -336,7 +336,7 @@ func (r *survey) document() api.Recovery {
 	}
 	slices.Sort(doc.Survivors)
 	for _, m := range r.lost {
-		doc.Lost = append(doc.Lost, api.LostHost{ID: m.ID, Name: m.Name, Address: m.Address, MySQL: mysqlAt(m), Missing: s.Checkpoint(m.ID).Minus(have)})
+		doc.Lost = append(doc.Lost, api.LostHost{ID: m.ID, Name: m.Name, Address: m.Address, MySQL: mysqlAt(m), Missing: s.Checkpoint(m.ID).Beyond(have)})
 	}
 	slices.SortFunc(doc.Lost, func(a, b api.LostHost) int { return strings.Compare(a.Name, b.Name) })
 	doc.Plan = r.plan(&doc)

@@ -159,6 +159,8 @@ var Groups = []Group{
 		{coded.CodeOldStore, "The agent's `data_dir` was restored from an older copy.", "Move everything except MySQL's data out of `data_dir` and start the agent with `--join`."},
 		{coded.CodeOldRelease, "The agent is too old for features that its cluster already uses.", "Install the release that the other agents run."},
 		{coded.CodeOtherCluster, "The node belongs to another cluster.", "Check `join`. To move the node, first move its old `data_dir` and MySQL's data away."},
+		{coded.CodeOtherFlavor, "The node has MariaDB installed and the cluster runs MySQL, or the reverse. Its server is not started, and its data are not touched.", "Install the server that the other nodes run, or name it in `mysql.mysqld` and restart the agent."},
+		{coded.CodeMySQLOnly, "MariaDB does not support a setting: `acks` above 1, `acks_by`, `compress_log`, or `acknowledge` on a witness.", "Leave that setting at its default."},
 		{coded.CodeNameTaken, "A running node already has this name.", "Choose another `name`."},
 		{coded.CodeSameID, "This host is a copy of a running node's host, so both have the same node id.", "On the copied host, move the agent's `data_dir` and MySQL's data away, then start the agent with `--join` and a unique name."},
 		{coded.CodeWrongSecret, "The peer has a different cluster secret.", "Copy the secret file from a host where `ha status` works."},

@@ -12,7 +12,7 @@ func (mysqlServer) Product() string { return "MySQL" }
 
 func (d mysqlServer) Has(f Feature) bool {
 	switch f {
-	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, EmptyTransactions, SendsAnySet:
+	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, EmptyTransactions, SendsAnySet, LateGTIDs:
 		return true
 	case Clone:
 		return d.hasClone()

@@ -50,6 +50,7 @@ const (
 	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which stands for the UUID
 	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
 	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain
+	LateGTIDs                            // a transaction counts as executed only once it is durable and acknowledged
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

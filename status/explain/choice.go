@@ -61,8 +61,8 @@ func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.
 		n.Error = a.Err
 	default:
 		n.Answered, n.Down, n.Error = true, !a.Running, a.ApplierError
-		n.Lacked = s.Floor.Minus(a.Position()).Count()
-		n.ToApply = a.Received.Minus(a.Executed).Count()
+		n.Lacked = s.Floor.Beyond(a.Position()).Count()
+		n.ToApply = a.Position().Beyond(a.Executed).Count()
 	}
 	return n
 }

@@ -280,6 +280,7 @@ func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration)
 // fill copies mysqld's status into a report.
 func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Version, r.ServerUUID = st.Version, st.ServerUUID
+	r.Flavor, _ = FlavorOf(st.Version) // a server of an unsupported version has no status
 	r.ReadOnly, r.SuperReadOnly = st.ReadOnly, st.SuperReadOnly
 	r.Executed, r.Received, r.Purged = st.Executed, st.Received, st.Purged
 	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))

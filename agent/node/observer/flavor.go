@@ -1,0 +1,18 @@
+package observer
+
+import (
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
+	"ha/raftfsm"
+)
+
+// FlavorOf describes a server version for the cluster's decisions.
+func FlavorOf(version string) (raftfsm.Flavor, error) {
+	var mysql raftfsm.Flavor
+	fl, err := detect.ForVersion(version)
+	if err != nil || fl.Product() == mysql.Name() {
+		return mysql, err
+	}
+	return raftfsm.Flavor{Product: fl.Product(), OneAck: !fl.Has(flavor.SeveralAcks), NoAgentAcks: !fl.Has(flavor.AgentAcks),
+		NoCompression: !fl.Has(flavor.BinlogCompression), EarlyGTIDs: !fl.Has(flavor.LateGTIDs)}, nil
+}

@@ -1,0 +1,92 @@
+package raftfsm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"ha/coded"
+)
+
+// levelFlavor is the first level at which a cluster can consist of servers other than MySQL.
+const levelFlavor = 3
+
+// Flavor describes the kind of server that all data members run, by how it differs from MySQL. The zero value is
+// MySQL. The first data member determines a cluster's flavor, which never changes.
+type Flavor struct {
+	// Product is the name of the server, or empty for MySQL. No decision depends on which name it is.
+	Product string `json:"product,omitempty" level:"3"`
+	// OneAck is true if a commit cannot wait for more than one acknowledgement (ackset_limit.go).
+	OneAck bool `json:"one_ack,omitempty" level:"3"`
+	// NoAgentAcks is true if neither an agent nor a witness can acknowledge commits.
+	NoAgentAcks bool `json:"no_agent_acks,omitempty" level:"3"`
+	// NoCompression is true if the binary log cannot be compressed.
+	NoCompression bool `json:"no_compression,omitempty" level:"3"`
+	// EarlyGTIDs is true if a primary reports a transaction as executed before it is durable and acknowledged.
+	EarlyGTIDs bool `json:"early_gtids,omitempty" level:"3"`
+}
+
+// Name returns the name of the server for messages.
+func (f Flavor) Name() string { return cmp.Or(f.Product, "MySQL") }
+
+// CheckPolicy returns an error for each setting that the flavor does not support.
+func (f Flavor) CheckPolicy(p Policy) error {
+	var errs []error
+	if f.OneAck && p.Acks > 1 {
+		errs = append(errs, fmt.Errorf("acks: %s cannot wait for more than one acknowledgement; use 0, 1 or half", f.Name()))
+	}
+	if f.NoAgentAcks && p.AcksBy != "" && p.AcksBy != AcksByMysqld {
+		errs = append(errs, fmt.Errorf("acks_by: an agent cannot acknowledge the commits of %s; use %s", f.Name(), AcksByMysqld))
+	}
+	if f.NoCompression && p.CompressLog {
+		errs = append(errs, fmt.Errorf("compress_log: %s cannot compress the transactions in its binary log; use false", f.Name()))
+	}
+	return errors.Join(errs...)
+}
+
+// CheckServer refuses a server of another flavor than the cluster's. name is the name of its node.
+func (s *State) CheckServer(name string, f Flavor) Refusal {
+	if s.Founder == "" || f.Product == s.Flavor.Product {
+		return Refusal{}
+	}
+	return Member{Name: name}.refusal(coded.CodeOtherFlavor, fmt.Sprintf("has %s installed, but the cluster runs %s: install %[2]s there, or name its server in mysql.mysqld",
+		f.Name(), s.Flavor.Name()))
+}
+
+// CheckFlavor returns why a node may not join the cluster because of its flavor f or its role. If the node is the first
+// data member, everything that the cluster has so far must suit its flavor.
+func (s *State) CheckFlavor(m Member, f Flavor) Refusal {
+	switch _, known := s.Member(m.ID); {
+	case m.Witness:
+		return s.Flavor.checkWitness(m)
+	case s.Founder != "" && known: // a member whose server was exchanged keeps its vote, and reports the problem
+		return Refusal{}
+	case s.Founder != "":
+		return s.CheckServer(m.Name, f)
+	case f != Flavor{} && !s.At(levelFlavor):
+		return m.refusal(coded.CodeOldRelease, "runs "+f.Name()+", which the release of the cluster's agents does not support: upgrade them first")
+	}
+	for _, o := range s.Members {
+		if refusal := f.checkWitness(o); refusal.Code != "" {
+			return refusal
+		}
+	}
+	if err := f.CheckPolicy(s.Policy); err != nil {
+		return m.refusal(coded.CodeMySQLOnly, "cannot join until `ha config set` has changed these settings: "+err.Error())
+	}
+	return Refusal{}
+}
+
+// otherFlavor reports whether a member runs, or has installed, a server of another flavor than the cluster's.
+func (d *facts) otherFlavor(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return HasProblem(r, coded.CodeOtherFlavor) || r != nil && r.Version != "" && r.Flavor.Product != d.s.Flavor.Product
+}
+
+func (f Flavor) checkWitness(m Member) Refusal {
+	if m.KeepsLog && f.NoAgentAcks {
+		return m.refusal(coded.CodeMySQLOnly, "is a witness that acknowledges commits, which is not possible with "+f.Name()+
+			": remove `acknowledge = true` from its configuration and restart its agent")
+	}
+	return Refusal{}
+}
