@@ -37,7 +37,7 @@ cp ha "$dir/ha" || exit
 go build -o "$dir/writer" ./bench/writer || exit
 ha=$dir/ha
 
-say "starting three agents and three MySQL servers (ha sandbox up)"
+say "starting three agents and three database servers (ha sandbox up)"
 # Use separate addresses, so that another running sandbox is not disturbed.
 "$ha" sandbox up --dir "$sandbox" --base-address "${HA_DEMO_BASE:-127.0.90.0}" || exit
 

@@ -4,16 +4,17 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the driver
+	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
 	"ha/coded"
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor/detect"
 )
 
 const (
@@ -100,7 +101,15 @@ func (s *Sandbox) freeze(name string) error {
 	defer db.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	_, err = db.ExecContext(ctx, "SET GLOBAL super_read_only=ON")
+	var version string
+	if err := db.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
+		return err
+	}
+	fl, err := detect.ForVersion(version)
+	if err != nil {
+		return err
+	}
+	_, err = db.ExecContext(ctx, fl.Fence())
 	return err
 }
 
@@ -119,12 +128,14 @@ func (s *Sandbox) purge() error {
 	return nil
 }
 
-// sessionDefaults override settings in the user's my.cnf that would make the sandbox's
-// statements fail or stay uncommitted.
-const sessionDefaults = "&autocommit=1&transaction_read_only=0&max_execution_time=0&sql_big_selects=1&sql_select_limit=18446744073709551615&sql_safe_updates=0"
-
-// root connects to a node's mysqld over its unix socket as root, who has no
-// password in the sandbox.
+// root connects to a node's mysqld over its unix socket as root, who has no password in the sandbox.
+// The sessions ignore settings in the user's my.cnf that would make statements fail or stay uncommitted.
 func (s *Sandbox) root(node string) (*sql.DB, error) {
-	return sql.Open("mysql", fmt.Sprintf("root@unix(%s)/?timeout=2s", s.socket(node))+sessionDefaults)
+	cfg := mysql.NewConfig()
+	cfg.Net, cfg.Addr, cfg.User, cfg.Timeout = "unix", s.socket(node), "root", 2*time.Second
+	connector, err := conn.NewConnector(cfg, false)
+	if err != nil {
+		return nil, err
+	}
+	return sql.OpenDB(connector), nil
 }

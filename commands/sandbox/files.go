@@ -9,14 +9,13 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"text/template"
 
 	"ha/coded"
 	"ha/internal/fsutil"
+	"ha/mysqlctl"
 	"ha/wire"
 )
 
@@ -201,11 +200,11 @@ func (s *Sandbox) prepareData(ctx context.Context, progress func(string)) error 
 	tmpl := filepath.Join(s.Dir, "template")
 	if _, err := os.Stat(tmpl); err != nil {
 		progress("initialising a data directory")
-		with := append([]string{"--no-defaults"}, smallOptions...)
+		cfg := mysqlctl.Config{Mysqld: s.Mysqld, Options: smallOptions}
 		if s.DefaultsFile != "" {
-			with = []string{"--defaults-file=" + s.myCnf()}
+			cfg.Options, cfg.DefaultsFile = nil, s.myCnf()
 		}
-		if err := initData(ctx, s.Mysqld, tmpl, with); err != nil {
+		if err := initData(ctx, cfg, tmpl); err != nil {
 			return err
 		}
 	}
@@ -223,34 +222,35 @@ func (s *Sandbox) prepareData(ctx context.Context, progress func(string)) error 
 
 // InitData initialises a data directory in which root has no password.
 func InitData(ctx context.Context, mysqld, dir string) error {
-	return initData(ctx, mysqld, dir, append([]string{"--no-defaults"}, smallOptions...))
+	return initData(ctx, mysqlctl.Config{Mysqld: mysqld, Options: smallOptions}, dir)
 }
 
-func initData(ctx context.Context, mysqld, dir string, options []string) error {
-	tmp := dir + ".new"
-	if err := os.RemoveAll(tmp); err != nil {
+// initData initialises dir atomically, with the program and options of cfg.
+func initData(ctx context.Context, cfg mysqlctl.Config, dir string) error {
+	cfg.DataDir, cfg.LogFile = dir+".new", dir+".log"
+	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		return err
 	}
-	log := dir + ".log"
-	defer os.Remove(log)
-	args := append(slices.Clone(options), "--datadir="+tmp, "--loose-mysqlx=OFF",
-		"--log-error="+log,         // overrides the log in the user's my.cnf
-		"--innodb-fast-shutdown=1") // with the value 2, mysqld could not start on the newly initialised data
+	defer os.Remove(cfg.LogFile)
 	if os.Geteuid() == 0 {
-		args = append(args, "--user=root")
+		cfg.User = "root"
 	}
-	cmd := exec.CommandContext(ctx, mysqld, append(args, "--initialize-insecure")...)
-	out, err := cmd.CombinedOutput()
+	err := mysqlctl.New(cfg, nil).Initialize(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		logged, _ := os.ReadFile(log)
-		out = append(out, logged...)
-		return coded.Failed("%s --initialize-insecure: %w\n%s", mysqld, err, lastLines(errorLines(out), 5)).
-			WithHint("Is it a mysqld of version 8.0 or later that runs on this machine? Try: %s --version", mysqld)
+		return coded.Failed("%s: %w", cfg.Mysqld, err).
+			WithHint("Is it MySQL 8.0, MariaDB 10.11 or later, and does it run on this machine? Try: %s --version", cfg.Mysqld)
 	}
-	return os.Rename(tmp, dir)
+	// The directory is a template for several servers, so it must not keep what ha has recorded about one.
+	records, _ := filepath.Glob(filepath.Join(cfg.DataDir, ".ha_*"))
+	for _, name := range records {
+		if err := os.RemoveAll(name); err != nil {
+			return err
+		}
+	}
+	return os.Rename(cfg.DataDir, dir)
 }
 
 // CopyData copies a data directory atomically. It skips auto.cnf, because each server needs
@@ -299,20 +299,6 @@ func copyFile(from, to string) error {
 	}
 	_, err = io.Copy(out, in)
 	return errors.Join(err, out.Close())
-}
-
-// errorLines returns the [ERROR] lines of mysqld's output, or all of it if there are none.
-func errorLines(text []byte) []byte {
-	var errs []byte
-	for line := range bytes.Lines(text) {
-		if bytes.Contains(line, []byte("[ERROR]")) && !bytes.HasSuffix(bytes.TrimSpace(line), []byte(" Aborting")) {
-			errs = append(errs, line...)
-		}
-	}
-	if len(errs) == 0 {
-		return text
-	}
-	return errs
 }
 
 func lastLines(text []byte, n int) string {

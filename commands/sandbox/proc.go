@@ -68,7 +68,7 @@ func classify(args []string) (kind, path string) {
 		return "agent", args[3]
 	}
 	// mysqld need not be the first word: a shell or a dynamic loader may have started it.
-	if !slices.ContainsFunc(args[:min(len(args), 7)], func(a string) bool { return filepath.Base(a) == "mysqld" }) {
+	if !slices.ContainsFunc(args[:min(len(args), 7)], isServer) {
 		return "", ""
 	}
 	for _, a := range args {
@@ -78,6 +78,11 @@ func classify(args []string) (kind, path string) {
 	}
 	return "", ""
 }
+
+// serverNames are the names of the server programs of MySQL and MariaDB.
+var serverNames = []string{"mysqld", "mariadbd"}
+
+func isServer(program string) bool { return slices.Contains(serverNames, filepath.Base(program)) }
 
 // find returns the sandbox's processes of the given node and kind ("agent" or "mysqld"). An empty
 // node or kind matches every process.

@@ -96,6 +96,7 @@ func TestClassify(t *testing.T) {
 		{"/x/ha agent --config /d/n1/ha.toml", "agent", "/d/n1/ha.toml"},
 		{"/x/ld-linux --library-path /l --argv0 /p/mysqld /p/mysqld --no-defaults --datadir=/d/n1/data --port=1", "mysqld", "/d/n1/data"},
 		{"/usr/sbin/mysqld --datadir=/d/template.new --initialize-insecure", "mysqld", "/d/template.new"},
+		{"/usr/sbin/mariadbd --no-defaults --datadir=/d/n1/data", "mysqld", "/d/n1/data"},
 		{"/bin/sh /p/bin/mysqld --datadir=/d/n1/data", "mysqld", "/d/n1/data"},
 		{"vi /d/n1/ha.toml", "", ""},
 		{"less /d/n1/agent.log", "", ""},

@@ -17,6 +17,9 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 )
 
 const (
@@ -203,7 +206,8 @@ func findBinary(path string) (string, error) {
 }
 
 // FindMysqld returns the path of mysqld. It tries the given path, $HA_MYSQLD, $PATH, and last the .deps
-// directory that `make deps` creates next to the ha executable, whose path is binary.
+// directory that `make deps` creates next to the ha executable, whose path is binary. If the last two
+// have no mysqld, it looks for mariadbd there.
 func FindMysqld(path, binary string) (string, error) {
 	hint := "Download mysqld with `make deps`, or give its path with --mysqld or HA_MYSQLD."
 	for _, source := range [][2]string{{"--mysqld", path}, {"HA_MYSQLD", os.Getenv("HA_MYSQLD")}} {
@@ -215,14 +219,22 @@ func FindMysqld(path, binary string) (string, error) {
 		}
 		return "", coded.Failed("%s: there is no program %s", source[0], source[1]).WithHint("%s", hint)
 	}
-	if found, err := exec.LookPath("mysqld"); err == nil {
-		return filepath.Abs(found)
-	}
 	bundled := filepath.Join(filepath.Dir(binary), ".deps", "mysql", "bin", "mysqld")
-	if found, err := exec.LookPath(bundled); err == nil {
-		return found, nil
+	for _, program := range []string{"mysqld", bundled, "mariadbd", filepath.Join(filepath.Dir(binary), ".deps", "mariadb", "bin", "mariadbd")} {
+		if found, err := exec.LookPath(program); err == nil {
+			return filepath.Abs(found)
+		}
 	}
 	return "", coded.Failed("there is no mysqld: checked --mysqld, HA_MYSQLD, PATH and %s", bundled).WithHint("%s", hint)
+}
+
+// FlavorOf returns the flavor of a server program.
+func FlavorOf(ctx context.Context, mysqld string) (flavor.Flavor, error) {
+	version, err := mysqlctl.InstalledVersion(ctx, mysqld)
+	if err != nil {
+		return nil, err
+	}
+	return detect.ForVersion(version)
 }
 
 // checkPorts checks that the ports of all stopped agents and servers are free.
@@ -304,8 +316,12 @@ func (s *Sandbox) Connect(primary string) string {
 		n = s.Nodes[0]
 	}
 	host, port, _ := strings.Cut(n.MySQL, ":")
-	fmt.Fprintf(&b, "write:   mysql -h %s -P %s -u %s -p%s %s\n", host, port, AppUser, AppPassword, AppSchema)
-	fmt.Fprintf(&b, "root:    mysql -u root -S %s\n", s.socket(n.Name))
+	client := "mysql"
+	if filepath.Base(s.Mysqld) == "mariadbd" {
+		client = "mariadb"
+	}
+	fmt.Fprintf(&b, "write:   %s -h %s -P %s -u %s -p%s %s\n", client, host, port, AppUser, AppPassword, AppSchema)
+	fmt.Fprintf(&b, "root:    %s -u root -S %s\n", client, s.socket(n.Name))
 	fmt.Fprintf(&b, "status:  ha status --addr %s\n", s.Nodes[0].Agent)
 	fmt.Fprintf(&b, "break:   ha sandbox kill %s mysqld\n", n.Name)
 	fmt.Fprintf(&b, "end:     ha sandbox down\n")
