@@ -15,6 +15,7 @@ import (
 	"ha/api"
 	"ha/lab/load"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -98,15 +99,14 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 		if err != nil {
 			return err
 		}
-		var set string
-		var held bool
-		err = db.QueryRowContext(ctx, "SELECT @@global.gtid_executed").Scan(&set)
+		var held gtid.Set
+		set, err := load.Executed(ctx, db)
 		db.Close()
 		if err == nil {
-			err = primary.QueryRowContext(ctx, "SELECT GTID_SUBSET(?, @@global.gtid_executed)", set).Scan(&held)
+			held, err = load.Executed(ctx, primary)
 		}
-		if err != nil || !held {
-			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and nobody says so: %s %s", server.Name, st.Primary, set, errSuffix(err)))
+		if err != nil || !held.Contains(set) {
+			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and nobody says so: %s %s", server.Name, st.Primary, set.Beyond(held), errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)
@@ -134,7 +134,8 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 			}
 		}
 		db.Close()
-		if err != nil || ro == primary || source != primary || replica == primary || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
+		acker := !primary && !s.isSpare(st, server.Name)
+		if err != nil || ro == primary || source != primary || replica != acker || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
 			errs = append(errs, fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
 				server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))
 		}

@@ -14,6 +14,8 @@ import (
 
 	"ha/api"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/mysqltest"
 	"ha/wire"
 )
 
@@ -87,7 +89,7 @@ func (l *Lab) LocalDSN(host string) string {
 
 // Root connects locally to a host's server as root. The caller closes the result.
 func (l *Lab) Root(host string) (*sql.DB, error) {
-	return sql.Open("mysql", fmt.Sprintf("root@%s(socket)/?timeout=2s", l.dialName(host)))
+	return sql.Open(mysqltest.Driver, fmt.Sprintf("root@%s(socket)/?timeout=2s", l.dialName(host)))
 }
 
 // dial connects locally, through the socket or to the host's address. TCP is needed for
@@ -174,7 +176,7 @@ func (l *Lab) missing(st api.Status) string {
 		}
 		if !h.Witness {
 			data++
-			if h.Name != st.Primary && (!n.Acker || !n.Attached) {
+			if h.Name != st.Primary && (!n.Acker || !n.Attached) && !l.isSpare(st, h.Name) {
 				detached = append(detached, h.Name)
 			}
 		}
@@ -188,7 +190,7 @@ func (l *Lab) missing(st api.Status) string {
 		return "no primary"
 	case len(detached) > 0:
 		return strings.Join(detached, " ") + " do not acknowledge"
-	case st.Acks != data/2:
+	case st.Acks != l.acksFor(data):
 		return fmt.Sprintf("%d acks", st.Acks)
 	case voters < want:
 		return fmt.Sprintf("%d of %d voters", voters, want)
@@ -196,6 +198,17 @@ func (l *Lab) missing(st api.Status) string {
 		return fmt.Sprint("health is ", st.Health, " ", st.Issues)
 	}
 	return ""
+}
+
+// isSpare reports whether a replica need not acknowledge.
+func (l *Lab) isSpare(st api.Status, host string) bool { return sandbox.IsSpare(l.Flavor, st, host) }
+
+// acksFor returns the number of acknowledgements that commits wait for by default.
+func (l *Lab) acksFor(dataHosts int) int {
+	if !l.Flavor.Has(flavor.SeveralAcks) {
+		return min(dataHosts/2, 1)
+	}
+	return dataHosts / 2
 }
 
 // AwaitHealthy waits until all nodes are up and the replicas replicate and acknowledge.

@@ -96,7 +96,7 @@ func newMySQLImage(ctx context.Context, mysqld, tmp string) (*os.File, error) {
 		return nil, err
 	}
 	// Every server needs a server_uuid of its own.
-	if err := os.Remove(filepath.Join(data, "auto.cnf")); err != nil {
+	if err := os.RemoveAll(filepath.Join(data, "auto.cnf")); err != nil {
 		return nil, err
 	}
 	return newImage(ctx, "lab-mysql", mysqlDiskSize, root)

@@ -23,6 +23,7 @@ import (
 	"ha/api"
 	"ha/commands/sandbox"
 	"ha/lab/stage"
+	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 	"ha/wire"
 )
@@ -48,6 +49,7 @@ type Options struct {
 type Lab struct {
 	Dir     string
 	Binary  string
+	Flavor  flavor.Flavor
 	Hosts   []*Host
 	Clients []*Client
 
@@ -108,6 +110,12 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 
 func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	l.byAgents = o.ByAgents
+	if l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld); err != nil {
+		return err
+	}
+	if (o.ByAgents || o.KeepLog) && !l.Flavor.Has(flavor.AgentAcks) {
+		return fmt.Errorf("agents and witnesses cannot acknowledge the commits of %s", l.Flavor.Product())
+	}
 	o.Progress("building ha")
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return err

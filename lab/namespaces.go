@@ -14,6 +14,7 @@ import (
 	"ha/api"
 	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/mysqlctl/mysqltest"
 )
 
 // Namespace is a host that a test has set up without a [Lab].
@@ -84,7 +85,7 @@ func (c *namespaces) Root(node string) (*sql.DB, error) {
 		if _, rest, ok := strings.Cut(string(cmdline), "\x00--socket="); ok {
 			socket, _, _ := strings.Cut(rest, "\x00")
 			socket = strings.Replace(socket, "/var/run/", "/run/", 1) // an absolute link would lead out of the host
-			return sql.Open("mysql", fmt.Sprintf("root@unix(/proc/%d/root%s)/", c.byNode[node].PID, socket))
+			return sql.Open(mysqltest.Driver, fmt.Sprintf("root@unix(/proc/%d/root%s)/", c.byNode[node].PID, socket))
 		}
 	}
 	return nil, fmt.Errorf("%s has no mysqld with a socket", node)

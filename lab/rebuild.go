@@ -12,6 +12,7 @@ import (
 	"ha/api"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 // fillMB is the amount of filler data that a clone has to transfer.
@@ -64,7 +65,7 @@ func (l *Lab) FillSum(ctx context.Context, host string) (string, error) {
 
 // app connects to the application's schema on a host as root.
 func (l *Lab) app(host string) (*sql.DB, error) {
-	return sql.Open("mysql", fmt.Sprintf("root@%s(socket)/%s?timeout=2s", l.dialName(host), sandbox.AppSchema))
+	return sql.Open(mysqltest.Driver, fmt.Sprintf("root@%s(socket)/%s?timeout=2s", l.dialName(host), sandbox.AppSchema))
 }
 
 // ServerUUID returns a host's server_uuid, which changes with each rebuild.

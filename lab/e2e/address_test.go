@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 // routed is an address outside every subnet. The hosts can change the router's route to it, and
@@ -232,7 +233,7 @@ func (l *lan) primary() string {
 
 // global reads a variable of a host's server.
 func (l *lan) global(name, variable string) (value string) {
-	db, err := sql.Open("mysql", "root@unix("+filepath.Join(l.hosts[name].dir, "mysqld.sock")+")/")
+	db, err := sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(l.hosts[name].dir, "mysqld.sock")+")/")
 	if err != nil {
 		return err.Error()
 	}
@@ -344,7 +345,7 @@ func TestRoutedAddress(t *testing.T) {
 // hasRows stops the writers and checks their rows.
 func (l *lan) hasRows(clients ...*client) {
 	l.Helper()
-	db, err := sql.Open("mysql", "root@unix("+filepath.Join(l.hosts[l.primary()].dir, "mysqld.sock")+")/")
+	db, err := sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(l.hosts[l.primary()].dir, "mysqld.sock")+")/")
 	l.must(err)
 	defer db.Close()
 	for _, c := range clients {

@@ -15,6 +15,7 @@ import (
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -47,6 +48,9 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	t.Helper()
 	o := sandbox.Options{Base: base, Witnesses: -1}
 	layout := os.Getenv("HA_LAYOUT")
+	if layout != "" {
+		needsAgentAcks(t)
+	}
 	if strings.Contains(layout, "witness") {
 		o.Nodes, o.Witnesses, o.KeepLog = 2, 1, true
 	}
@@ -106,6 +110,12 @@ func needsTwoReplicas(t *testing.T) {
 	if strings.Contains(os.Getenv("HA_LAYOUT"), "witness") {
 		t.Skip("there is no second replica")
 	}
+}
+
+// needsAgentAcks skips a test in which agents or a witness acknowledge commits.
+func needsAgentAcks(t *testing.T) {
+	t.Helper()
+	mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
 }
 
 // grow waits until n more rows are acknowledged.

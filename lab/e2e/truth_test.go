@@ -16,6 +16,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/mysqlctl/mysqltest"
 	"ha/wire"
 )
 
@@ -66,7 +67,7 @@ func (w watchedLAN) Status(ctx context.Context) (st api.Status, err error) {
 }
 
 func (w watchedLAN) Root(node string) (*sql.DB, error) {
-	return sql.Open("mysql", "root@unix("+filepath.Join(w.l.hosts[node].dir, "mysqld.sock")+")/")
+	return sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(w.l.hosts[node].dir, "mysqld.sock")+")/")
 }
 
 func (w watchedLAN) PIDs(node, kind string) []int {

@@ -22,6 +22,7 @@ import (
 
 	"ha/coded"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 // The virtual IP of a whole cluster: hosts are network namespaces on one bridge, the
@@ -342,7 +343,7 @@ func TestVirtualIP(t *testing.T) {
 // prepare makes a table, and an account that may connect from elsewhere.
 func (l *lan) prepare() {
 	l.Helper()
-	db, err := sql.Open("mysql", "root@unix("+filepath.Join(l.hosts["n1"].dir, "mysqld.sock")+")/")
+	db, err := sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(l.hosts["n1"].dir, "mysqld.sock")+")/")
 	l.must(err)
 	defer db.Close()
 	for _, stmt := range []string{"CREATE DATABASE t", "CREATE TABLE t.rows (n INT PRIMARY KEY)",

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
+
+	"ha/internal/wait"
+	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/mysqltest"
 )
 
 // Verdict is the result of checking the acknowledged rows.
@@ -114,20 +117,38 @@ func AwaitCaughtUp(ctx context.Context, servers []Server, l *Load) error {
 	return nil
 }
 
-// AwaitExecuted waits until a replica has executed what its primary has now.
+// Executed returns the transactions that a server has executed.
+func Executed(ctx context.Context, db *sql.DB) (gtid.Set, error) {
+	var version, set string
+	if err := db.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
+		return gtid.Set{}, err
+	}
+	if err := db.QueryRowContext(ctx, mysqltest.ForVersion(version, "SELECT @@global.gtid_executed")).Scan(&set); err != nil {
+		return gtid.Set{}, err
+	}
+	return gtid.Parse(set)
+}
+
+// AwaitExecuted waits up to 5 minutes until a replica has executed what its primary has now.
 func AwaitExecuted(ctx context.Context, primary, replica *sql.DB) error {
-	var set string
-	var timedOut int
-	if err := primary.QueryRowContext(ctx, "SELECT @@global.gtid_executed").Scan(&set); err != nil {
+	want, err := Executed(ctx, primary)
+	if err != nil {
 		return err
 	}
-	if err := replica.QueryRowContext(ctx, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 300)", strings.ReplaceAll(set, "\n", "")).Scan(&timedOut); err != nil {
-		return err
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	for {
+		has, err := Executed(ctx, replica)
+		if err == nil && has.Contains(want) {
+			return nil
+		}
+		if err == nil {
+			err = wait.For(ctx, 5*time.Millisecond)
+		}
+		if err != nil {
+			return fmt.Errorf("wait until the replica has caught up: %w", err)
+		}
 	}
-	if timedOut != 0 {
-		return errors.New("the replica has not caught up in 5 minutes")
-	}
-	return nil
 }
 
 func read(ctx context.Context, s Server) (map[Row]bool, error) {

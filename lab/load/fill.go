@@ -19,7 +19,7 @@ func Fill(ctx context.Context, db *sql.DB, mib int) error {
 	defer c.Close()
 	// The rows compress well, which keeps the binary logs small. Clones do not include those.
 	for _, stmt := range []string{
-		"SET SESSION binlog_transaction_compression = ON",
+		"/*!80020 SET SESSION binlog_transaction_compression = ON */", // MariaDB ignores this
 		"CREATE TABLE IF NOT EXISTS filler (id INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)",
 	} {
 		if _, err := c.ExecContext(ctx, stmt); err != nil {

@@ -24,7 +24,7 @@ func Lock(ctx context.Context, db *sql.DB, table string) (end func(), err error)
 
 // EndDumps kills a server's binlog dump threads.
 func EndDumps(ctx context.Context, db *sql.DB) error {
-	rows, err := db.QueryContext(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'")
+	rows, err := db.QueryContext(ctx, "SELECT ID FROM information_schema.processlist WHERE COMMAND LIKE 'Binlog Dump%'")
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ import (
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -24,6 +26,7 @@ import (
 type Stage struct {
 	*sandbox.Sandbox
 	Dir     string
+	Flavor  flavor.Flavor
 	Servers []load.Server
 }
 
@@ -53,6 +56,10 @@ func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, erro
 	if err != nil {
 		st.Down()
 		return nil, fmt.Errorf("sandbox up: %w", err)
+	}
+	if st.Flavor, err = sandbox.FlavorOf(ctx, st.Mysqld); err != nil {
+		st.Down()
+		return nil, err
 	}
 	for _, n := range st.Nodes {
 		if dsn, err := st.DSN(n.Name); err == nil {
@@ -108,6 +115,9 @@ func (st *Stage) Set(ctx context.Context, settings ...string) error {
 // StopCompressing turns compress_log off and waits until all servers have taken that up: a client
 // that connects earlier keeps compressing.
 func (st *Stage) StopCompressing(ctx context.Context) error {
+	if !st.Flavor.Has(flavor.BinlogCompression) {
+		return nil
+	}
 	if err := st.Set(ctx, "compress_log=false"); err != nil {
 		return err
 	}
@@ -143,6 +153,9 @@ func (st *Stage) awaitUncompressed(ctx context.Context, node string) error {
 func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
 		return err
+	}
+	if !st.Flavor.Has(flavor.AgentAcks) {
+		return nil
 	}
 	want := 0
 	if by == raftfsm.AcksByAgent {
@@ -185,9 +198,9 @@ func (st *Stage) Primary(ctx context.Context) (string, error) {
 	return s.Primary, err
 }
 
-// Root connects to a node's server as root.
+// Root connects to a node's server as root. Statements are translated for the server's flavor.
 func (st *Stage) Root(node string) (*sql.DB, error) {
-	return sql.Open("mysql", "root@unix("+filepath.Join(st.NodeDir(node), "mysqld.sock")+")/app?timeout=5s")
+	return sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(st.NodeDir(node), "mysqld.sock")+")/app?timeout=5s")
 }
 
 // Percentile returns the p-th percentile by nearest rank.

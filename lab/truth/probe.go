@@ -13,6 +13,7 @@ import (
 
 	"ha/api"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/mysqltest"
 )
 
 // queryTimeout limits all queries of one poll of a server.
@@ -93,8 +94,12 @@ func (p *prober) query(ctx context.Context, node string) (*server, error) {
 	}
 	defer db.Close()
 	s := &server{}
-	var executed string
-	err = db.QueryRowContext(ctx, "SELECT @@global.server_uuid, @@global.read_only, @@global.gtid_executed").Scan(&s.uuid, &s.readOnly, &executed)
+	var version, executed string
+	if err := db.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
+		return nil, err
+	}
+	query := mysqltest.ForVersion(version, "SELECT @@global.server_uuid, @@global.read_only, @@global.gtid_executed")
+	err = db.QueryRowContext(ctx, query).Scan(&s.uuid, &s.readOnly, &executed)
 	if err != nil {
 		return nil, err
 	}
@@ -131,12 +136,15 @@ func (s *server) withChannels(ctx context.Context, db *sql.DB) (*server, error) 
 		return nil, err
 	}
 	for _, c := range channels {
-		if c["Replica_IO_Running"] != "Yes" || c["Replica_SQL_Running"] != "Yes" {
+		if c["Replica_IO_Running"]+c["Slave_IO_Running"] != "Yes" || c["Replica_SQL_Running"]+c["Slave_SQL_Running"] != "Yes" {
 			continue
 		}
 		s.replicates, s.sourceUUID = true, c["Source_UUID"]
+		if id, err := strconv.ParseUint(c["Master_Server_Id"], 10, 32); err == nil { // MariaDB has no UUIDs
+			s.sourceUUID = gtid.ServerIDUUID(uint32(id))
+		}
 		s.filters = c["Replicate_Do_DB"]+c["Replicate_Ignore_DB"]+c["Replicate_Do_Table"]+c["Replicate_Ignore_Table"]+
-			c["Replicate_Wild_Do_Table"]+c["Replicate_Wild_Ignore_Table"] != ""
+			c["Replicate_Wild_Do_Table"]+c["Replicate_Wild_Ignore_Table"]+c["Replicate_Do_Domain_Ids"]+c["Replicate_Ignore_Domain_Ids"] != ""
 	}
 	return s, nil
 }

@@ -212,7 +212,7 @@ func (h host) cannotSucceed(primary *server) string {
 	case s.filters:
 		return "has a replication filter"
 	case !primary.executed.Contains(s.executed):
-		return "has transactions that the primary lacks: " + s.executed.Minus(primary.executed).String()
+		return "has transactions that the primary lacks: " + s.executed.Beyond(primary.executed).String()
 	}
 	return ""
 }

@@ -17,6 +17,7 @@ import (
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/mysqlctl/mysqltest"
 )
 
 // journey is one operation in a cluster's life, such as a failover.
@@ -192,7 +193,7 @@ type watched struct{ *sandbox.Sandbox }
 
 // Root connects to a node's server as root.
 func (w watched) Root(node string) (*sql.DB, error) {
-	return sql.Open("mysql", "root@unix("+filepath.Join(w.NodeDir(node), "mysqld.sock")+")/")
+	return sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(w.NodeDir(node), "mysqld.sock")+")/")
 }
 
 // grow waits for some more rows.
@@ -290,7 +291,7 @@ func (w *world) say(ctx context.Context, node, statements string) error {
 	if strings.TrimSpace(statements) == "" {
 		return nil
 	}
-	db, err := sql.Open("mysql", "root@unix("+filepath.Join(w.NodeDir(node), "mysqld.sock")+")/?timeout=5s"+w.sessions())
+	db, err := sql.Open(mysqltest.Driver, "root@unix("+filepath.Join(w.NodeDir(node), "mysqld.sock")+")/?timeout=5s"+w.sessions())
 	if err != nil {
 		return err
 	}

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/mariadb"
+	"ha/mysqlctl/gtid"
 )
 
 // words maps current SQL terms to older ones, most recently renamed first. GTID tags need 8.3, and the
@@ -24,8 +26,41 @@ var words = []struct {
 	{8, 0, 22, strings.NewReplacer("REPLICATION", "REPLICATION", "REPLICA", "SLAVE")},
 }
 
-// ForVersion translates a statement from current syntax for a server of the given version.
+// mariaDBUUID is an expression for the UUID that stands for a MariaDB server's server_id.
+var mariaDBUUID = fmt.Sprintf("CONCAT('%s', LPAD(@@global.server_id, 12, '0'))", strings.TrimSuffix(gtid.ServerIDUUID(0), "000000000000"))
+
+// mariaDBWords maps MySQL's current SQL terms to MariaDB's. Of two terms that begin at the same place, the
+// earlier one is replaced.
+var mariaDBWords = strings.NewReplacer(
+	"super_read_only", "read_only",
+	"@@server_uuid", mariaDBUUID, "@@global.server_uuid", mariaDBUUID,
+	"@@gtid_executed", "@@global.gtid_binlog_state", "@@global.gtid_executed", "@@global.gtid_binlog_state",
+	"@@GLOBAL.gtid_executed", "@@global.gtid_binlog_state",
+	"RESET BINARY LOGS AND GTIDS", "RESET MASTER",
+	"SHOW BINARY LOG STATUS", "SHOW MASTER STATUS",
+
+	"@@global.rpl_semi_sync_source_wait_for_replica_count", "1",
+	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
+	"_sync_source", "_sync_master", "_sync_replica", "_sync_slave",
+	"replica_exec_mode", "slave_exec_mode", "replica_net_timeout", "slave_net_timeout",
+	"replica_parallel_workers", "slave_parallel_threads",
+	"CHANGE REPLICATION SOURCE", "CHANGE MASTER",
+	"SOURCE_AUTO_POSITION=1", "MASTER_USE_GTID=slave_pos", "SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos",
+	"SOURCE_", "MASTER_",
+
+	"performance_schema.threads", "information_schema.processlist", "PROCESSLIST_", "",
+	"performance_schema.global_status", "information_schema.global_status",
+	"IDENTIFIED WITH caching_sha2_password BY", "IDENTIFIED BY",
+	"BACKUP_ADMIN", "RELOAD",
+	"VECTOR(3)", "BLOB", "STRING_TO_VECTOR(", "(",
+)
+
+// ForVersion translates a statement from MySQL's current syntax for a server of the given version, which
+// may be one of MariaDB.
 func ForVersion(version, statement string) string {
+	if IsMariaDB(version) {
+		return mariaDBWords.Replace(statement)
+	}
 	for _, w := range words {
 		if AtLeast(version, w.major, w.minor, w.patch) {
 			break
@@ -35,12 +70,26 @@ func ForVersion(version, statement string) string {
 	return statement
 }
 
-// AtLeast reports whether a server's version is the given MySQL version or a later one.
+// AtLeast reports whether a server's version is the given MySQL version or a later one. It is false for MariaDB.
 func AtLeast(version string, major, minor, patch int) bool {
 	have := make([]int, 3)
 	_, err := fmt.Sscanf(flavor.VersionNumber(version), "%d.%d.%d", &have[0], &have[1], &have[2])
-	return err == nil && slices.Compare(have, []int{major, minor, patch}) >= 0
+	return err == nil && !IsMariaDB(version) && slices.Compare(have, []int{major, minor, patch}) >= 0
 }
 
 // IsMariaDB reports whether a server's version, as @@version or --version gives it, is MariaDB's.
 func IsMariaDB(version string) bool { return mariadb.Matches(version) }
+
+// OnMariaDB reports whether HA_MYSQLD is a MariaDB server. Like [Mysqld], it skips the test if there is none.
+func OnMariaDB(t testing.TB) bool {
+	t.Helper()
+	return IsMariaDB(Version(t, Mysqld(t)))
+}
+
+// SkipOnMariaDB skips a test of something that only MySQL has.
+func SkipOnMariaDB(t testing.TB, reason string) {
+	t.Helper()
+	if OnMariaDB(t) {
+		t.Skip("not on MariaDB: " + reason)
+	}
+}
