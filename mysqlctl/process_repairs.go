@@ -30,6 +30,7 @@ func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 		{mayEdit, s.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
 		{mayEdit, s.resetGuardedPersisted},
 		{mayEdit, func() { s.persistReadOnly(s.cfg.DataDir) }},
+		{mayEdit && !fl.Has(flavor.OwnCertificate), func() { s.ensureCertificate(fl) }},
 		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.repairRelayLog(w.Relay.Index) }},
 	}
 }

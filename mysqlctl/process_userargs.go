@@ -134,7 +134,7 @@ func (s *startOptions) userArgs(fl flavor.Flavor) []string {
 	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
 		args = append(args, "--report-host="+s.cfg.ReportHost) // for SHOW REPLICAS
 	}
-	return append(args, fl.PluginOptions(all)...)
+	return slices.Concat(args, s.certificateArgs(fl, all), fl.PluginOptions(all))
 }
 
 // userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its

@@ -36,6 +36,9 @@ var hazards = []struct {
 	{coded.CodePlainLogin, flavor.LoginsWithoutTLS},
 	{coded.CodeOldLogin, flavor.DeprecatedLogins},
 	{coded.CodeOldSemisync, flavor.DeprecatedSemiSync},
+	{coded.CodeDomains, flavor.SeveralDomains},
+	{coded.CodeIgnoresReadOnly, flavor.IgnoresReadOnly},
+	{coded.CodeEngineBinlog, flavor.BinlogInEngine},
 }
 
 // Hazards returns problems in tables, accounts and plugins that break no guarantee yet but may later.

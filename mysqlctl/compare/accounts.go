@@ -25,11 +25,12 @@ const (
 // accounts returns a checksum for each account, except those that each server creates for itself.
 func (r *Reader) accounts(ctx context.Context) (map[string]string, error) {
 	lines := map[string][]string{"schema": nil}
+	own := append([]string{"root", "ha_agent", "debian-sys-maint"}, r.sql.OwnAccounts...)
 	collect := func(kind, query string) error {
 		return r.Rows(ctx, func(v []string) {
 			user, host := v[0], v[1]
 			local := strings.Contains(flavor.LocalHosts, "'"+host+"'")
-			if strings.HasPrefix(user, flavor.ReplicationUserPrefix) || local && (strings.HasPrefix(user, "mysql.") || slices.Contains([]string{"root", "ha_agent", "debian-sys-maint"}, user)) {
+			if strings.HasPrefix(user, flavor.ReplicationUserPrefix) || local && (strings.HasPrefix(user, "mysql.") || slices.Contains(own, user)) {
 				return
 			}
 			object := kind + " " + flavor.Quote(user) + "@" + flavor.Quote(host)

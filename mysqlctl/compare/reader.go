@@ -72,7 +72,19 @@ type Table struct {
 	Columns []Column `json:"columns"`       // all columns except virtual generated columns
 	Index   string   `json:"index"`         // the index used to read the table in chunks; if empty, the table is read in one query
 	Key     []Column `json:"key,omitempty"` // the leading columns of Index, not necessarily unique
+	Kind    Kind     `json:"kind,omitempty"`
 }
+
+// Kind is the TABLE_TYPE of a table that is not an ordinary one.
+type Kind string
+
+// These are the kinds of tables.
+const (
+	Versioned Kind = "SYSTEM VERSIONED" // its history is compared too
+	// Sequence has one row, with the first value that the server has not reserved. The values
+	// in a server's cache are not replicated, and are not compared.
+	Sequence Kind = "SEQUENCE"
+)
 
 // Column describes a table column, with what is needed to compute its checksum.
 type Column struct {
@@ -85,12 +97,17 @@ type Column struct {
 
 // SupportsSnapshots reports whether the engine supports consistent reads, so that a comparison of any duration
 // sees the table as of one moment.
-func (t Table) SupportsSnapshots() bool { return strings.EqualFold(t.Engine, "InnoDB") }
+func (t Table) SupportsSnapshots() bool {
+	return strings.EqualFold(t.Engine, "InnoDB") && t.Kind != Sequence
+}
 
 func (t Table) String() string { return t.Schema + "." + t.Name }
 
 func (t Table) from() string {
 	text := " FROM " + QuoteName(t.Schema) + "." + QuoteName(t.Name)
+	if t.Kind == Versioned {
+		text += " FOR SYSTEM_TIME ALL"
+	}
 	if t.Index != "" {
 		text += " FORCE INDEX (" + QuoteName(t.Index) + ")"
 	}
@@ -101,8 +118,13 @@ func (t Table) from() string {
 // empties them at startup, and the first read then logs a transaction.
 func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
 	var tables []Table
-	err := r.Rows(ctx, func(v []string) { tables = append(tables, Table{Schema: schema, Name: v[0], Engine: v[1]}) },
-		r.sql.Tables, schema)
+	err := r.Rows(ctx, func(v []string) {
+		t := Table{Schema: schema, Name: v[0], Engine: v[1]}
+		if kind := Kind(v[2]); kind == Versioned || kind == Sequence {
+			t.Kind = kind
+		}
+		tables = append(tables, t)
+	}, r.sql.Tables, schema)
 	return tables, err
 }
 
@@ -122,6 +144,9 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 		}
 	}, `SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, CHARACTER_OCTET_LENGTH, EXTRA LIKE '%VIRTUAL GENERATED%'
  FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`, t.Schema, t.Name)
+	if err == nil && t.Kind == Versioned && len(t.Columns) > 0 {
+		t.Columns, err = r.withPeriod(ctx, t, all)
+	}
 	if err != nil {
 		return t, err
 	}
@@ -197,6 +222,10 @@ func (c Column) digest() string {
 		n = "CAST(" + n + " AS DOUBLE)" // DOUBLE keeps digits that printing a FLOAT would round off
 	case slices.Contains(texts, c.Type) && !c.Long:
 		n = "HEX(" + n + ")"
+	case c.Type == endTime:
+		n = "IF(" + n + " >= " + currentRow + ", 'current', " + n + ")"
+	case c.Type == endTransaction:
+		n = "(" + n + " = ~0)"
 	case c.Type == "json":
 		n = "SHA2(CAST(" + n + " AS CHAR), 256)"
 	default:

@@ -43,6 +43,9 @@ const (
 	LoginsWithoutTLS
 	DeprecatedLogins
 	DeprecatedSemiSync
+	SeveralDomains  // the binary log has GTIDs of more than one domain
+	IgnoresReadOnly // accounts that can write to a read-only server
+	BinlogInEngine  // the binary log is kept by a storage engine, without semi-sync
 )
 
 // ServerIDs is the result of comparing server IDs.
@@ -60,8 +63,11 @@ type Comparison struct {
 	ShowAll   string // the statement that makes hidden details, such as invisible primary keys, visible to the session
 	ShareLock string // the clause that makes a SELECT lock its rows
 
-	Tables  string // the query for the name and engine of each comparable table in a schema
+	Tables  string // the query for the name, engine and TABLE_TYPE of each comparable table in a schema
 	Objects string // the query for the kind and name of each table and routine; it takes the schema name twice
+	// Period is the query for a system-versioned table's columns ROW START and ROW END. Each row has the column and
+	// which of the two it is. It returns no rows if the table has the implicit columns row_start and row_end.
+	Period string
 	// Indexes is the query for the columns of a table's usable indexes, best index first. Each row has the index,
 	// the column, its position, and whether the column is NOT NULL and indexed without a prefix length.
 	Indexes string
@@ -70,6 +76,8 @@ type Comparison struct {
 	Accounts []string
 	// DynamicPrivileges is the query for each account's dynamic privileges, or "" if the server has none.
 	DynamicPrivileges string
+	// OwnAccounts are the local accounts that the server's installation creates, besides root.
+	OwnAccounts []string
 }
 
 // LocalHosts is a list for SQL's IN operator, with the host names of accounts that log in locally.

@@ -202,7 +202,7 @@ func (d mysqlDiagnostics) Comparison() Comparison {
 		ShowAll: "SET SESSION sql_quote_show_create = 1, show_create_table_verbosity = 0" +
 			" /*!80018 , show_create_table_skip_secondary_engine = 0 */ /*!80030 , show_gipk_in_create_table_and_information_schema = 1 */",
 		ShareLock: " FOR SHARE",
-		Tables: `SELECT TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE'
+		Tables: `SELECT TABLE_NAME, ENGINE, TABLE_TYPE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE'
  AND ENGINE NOT IN ('MEMORY', 'BLACKHOLE', 'FEDERATED', 'MRG_MYISAM', 'PERFORMANCE_SCHEMA') ORDER BY TABLE_NAME`,
 		Objects: `SELECT 'table', TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'MEMORY'
  UNION ALL SELECT LOWER(ROUTINE_TYPE), ROUTINE_NAME FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = ?`,

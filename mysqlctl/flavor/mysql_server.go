@@ -14,6 +14,8 @@ func (d mysqlServer) Has(f Feature) bool {
 	switch f {
 	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, EmptyTransactions, SendsAnySet, LateGTIDs:
 		return true
+	case OwnCertificate:
+		return true
 	case Clone:
 		return d.hasClone()
 	case CloneLoaded:
@@ -50,6 +52,8 @@ func (d mysqlServer) Name(v Variable) string {
 		return autoPurge
 	case BinlogCompressionEnabled:
 		return compression
+	case BinlogEncryption:
+		return "binlog_encryption"
 	case ErrorLogVerbosity:
 		return "log_error_verbosity"
 	case ErrorLogSinks:

@@ -39,6 +39,7 @@ const (
 	SemiSyncReplicaLoaded                // the receiver can acknowledge
 	Persist                              // the version supports SET PERSIST and mysqld-auto.cnf
 	VariableSources                      // the server shows which variables were set at run time
+	OwnCertificate                       // the server creates a lasting TLS certificate if none is configured
 	ValidateConfig                       // the version supports mysqld --validate-config
 	ErrorLogComponents                   // log_error_services selects the components that write the error log
 	BinlogCompression                    // whole transactions can be compressed
@@ -65,9 +66,10 @@ const (
 	TransactionReadOnly
 	BinlogAutoPurge
 	BinlogCompressionEnabled // requires the feature BinlogCompression
-	ErrorLogVerbosity        // requires the feature ErrorLogComponents
-	ErrorLogSinks            // requires the feature ErrorLogComponents
-	CloneDonorCA             // requires the feature CloneLoaded
+	BinlogEncryption
+	ErrorLogVerbosity // requires the feature ErrorLogComponents
+	ErrorLogSinks     // requires the feature ErrorLogComponents
+	CloneDonorCA      // requires the feature CloneLoaded
 )
 
 // VolatileState counts the things that a running server would lose if the agent restarted it.

@@ -1,0 +1,113 @@
+package mysqlctl
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ha/internal/fsutil"
+	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
+)
+
+// certificateFile is the file in the data directory with the key and the certificate that ha creates for a
+// server that would otherwise have none, or a new one at each start.
+const certificateFile = "ha.server.pem"
+
+// certificateYears is how long such a certificate is valid, as with MySQL's own.
+const certificateYears = 10
+
+// needsCertificate reports whether ha supplies the server's certificate. It does not if the operator has configured
+// one or has turned TLS off, or if the server does not listen on the network.
+func (s *startOptions) needsCertificate(fl flavor.Flavor, configured map[string]string) bool {
+	if fl.Has(flavor.OwnCertificate) || s.cfg.Host == "" || configured["ssl_cert"] != "" || configured["ssl_key"] != "" {
+		return false
+	}
+	for name, off := range map[string]string{"ssl": "OFF", "skip_ssl": "ON", "disable_ssl": "ON"} {
+		if value, named := configured[name]; named && datadir.SameValue(value, off) {
+			return false
+		}
+	}
+	return true
+}
+
+// certificateArgs returns the options that make the server use the certificate of ensureCertificate.
+func (s *startOptions) certificateArgs(fl flavor.Flavor, configured map[string]string) []string {
+	path := filepath.Join(s.cfg.DataDir, certificateFile)
+	if !s.needsCertificate(fl, configured) || !fsutil.Exists(path) {
+		return nil
+	}
+	return []string{"--ssl-cert=" + path, "--ssl-key=" + path}
+}
+
+// ensureCertificate creates the server's certificate if it is missing, damaged, about to expire or made for another
+// address. A failure is only logged: the server then starts without the certificate, which its agent reports.
+func (s *startOptions) ensureCertificate(fl flavor.Flavor) {
+	own, inherited := s.userOptions()
+	if !s.needsCertificate(fl, options(append(own, inheritedArgs(inherited)...))) {
+		return
+	}
+	path, hosts := filepath.Join(s.cfg.DataDir, certificateFile), s.cfg.certifiedHosts()
+	have, err := tls.LoadX509KeyPair(path, path)
+	if err == nil && time.Until(have.Leaf.NotAfter) > certificateLeft &&
+		!slices.ContainsFunc(hosts, func(host string) bool { return have.Leaf.VerifyHostname(host) != nil }) {
+		return
+	}
+	text, err := selfSigned(hosts, time.Now())
+	if err == nil {
+		err = fsutil.ReplaceDurably(path, text, 0o600)
+	}
+	if err == nil {
+		err = ownLikeParent(path)
+	}
+	if err != nil {
+		s.log.Warn("cannot create a TLS certificate for mysqld", "path", path, "err", err)
+		if _, err := tls.LoadX509KeyPair(path, path); err != nil { // mysqld would not start with a damaged file
+			_ = removeIfExists(path)
+		}
+	}
+}
+
+// certifiedHosts returns the addresses under which replicas and local clients reach the server.
+func (c Config) certifiedHosts() []string {
+	hosts := []string{"localhost", "127.0.0.1"}
+	for _, host := range []string{c.ReportHost, c.Host} {
+		if host != "" && host != "*" && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// selfSigned returns a new key and a certificate for hosts, in PEM. The key is RSA because all clients support that.
+func selfSigned(hosts []string, now time.Time) ([]byte, error) {
+	key, err := rsa.GenerateKey(rand.Reader, minRSA)
+	if err != nil {
+		return nil, err
+	}
+	c := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "ha server " + rand.Text()},
+		NotBefore: now.AddDate(-1, 0, 0), // a replica's clock may be behind
+		NotAfter:  now.AddDate(certificateYears, 0, 0), BasicConstraintsValid: true,
+	}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			c.IPAddresses = append(c.IPAddresses, ip)
+		} else {
+			c.DNSNames = append(c.DNSNames, host)
+		}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	private := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
+	return append(private, encodePEM(der)...), nil
+}
