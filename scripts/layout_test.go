@@ -57,7 +57,7 @@ var rules = map[string]rule{
 	"mysqlctl/logstore":       {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/conn":           {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
 	"mysqlctl/compare":        {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
-	"mysqlctl/tablecopy":      {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
+	"mysqlctl/tablecopy":      {layer: 1, also: "mysqlctl/flavor mysqlctl/flavor/detect mysqlctl/conn"},
 	"mysqlctl/mysqltest":      {layer: 1, also: "mysqlctl mysqlctl/*"},
 	"raftnode":                {layer: 1, also: "raftfsm wire"},
 

@@ -171,6 +171,7 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 		}
 	}
 	const earlier = "check the name, or give an earlier --until: the GTID of a DROP restores the moment before it"
+	const rescue = "read it in a temporary copy: `ha restore --rescue`"
 	for _, it := range items {
 		w := &work{result: Table{Item: it}}
 		if w.Table, err = source.Describe(ctx, it.From); err == nil {
@@ -181,10 +182,16 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 			return nil, coded.Failed("read the restored data: %w", err)
 		case w.Table == nil:
 			return nil, coded.Refused(coded.CodeNoTable, "%s did not exist at that moment", it.From).WithHint(earlier)
+		case w.Uncopyable() != "" && whole:
+			result.NotRestored = append(result.NotRestored, fmt.Sprintf("%s `%s`", w.Uncopyable(), it.From.Table))
+		case w.Uncopyable() != "":
+			return nil, coded.Refused(coded.CodeNoTable, "%s was a %s, which cannot be copied", it.From, w.Uncopyable()).WithHint(rescue)
 		case w.Engine == "InnoDB":
 			all = append(all, w)
 		case whole:
 			result.NotRestored = append(result.NotRestored, fmt.Sprintf("%s table `%s`", w.Engine, it.From.Table))
+		case source.BacksUpAllEngines():
+			return nil, coded.Refused(coded.CodeNoTable, "%s was a view or a table outside InnoDB, which cannot be copied", it.From).WithHint(rescue)
 		default:
 			return nil, coded.Refused(coded.CodeNoTable, "%s was a view or a table outside InnoDB, whose rows are not in a backup", it.From).
 				WithHint("`ha restore --rescue` shows its definition")

@@ -47,8 +47,8 @@ func parseName(flag, text string) (tablecopy.Name, error) {
 // defaultName appends the restore point to a name, which it shortens if necessary.
 func defaultName(name string, until binlog.Until) string {
 	suffix := "_restored"
-	if set := until.GTID.String(); !until.GTID.IsEmpty() {
-		suffix = "_before_" + set[strings.LastIndex(set, ":")+1:]
+	if name := until.Transaction(); name != "" {
+		suffix = "_before_" + name[strings.LastIndexAny(name, ":-")+1:]
 	} else if !until.Time.IsZero() {
 		suffix = "_before_" + until.Time.UTC().Format("20060102_150405")
 	}

@@ -13,7 +13,7 @@ import (
 // Result describes the restored tables.
 type Result struct {
 	Tables []Table `json:"tables"`
-	// NotRestored lists the schema's views, routines, events and tables outside InnoDB.
+	// NotRestored lists the schema's views, routines, events, sequences and tables that cannot be copied.
 	NotRestored []string `json:"not_restored,omitempty"`
 	// SQL is the script for the mysql client that puts the rows and dropped tables back. It is empty if nothing differs.
 	SQL string `json:"sql"`
@@ -24,12 +24,14 @@ type Table struct {
 	Item
 	Rows  int64 `json:"rows"`
 	Bytes int64 `json:"bytes"`
+	// History is true for a system-versioned table. The copy and Rows then include the old versions of rows.
+	History bool `json:"history,omitempty"`
 	// Dropped is true if there was no live table.
 	Dropped    bool                  `json:"dropped"`
 	Difference *tablecopy.Difference `json:"difference,omitempty"`
 	// NotCompared is the reason why the live table could not be compared.
 	NotCompared string `json:"not_compared,omitempty"`
-	// Omitted lists the constraints and triggers that the copy lacks.
+	// Omitted lists the constraints, triggers and defaults that the copy lacks.
 	Omitted []string `json:"omitted,omitempty"`
 	// Cascades lists the tables that were not restored although a DELETE of the missing rows changed them too.
 	Cascades []string `json:"cascades,omitempty"`
@@ -41,14 +43,14 @@ type Table struct {
 
 // compare fills in the result. The copies exist by now, so a failure is reported for its table only.
 func (j *Job) compare(ctx context.Context, primary *tablecopy.Session, all []*work, result *Result) {
-	var script tablecopy.Script
+	script := primary.NewScript()
 	restored := func(n tablecopy.Name) bool {
 		return slices.ContainsFunc(all, func(w *work) bool { return w.Name == n })
 	}
 	for _, w := range all {
 		j.Progress("comparing "+w.String(), "")
-		w.result.Omitted = w.Omitted()
-		if err := w.compare(ctx, primary, &script, restored); err != nil {
+		w.result.Omitted, w.result.History = w.Omitted(), w.Versioned
+		if err := w.compare(ctx, primary, script, restored); err != nil {
 			w.result.NotCompared = err.Error()
 		}
 		result.Tables = append(result.Tables, w.result)
@@ -68,6 +70,8 @@ func (w *work) compare(ctx context.Context, primary *tablecopy.Session, script *
 		return nil
 	case live.Engine == "":
 		return errors.New("it is a view now")
+	case live.Uncopyable() != "":
+		return errors.New("it is a " + live.Uncopyable() + " now")
 	}
 	d, err := primary.Compare(ctx, w.Table, r.To, live)
 	if err != nil {
@@ -123,6 +127,7 @@ func (t Table) lines() (lines []string) {
 			lines = append(lines, text)
 		}
 	}
+	add(t.History, "these rows include the history of the system-versioned table; only current rows are compared and inserted")
 	add(t.Dropped && t.From != t.To, "the live table no longer exists")
 	add(t.NotCompared != "", "warning: not compared with the live table, and not in the SQL: "+t.NotCompared)
 	if d := t.Difference; d != nil {

@@ -19,6 +19,8 @@ import (
 var (
 	// ErrGap means that the binary logs to replay lack transactions that the restored data also lack.
 	ErrGap = errors.New("transactions are missing")
+	// ErrDiverged means that the restored data and the logs have different transactions with the same number.
+	ErrDiverged = errors.New("the logs and the restored data have different histories")
 	// ErrPastTarget means that the restored data already contain the transaction before which the replay must stop.
 	ErrPastTarget = errors.New("already contained in the data")
 )
@@ -30,8 +32,84 @@ type Until struct {
 	Time time.Time
 }
 
-func (u Until) reached(t transaction) bool {
-	return u.GTID.Has(uuidText(t.sid), t.tag, t.number) || !u.Time.IsZero() && !t.at.Before(u.Time)
+// Transaction returns the GTID as operators write it, or "" if the stop point is not a GTID.
+func (u Until) Transaction() string {
+	if state := u.GTID.State(); len(state) > 0 {
+		return gtid.List(state)
+	}
+	return u.GTID.String()
+}
+
+// Limit returns the earliest logged time that ends the replay of logs with the given GTIDs. MariaDB logs whole
+// seconds, so any transaction in the second of u.Time may be later than u.Time.
+func (u Until) Limit(logged gtid.Set) time.Time {
+	if len(logged.State()) > 0 {
+		return u.Time.Truncate(time.Second)
+	}
+	return u.Time
+}
+
+// reached reports whether the replay must stop before t. has is true if the restored data contain t. They are
+// then given the benefit of the doubt if t is logged with the second of u.Time.
+func (u Until) reached(t transaction, has bool) bool {
+	limit := u.Time
+	if t.domain != nil && !has {
+		limit = limit.Truncate(time.Second)
+	}
+	return u.GTID.Has(uuidText(t.sid), t.tag, t.number) || !u.Time.IsZero() && !t.at.Before(limit)
+}
+
+// domainOrder checks that the transactions of one of MariaDB's logs continue the restored data.
+type domainOrder struct {
+	latest map[uint32]gtid.DomainGTID // of the data and the transactions so far
+	begun  map[uint32]bool            // domains of which the log has had a transaction
+}
+
+func orderAfter(before gtid.Set) domainOrder {
+	o := domainOrder{map[uint32]gtid.DomainGTID{}, map[uint32]bool{}}
+	for _, g := range before.Latest() {
+		o.latest[g.Domain] = g
+	}
+	return o
+}
+
+// add checks the next transaction. has is true if the data contain it, and previous is the log's Gtid_list.
+// A server may skip numbers, so a jump is a gap only at the start of a log whose list omits the domain, as on
+// a server that began with a dump or a copy.
+func (o domainOrder) add(g gtid.DomainGTID, has bool, previous gtid.Set) error {
+	last, first := o.latest[g.Domain], !o.begun[g.Domain]
+	o.begun[g.Domain] = true
+	switch listed := func(p gtid.DomainGTID) bool { return p.Domain == g.Domain }; {
+	case has:
+		return nil
+	case g.Number <= last.Number:
+		return fmt.Errorf("%w: %s cannot follow %s", ErrDiverged, g, last)
+	case first && g.Number > last.Number+1 && !slices.ContainsFunc(previous.State(), listed):
+		return fmt.Errorf("%w before %s", ErrGap, g)
+	}
+	o.latest[g.Domain] = g
+	return nil
+}
+
+// checkNoStray fails if an event was outside any transaction. In MariaDB's logs that is the only sign of a
+// transaction whose GTID event is damaged, because a later GTID of its server stands for it too.
+func (r *binlogReader) checkNoStray() error {
+	if r.stray.size > 0 {
+		return fmt.Errorf("%w: the event at %d belongs to no complete transaction", ErrUnreadable, r.stray.off)
+	}
+	return nil
+}
+
+// span is a range of bytes in a log.
+type span struct{ off, end int64 }
+
+// appendSpan appends a range, or extends the last one if the two are adjacent.
+func appendSpan(spans []span, s span) []span {
+	if n := len(spans); n > 0 && spans[n-1].end == s.off {
+		spans[n-1].end = s.end
+		return spans
+	}
+	return append(spans, s)
 }
 
 // copyStep is how much of a log is copied between two checks for cancellation.
@@ -41,7 +119,8 @@ var errReached = errors.New("reached")
 
 // MissingBefore describes a gap between the restored data (have) and the transactions in a binary log (found),
 // or returns "". It ignores the empty transactions in filled. Checking Previous_gtids is not enough, because
-// on a cloned server that event omits the transactions that came with the clone.
+// on a cloned server that event omits the transactions that came with the clone. For MariaDB's
+// GTIDs it finds nothing: [CopyUntil] checks those.
 func MissingBefore(have, found, filled, logged gtid.Set) string {
 	for _, uuid := range found.UUIDs() {
 		first := found.Minus(filled).Only(uuid).Each(1)
@@ -81,22 +160,41 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	r := newReader(in, fileSize)
 	var set, fills gtidCollector
 	begun := map[string]bool{} // the UUIDs of servers for which a non-empty transaction has been seen
-	end := int64(0)            // the end offset of the last transaction to replay
+	order := orderAfter(before)
+	var spans []span // the transactions to replay
 	r.each = func(t transaction) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		switch has := have.Has(uuidText(t.sid), t.tag, t.number); {
-		case until.reached(t) && has:
+		has := have.Has(uuidText(t.sid), t.tag, t.number)
+		if t.domain != nil {
+			if err := r.checkNoStray(); err != nil {
+				return err
+			}
+			if err := order.add(t.domain.id, before.Has(t.domain.id.Parts()), r.previous); err != nil {
+				return err
+			}
+		}
+		switch stop := until.reached(t, has); {
+		case stop && has && t.domain != nil:
+			return fmt.Errorf("transaction %s: %w", t.domain.id, ErrPastTarget)
+		case stop && has:
 			return fmt.Errorf("transaction %d of %s: %w", t.number, uuidText(t.sid), ErrPastTarget)
-		case until.reached(t):
+		case stop:
 			return errReached
 		}
 		if _, err := r.verify(t.off, t.end); err != nil {
 			return err
 		}
+		if *last = t.at; t.domain != nil {
+			set.addThrough(t.domain.id)
+			if !before.Has(t.domain.id.Parts()) { // MariaDB's applier does not skip what it has executed
+				spans = appendSpan(spans, span{t.off, t.end})
+			}
+			return nil
+		}
 		set.add(t.sid, t.tag, t.number, t.number)
-		end, *last = t.end, t.at
+		spans = append(spans[:0], span{r.head, t.end})
 		if uuid := string(t.sid); !begun[uuid] {
 			only, err := r.fillsGap(t)
 			if err != nil {
@@ -113,11 +211,14 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	} else if err != nil {
 		reached = true
 	}
+	if format, err := ReadFormat(from); err == nil && HasDomainGTIDs(format) && r.checkNoStray() != nil {
+		return found, filled, false, false, r.checkNoStray()
+	}
 	torn = r.torn != 0
 	if !r.begun {
 		return found, filled, false, false, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}
-	if gap := r.previous.Minus(before); !gap.IsEmpty() {
+	if gap := r.previous.Beyond(before); !gap.IsEmpty() {
 		return found, filled, false, false, fmt.Errorf("%w before it: %s", ErrGap, gap)
 	}
 	if filled, err = fills.set(); err != nil {
@@ -131,9 +232,11 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 		return found, filled, false, false, err
 	}
 	// Omit the closing Rotate event, because it names a file of the server that wrote the log.
-	for off, size := int64(0), max(end, r.head); off < size && err == nil; off += copyStep {
-		if err = ctx.Err(); err == nil {
-			_, err = io.Copy(out, io.NewSectionReader(in, off, min(copyStep, size-off)))
+	for _, s := range append([]span{{0, r.head}}, spans...) {
+		for off := s.off; off < s.end && err == nil; off += copyStep {
+			if err = ctx.Err(); err == nil {
+				_, err = io.Copy(out, io.NewSectionReader(in, off, min(copyStep, s.end-off)))
+			}
 		}
 	}
 	return found, filled, reached, torn, errors.Join(err, out.Close())

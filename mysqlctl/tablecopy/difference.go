@@ -187,7 +187,7 @@ func (p pair) digest(alias string) string {
 	return "SHA2(CONCAT(" + joined(p.columns, ", ", func(c column) string { return "IFNULL(SHA2(" + p.bytesOf(alias, c) + ", 256), '-')" }) + "), 256)"
 }
 
-var integerType = regexp.MustCompile(`^(tiny|small|medium|big)?int(\(1\))?( unsigned)?$`)
+var integerType = regexp.MustCompile(`^(tiny|small|medium|big)?int(\(\d+\))?( unsigned)?$`)
 
 // sameText reports whether a value has the same text in both columns. For example, 1.50 becomes 1.5000 in a wider DECIMAL.
 func sameText(a, b column) bool {

@@ -30,6 +30,10 @@ func (c column) numbered() bool { return c.kind == "enum" || c.kind == "set" || 
 
 func (c column) isJSON() bool { return c.kind == "json" }
 
+// parsed reports whether the column has one of MariaDB's types that are read as text, but would take a
+// binary string for their stored form.
+func (c column) parsed() bool { return c.kind == "uuid" || c.kind == "inet4" || c.kind == "inet6" }
+
 // selected returns the expression that reads the column.
 func (c column) selected() string {
 	if c.numbered() {
@@ -43,7 +47,7 @@ func (c column) placeholder() string {
 	switch {
 	case c.numbered():
 		return "CAST(? AS UNSIGNED)"
-	case c.isJSON():
+	case c.isJSON(), c.parsed():
 		return "CONVERT(? USING utf8mb4)"
 	}
 	return "?"
@@ -58,11 +62,11 @@ func names(columns []column, prefix string) string {
 }
 
 // read calls each for every row. It uses the binary protocol, because the text of a FLOAT is rounded.
-func (s *Session) read(ctx context.Context, n Name, list string, each func([]any) error) error {
+func (s *Session) read(ctx context.Context, from, list string, each func([]any) error) error {
 	if err := s.exec(ctx, rawNames); err != nil {
 		return err
 	}
-	statement, err := s.c.PrepareContext(ctx, "SELECT "+list+" FROM "+n.SQL())
+	statement, err := s.c.PrepareContext(ctx, "SELECT "+list+" FROM "+from)
 	if err != nil {
 		return err
 	}
@@ -97,7 +101,12 @@ func sizeOf(row []any) (n int) {
 // Copy inserts the rows of t on the source into the table to. Each batch is one transaction, and before is
 // called ahead of it. After an error, both sessions are unusable.
 func (s *Session) Copy(ctx context.Context, source *Session, t *Table, to Name, before func(rows, bytes int) error) error {
-	columns := t.stored()
+	if t.Versioned {
+		if err := s.exec(ctx, insertHistory); err != nil {
+			return err
+		}
+	}
+	columns := append(t.stored(), t.period()...)
 	head := "INSERT INTO " + to.SQL() + " (" + names(columns, "") + ") VALUES "
 	tuple := ",(" + joined(columns, ",", column.placeholder) + ")"
 	var values []any
@@ -118,7 +127,7 @@ func (s *Session) Copy(ctx context.Context, source *Session, t *Table, to Name, 
 	if err := s.exec(ctx, rawNames); err != nil {
 		return err
 	}
-	err := source.read(ctx, t.Name, joined(columns, ", ", column.selected), func(row []any) (err error) {
+	err := source.read(ctx, t.allRows(t.Name), joined(columns, ", ", column.selected), func(row []any) (err error) {
 		size := sizeOf(row)
 		if rows == batchRows || bytes+size > batchBytes || len(values)+len(row) > batchValues {
 			err = flush()
@@ -157,10 +166,10 @@ func (c *checksum) add(row []any) {
 // Verify reads t on the source and its copy on this server, and fails if any copied value differs. regenerated is
 // true if a stored generated column has other values in the copy. It calls progress for each row of the copy.
 func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied Name, progress func()) (regenerated bool, err error) {
-	columns := t.stored()
+	columns := append(t.stored(), t.period()...)
 	n := len(columns)
 	for _, c := range t.columns {
-		if c.generated && !c.virtual {
+		if c.generated && !c.virtual && !c.period {
 			columns = append(columns, c)
 		}
 	}
@@ -176,10 +185,10 @@ func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied 
 		}
 		return c.selected()
 	})
-	if err := source.read(ctx, t.Name, expected, func(row []any) error { add(&want, &wantAll, row); return nil }); err != nil {
+	if err := source.read(ctx, t.allRows(t.Name), expected, func(row []any) error { add(&want, &wantAll, row); return nil }); err != nil {
 		return false, err
 	}
-	if err := s.read(ctx, copied, joined(columns, ", ", column.selected), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
+	if err := s.read(ctx, t.allRows(copied), joined(columns, ", ", column.selected), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
 		return false, err
 	}
 	if got != want {

@@ -1,6 +1,7 @@
 package tablecopy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,15 +11,24 @@ import (
 // scriptMode makes the mysql client's session keep all values.
 const scriptMode = "SET SESSION sql_mode = 'STRICT_ALL_TABLES," + exactMode + "';\n"
 
-// scriptHead also makes the session read without locking the live table's rows.
+// scriptHead also makes the session read without locking the live table's rows. It needs the name of a variable.
 const scriptHead = "SET NAMES utf8mb4;\n" + scriptMode +
-	"SET SESSION time_zone = '+00:00', autocommit = 1, lock_wait_timeout = 60, transaction_isolation = 'READ-COMMITTED';\n"
+	"SET SESSION time_zone = '+00:00', autocommit = 1, lock_wait_timeout = 60, %s = 'READ-COMMITTED';\n"
 
-// Script collects the statements that undo a mistake, for the mysql client. The zero value is an empty script.
+// Script collects the statements that undo a mistake, for the mysql client. Create it with [Session.NewScript].
 type Script struct {
-	schemas                                []string
-	checks, renames, foreignKeys, triggers string
-	repairs                                []repair
+	head      string
+	schemas   []string
+	sequences []Name
+	versioned bool // a system-versioned table is altered
+	// These are the parts of the script, in order.
+	defaults, checks, renames, foreignKeys, triggers string
+	repairs                                          []repair
+}
+
+// NewScript returns an empty script for this server.
+func (s *Session) NewScript() *Script {
+	return &Script{head: fmt.Sprintf(scriptHead, s.isolation)}
 }
 
 // repair is a live table that lacks rows or has changed ones.
@@ -41,9 +51,17 @@ func addTo(n Name, constraints []string) string {
 	return "USE " + quote(n.Schema) + ";\nALTER TABLE " + n.SQL() + "\n  ADD " + strings.Join(constraints, ",\n  ADD ") + ";\n"
 }
 
-// Recreate adds the statements that turn a copy into the dropped table t, with its constraints and triggers.
+// Recreate adds the statements that turn a copy into the dropped table t, with its constraints, triggers and sequences.
 func (s *Script) Recreate(t *Table, copied Name, schemaOptions string) {
 	use := "USE " + quote(t.Schema) + ";\n"
+	s.versioned = s.versioned || t.Versioned && len(t.constraints)+len(t.defaults) > 0
+	for _, q := range t.sequences {
+		if !slices.Contains(s.sequences, q.Name) {
+			s.sequences = append(s.sequences, q.Name)
+			s.defaults += "CREATE DATABASE IF NOT EXISTS " + quote(q.Schema) + q.schemaOptions + ";\n" + q.recreate()
+		}
+	}
+	s.defaults += t.restoreDefaults(copied)
 	if copied.Schema != t.Schema && !slices.Contains(s.schemas, t.Schema) {
 		s.schemas = append(s.schemas, t.Schema)
 		s.renames += "CREATE DATABASE IF NOT EXISTS " + quote(t.Schema) + schemaOptions + ";\n"
@@ -127,7 +145,10 @@ func (s *Script) rows() string {
 // String returns the script, or "" if there is nothing to do. Clients can write to a table as soon as it is renamed,
 // so its foreign keys and triggers precede the inserts, which can take long or fail.
 func (s *Script) String() string {
-	text := s.checks + s.renames
+	text := s.defaults + s.checks + s.renames
+	if s.versioned {
+		text = keepHistory + text
+	}
 	if s.foreignKeys != "" {
 		text += comment("The foreign keys are added without checking the existing rows.") + withoutChecks(s.foreignKeys)
 	}
@@ -137,5 +158,5 @@ func (s *Script) String() string {
 	if text += s.rows(); text == "" {
 		return ""
 	}
-	return scriptHead + text
+	return s.head + text
 }

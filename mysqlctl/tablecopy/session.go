@@ -13,6 +13,7 @@ import (
 
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 )
 
 // exactMode is the sql_mode that stores every value that a table can hold, such as a zero date.
@@ -29,8 +30,10 @@ var optionalSetup = []string{
 
 // Session is one connection to a server. It never reconnects, so all its statements reach the same server.
 type Session struct {
-	db *sql.DB
-	c  *sql.Conn
+	db        *sql.DB
+	c         *sql.Conn
+	flavor    flavor.Flavor
+	isolation string // the name of the variable that sets the isolation level
 }
 
 // Open logs in to a server.
@@ -44,7 +47,9 @@ func Open(ctx context.Context, cfg *mysql.Config) (*Session, error) {
 	if s.c, err = s.db.Conn(ctx); err != nil {
 		return nil, errors.Join(err, s.db.Close())
 	}
-	err = s.exec(ctx, setup)
+	if err = s.identify(ctx); err == nil {
+		err = s.exec(ctx, setup)
+	}
 	for _, setting := range optionalSetup {
 		if failed := s.exec(ctx, "SET SESSION "+setting); err == nil && !flavor.Is(failed, flavor.UnknownVariable, flavor.PrivilegeMissing) {
 			err = failed
@@ -56,6 +61,25 @@ func Open(ctx context.Context, cfg *mysql.Config) (*Session, error) {
 	}
 	return s, nil
 }
+
+// identify finds out what kind of server this is.
+func (s *Session) identify(ctx context.Context) (err error) {
+	var version string
+	if err := s.c.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
+		return err
+	}
+	if s.flavor, err = detect.ForVersion(version); err != nil {
+		return err
+	}
+	s.isolation = "transaction_isolation"
+	if err = s.exec(ctx, "DO @@"+s.isolation); flavor.Is(err, flavor.UnknownVariable) {
+		s.isolation, err = "tx_isolation", nil
+	}
+	return err
+}
+
+// BacksUpAllEngines reports whether a backup of this server has the rows of tables outside InnoDB.
+func (s *Session) BacksUpAllEngines() bool { return !s.flavor.Has(flavor.Clone) }
 
 // Close ends the session.
 func (s *Session) Close() {

@@ -50,21 +50,28 @@ type Table struct {
 	Name
 	// Engine is the storage engine, or "" for a view.
 	Engine string
+	// Versioned is true for a system-versioned table.
+	Versioned bool
 	// Rows is the server's estimate of the number of rows.
 	Rows int64
 	// Parents are the tables that its foreign keys refer to. Children are those that a DELETE on it cascades to.
 	Parents, Children []Name
 
+	isSequence  bool
 	columns     []column
 	key         []string // the primary key, or else a unique key without NULL
 	body        string   // CREATE TABLE after the name, without constraints
 	constraints []string // foreign keys and checks
 	triggers    []trigger
+	defaults    []sequenceDefault
+	sequences   []sequence // those that the defaults use
 }
 
 type column struct {
 	name, kind, fullType, charset string
+	defaultText                   string
 	generated, virtual            bool
+	period                        bool // the start or end of a version in a system-versioned table
 }
 
 type trigger struct{ name, mode, statement string }
@@ -74,12 +81,24 @@ func (t *Table) stored() []column {
 	return slices.DeleteFunc(slices.Clone(t.columns), func(c column) bool { return c.generated })
 }
 
-// Omitted names the constraints and triggers, which a copy does not have.
+// Uncopyable describes what t is if that prevents a copy whatever its engine, and returns "" otherwise.
+func (t *Table) Uncopyable() string {
+	switch {
+	case t.isSequence:
+		return "sequence"
+	case t.versionedByTransaction(): // the IDs mean nothing on another server
+		return "table versioned by transaction ID"
+	}
+	return ""
+}
+
+// Omitted names the constraints, triggers and defaults that a copy does not have.
 func (t *Table) Omitted() []string {
-	return append(mapped(t.constraints, func(text string) string {
+	return slices.Concat(mapped(t.constraints, func(text string) string {
 		m := constraint.FindStringSubmatch(",\n  " + text)
 		return strings.ToLower(m[2]) + " " + m[1]
-	}), mapped(t.triggers, func(g trigger) string { return "trigger " + quote(g.name) })...)
+	}), mapped(t.triggers, func(g trigger) string { return "trigger " + quote(g.name) }),
+		mapped(t.defaults, func(d sequenceDefault) string { return "the default of " + quote(d.column) }))
 }
 
 // Exists reports whether a schema, table or view has the name.
@@ -92,10 +111,10 @@ func (s *Session) Exists(ctx context.Context, n Name) (bool, error) {
 	return found > 0, err
 }
 
-// Contents returns the tables of a schema, and describes its views, routines and events.
+// Contents returns the tables and sequences of a schema, and describes its views, routines and events.
 func (s *Session) Contents(ctx context.Context, schema string) (tables, others []string, err error) {
 	is := "_SCHEMA = " + flavor.Quote(schema)
-	if tables, err = s.column(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE"+is+" ORDER BY 1"); err != nil {
+	if tables, err = s.column(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') AND TABLE"+is+" ORDER BY 1"); err != nil {
 		return nil, nil, err
 	}
 	for _, query := range []string{
@@ -121,18 +140,19 @@ func (s *Session) SchemaOptions(ctx context.Context, schema string) (string, err
 	return " COLLATE " + found[0], err
 }
 
-// Describe returns a table's definition, or nil if there is no such table. For a view, it sets only the name.
+// Describe returns a table's definition, or nil if there is no such table. Of a view or
+// sequence, it reads no details.
 func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
-	rows, err := s.text(ctx, "SELECT ENGINE, TABLE_ROWS FROM information_schema.TABLES"+n.where())
+	rows, err := s.text(ctx, "SELECT ENGINE, TABLE_ROWS, TABLE_TYPE FROM information_schema.TABLES"+n.where())
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	t := &Table{Name: n, Engine: rows[0][0]}
-	if t.Engine == "" {
+	t := &Table{Name: n, Engine: rows[0][0], Versioned: rows[0][2] == "SYSTEM VERSIONED", isSequence: rows[0][2] == "SEQUENCE"}
+	if t.Engine == "" || t.isSequence {
 		return t, nil
 	}
 	t.Rows, _ = strconv.ParseInt(rows[0][1], 10, 64) // NULL if unknown
-	for _, read := range []func(context.Context, *Table) error{s.readColumns, s.readKey, s.readBody, s.readTriggers, s.readRelatives} {
+	for _, read := range []func(context.Context, *Table) error{s.readColumns, s.readKey, s.readBody, s.readSequences, s.readTriggers, s.readRelatives} {
 		if err := read(ctx, t); err != nil {
 			return nil, fmt.Errorf("read the definition of %s: %w", n, err)
 		}
@@ -141,9 +161,11 @@ func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
 }
 
 func (s *Session) readColumns(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA FROM information_schema.COLUMNS"+t.where()+" ORDER BY ORDINAL_POSITION")
+	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT FROM information_schema.COLUMNS"+
+		t.where()+" ORDER BY ORDINAL_POSITION")
 	for _, r := range rows {
-		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL")})
+		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], defaultText: r[6],
+			generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL"), period: r[4] == rowStart || r[4] == rowEnd})
 	}
 	return err
 }
@@ -151,6 +173,10 @@ func (s *Session) readColumns(ctx context.Context, t *Table) error {
 func (s *Session) readKey(ctx context.Context, t *Table) error {
 	rows, err := s.text(ctx, "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE FROM information_schema.STATISTICS"+t.where()+
 		" AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX")
+	rows = slices.DeleteFunc(rows, func(r []string) bool { // all current rows have the same end
+		c, _ := t.find(r[1])
+		return c.period
+	})
 	for _, first := range rows {
 		parts := slices.DeleteFunc(slices.Clone(rows), func(r []string) bool { return r[0] != first[0] })
 		if !slices.ContainsFunc(parts, func(r []string) bool { return r[1] == "" || r[2] == "YES" }) {
