@@ -85,7 +85,7 @@ func (r *Restore) namesNeeded(ctx context.Context, stored *archive.Stored, have 
 
 // passed reports whether logs that have reached the given GTID set and commit time contain the stop point.
 func (r *Restore) passed(set gtid.Set, at time.Time) bool {
-	return !r.Until.Time.IsZero() && !at.Before(r.Until.Time) || !r.Until.GTID.IsEmpty() && set.Contains(r.Until.GTID)
+	return !r.Until.Time.IsZero() && !at.Before(r.Until.Limit(set)) || !r.Until.GTID.IsEmpty() && set.Contains(r.Until.GTID)
 }
 
 // errLogMissing means that the archive lacks a log between two others, or its newest one.
@@ -183,7 +183,7 @@ func (f *logFetch) fetch(ctx context.Context, previous, name string) (reached bo
 		if previous != "" {
 			what = cmp.Or(archive.Missing(previous, name), what)
 		}
-		return false, fmt.Errorf("%s is %w in %s, with the transactions %s", what, errLogMissing, f.stored, h.Before.Minus(f.set))
+		return false, fmt.Errorf("%s is %w in %s, with the transactions %s", what, errLogMissing, f.stored, h.Before.Beyond(f.set))
 	}
 	set, last, err := f.stored.End(ctx, name)
 	if err != nil {

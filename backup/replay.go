@@ -38,11 +38,23 @@ func ParseUntil(text, logs string) (binlog.Until, error) {
 	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
 		return binlog.Until{Time: at}, nil
 	}
-	if set, err := gtid.Parse(text); err == nil && set.Count() == 1 {
+	if set, ok := parseTransaction(text); ok {
 		return binlog.Until{GTID: set}, nil
 	}
 	return binlog.Until{}, coded.Usage("--until: %q is neither a time nor a single GTID", text).
-		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
+		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7 (on MariaDB, 0-1-7)", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
+}
+
+// parseTransaction parses the GTID of one transaction. As a set, MariaDB's 0-1-5 would include the earlier ones.
+func parseTransaction(text string) (gtid.Set, bool) {
+	set, err := gtid.Parse(text)
+	if _, notDate := time.Parse(time.DateOnly, text); err != nil || notDate == nil {
+		return gtid.Set{}, false
+	}
+	if state := set.State(); len(state) == 1 && state[0].String() == strings.TrimSpace(text) {
+		return state[0].Alone(), true
+	}
+	return set, set.Count() == 1 && len(set.UUIDs()) == 1
 }
 
 // logs returns, in order, the local binary logs to replay on a backup with the given GTID set, and their total size.
@@ -175,6 +187,8 @@ func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Resto
 	switch {
 	case errors.Is(err, binlog.ErrGap):
 		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the binary logs that hold the missing transactions, or use a newer backup")
+	case errors.Is(err, binlog.ErrDiverged):
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use a backup and logs of the same cluster; after a failover that lost data, use an older backup")
 	case errors.Is(err, binlog.ErrPastTarget):
 		return found, tooLate(err)
 	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
@@ -213,7 +227,7 @@ func tooLate(err error) error {
 
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
 func (r *Restore) replay(ctx context.Context, server *mysqlctl.Server, m *Restored, progress func(Progress)) error {
-	all := m.Set.Minus(m.Executed).Count()
+	all := m.Set.Beyond(m.Executed).Count()
 	err := server.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})

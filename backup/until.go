@@ -47,7 +47,7 @@ func (r *Restore) endOf(ctx context.Context, have gtid.Set) (end logsEnd) {
 	if len(logs) == 0 || r.Until.Time.IsZero() {
 		return end
 	}
-	if idle, err := r.archive().Complete(ctx); err == nil && !idle.Set.IsEmpty() && !idle.Until.Before(r.Until.Time) {
+	if idle, err := r.archive().Complete(ctx); err == nil && !idle.Set.IsEmpty() && !idle.Until.Before(r.Until.Limit(idle.Set)) {
 		end.idle = idle
 	}
 	name := logs[len(logs)-1]
@@ -73,7 +73,7 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored) error {
 	if r.Until.Time.Before(m.Moment) {
 		return tooLate(fmt.Errorf("the backup contains the data as of %s", m.Moment.Format(time.RFC3339)))
 	}
-	if r.end = r.endOf(ctx, m.Executed); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
+	if r.end = r.endOf(ctx, m.Executed); !r.end.last.IsZero() && r.end.last.Before(r.Until.Limit(m.Executed)) && r.end.idle.Until.IsZero() {
 		return r.errNotReached(m, r.end.last)
 	}
 	return nil
@@ -87,9 +87,9 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 		m.LogDamage = ""
 	case m.LogDamage != "":
 	case !r.Until.GTID.IsEmpty():
-		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` shows which transactions the binary logs contain")
+		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.Transaction()).WithHint("`mysqlbinlog` shows which transactions the binary logs contain")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
-	case r.end.complete.Before(r.Until.Time):
+	case r.end.complete.Before(r.Until.Limit(found.Set)):
 		return r.errNotReached(m, found.Last)
 	}
 	return nil

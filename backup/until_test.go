@@ -21,6 +21,19 @@ import (
 	"ha/xtra"
 )
 
+func TestUntilNamesOneTransaction(t *testing.T) {
+	const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
+	for text, want := range map[string]string{
+		uuid + ":7": uuid + ":7", "0-1-5": "0-1-5", "0-1-1": "0-1-1", "2026-12-27..27": "2026-12-27",
+		uuid + ":1-7": "", "0-1-3..5": "", "0-1-5,0-2-7": "", "0-1-1,0-2-1": "", "0-1-0": "", "2026-12-27": "", "2026-01-01": "",
+	} {
+		until, err := ParseUntil(text, "logs")
+		if until.Transaction() != want || (err == nil) != (want != "") || err == nil && until.GTID.Count() != 1 {
+			t.Errorf("%s: got %s, %v", text, until.GTID, err)
+		}
+	}
+}
+
 // Logs that end before --until fail the restore, whether that is seen before the copy or after.
 func TestLogsThatEndEarly(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"

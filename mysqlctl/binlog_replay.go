@@ -34,7 +34,7 @@ type Replayed struct {
 func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
-		return r, fmt.Errorf("%s: %w", until.GTID, binlog.ErrPastTarget)
+		return r, fmt.Errorf("%s: %w", until.Transaction(), binlog.ErrPastTarget)
 	}
 	var index strings.Builder
 	var logged gtid.Set
@@ -104,18 +104,18 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
-		progress(want.Minus(st.Executed).Count())
+		progress(want.Beyond(st.Executed).Count())
 		if !st.Executed.Equal(last) || working {
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
-			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Minus(st.Executed))
+			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Beyond(st.Executed))
 		}
 		if st.Executed.Contains(want) {
 			break
 		}
 		if st.Replica == nil || st.Replica.SQLError.Number != 0 || st.Replica.SQLState != "Yes" {
-			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, applierStopReason(st.Replica), want.Minus(st.Executed))
+			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, applierStopReason(st.Replica), want.Beyond(st.Executed))
 		}
 		if !wait.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("replay: %w", ctx.Err())

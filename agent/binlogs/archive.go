@@ -171,7 +171,7 @@ func localFitness(state func() raftfsm.State, own func() raftfsm.Report, ask fun
 func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.Set, log *slog.Logger) {
 	for {
 		s := status()
-		lacks := set.Minus(s.Has)
+		lacks := set.Beyond(s.Has)
 		if lacks.IsEmpty() {
 			return
 		}

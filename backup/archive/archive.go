@@ -81,8 +81,8 @@ type Archive struct {
 	store *logstore.Store // nil until the directory is opened
 	safe  gtid.Set
 	meter xtra.Meter
-	// large is the size of the last transaction if that transaction alone filled a log file, and otherwise 0.
-	large int64
+	// current is the size so far of the last transaction that began.
+	current int64
 
 	shipper shipper
 	begin   beginning
@@ -219,12 +219,12 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	if err != nil {
 		return have, failed(err)
 	}
-	lacks := have.Minus(executed)
+	lacks := have.Beyond(executed)
 	safe, settled, _ := a.cfg.Safe()
-	if lost := lacks.Minus(safe); settled && !lost.IsEmpty() {
+	if lost := have.Beyond(executed.Union(safe)); settled && !lost.IsEmpty() {
 		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds the transactions %s, which the cluster does not have", a.cfg.Dir, lost)
 	}
-	if gap := purged.Minus(have); !gap.IsEmpty() {
+	if gap := purged.Beyond(have); !gap.IsEmpty() {
 		return have, coded.Coded(coded.CodeArchiveGap, "the transactions %s are not in the archive %s, and are no longer in the server's binary logs", gap, a.cfg.Dir)
 	}
 	if lacks.IsEmpty() {
@@ -248,6 +248,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		if err := a.store.Append(s.Raw); err != nil {
 			return failed(err)
 		}
+		a.current += int64(len(s.Raw))
 	default:
 		if err := a.awaitSafe(ctx, s.Begins); err != nil {
 			return err
@@ -258,9 +259,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
 		}
-		if a.large = 0; s.Begins.Length >= a.cfg.Size {
-			a.large = s.Begins.Length
-		}
+		a.current = int64(len(s.Raw))
 	}
 	if time.Since(a.store.SyncedAt()) > syncEvery {
 		return failed(a.sync())
@@ -268,11 +267,11 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	return nil
 }
 
-// reserve checks that the disk has space for a transaction before it is written. If the previous
-// transaction filled a whole file, there must also be space to compress that file.
+// reserve checks that the disk has space for a transaction before it is written, if its length is
+// known. If the previous transaction filled a whole file, there must also be space to compress that file.
 func (a *Archive) reserve(length int64) error {
-	if a.large > 0 {
-		if err := xtra.CheckSpace(a.meter.Dir, a.large); err != nil {
+	if a.current >= a.cfg.Size {
+		if err := xtra.CheckSpace(a.meter.Dir, a.current); err != nil {
 			return err
 		}
 	}

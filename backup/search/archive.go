@@ -132,7 +132,7 @@ func (s *archiveSearcher) needed(ctx context.Context, logs archive.Logs, names [
 func (s *archiveSearcher) check(name string, file scanned, next *gtid.Set, err error) {
 	var missing gtid.Set
 	if next != nil {
-		missing = next.Minus(file.end)
+		missing = next.Beyond(file.end)
 	}
 	switch torn := errors.Is(err, summary.ErrTorn); {
 	case errors.Is(err, errLate):

@@ -37,7 +37,7 @@ func Live(ctx context.Context, server *mysqlctl.Server, f *Filter, report func(P
 	}
 	s.result.cover(began)
 	skip := purged.Union(f.Searched)
-	if gap := purged.Minus(f.Searched); !f.Searched.IsEmpty() && !gap.IsEmpty() {
+	if gap := purged.Beyond(f.Searched); !f.Searched.IsEmpty() && !gap.IsEmpty() {
 		s.warn("the transactions %s are neither in the archive nor in the server's binary logs", gap)
 	}
 	for i, file := range slices.Backward(files) {

@@ -107,13 +107,17 @@ func (s *searcher) scan(ctx context.Context, in io.Reader, only *gtid.Set) (scan
 		if s.afterUntil(scanner.Head.First) {
 			stop(errLate)
 		}
-		return h.Length >= s.MinBytes && !h.At.Before(s.Since) && (s.Until.IsZero() || h.At.Before(s.Until)) &&
+		since := s.Since
+		if _, wholeSeconds := h.Domain(); wholeSeconds {
+			since = since.Truncate(time.Second)
+		}
+		return (h.Length == 0 || h.Length >= s.MinBytes) && !h.At.Before(since) && (s.Until.IsZero() || h.At.Before(s.Until)) &&
 			(only == nil || only.Has(h.UUID, h.Tag, h.Number))
 	}
 	room := s.Limit - len(s.result.Transactions)
 	var found []summary.Transaction
 	err := scanner.Scan(func(t summary.Transaction) {
-		if s.result.cover(t.Time); t.Changes == nil || !s.matches(t) {
+		if s.result.cover(t.Time); t.Changes == nil || t.Bytes < s.MinBytes || !s.matches(t) {
 			return
 		}
 		if found = append(found, t); len(found) > room {

@@ -18,8 +18,10 @@ type body struct {
 	window []byte // buffered bytes of the event that are already included in sum
 	unread int64  // bytes of the event after window
 	sum    uint32
-	err    error // an error of the input
-	bad    bool  // a field is invalid or reaches past the end of the event
+	// compressed is true for one of MariaDB's compressed events.
+	compressed bool
+	err        error // an error of the input
+	bad        bool  // a field is invalid or reaches past the end of the event
 }
 
 func (b *body) left() int64 { return int64(len(b.window)) + b.unread }

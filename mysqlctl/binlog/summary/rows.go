@@ -74,9 +74,9 @@ func readColumn(b *body, kind byte) (c column, known bool) {
 	case mysql.MYSQL_TYPE_NEWDECIMAL:
 		precision, scale := meta(1), meta(1)
 		c.size = decimalSize(precision-scale) + decimalSize(scale)
-	case mysql.MYSQL_TYPE_VARCHAR, mysql.MYSQL_TYPE_VAR_STRING:
+	case mysql.MYSQL_TYPE_VARCHAR, mysql.MYSQL_TYPE_VAR_STRING, typeCompressedVarchar:
 		c.prefix = lengthSize(meta(2))
-	case mysql.MYSQL_TYPE_BLOB, mysql.MYSQL_TYPE_GEOMETRY, mysql.MYSQL_TYPE_JSON, mysql.MYSQL_TYPE_VECTOR:
+	case mysql.MYSQL_TYPE_BLOB, mysql.MYSQL_TYPE_GEOMETRY, mysql.MYSQL_TYPE_JSON, mysql.MYSQL_TYPE_VECTOR, typeCompressedBlob:
 		c.prefix = min(meta(1), 4)
 	case mysql.MYSQL_TYPE_STRING:
 		actual, length := byte(meta(1)), meta(1)
@@ -130,6 +130,12 @@ func countRows(b *body, event replication.EventType, tables map[int64]*table) Ch
 	if c.Kind == Update {
 		second = t.present(b)
 	}
+	b.content(func(b *body) { c.Rows = t.skipRows(b, event, first, second) })
+	return c
+}
+
+// skipRows skips and counts the rows of an event, whose one or two images have the given columns.
+func (t *table) skipRows(b *body, event replication.EventType, first, second []column) (rows int64) {
 	var nulls []byte
 	for b.ok() {
 		before := b.left()
@@ -138,12 +144,12 @@ func countRows(b *body, event replication.EventType, tables map[int64]*table) Ch
 			b.skip((t.jsonColumns + 7) / 8) // says which JSON values are diffs; a diff has a length like a whole value
 		}
 		nulls = skipImage(b, second, nulls)
-		if c.Rows++; b.left() == 0 {
+		if rows++; b.left() == 0 {
 			break
 		}
 		b.bad = b.bad || b.left() == before
 	}
-	return c
+	return rows
 }
 
 // present reads the bitmap of the columns in a row image, which binlog_row_image determines.

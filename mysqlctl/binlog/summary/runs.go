@@ -16,7 +16,10 @@ func (r *gtidRuns) add(h *binlog.TxHeader) {
 		*r = gtidRuns{}
 	}
 	key := [2]string{h.UUID, h.Tag}
-	if runs := (*r)[key]; len(runs) > 0 && runs[len(runs)-1][1]+1 == h.Number {
+	runs := (*r)[key]
+	if _, inDomain := h.Domain(); inDomain { // it stands for the earlier transactions of its server too
+		(*r)[key] = append(runs[:0], [2]uint64{1, h.Number})
+	} else if len(runs) > 0 && runs[len(runs)-1][1]+1 == h.Number {
 		runs[len(runs)-1][1] = h.Number
 	} else {
 		(*r)[key] = append(runs, [2]uint64{h.Number, h.Number})

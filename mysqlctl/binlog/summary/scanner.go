@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
+	"slices"
 
 	"github.com/go-mysql-org/go-mysql/replication"
 	"github.com/klauspost/compress/zstd"
@@ -22,14 +24,14 @@ const (
 	checksumSize = replication.BinlogChecksumLength
 	// maxSmallEvent limits the events that are read whole: Format_description and GTID events.
 	maxSmallEvent = 4 << 10
-	// maxPreviousGTIDs limits the size of a Previous_gtids event.
+	// maxPreviousGTIDs limits the size of a Previous_gtids or Gtid_list event.
 	maxPreviousGTIDs = 64 << 20
 )
 
 var (
 	// ErrTorn means that a log ends within a transaction, as it does while it is written or after a crash.
 	ErrTorn = errors.New("the log ends within a transaction")
-	// ErrEncrypted means that a log was written with binlog_encryption, so that only its server can read it.
+	// ErrEncrypted means that a log was written with binlog_encryption or encrypt_binlog, so that only its server can read it.
 	ErrEncrypted = errors.New("the log is encrypted by mysqld (binlog_encryption)")
 )
 
@@ -48,6 +50,7 @@ type Scanner struct {
 	seen      gtidRuns
 
 	header  *binlog.TxHeader // nil between transactions
+	first   []byte           // the GTID event of the transaction
 	wanted  bool
 	current builder
 	tables  map[int64]*table
@@ -128,9 +131,13 @@ func (s *Scanner) next(each func(Transaction)) error {
 	case size < headerSize, size > s.sizeLimit(kind):
 		return fmt.Errorf("invalid event size of %d bytes", size)
 	}
+	last := s.ends(header[:], size)
 	switch kind {
-	case replication.FORMAT_DESCRIPTION_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT:
+	case replication.FORMAT_DESCRIPTION_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT,
+		replication.MARIADB_GTID_LIST_EVENT, replication.MARIADB_GTID_EVENT:
 		err = s.readWhole(header[:], size)
+	case replication.MARIADB_START_ENCRYPTION_EVENT:
+		err = cmp.Or(s.readStreamed(header[:], size), ErrEncrypted)
 	case replication.ANONYMOUS_GTID_EVENT:
 		err = errors.New("the transaction has no GTID: the log was written with gtid_mode=OFF")
 	default:
@@ -139,7 +146,7 @@ func (s *Scanner) next(each func(Transaction)) error {
 	if err != nil || s.header == nil {
 		return err
 	}
-	if s.current.Bytes += size; s.current.Bytes == s.header.Length {
+	if s.current.Bytes += size; last || s.current.Bytes == s.header.Length {
 		s.seen.add(s.header)
 		s.header = nil
 		each(s.current.Transaction)
@@ -147,15 +154,35 @@ func (s *Scanner) next(each func(Transaction)) error {
 	return nil
 }
 
+// ends reports whether the next event, whose header has been read, ends a transaction that has no length.
+func (s *Scanner) ends(header []byte, size int64) bool {
+	if s.header == nil || s.header.Length > 0 {
+		return false
+	}
+	event := header
+	if replication.EventType(header[4]) == replication.QUERY_EVENT {
+		rest, _ := s.in.Peek(int(min(size-headerSize, maxSmallEvent))) // reading the event reports any error
+		event = slices.Concat(header, rest)
+	}
+	return binlog.EndsDomainTransaction(s.first, event, s.checksums)
+}
+
 // sizeLimit returns the largest valid size of the next event. It tells a damaged size from a torn end.
 func (s *Scanner) sizeLimit(kind replication.EventType) int64 {
 	switch {
+	case s.header != nil && s.header.Length == 0:
+		return math.MaxUint32
 	case s.header != nil:
 		return s.header.Length - s.current.Bytes
-	case kind == replication.PREVIOUS_GTIDS_EVENT:
+	case listsEarlier(kind):
 		return maxPreviousGTIDs
 	}
 	return maxSmallEvent
+}
+
+// listsEarlier reports whether events of this type hold the GTIDs of the earlier logs.
+func listsEarlier(kind replication.EventType) bool {
+	return kind == replication.PREVIOUS_GTIDS_EVENT || kind == replication.MARIADB_GTID_LIST_EVENT
 }
 
 // onlyZeros reads the rest of the log and reports whether it is all zeros.
@@ -194,9 +221,9 @@ func (s *Scanner) readWhole(header []byte, size int64) (err error) {
 	switch {
 	case err != nil:
 	case event.Begins != nil:
-		err = s.begin(event.Begins)
+		s.first, err = raw, s.begin(event.Begins)
 	case s.opening != nil:
-		if s.opening = append(s.opening, raw...); kind == replication.PREVIOUS_GTIDS_EVENT {
+		if s.opening = append(s.opening, raw...); listsEarlier(kind) {
 			s.Head, err = binlog.ReadHead(bytes.NewReader(s.opening), false)
 			s.opening = nil
 		}
@@ -205,7 +232,7 @@ func (s *Scanner) readWhole(header []byte, size int64) (err error) {
 }
 
 func (s *Scanner) begin(h *binlog.TxHeader) error {
-	if h.Length <= 0 {
+	if _, inDomain := h.Domain(); h.Length <= 0 && !inDomain {
 		return errors.New("the transaction has no length: the log was written before MySQL 8.0")
 	}
 	if s.Head.First.IsZero() {
@@ -255,6 +282,9 @@ func (s *Scanner) readStreamed(header []byte, size int64) error {
 
 // describe adds what an event does to the current transaction.
 func (s *Scanner) describe(kind replication.EventType, b *body) {
+	if plain, ok := compressedKinds[kind]; ok {
+		kind, b.compressed = plain, true
+	}
 	switch {
 	case kind == replication.TABLE_MAP_EVENT:
 		id, t := readTableMap(b)

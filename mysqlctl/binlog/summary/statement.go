@@ -22,6 +22,9 @@ func (q query) describe() ([]Change, string) {
 	}
 	s := &statement{schema: q.schema, all: q.tokens()}
 	s.rest = s.all
+	if len(s.all) > 1 && s.all[0].is("SET") && s.all[1].is("STATEMENT") && s.seek("FOR") {
+		s.all, s.rest = s.rest[1:], s.rest[1:]
+	}
 	if s.accept("WITH") {
 		s.seek("UPDATE", "DELETE")
 	}
@@ -126,8 +129,10 @@ func (s *statement) rename() {
 		s.add(Account)
 		return
 	}
+	s.accept("IF", "EXISTS")
 	for more := true; more; more = s.accept(",") {
 		s.table(Rename)
+		s.seek("TO")
 		s.accept("TO")
 		s.newName()
 	}
@@ -175,14 +180,25 @@ func (s *statement) joined(kind Kind) {
 
 // objects lists the words that say what a CREATE, ALTER or DROP applies to.
 var objects = []string{"TABLE", "TABLES", "VIEW", "DATABASE", "SCHEMA", "INDEX", "TRIGGER", "PROCEDURE", "FUNCTION", "EVENT",
-	"USER", "ROLE", "TEMPORARY", "TABLESPACE", "SERVER", "INSTANCE"}
+	"USER", "ROLE", "TEMPORARY", "TABLESPACE", "SERVER", "INSTANCE", "SEQUENCE", "PACKAGE"}
 
 func (s *statement) ddl(kind Kind) {
+	replaces := s.accept("OR") && s.accept("REPLACE")
 	s.seek(objects...)
 	object := strings.ToUpper(s.next().raw)
 	s.accept("IF", "NOT", "EXISTS")
+	if replaces && slices.Contains([]string{"TABLE", "SEQUENCE", "DATABASE", "SCHEMA"}, object) { // this drops what has the name
+		rest := s.rest
+		s.object(Drop, object)
+		s.rest = rest
+	}
+	s.object(kind, object)
+}
+
+// object reads what follows the word that says what a CREATE, ALTER or DROP applies to.
+func (s *statement) object(kind Kind, object string) {
 	switch object {
-	case "TABLE", "TABLES", "VIEW":
+	case "TABLE", "TABLES", "VIEW", "SEQUENCE":
 		if kind == Drop {
 			s.tables(kind)
 		} else if c := s.table(kind); kind == Alter && object != "VIEW" {
@@ -201,7 +217,7 @@ func (s *statement) ddl(kind Kind) {
 			s.add(kind)
 		}
 		s.omitRest(object == "TRIGGER")
-	case "PROCEDURE", "FUNCTION", "EVENT":
+	case "PROCEDURE", "FUNCTION", "EVENT", "PACKAGE":
 		if s.next(); s.accept(".") {
 			s.next()
 		}

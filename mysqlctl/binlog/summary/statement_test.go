@@ -25,6 +25,12 @@ func TestDescribe(t *testing.T) {
 		{"WITH w AS (SELECT 1) DELETE FROM a WHERE i IN (1, 2) ORDER BY i, j", "delete d.a", ""},
 		{"DELETE FROM x USING a x, b", "delete d.a, delete d.b", ""},
 		{"LOAD DATA INFILE 'f' REPLACE INTO TABLE `a`", "insert d.a", ""},
+		{"CREATE OR REPLACE TABLE a (i INT)", "drop d.a, create d.a", "CREATE OR REPLACE TABLE a (i INT)"},
+		{"CREATE OR REPLACE VIEW a AS SELECT 1", "create d.a", "CREATE OR REPLACE VIEW a AS SELECT ..."},
+		{"DROP SEQUENCE a, e.b", "drop d.a, drop e.b", "DROP SEQUENCE a, e.b"},
+		{"SET STATEMENT max_statement_time = 1 FOR /*M!100100 TRUNCATE a */", "truncate d.a", "TRUNCATE a"},
+		{"SET STATEMENT sql_mode = '' FOR SET PASSWORD = 'secret'", "account .", "SET PASSWORD ..."},
+		{"RENAME TABLE IF EXISTS a WAIT 1 TO b", "rename d.a, rename d.b", "RENAME TABLE IF EXISTS a WAIT 1 TO b"},
 		{"SAVEPOINT `s`", "", ""},
 	} {
 		changes, text := query{schema: "d", text: c.text}.describe()

@@ -52,7 +52,8 @@ func readQuery(b *body, kind replication.EventType) (q query) {
 	b.skip(b.left() - end)
 	q.schema = string(b.take(nil, schemaSize))
 	b.skip(1)
-	text := b.take(nil, min(b.left(), maxQuery))
+	var text []byte
+	b.content(func(b *body) { text = b.take(nil, min(b.left(), maxQuery)) })
 	// Statements that the server generates are in UTF-8, whatever the client's character set is.
 	if q.text = string(text); !utf8.Valid(text) && slices.Contains(latin1Collations, collation) {
 		runes := make([]rune, len(text))
@@ -102,8 +103,8 @@ func (q query) tokens() (out []token) {
 		spaced = true
 		switch c := rest[0]; {
 		case c <= ' ':
-		case strings.HasPrefix(rest, "/*!"):
-			size, executable = len(rest)-len(strings.TrimLeft(rest[3:], "0123456789")), true
+		case strings.HasPrefix(rest, "/*!"), strings.HasPrefix(rest, "/*M!"):
+			size, executable = len(rest)-len(strings.TrimLeft(rest[through(rest, "!"):], "0123456789")), true
 		case executable && strings.HasPrefix(rest, "*/"):
 			size, executable = 2, false
 		case strings.HasPrefix(rest, "/*"):
