@@ -1,5 +1,7 @@
 package api
 
+import "ha/mysqlctl/gtid"
+
 // CopyRequest requests a copy of a donor's data.
 type CopyRequest struct {
 	Engine   string `json:"engine"`
@@ -12,4 +14,6 @@ type CopyEnd struct {
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"`
 	Server string `json:"server"` // version of the donor's server
+	// Executed is the copy's executed set, if the tool does not record it in the copy.
+	Executed *gtid.Set `json:"executed,omitempty"`
 }

@@ -1,5 +1,5 @@
 // Package backup takes, stores and restores backups. The donor's agent makes a copy with
-// CLONE LOCAL next to its data, opens it with a temporary mysqld, and streams the files to the client.
+// CLONE LOCAL or mariadb-backup next to its data, opens it with a temporary mysqld, and streams the files to the client.
 //
 // Opening the copy is the only way to learn its GTID set (clone_status omits it when CLONE has a
 // DATA DIRECTORY). It also proves that the copy starts, and runs crash recovery once for all restores.
@@ -23,11 +23,14 @@ import (
 
 	"ha/api"
 	"ha/api/stream"
+	"ha/backup/engine"
 	"ha/coded"
 	"ha/config"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
 
@@ -51,6 +54,8 @@ type Donor struct {
 	StartTimeout time.Duration
 	// Self returns the address and account that a temporary server on this host uses to clone the agent's mysqld.
 	Self func() mysqlctl.Source
+	// Role, if set, returns the role of the server, which limits how long a copy tool may block it.
+	Role func() engine.Role
 	// Busy, if set, returns why this node cannot be backed up now, or "" if it can.
 	Busy func() string
 	// MustEncrypt makes the donor refuse backups that are not encrypted.
@@ -395,7 +400,7 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	if err := d.open(ctx, server, m); err != nil {
 		return err
 	}
-	if err := errors.Join(strip(d.data()), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
+	if err := errors.Join(strip(d.data(), server.Inspected().Flavor, m.Executed), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
 		return err
 	}
 	m.Keys, err = d.neededKeys(ctx, ring)
@@ -417,7 +422,8 @@ func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manif
 		if err != nil {
 			return err
 		}
-		m.Executed, m.MySQL = st.Executed, st.Version
+		m.Executed = st.Executed
+		m.SetServer(server.Inspected().Flavor.Product(), st.Version)
 		m.Options, err = server.CopyOptions(ctx)
 		return err
 	}()
@@ -446,8 +452,8 @@ func StopTemporary(server *mysqlctl.Server, kill bool) error {
 }
 
 // strip removes the server UUID, TLS keys and logs from a stopped server's data directory. The
-// executed GTID set survives in mysql.gtid_executed.
-func strip(dir string) error {
+// executed GTID set survives in mysql.gtid_executed, or else is left for the next start to apply.
+func strip(dir string, fl flavor.Flavor, executed gtid.Set) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -460,14 +466,17 @@ func strip(dir string) error {
 			}
 		}
 	}
-	return nil
+	if fl.Has(flavor.GTIDsInData) {
+		return nil
+	}
+	return mysqlctl.SetCopiedGTIDs(dir, executed)
 }
 
 var (
 	// logFiles match binary and relay logs by the names that the agent configures.
 	logFiles = []string{"binlog.*", "relay-bin.*", "relay-bin-*"}
 	// serverFiles match the files that must not be copied to another server.
-	serverFiles = []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid"}
+	serverFiles = []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid", "master.info", "multi-master.info", "relay-log.info"}
 )
 
 func matchesAny(patterns []string, name string) bool {

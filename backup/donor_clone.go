@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"ha/backup/engine"
+	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/xtra"
 )
 
@@ -18,9 +22,32 @@ var RecipientOptions = []string{"--loose-innodb-redo-log-encrypt=OFF", "--loose-
 // recipient returns the data directory of the temporary server that runs CLONE.
 func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") }
 
+// copyByTool copies a server that has no CLONE.
+func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress func(mysqlctl.CloneProgress)) error {
+	i := slices.IndexFunc(engine.All, func(e engine.Engine) bool { return e.Server == server.Flavor.Product() })
+	if i < 0 {
+		return fmt.Errorf("%w: there is no tool that copies %s", mysqlctl.ErrUnsupported, server.Flavor.Product())
+	}
+	e := engine.All[i].Beside(d.Server.Mysqld)
+	if why := e.Check(ctx, server.Version); why != "" {
+		return coded.Refused(coded.CodeNoEngine, "%s cannot be backed up: %s", d.Node, why).
+			WithHint("install the missing tool on that host, or choose another donor with --from")
+	}
+	at := mysqlctl.CloneProgress{Estimate: d.place().DataSize()}
+	return engine.Source{Server: d.Server, Role: d.Role, Log: d.Log}.Copy(ctx, e, d.data(), func(done int64, busy bool) {
+		if at.Done = done; busy {
+			at.Work++ // only a change of the value matters
+		}
+		progress(at)
+	})
+}
+
 // copy clones the data, normally with CLONE LOCAL. If the data directory is a mount point, the clone
 // must be stored inside it. CLONE LOCAL refuses that, so a temporary server clones the data instead.
 func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(mysqlctl.CloneProgress)) (err error) {
+	if server := live.Inspected(); !server.Flavor.Has(flavor.Clone) {
+		return d.copyByTool(ctx, server, progress)
+	}
 	if !d.place().IsMountPoint() {
 		return live.CloneLocal(ctx, d.data(), progress)
 	}

@@ -23,6 +23,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/osuser"
 	"ha/xtra"
@@ -144,6 +145,9 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	if err := chain.CheckKeys(r.Identities); err != nil {
 		return out, 0, err
 	}
+	if err := r.checkProduct(ctx, out.Manifest); err != nil {
+		return out, 0, err
+	}
 	out.Moment = cmp.Or(out.Copied, out.Ended)
 	_, size, err := r.logsNeeded(ctx, out.Executed)
 	if err == nil {
@@ -153,6 +157,17 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 		return out, 0, err
 	}
 	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out) // twice the logs' size, because the server writes the replayed transactions to its own binary log
+}
+
+// checkProduct refuses a backup of another kind of server than the installed one. If mysqld does not run at all,
+// its start reports that.
+func (r *Restore) checkProduct(ctx context.Context, m xtra.Manifest) error {
+	version, _ := mysqlctl.InstalledVersion(ctx, r.Server.Mysqld)
+	if fl, err := detect.ForVersion(version); err == nil && fl.Product() != m.Server() {
+		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files", r.Backup, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).
+			WithHint("set mysql.mysqld to a server of %s; to move the data to %s, restore them there first and load a dump", m.Server(), fl.Product())
+	}
+	return nil
 }
 
 // clear removes the files that an interrupted restore left in the work directory. The caller holds the directory's lock.
@@ -271,7 +286,11 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	if err != nil {
 		return err
 	}
-	if err := strip(r.data()); err != nil {
+	fl, err := detect.ForVersion(m.MySQL)
+	if err == nil {
+		err = strip(r.data(), fl, m.Set)
+	}
+	if err != nil {
 		return coded.Failed("remove the temporary server's files: %w", err)
 	}
 	if err := r.mark(m.Manifest); err != nil {

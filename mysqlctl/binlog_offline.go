@@ -40,6 +40,9 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.files.finishCopied(pos.Executed); err != nil {
+		return err
+	}
 	mark, err := s.files.dataMark()
 	if err != nil {
 		return err

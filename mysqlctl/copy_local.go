@@ -31,6 +31,9 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	return nil
 }
 
+// Inspected returns the flavor and the version of the server that was started or adopted, which decide how it is copied.
+func (s *cloner) Inspected() flavor.Info { return s.conn.lastInfo() }
+
 // CopyOptions returns the options, as --name=value, that mysqld needs to start on a clone of this
 // server. They must have the values that the data directory was initialized with.
 func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {

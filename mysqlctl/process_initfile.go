@@ -19,6 +19,10 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 	if err != nil {
 		return "", err
 	}
+	copied, err := s.files.beginCopied(fl)
+	if err != nil {
+		return "", err
+	}
 	file := initFileOf(s.cfg.Socket)
 	_ = os.Remove(file) // a start that was killed may have left the file behind
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -30,7 +34,7 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 		return "", err
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
-	_, err = f.WriteString(strings.Join(statements, ";\n") + ";\n" + s.inheritedStatements() + userStatements + refillStatements(fill))
+	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements + refillStatements(fill))
 	return file, err
 }
 

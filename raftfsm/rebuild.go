@@ -41,12 +41,13 @@ func PlanRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []Donor
 	if req.Engine != "" {
 		return planRebuild(s, v, req)
 	}
-	req.Engine = EngineClone
+	engines := defaultEngines(s, v, req.Recipient)
+	req.Engine = engines[0]
 	plan, lines, refusal := planRebuild(s, v, req)
 	if refusal.Code != coded.CodeVersion && refusal.Code != coded.CodeNoEngine && refusal.Code != coded.CodeNoCandidate && refusal.Code != coded.CodeNotCloned {
 		return plan, lines, refusal
 	}
-	for _, e := range Engines[1:] {
+	for _, e := range engines[1:] {
 		req.Engine = e
 		other, otherLines, why := planRebuild(s, v, req)
 		if why.Code == "" {

@@ -116,16 +116,20 @@ func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
 	if m.RebuildsFailed > 0 {
 		req.Failed = d.lastRebuild(m.ID).Donor
 	}
-	byClone := d.donors(m, req)
-	if len(byClone) == 0 || byClone[0].refusal.Code == "" {
-		return byClone, Copying{}
+	engines := defaultEngines(d.s, d.v, m.ID)
+	if engines[0].Streams() { // an empty Engine means CLONE
+		req.Engine = engines[0]
 	}
-	for _, req.Engine = range Engines[1:] {
+	preferred, copying := d.donors(m, req), req.Copying
+	if len(preferred) == 0 || preferred[0].refusal.Code == "" {
+		return preferred, copying
+	}
+	for _, req.Engine = range engines[1:] {
 		if cands := d.donors(m, req); cands[0].refusal.Code == "" {
 			return cands, req.Copying
 		}
 	}
-	return byClone, Copying{}
+	return preferred, copying
 }
 
 // NotRebuilt returns why a replica will not be rebuilt until an operator acts, or "". It covers two cases. Either

@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"fmt"
+	"slices"
 
 	"ha/coded"
 )
@@ -33,6 +34,25 @@ type EngineReport struct {
 	Unavailable string `json:"no,omitempty"` // why the host cannot use the engine; empty if it can
 	// SkippedTables names the tables on this host whose rows the engine does not copy.
 	SkippedTables string `json:"leaves,omitempty"`
+	// Inapplicable means that the engine is for another kind of server, so it is never tried by default.
+	Inapplicable bool `json:"inapplicable,omitempty"`
+}
+
+// defaultEngines returns the engines to try for a recipient, in order of preference. The primary's report counts
+// too, because a recipient that has just started may not have reported its engines.
+func defaultEngines(s *State, v *View, recipient NodeID) []Engine {
+	engines := slices.Clone(Engines)
+	for _, r := range []*Report{v.Node(s.Primary).Report, v.Node(recipient).Report} {
+		if r == nil {
+			continue
+		}
+		for _, have := range r.Engines {
+			if i := slices.Index(engines, have.Engine); have.Inapplicable && i >= 0 && len(engines) > 1 {
+				engines = slices.Delete(engines, i, i+1)
+			}
+		}
+	}
+	return engines
 }
 
 // checkDatadir returns why a recipient cannot receive a copy made with an engine.

@@ -74,11 +74,12 @@ var rules = map[string]rule{
 	"status/explain":   {layer: 3, also: "status"},
 	"doctor":           {layer: 3},
 	"verify":           {layer: 3},
+	"backup/engine":    {layer: 3},
 	"backup/objects":   {layer: 3},
 	"backup/archive":   {layer: 3, also: "backup/objects"},
 	"backup/search":    {layer: 3, also: "backup/archive"},
 	"backup/pack":      {layer: 3, also: "backup/objects"},
-	"backup":           {layer: 3, also: "backup/archive backup/objects backup/pack"},
+	"backup":           {layer: 3, also: "backup/archive backup/engine backup/objects backup/pack"},
 	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
 	"backup/tables":    {layer: 3},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
@@ -109,7 +110,7 @@ var rules = map[string]rule{
 	"agent/endpoint":  {layer: 5, also: "agent/address agent/hook"},
 	"agent/integrity": {layer: 5, also: "agent/localdb"},
 	"agent/localdb":   {layer: 5, also: "agent/sysvar"},
-	"agent/transfer":  {layer: 5, also: "agent/engine agent/localdb"},
+	"agent/transfer":  {layer: 5, also: "agent/localdb"},
 
 	// Wiring and the command line.
 	"agent":      {layer: 6},

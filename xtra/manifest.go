@@ -2,6 +2,7 @@ package xtra
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -43,6 +44,7 @@ const (
 	manifestFormat = 2
 	withKeys       = 3
 	packed         = 4 // the data are in compressed parts, not in BackupData
+	withProduct    = 5 // the data, plain or packed, are not MySQL's
 )
 
 // ErrNewerFormat means that a later release of ha wrote the backup.
@@ -62,17 +64,19 @@ type Packed struct {
 
 // Manifest describes the contents of a backup. Fields are only ever added.
 type Manifest struct {
-	Format     int       `json:"format"`
-	Name       string    `json:"name"`
-	Cluster    string    `json:"cluster"` // the ID of the cluster
-	Donor      string    `json:"donor"`   // the name of the node that the backup was taken from
-	ServerUUID string    `json:"server_uuid"`
-	MySQL      string    `json:"mysql"` // the MySQL version of the donor
-	HA         string    `json:"ha"`    // version of the donor's agent
-	Executed   gtid.Set  `json:"gtid_executed"`
-	Began      time.Time `json:"began"`
-	Copied     time.Time `json:"copied,omitzero"` // when the clone finished; missing in older manifests
-	Ended      time.Time `json:"ended"`
+	Format     int    `json:"format"`
+	Name       string `json:"name"`
+	Cluster    string `json:"cluster"` // the ID of the cluster
+	Donor      string `json:"donor"`   // the name of the node that the backup was taken from
+	ServerUUID string `json:"server_uuid"`
+	MySQL      string `json:"mysql"` // the MySQL version of the donor
+	// Product is the kind of server that the data are from. It is empty for MySQL.
+	Product  string    `json:"product,omitempty"`
+	HA       string    `json:"ha"` // version of the donor's agent
+	Executed gtid.Set  `json:"gtid_executed"`
+	Began    time.Time `json:"began"`
+	Copied   time.Time `json:"copied,omitzero"` // when the clone finished; missing in older manifests
+	Ended    time.Time `json:"ended"`
 	// Options are the mysqld options that a server needs in order to start on this backup's data.
 	Options []string `json:"options"`
 	Bytes   int64    `json:"bytes"`
@@ -90,6 +94,19 @@ type Manifest struct {
 // BackupName returns the name of a backup started at t. Names sort chronologically.
 func BackupName(t time.Time, cluster string) string {
 	return t.UTC().Format("20060102T150405Z") + "-" + cluster
+}
+
+// defaultProduct is what a manifest without a Product describes.
+const defaultProduct = "MySQL"
+
+// Server returns the kind of server that the data are from.
+func (m *Manifest) Server() string { return cmp.Or(m.Product, defaultProduct) }
+
+// SetServer records the kind and the version of the server that the data are from.
+func (m *Manifest) SetServer(product, version string) {
+	if m.Product, m.MySQL = product, version; product == defaultProduct {
+		m.Product = ""
+	}
 }
 
 // FileCount returns the number of data files.
@@ -112,6 +129,8 @@ func (m *Manifest) Base() string {
 func EncodeManifest(m Manifest) ([]byte, error) {
 	m.Format, m.Sum = manifestFormat, ""
 	switch {
+	case m.Product != "":
+		m.Format = withProduct
 	case m.Packed != nil:
 		m.Format = packed
 	case len(m.Keys) > 0:
@@ -166,8 +185,8 @@ func DecodeManifest(text []byte) (m Manifest, err error) {
 	if m.Format < withoutSum {
 		return m, fmt.Errorf("%s has the invalid format %d", ManifestFile, m.Format)
 	}
-	if m.Format > packed {
-		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d: %w", ManifestFile, m.Format, packed, ErrNewerFormat)
+	if m.Format > withProduct {
+		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d: %w", ManifestFile, m.Format, withProduct, ErrNewerFormat)
 	}
 	// Hash the file's text, not the decoded struct, which would lack any fields that a newer release has written.
 	sum := sha256.Sum256(bytes.Replace(bytes.TrimSuffix(text, []byte("\n")), []byte(m.Sum), nil, 1))

@@ -28,10 +28,10 @@ import (
 var mayKill = []string{
 	"agent/node/supervisor/kill.go",                      // the gate
 	"mysqlctl/process.go", "mysqlctl/process/process.go", // what the gate calls
-	"mysqlctl/process/dead.go",                  // reads pending signals
-	"mysqlctl/process_start.go",                 // processes that never opened the data
-	"backup/",                                   // temporary servers on copies
-	"agent/engine/tool.go", "internal/program/", // programs other than mysqld
+	"mysqlctl/process/dead.go",                 // reads pending signals
+	"mysqlctl/process_start.go",                // processes that never opened the data
+	"backup/",                                  // temporary servers on copies, and copy tools
+	"internal/program/",                        // programs other than mysqld
 	"commands/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
 	"wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
 }

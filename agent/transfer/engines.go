@@ -6,16 +6,18 @@ import (
 	"fmt"
 	"time"
 
-	"ha/agent/engine"
 	"ha/agent/localdb"
 	"ha/agent/node"
 	"ha/api"
 	"ha/backup"
+	"ha/backup/engine"
 	"ha/coded"
 	"ha/config"
 	"ha/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -28,8 +30,8 @@ const enginesEvery = 30 * time.Second
 func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 	c := svc.MysqldConfig(s.AgentPassword)
 	place := xtra.Place{DataDir: c.DataDir}
-	return &engine.Donor{Login: engine.Login{DataDir: c.DataDir, Socket: c.Socket, User: c.Account.User, Password: c.Account.Password},
-		Node: svc.Config.Name, Dir: place.WorkDir(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) }, Log: svc.Log,
+	return &engine.Donor{Source: engine.Source{Server: c, Role: svc.role, Log: svc.Log},
+		Node: svc.Config.Name, Dir: place.WorkDir(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) },
 		Size: place.DataSize,
 		Version: func(context.Context) (string, error) {
 			if v := svc.LastReport().Version; v != "" {
@@ -37,6 +39,17 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 			}
 			return "", errors.New("mysqld is not running")
 		}}
+}
+
+// role returns the role that limits how long a copy may block this node's mysqld.
+func (svc *service) role() engine.Role {
+	switch s := svc.Cluster.State(); {
+	case s.Phase == raftfsm.PhaseRevoke || s.Phase == raftfsm.PhasePromote:
+		return engine.Changing
+	case s.Primary == svc.ID:
+		return engine.Primary
+	}
+	return engine.Replica
 }
 
 // detectEngines periodically checks which copy tools are installed and match the server's version. If mysqld is
@@ -56,12 +69,29 @@ func (svc *service) detectEngines(ctx context.Context) {
 			version, _ = mysqlctl.InstalledVersion(limited, svc.Config.MySQL.Mysqld)
 			cancel()
 		}
-		var all []raftfsm.EngineReport
-		for _, e := range engine.All {
-			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Unavailable: e.Check(ctx, version)})
-		}
+		all := checkEngines(ctx, svc.Config.MySQL.Mysqld, version)
 		svc.engines.Store(&all)
 	}
+}
+
+// checkEngines reports which engines can copy a server. If it has no CLONE, the engines for other kinds of servers
+// are marked as inapplicable, so that its own tool becomes the default.
+func checkEngines(ctx context.Context, mysqld, version string) (all []raftfsm.EngineReport) {
+	fl, err := detect.ForVersion(version)
+	onlyTools := err == nil && !fl.Has(flavor.Clone)
+	if onlyTools {
+		all = append(all, raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: fl.Product() + " " + fl.Series() + " has no CLONE: omit --engine", Inapplicable: true})
+	}
+	for _, e := range engine.All {
+		r := raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Inapplicable: onlyTools && e.Server != fl.Product()}
+		if r.Inapplicable {
+			r.Unavailable = "it does not copy " + fl.Product() + ": omit --engine"
+		} else {
+			r.Unavailable = e.Beside(mysqld).Check(ctx, version)
+		}
+		all = append(all, r)
+	}
+	return all
 }
 
 // ConfigureNode lets the node copy data with external tools, and reload its MEMORY tables from the primary.
@@ -97,7 +127,7 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	if !ok {
 		return errors.New("the donor is not a member")
 	}
-	c, err := e.Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
+	c, err := e.Beside(svc.Config.MySQL.Mysqld).Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
 		progress(mysqlctl.CloneProgress{Stage: p.Phase, Done: p.Done, Estimate: p.Total})
 	})
 	if coded.ExitCode(err) == coded.ExitBusy {
@@ -105,6 +135,9 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	}
 	if err != nil {
 		return err
+	}
+	if fl, err := detect.ForVersion(c.Server); err != nil || !fl.Has(flavor.GTIDsInData) {
+		return err // the first start sets the GTIDs, and the rebuild restores the old data if that start fails
 	}
 	set, err := gtid.Parse(c.GTID)
 	if err != nil {

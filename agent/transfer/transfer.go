@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 
 	"ha/agent/component"
-	"ha/agent/engine"
 	"ha/agent/localdb"
 	"ha/agent/metrics"
 	"ha/api"
 	"ha/backup"
+	"ha/backup/engine"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -60,7 +60,7 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 // newDonor returns the donor that serves backups of this node's mysqld.
 func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
-		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor,
+		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role,
 		Busy: svc.backupRefusal, MustEncrypt: len(svc.Config.Backup.Recipients) > 0, Log: svc.Log}
 }
 

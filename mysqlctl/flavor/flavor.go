@@ -33,6 +33,7 @@ type Flavor interface {
 	Sessions
 	Accounts
 	Cloning
+	Copies
 	Binlog
 	Diagnostics
 	External

@@ -12,7 +12,7 @@ func (mysqlServer) Product() string { return "MySQL" }
 
 func (d mysqlServer) Has(f Feature) bool {
 	switch f {
-	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, EmptyTransactions, SendsAnySet, LateGTIDs:
+	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, GTIDsInData, EmptyTransactions, SendsAnySet, LateGTIDs:
 		return true
 	case OwnCertificate:
 		return true

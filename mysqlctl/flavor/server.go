@@ -52,6 +52,7 @@ const (
 	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
 	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain
 	LateGTIDs                            // a transaction counts as executed only once it is durable and acknowledged
+	GTIDsInData                          // the data files record the executed set, so a copy of them needs no binary log
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl"
 )
 
 // password contains characters that are special in option files and shells.
@@ -43,7 +45,7 @@ func mariadb(t *testing.T) string {
 type server struct {
 	t      *testing.T
 	prefix string
-	login  Login
+	login  mysqlctl.Config
 	cmd    *exec.Cmd
 	db     *sql.DB
 }
@@ -57,7 +59,7 @@ func newServer(t *testing.T, prefix string) *server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	s := &server{t: t, prefix: prefix, login: Login{DataDir: filepath.Join(dir, "data"), Socket: filepath.Join(dir, "s"), User: "ha", Password: password}}
+	s := &server{t: t, prefix: prefix, login: mysqlctl.Config{DataDir: filepath.Join(dir, "data"), Socket: filepath.Join(dir, "s"), Account: mysqlctl.Account{User: "ha", Password: password}}}
 	out, err := exec.Command("mariadb-install-db", "--no-defaults", "--basedir="+prefix+"/usr", "--datadir="+s.login.DataDir,
 		"--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve", "--user="+serverUser()).CombinedOutput()
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"ha/api/stream"
 	"ha/coded"
 	"ha/internal/fsutil"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
 
@@ -49,20 +51,44 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 		return Copy{}, coded.Refused(coded.CodeNoEngine, "this host cannot run --prepare on the copy: %s", why)
 	}
 	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the rest of the work does not involve the donor
+	p, err := e.finish(ctx, dir, end.Executed)
+	return Copy{Position: p, Server: end.Server, Bytes: end.Bytes}, err
+}
+
+// finish turns the files that the tool has written into a data directory. executed is the set that the donor has
+// found in its binary log, which the first start on the copy applies.
+func (e Engine) finish(ctx context.Context, dir string, executed *gtid.Set) (Position, error) {
+	if executed == nil && !e.recordsGTIDs {
+		return Position{}, errors.New("the donor did not send the GTIDs of the copy: upgrade its agent")
+	}
 	if err := e.prepare(ctx, dir); err != nil {
-		return Copy{}, fmt.Errorf("prepare the copy: %w", err)
+		return Position{}, fmt.Errorf("prepare the copy: %w", err)
 	}
 	if err := e.checkPrepared(dir); err != nil {
-		return Copy{}, err
+		return Position{}, err
 	}
-	c := Copy{Server: end.Server, Bytes: end.Bytes}
-	if c.Position, err = e.Position(dir); err != nil {
-		return Copy{}, err
+	p, err := e.Position(dir)
+	if err == nil {
+		err = errors.Join(removeLogs(dir, p.File), removeForeign(dir))
 	}
-	if err := removeLogs(dir, c.File); err != nil {
-		return Copy{}, err
+	if err == nil && executed != nil {
+		err = mysqlctl.SetCopiedGTIDs(dir, *executed)
 	}
-	return c, chownLikeParent(dir)
+	if err != nil {
+		return Position{}, err
+	}
+	return p, chownLikeParent(dir)
+}
+
+// removeForeign removes directories such as lost+found, which mariadb-backup takes for schemas if they are empty.
+func removeForeign(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() && xtra.IgnoredByServer(e.Name()) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
 }
 
 // removeLogs removes the binary log and the index file that xtrabackup includes in a copy. They are not needed,
@@ -90,7 +116,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	unpacking, kill := context.WithCancel(in.Context())
 	defer kill()
 	stderr := &tail{}
-	cmd := tool(unpacking, stderr, e.unpack, "-x", "-C", dir, fmt.Sprintf("--parallel=%d", threads))
+	cmd := tool(unpacking, stderr, e.path(e.unpack), "-x", "-C", dir, fmt.Sprintf("--parallel=%d", threads))
 	from, to, err := os.Pipe()
 	if err != nil {
 		return end, err

@@ -14,7 +14,7 @@ import (
 type Position struct {
 	File   string
 	Offset uint64
-	// GTID is MySQL's executed set, or MariaDB's last GTID of each domain, without spaces.
+	// GTID is MySQL's executed set, or MariaDB's gtid_current_pos, which can lack the last transactions. It has no spaces.
 	// It is empty if the donor has no GTIDs.
 	GTID string
 }

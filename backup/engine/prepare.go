@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -25,8 +26,11 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	defer cancel(nil)
 	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
-	// --no-defaults is safe here, because the tool reads the InnoDB settings from a file in the copy.
-	cmd := tool(ctx, stderr, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
+	defaults := "--no-defaults" // xtrabackup still reads the InnoDB settings from a file in the copy, but mariadb-backup does not
+	if e.settings != "" {
+		defaults = "--defaults-file=" + filepath.Join(dir, e.settings)
+	}
+	cmd := tool(ctx, stderr, e.path(e.backup), defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
 	}

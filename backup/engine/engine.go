@@ -1,6 +1,6 @@
 // Package engine copies a server's data with a streaming tool: xtrabackup for MySQL, mariadb-backup
 // for MariaDB. The donor's agent runs the tool and sends its output. The recipient's agent unpacks
-// and prepares the copy, and reads its binary log position.
+// and prepares the copy, and reads its binary log position. For a backup, the tool writes to a local directory.
 //
 // Fetch returns a copy only if the donor's tool reported success and exited with 0, the stream's
 // checksum matches, and unpacking and preparing succeeded.
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -32,6 +33,14 @@ type Engine struct {
 	prepared string
 	// options are extra command-line options for the tool's --backup run.
 	options []string
+	// recordsGTIDs means that the position file holds the copy's executed set. Otherwise the donor finds that set in its binary log.
+	recordsGTIDs bool
+	// settings, if set, names the option file in the copy that --prepare must be told to read.
+	settings string
+	// packages, if set, names the packages of a tool that is released together with the server.
+	packages string
+	// dirs are searched for the programs before PATH.
+	dirs []string
 }
 
 // XtraBackup is Percona's tool for MySQL. It is untested: its output format comes from its documentation.
@@ -39,7 +48,7 @@ var XtraBackup = Engine{
 	Name: "xtrabackup", Server: "MySQL", backup: "xtrabackup", unpack: "xbstream",
 	positions: []string{"xtrabackup_binlog_info"}, states: []string{"xtrabackup_checkpoints"}, prepared: "full-prepared",
 	// Disable the version check, which contacts Percona. The --loose prefix is for versions that lack the option.
-	options: []string{"--loose-no-version-check"},
+	options: []string{"--loose-no-version-check"}, recordsGTIDs: true,
 }
 
 // MariaDBBackup describes mariadb-backup, the tool that copies a MariaDB server.
@@ -47,6 +56,9 @@ var MariaDBBackup = Engine{
 	Name: "mariadb-backup", Server: "MariaDB", backup: "mariadb-backup", unpack: "mbstream",
 	positions: []string{"mariadb_backup_binlog_info", "xtrabackup_binlog_info"},
 	states:    []string{"mariadb_backup_checkpoints", "xtrabackup_checkpoints"}, prepared: "log-applied",
+	// The tool waits for its next pass over the redo log while it blocks commits. The default interval is 1 s.
+	options:  []string{"--log-copy-interval=50"},
+	settings: "backup-my.cnf", packages: "mariadb-backup (MariaDB-backup in MariaDB's RPM repositories)",
 }
 
 // All lists the supported copy tools.
@@ -64,19 +76,54 @@ func Find(name string) (Engine, error) {
 	return Engine{}, coded.Usage("there is no engine %q", name).WithHint("Engines: %s.", strings.Join(names, ", "))
 }
 
+// Beside returns the engine with the programs that were installed together with the server binary mysqld, if there are any.
+func (e Engine) Beside(mysqld string) Engine {
+	if path, err := exec.LookPath(mysqld); err == nil && e.packages != "" {
+		dir := filepath.Dir(path)
+		e.dirs = []string{dir, filepath.Join(dir, "..", "bin")} // the server is often in sbin
+	}
+	return e
+}
+
+// path returns the path of one of the tool's programs, or its name if it is left to PATH.
+func (e Engine) path(program string) string {
+	for _, dir := range e.dirs {
+		if path, err := exec.LookPath(filepath.Join(dir, program)); err == nil {
+			return path
+		}
+	}
+	return program
+}
+
+// productOf returns the kind of server that has the given @@version.
+func productOf(version string) string {
+	if strings.Contains(strings.ToLower(version), "mariadb") {
+		return "MariaDB"
+	}
+	return "MySQL"
+}
+
+// advice returns how to get the right tool for a server, as the end of a message.
+func (e Engine) advice(server string) string {
+	if e.packages == "" || productOf(server) != e.Server {
+		return ""
+	}
+	return ": install the package " + e.packages + " in the server's version"
+}
+
 // versionTimeout is the timeout for a tool's --version.
 const versionTimeout = 5 * time.Second
 
 // Check runs the tool and returns why it cannot copy a server of the given @@version, or "" if it can.
 func (e Engine) Check(ctx context.Context, server string) string {
 	for _, program := range []string{e.unpack, e.backup} {
-		if _, err := exec.LookPath(program); err != nil {
-			return program + " is not installed"
+		if _, err := exec.LookPath(e.path(program)); err != nil {
+			return program + " is not installed" + e.advice(server)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	output, err := exec.CommandContext(ctx, e.backup, "--no-defaults", "--version").CombinedOutput()
+	output, err := exec.CommandContext(ctx, e.path(e.backup), "--no-defaults", "--version").CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s --version: %s", e.backup, errors.Join(err, ctx.Err()))
 	}
@@ -94,10 +141,7 @@ var (
 // fits returns why a tool cannot read a server's data, or "" if it can. The format of
 // the redo log changes between series, and between patch releases of MySQL 8.0.
 func (e Engine) fits(tool, server string) string {
-	is := "MySQL"
-	if strings.Contains(strings.ToLower(server), "mariadb") {
-		is = "MariaDB"
-	}
+	is := productOf(server)
 	if is != e.Server {
 		return fmt.Sprintf("%s copies %s, and the server is %s %s", e.Name, e.Server, is, server)
 	}
@@ -108,7 +152,7 @@ func (e Engine) fits(tool, server string) string {
 	patch, _ := strconv.Atoi(t[4])
 	need, _ := strconv.Atoi(s[3])
 	if t[2] != s[1] || t[3] != s[2] || s[1]+"."+s[2] == "8.0" && patch < need {
-		return fmt.Sprintf("%s was built for %s %s.%s.%s, but the server is %s", e.backup, is, t[2], t[3], t[4], server)
+		return fmt.Sprintf("%s was built for %s %s.%s.%s, but the server is %s", e.backup, is, t[2], t[3], t[4], server) + e.advice(server)
 	}
 	return ""
 }

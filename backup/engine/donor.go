@@ -6,10 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -24,16 +22,10 @@ import (
 // activity also counts as progress, because the tool first opens all tables.
 const outputTimeout = 2 * time.Minute
 
-// Login holds the paths and credentials with which the copy tool connects to the server.
-type Login struct {
-	DataDir, Socket string
-	User, Password  string
-}
-
 // Donor serves copies of one server. Set its fields before calling its methods.
 type Donor struct {
-	Login Login
-	Node  string // the name of this node
+	Source
+	Node string // the name of this node
 	// Dir is the tool's private working directory. It exists only while the tool runs.
 	Dir string
 	// Version asks the server for its version.
@@ -42,7 +34,6 @@ type Donor struct {
 	Size func() int64
 	// Busy, if set, returns why a copy cannot start now, or "".
 	Busy func() string
-	Log  *slog.Logger
 
 	busy    sync.Mutex
 	timeout time.Duration // overrides the default timeout in tests
@@ -86,21 +77,22 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.Abort()
 	d.Log.Info("copy started", "engine", e.Name)
 	began := time.Now()
-	var sum xtra.Sum
+	var end api.CopyEnd
 	// The tool spools the redo log to d.Dir while it copies.
 	err = xtra.Watch(r.Context(), d.Dir, func(ctx context.Context) (err error) {
-		sum, err = d.send(ctx, e, s, req.Throttle)
+		end, err = d.send(ctx, e, s, req.Throttle)
 		return err
 	})
 	if err == nil {
-		err = s.End(api.CopyEnd{Bytes: sum.Bytes, SHA256: sum.SHA256, Server: version})
+		end.Server = version
+		err = s.End(end)
 	}
 	if err != nil {
 		d.Log.Warn("copy failed", "engine", e.Name, "err", err)
 		_ = s.Note(stream.NoteError, coded.From(err)) // the recipient may have disconnected
 		return
 	}
-	d.Log.Info("copy done", "engine", e.Name, "took", time.Since(began).Round(time.Millisecond), "bytes", sum.Bytes)
+	d.Log.Info("copy done", "engine", e.Name, "took", time.Since(began).Round(time.Millisecond), "bytes", end.Bytes)
 }
 
 // check rejects a request that cannot succeed, before the tool starts.
@@ -109,6 +101,7 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 	if err != nil {
 		return e, "", err
 	}
+	e = e.Beside(d.Server.Mysqld)
 	if d.Busy != nil {
 		if why := d.Busy(); why != "" {
 			return e, "", coded.Busy("%s cannot be a donor now: %s", d.Node, why).WithHint("choose another donor with --from")
@@ -126,20 +119,16 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 }
 
 // send runs the tool and streams its output. The process and its files are gone when send returns.
-func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int64) (xtra.Sum, error) {
+func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int64) (api.CopyEnd, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	d.remove()
 	defer d.remove()
-	if _, err := (xtra.Place{DataDir: d.Login.DataDir}).MakeWorkParent(); err != nil {
-		return xtra.Sum{}, err
+	if _, err := (xtra.Place{DataDir: d.Server.DataDir}).MakeWorkParent(); err != nil {
+		return api.CopyEnd{}, err
 	}
 	if err := os.Mkdir(d.Dir, 0o700); err != nil {
-		return xtra.Sum{}, err
-	}
-	options := filepath.Join(d.Dir, "options.cnf")
-	if err := optionFile(options, d.Login); err != nil {
-		return xtra.Sum{}, err
+		return api.CopyEnd{}, err
 	}
 	at := api.BackupProgress{Phase: "copy"}
 	if d.Size != nil {
@@ -149,11 +138,8 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	if throttle > 0 {
 		parallel = 1 // parallel reads would defeat the throttle
 	}
-	stderr := &tail{}
-	args := append([]string{"--defaults-file=" + options, "--backup", "--stream=xbstream"}, e.options...)
-	cmd := tool(ctx, stderr, e.backup, append(args, "--target-dir="+d.Dir, "--tmpdir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))...)
 	blocks := make(chan []byte)
-	cmd.Stdout = writeFunc(func(p []byte) (int, error) {
+	stdout := writeFunc(func(p []byte) (int, error) {
 		select {
 		case blocks <- bytes.Clone(p):
 			return len(p), nil
@@ -161,11 +147,11 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			return 0, context.Cause(ctx)
 		}
 	})
-	if err := cmd.Start(); err != nil {
-		return xtra.Sum{}, exitError(ctx, cmd, stderr, err)
+	r, err := d.read(ctx, cancel, e, d.Dir, stdout, "--stream=xbstream", "--target-dir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
+	if err != nil {
+		return api.CopyEnd{}, err
 	}
-	done := make(chan error, 1)
-	go func() { done <- awaitSuccess(ctx, cmd, stderr) }()
+	done := r.result(ctx)
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
@@ -174,7 +160,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	pace := stream.Pace{Limit: throttle}
 	timeout := cmp.Or(d.timeout, outputTimeout)
 	moved := time.Now()
-	opening := work{pid: cmd.Process.Pid, every: min(timeout/4, pollEvery)}
+	opening := work{pid: r.cmd.Process.Pid, every: min(timeout/4, pollEvery)}
 	lost := s.Note(stream.NoteProgress, at)
 	for {
 		if lost != nil {
@@ -182,7 +168,9 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		}
 		select {
 		case p := <-blocks:
-			_ = pace.Wait(ctx, len(p)) // cancellation also kills the tool
+			if s, _ := r.locks.now(); s != blocksCommits { // commits must not wait for the throttle
+				_ = pace.Wait(ctx, len(p)) // cancellation also kills the tool
+			}
 			_, _ = sum.Write(p)
 			lost = s.Block(p)
 			at.Done += int64(len(p))
@@ -194,9 +182,10 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > timeout {
 				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, timeout))
 			}
-		case err := <-done:
+		case end := <-done:
 			d.remove() // clean up before the recipient learns that the copy is done
-			return sum.Sum(), err
+			sent := sum.Sum()
+			return api.CopyEnd{Bytes: sent.Bytes, SHA256: sent.SHA256, Executed: end.executed}, end.err
 		}
 	}
 }

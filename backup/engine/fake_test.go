@@ -14,6 +14,7 @@ import (
 	"ha/api"
 	"ha/api/stream"
 	"ha/coded"
+	"ha/mysqlctl"
 	"ha/wire"
 	"ha/xtra"
 )
@@ -104,8 +105,9 @@ func serve(t *testing.T, h http.Handler) (addr string, client *http.Client) {
 }
 
 func fakeDonor(t *testing.T, server string) *Donor {
-	return &Donor{Login: Login{DataDir: "/d", Socket: "/s", User: "ha", Password: `se\cr#et`}, Node: "n1", Dir: filepath.Join(t.TempDir(), "dir"),
-		Version: func(context.Context) (string, error) { return server, nil }, Log: slog.New(slog.DiscardHandler)}
+	c := mysqlctl.Config{DataDir: "/d", Socket: "/s", Account: mysqlctl.Account{User: "ha", Password: `se\cr#et`}}
+	return &Donor{Source: Source{Server: c, Log: slog.New(slog.DiscardHandler)}, Node: "n1", Dir: filepath.Join(t.TempDir(), "dir"),
+		Version: func(context.Context) (string, error) { return server, nil }}
 }
 
 func TestWhatToolsDoWrong(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/mysqlctl"
 	"ha/xtra"
 )
 
@@ -33,7 +34,7 @@ func realDonor(t *testing.T) (*server, *Donor) {
 	for i := range 4 {
 		s.exec("INSERT INTO app.big SELECT id + 3000 * (1 << " + strconv.Itoa(i) + "), n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) FROM app.big")
 	}
-	d := &Donor{Login: s.login, Node: "n1", Dir: s.login.DataDir + ".tool", Log: slog.New(slog.DiscardHandler),
+	d := &Donor{Source: Source{Server: s.login, Log: slog.New(slog.DiscardHandler)}, Node: "n1", Dir: s.login.DataDir + ".tool",
 		Version: func(ctx context.Context) (v string, err error) {
 			return v, s.db.QueryRowContext(ctx, "SELECT @@version").Scan(&v)
 		}}
@@ -48,7 +49,7 @@ func place(t *testing.T, prefix string) (*server, xtra.Place) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	s := &server{t: t, prefix: prefix, login: Login{DataDir: filepath.Join(dir, "data"), Socket: filepath.Join(dir, "s")}}
+	s := &server{t: t, prefix: prefix, login: mysqlctl.Config{DataDir: filepath.Join(dir, "data"), Socket: filepath.Join(dir, "s")}}
 	if err := os.Mkdir(s.login.DataDir, 0o750); err != nil {
 		t.Fatal(err)
 	}

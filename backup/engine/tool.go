@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
 	"ha/internal/platform"
+	"ha/mysqlctl"
 	"ha/mysqlctl/process"
 )
 
@@ -22,7 +25,7 @@ const killTimeout = 5 * time.Second
 
 // tool returns a command that runs in its own process group, which is killed when ctx is done or
 // the agent exits.
-func tool(ctx context.Context, stderr *tail, name string, args ...string) *exec.Cmd {
+func tool(ctx context.Context, stderr io.Writer, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stderr = stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -60,16 +63,16 @@ func exitError(ctx context.Context, cmd *exec.Cmd, stderr *tail, err error) erro
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s: %w", cmd.Args[0], context.Cause(ctx))
+		return fmt.Errorf("%s: %w", filepath.Base(cmd.Path), context.Cause(ctx))
 	}
-	return fmt.Errorf("%s: %w: %s", cmd.Args[0], err, stderr.last(3))
+	return fmt.Errorf("%s: %w: %s", filepath.Base(cmd.Path), err, stderr.last(3))
 }
 
 // awaitSuccess waits for a backup tool to exit, and returns an error unless the tool reported success.
 func awaitSuccess(ctx context.Context, cmd *exec.Cmd, stderr *tail) error {
 	err := exitError(ctx, cmd, stderr, cmd.Wait())
 	if err == nil && !stderr.done() {
-		return fmt.Errorf("%s exited without reporting success: %s", cmd.Args[0], stderr.last(3))
+		return fmt.Errorf("%s exited without reporting success: %s", filepath.Base(cmd.Path), stderr.last(3))
 	}
 	return err
 }
@@ -98,11 +101,11 @@ func (t *tail) last(n int) string {
 func (t *tail) done() bool { return strings.HasSuffix(t.last(1), "completed OK!") }
 
 // optionFile writes the login to a file, so that the password does not appear in the process list.
-func optionFile(path string, l Login) error {
+func optionFile(path string, c mysqlctl.Config) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "[mysqld]\ndatadir=%s\n[client]\nsocket=%s\nuser=%s\n", quote(l.DataDir), quote(l.Socket), quote(l.User))
-	if l.Password != "" {
-		fmt.Fprintf(&b, "password=%s\n", quote(l.Password))
+	fmt.Fprintf(&b, "[mysqld]\ndatadir=%s\n[client]\nsocket=%s\nuser=%s\n", quote(c.DataDir), quote(c.Socket), quote(c.Account.User))
+	if c.Account.Password != "" {
+		fmt.Fprintf(&b, "password=%s\n", quote(c.Account.Password))
 	}
 	return os.WriteFile(path, []byte(b.String()), 0o600)
 }

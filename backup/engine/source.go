@@ -1,0 +1,96 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// Source is a running server on this host that a tool can copy.
+type Source struct {
+	Server mysqlctl.Config
+	// Role, if set, returns the server's current role, which decides how long a copy may block it.
+	Role func() Role
+	Log  *slog.Logger
+}
+
+// reading is a tool that copies a server.
+type reading struct {
+	Source
+	engine Engine
+	cmd    *exec.Cmd
+	stderr tail
+	locks  locks
+}
+
+// read starts the tool, which keeps its temporary files in the existing directory dir. stop must cancel ctx: it is
+// called if the tool blocks the server for too long.
+func (s Source) read(ctx context.Context, stop context.CancelCauseFunc, e Engine, dir string, stdout io.Writer, args ...string) (*reading, error) {
+	options := filepath.Join(dir, "options.cnf")
+	if err := optionFile(options, s.Server); err != nil {
+		return nil, err
+	}
+	r := &reading{Source: s, engine: e}
+	args = slices.Concat([]string{"--defaults-file=" + options, "--backup", "--tmpdir=" + dir}, e.options, args)
+	r.cmd = tool(ctx, io.MultiWriter(&r.stderr, &r.locks), e.path(e.backup), args...)
+	r.cmd.Stdout = stdout
+	if err := r.cmd.Start(); err != nil {
+		return nil, exitError(ctx, r.cmd, &r.stderr, err)
+	}
+	if s.Role != nil {
+		go r.locks.limit(ctx, s.Role, stop)
+	}
+	return r, nil
+}
+
+// loggedPosition matches the line in which mariadb-backup names the position of its copy.
+var loggedPosition = regexp.MustCompile(`binlog position: filename '(.+?)', position '(\d+)'`)
+
+// outcome is the result of [reading.wait].
+type outcome struct {
+	executed *gtid.Set
+	err      error
+}
+
+// result waits for the tool in the background.
+func (r *reading) result(ctx context.Context) <-chan outcome {
+	done := make(chan outcome, 1)
+	go func() {
+		executed, err := r.wait(ctx)
+		done <- outcome{executed, err}
+	}()
+	return done
+}
+
+// wait waits for the tool. It returns the copy's executed set if the tool does not record that itself.
+func (r *reading) wait(ctx context.Context) (*gtid.Set, error) {
+	err := awaitSuccess(ctx, r.cmd, &r.stderr)
+	r.locks.enter(unlocked)
+	if err != nil || r.engine.recordsGTIDs {
+		return nil, err
+	}
+	m := loggedPosition.FindSubmatch(r.stderr.buf.Bytes())
+	if m == nil {
+		return nil, fmt.Errorf("%s did not report a binary log position: %s", r.engine.Name, r.stderr.last(3))
+	}
+	offset, err := strconv.ParseInt(string(m[2]), 10, 64)
+	if err != nil {
+		return nil, err
+	}
+	server := mysqlctl.New(r.Server, r.Log)
+	set, err := server.ExecutedAt(ctx, filepath.Base(string(m[1])), offset)
+	if err = errors.Join(err, server.Close()); err != nil {
+		return nil, fmt.Errorf("find the GTIDs of the copy in the donor's binary log: %w", err)
+	}
+	return &set, nil
+}

@@ -1,0 +1,13 @@
+package flavor
+
+import (
+	"context"
+
+	"ha/mysqlctl/gtid"
+)
+
+func (mysqlGTIDs) InitialGTIDs(gtid.Set) ([]string, error) { return nil, ErrUnsupported }
+
+func (mysqlGTIDs) ExecutedAt(context.Context, Querier, string, int64) (gtid.Set, error) {
+	return gtid.Set{}, ErrUnsupported
+}
