@@ -172,6 +172,7 @@ func (a *Agent) supervise(run int) {
 
 func (a *Agent) startMysqld() {
 	m, run := a.md, a.run
+	m.flavor.beforeStart()
 	m.starting = true
 	mrun := m.run
 	a.w.schedule(a.w.mysqldOf(a.id), a.w.jitter(300, 1500), func() {
@@ -205,6 +206,7 @@ func (a *Agent) fence() {
 			}
 		})
 	})
+	m.flavor.unblockReadOnly()
 	var late func()
 	late = func() {
 		if a.run != run || done {
@@ -412,12 +414,11 @@ func (t *task) carryOut() {
 		t.seal()
 	case raftfsm.OpPrepare:
 		t.fetchLogEnd(func() {
-			m.sql = true
-			t.wait(30000, func() bool { return m.usable() && len(m.relay) == 0 || m.broken }, func() {
+			m.flavor.applyRelayLog()
+			t.wait(30000, func() bool { return m.usable() && len(m.relay) == 0 || m.applierFails() }, func() {
 				t.position(true)
-				if m.broken {
-					t.ans.ApplierError = "1062"
-					t.fail(coded.CodeFailed, "applier: 1062")
+				if t.ans.ApplierError = m.flavor.applierError(); t.ans.ApplierError != "" {
+					t.fail(coded.CodeFailed, "applier: "+t.ans.ApplierError)
 					return
 				}
 				t.ok()
@@ -444,8 +445,7 @@ func (t *task) carryOut() {
 		alive(func() {
 			m.flag = false
 			if m.io && !a.w.Mutant("flag-without-restart") {
-				m.stopIO()
-				m.startIO()
+				m.flavor.restartReceiver()
 			}
 			t.ok()
 		})
@@ -489,7 +489,7 @@ func (t *task) carryOut() {
 		})
 	case raftfsm.OpStart:
 		if o.Truncate && !m.up && !m.starting && a.role == rolePrimary && (a.epoch < o.Token.Epoch || a.w.Mutant("cut-early")) {
-			_ = m.truncateTail(o.Keep) // if truncation is unsafe, the server is started and compared
+			_ = m.flavor.truncate(o.Keep) // if truncation is unsafe, the server is started and compared
 		}
 		t.ensureUp(func() {
 			t.position(true)
@@ -584,7 +584,8 @@ func (a *Agent) resetChannelLater(tok raftfsm.Token) {
 
 func (t *task) position(running bool) {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.executed, m.received, m.uuid, running
+	t.ans.Executed, t.ans.Received = m.flavor.position(true)
+	t.ans.ServerUUID, t.ans.Running = m.uuid, running
 }
 
 // answerOnline answers with the position as SQL returns it. It fails for a server that has died meanwhile,
@@ -713,14 +714,14 @@ func (t *task) sealReplica() {
 			})
 			return
 		}
-		if m.link != nil || !a.w.Mutant("connecting-is-sealed") {
-			m.stopIO()
-		}
-		t.later(func() { // read after the stop
-			if m.broken {
-				t.ans.ApplierError = "1062"
+		m.flavor.stopReceiver(t, func() {
+			if m.link != nil || !a.w.Mutant("connecting-is-sealed") {
+				m.stopIO()
 			}
-			t.answerOnline()
+			t.later(func() { // read after the stop
+				t.ans.ApplierError = m.flavor.applierError()
+				t.answerOnline()
+			})
 		})
 	})
 }
@@ -741,6 +742,7 @@ func (t *task) beginReadOnly() (returned func() bool) {
 		if !sent && m.usable() && !t.a.fencing {
 			sent = true
 			m.setReadOnly(func(ok bool) { sent, done = ok, ok })
+			m.flavor.unblockReadOnly()
 		}
 		return m.usable() && (done || t.a.w.Mutant("variable-is-fenced"))
 	}
@@ -837,29 +839,7 @@ func (t *task) follow() {
 			m.sql = false
 			m.discard()
 		}
-		if m.channel == "" {
-			m.relay, m.received = nil, gtid.Set{}
-			m.channel, m.source = o.Source.Node, ""
-		} else {
-			m.stopIO()
-			m.sql = true
-			if a.w.Mutant("both-threads-stopped") {
-				m.sql = false
-			}
-			m.flag = false
-		}
-		t.later(func() {
-			if !m.usable() {
-				t.fail(coded.CodeFailed, "mysqld died")
-				return
-			}
-			m.stopIO()
-			m.flag = o.Ack
-			if m.channel != o.Source.Node {
-				m.change(o.Source.Node)
-			}
-			m.sql = true
-			m.startIO()
+		m.flavor.repoint(t, o.Source.Node, o.Ack, func() {
 			a.role, a.epoch = roleReplica, 0
 			t.ok()
 		})

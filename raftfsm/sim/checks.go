@@ -214,6 +214,8 @@ func (w *World) Unhealthy() string {
 		return fmt.Sprintf("k is %d, not %d: %s", s.K, s.KPolicy(), w.lastWhy)
 	case p.sourceOn && p.k != s.K || p.sourceOn != (s.K > 0):
 		return "the primary enforces a different k"
+	case s.Flavor.OneAck && len(s.Ackers) > 2:
+		return "there are more than two ackers: " + w.lastWhy
 	case len(s.Rebuilds) > 0 || len(s.RebuildRequests) > 0:
 		return "a rebuild is under way or requested: " + w.lastWhy
 	}
@@ -248,7 +250,10 @@ func (w *World) Unhealthy() string {
 			}
 			continue
 		}
-		if _, acker := s.Acker(m.ID); !acker || !d.link.ack {
+		switch spare := s.Flavor.OneAck && len(s.Ackers) == 2 && !s.IsAcker(m.ID); {
+		case spare && d.link.ack:
+			return fmt.Sprintf("%s acknowledges, and is a spare", m.ID)
+		case !spare && (!s.IsAcker(m.ID) || !d.link.ack):
 			return fmt.Sprintf("%s does not acknowledge: %s", m.ID, w.lastWhy)
 		}
 		for _, o := range s.DataMembers() {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2" //nolint:depguard // a package for tests: all randomness comes from its seed
@@ -19,15 +20,17 @@ type generator struct {
 	members int
 }
 
-// profiles are mixes of faults, because a general random walk does not find everything. Each assigns a weight
-// to each kind of episode.
-var profiles = []struct {
+// profile is a mix of faults, because a general random walk does not find everything. It assigns a weight to
+// each kind of episode.
+type profile struct {
 	name  string
 	nodes []int // the possible numbers of data members
 	gap   int64 // between episodes, at most
 	write int64 // between writes, on average
 	mix   map[string]int
-}{
+}
+
+var profiles = []profile{
 	{"general", []int{3, 3, 4}, 3000, 40, map[string]int{"mysqld": 3, "agent": 2, "host": 3, "cut": 4, "lag": 2, "lead": 2, "drop": 1, "trap": 3, "freeze": 2, "step": 3, "slow": 1}},
 	{"members", []int{3, 4, 4}, 2500, 40, map[string]int{"mysqld": 2, "deaf": 3, "drop": 2, "cut": 2, "lag": 2, "lead": 2, "trap": 4, "killP": 2, "away": 4, "leave": 2, "acks": 1, "step": 1, "ghost": 1}},
 	{"double", []int{3, 4}, 900, 30, map[string]int{"double": 6, "sleeper": 1, "lag": 2, "lead": 2, "agent": 1, "step": 2, "trap": 1, "narrow": 2}},
@@ -54,18 +57,38 @@ var profiles = []struct {
 	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // must be last: no seed chooses it
 }
 
-// Generate returns the schedule for a seed. If profile is empty, the seed chooses one.
-func Generate(seed uint64, profile string) (Schedule, string) {
-	i := int(seed % uint64(len(profiles)-1))
-	for j, p := range profiles {
-		if p.name == profile {
-			i = j
+// mysqlOnly names the profiles whose subject is modeled only for MySQL.
+var mysqlOnly = []string{"log", "acks", "steady", "breaks"}
+
+// choose returns the profile and the flavor for a seed. The seed decides whichever of the two is empty.
+func choose(seed uint64, name string, flavor Flavor) (profile, Flavor) {
+	named := func(p profile) bool { return p.name == name }
+	if i := slices.IndexFunc(mariadbProfiles, named); i >= 0 {
+		return mariadbProfiles[i], cmp.Or(flavor, MariaDB)
+	}
+	if flavor == "" {
+		// The divisor shares no factor with the others by which a seed chooses.
+		if flavor = MySQL; seed%7 >= 4 && !slices.Contains(mysqlOnly, name) {
+			flavor = MariaDB
 		}
 	}
-	p := profiles[i]
+	p := profiles[seed%uint64(len(profiles)-1)]
+	if i := slices.IndexFunc(profiles, named); i >= 0 {
+		p = profiles[i]
+	}
+	if flavor == MariaDB && slices.Contains(mysqlOnly, p.name) {
+		p = mariadbProfiles[seed/uint64(len(profiles)-1)%uint64(len(mariadbProfiles))]
+	}
+	return p, flavor
+}
+
+// Generate returns the schedule for a seed, and the name of its profile. If profile or flavor is empty, the seed
+// chooses it.
+func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
+	p, flavor := choose(seed, profile, flavor)
 	h := fnv.New64a()
 	h.Write([]byte(p.name))
-	g := &generator{rng: rand.New(rand.NewPCG(seed, h.Sum64())), s: &Schedule{Seed: seed, Acks: -1}}
+	g := &generator{rng: rand.New(rand.NewPCG(seed, h.Sum64())), s: &Schedule{Seed: seed, Flavor: flavor, Acks: -1}}
 	n := p.nodes[g.rng.IntN(len(p.nodes))]
 	g.s.Nodes = []raftfsm.NodeID{"a", "b", "c", "d"}[:n]
 	g.members = n
@@ -78,8 +101,8 @@ func Generate(seed uint64, profile string) (Schedule, string) {
 	if p.name == "log" {
 		g.s.Witness = []raftfsm.NodeID{"w"}
 	}
-	g.s.Keeps = len(g.s.Witness) == 1 && (p.name == "log" || seed%2 == 1)
-	g.s.Agents = p.mix["handover"] > 0 || seed%5 == 4
+	g.s.Keeps = flavor == MySQL && len(g.s.Witness) == 1 && (p.name == "log" || seed%2 == 1)
+	g.s.Agents = flavor == MySQL && (p.mix["handover"] > 0 || seed%5 == 4)
 	g.s.Watched, g.s.Steady = p.mix["bypass"] > 0, p.name == "steady"
 	if p.mix["leave"] > 0 && g.chance(50) {
 		g.s.Spare = []raftfsm.NodeID{"e"}
@@ -182,7 +205,7 @@ func (g *generator) hit(who string) string {
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
 	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
-	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked"}
+	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
@@ -195,6 +218,11 @@ var episodes = map[string]func(g *generator){
 	"throttle":    (*generator).throttle,
 	"bypass":      (*generator).bypass,
 	"blocked":     (*generator).blocked,
+	"restarted":   (*generator).restarted,
+	"backlog":     (*generator).backlog,
+	"standing":    (*generator).standing,
+	"chained":     (*generator).chained,
+	"recopied":    (*generator).recopied,
 	"mysqld": func(g *generator) {
 		g.at(g.t, "kill mysqld %s", g.of("P", string(g.node()), g.replica()))
 	},

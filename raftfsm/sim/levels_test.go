@@ -90,7 +90,7 @@ func TestRecordLevel(t *testing.T) {
 	z := gzip.NewWriter(&out)
 	seen := map[string]bool{}
 	for seed := uint64(1); seed <= 400; seed++ {
-		s, _ := Generate(seed, "")
+		s, _ := Generate(seed, "", "")
 		sim := NewSim(&s)
 		var m raftfsm.Machine
 		var lines bytes.Buffer

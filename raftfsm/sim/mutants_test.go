@@ -26,6 +26,7 @@ type mutant struct {
 	changes []change
 	agents  string
 	profile string // empty means all profiles
+	flavor  Flavor // empty means MySQL
 }
 
 type change struct{ file, old, new string }
@@ -118,8 +119,7 @@ var mutants = []mutant{
 
 	// R9, truncation.
 	{name: "truncated without a new server_uuid", agents: "cut-without-new-uuid", profile: "return"},
-	{name: "truncated before the next epoch", agents: "cut-early", profile: "return", changes: []change{
-		{"failover.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.send(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}}},
+	{name: "truncated before the next epoch", agents: "cut-early", profile: "return", changes: []change{earlyTruncation}},
 	{name: "truncated after a lossy or async epoch", profile: "loss", changes: []change{
 		{"replication.go", "	return wasPrimary && !lossy &&", "	_ = lossy\n	return wasPrimary &&"}}},
 	{name: "truncated with a tail that is not transactional", agents: "cut-lasting", profile: "return"},
@@ -182,7 +182,27 @@ var mutants = []mutant{
 	// Behavior of MySQL.
 	{name: "a shutdown that completes unacknowledged commits is not reported", agents: "stopped-in-silence", profile: "stopped"},
 	{name: "both threads stopped for CHANGE", agents: "both-threads-stopped"},
+
+	// Behavior of MariaDB.
+	{name: "MariaDB: START SLAVE before the relay log is applied", flavor: MariaDB, agents: "relay-log-not-applied", profile: "restarts"},
+	{name: "MariaDB: repointed without draining", flavor: MariaDB, agents: "repoint-without-draining", profile: "backlog"},
+	{name: "MariaDB: a stopped applier counts as drained", flavor: MariaDB, agents: "stopped-applier-is-drained", profile: "backlog"},
+	{name: "MariaDB: the receiver is restarted beside a stopped applier", flavor: MariaDB, agents: "receiver-restarts-alone", profile: "backlog"},
+	{name: "MariaDB: the sealed position is only the last GTID", flavor: MariaDB, agents: "relay-log-not-read", profile: "restarts"},
+	{name: "MariaDB: truncated without a new server_id", flavor: MariaDB, agents: "cut-without-new-uuid", profile: "identity"},
+	{name: "MariaDB: a copy keeps the old server_id", flavor: MariaDB, agents: "copy-keeps-own-id", profile: "identity"},
+	{name: "MariaDB: a copy has the donor's server_id", flavor: MariaDB, agents: "copy-has-donors-id", profile: "identity"},
+	{name: "MariaDB: truncated without a settled successor", flavor: MariaDB, agents: "cut-early", profile: "return", changes: []change{earlyTruncation}},
+	{name: "MariaDB: an acker is truncated", flavor: MariaDB, agents: "acker-truncates", profile: "restarts"},
+	{name: "MariaDB: KILL for KILL SOFT", flavor: MariaDB, agents: "hard-kill", profile: "general"},
+	{name: "MariaDB: k above 1", flavor: MariaDB, profile: "members", changes: []change{
+		{"state.go", "		return min(k, 1)\n", "		return k\n"},
+		{"machine.go", "if k > 1 && s.Flavor.OneAck {", "if false {"},
+	}},
 }
+
+// earlyTruncation truncates a dead primary's binary log as soon as another member is sealed.
+var earlyTruncation = change{"failover.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.send(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}
 
 // bareProof lets any member that has answered define what a candidate must hold.
 var bareProof = change{"failover_catchup.go", "	if d.s.Primary != \"\" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {", "	if d.s.Primary != \"\" {"}
@@ -213,7 +233,7 @@ func TestMutants(t *testing.T) {
 			began := time.Now()
 			binary := buildMutant(t, m)
 			args := []string{"-test.run", "TestSim$", "-test.timeout", "1h", fmt.Sprintf("-sim.runs=%d", *runMutants), "-sim.safety", "-sim.shrink=0",
-				"-sim.profile=" + m.profile, "-sim.mutant=" + m.agents, fmt.Sprintf("-sim.blunt=%t", *simBlunt)}
+				"-sim.profile=" + m.profile, "-sim.flavor=" + string(cmp.Or(m.flavor, MySQL)), "-sim.mutant=" + m.agents, fmt.Sprintf("-sim.blunt=%t", *simBlunt)}
 			out, err := exec.Command(binary, args...).CombinedOutput()
 			hit := seedLine.FindStringSubmatch(string(out))
 			schedules := schedulesOf(t, m)

@@ -21,6 +21,16 @@ type Txn struct {
 	nonTransactional bool
 	// numbering is the GTID numbering of the server that wrote it.
 	numbering int
+	// On MariaDB, its GTID and the transaction before it in the binlog of the server that wrote it.
+	id    gtid.DomainGTID
+	after *Txn
+}
+
+func (t *Txn) String() string {
+	if t == nil {
+		return "nothing"
+	}
+	return fmt.Sprintf("%s (%s)", t.key, t.Body)
 }
 
 // waiter is a commit that is in the binlog and visible to every replica, but not yet in gtid_executed. It
@@ -49,6 +59,7 @@ type Mysqld struct {
 	w        *World
 	node     raftfsm.NodeID
 	proc     *process
+	flavor   flavorModel
 	witness  *witnessLog // nil unless this is a witness's log
 	agentLog *agentLog   // nil if mysqld itself acknowledges
 
@@ -124,7 +135,8 @@ func newMysqld(w *World, node raftfsm.NodeID) *Mysqld {
 
 // wipe makes an empty data directory.
 func (m *Mysqld) wipe() {
-	m.uuid = m.w.newUUID(m.node)
+	m.flavor = m.w.flavor.model(m)
+	m.uuid = m.flavor.newUUID()
 	m.binlog, m.logged, m.loggedS = nil, map[string]*Txn{}, gtid.Set{}
 	m.rows, m.executed, m.purged = map[string]*Txn{}, gtid.Set{}, gtid.Set{}
 	m.relay, m.received, m.channel, m.source = nil, gtid.Set{}, "", ""
@@ -140,6 +152,7 @@ func (m *Mysqld) wipe() {
 
 // copyOf makes the data a clone of another server's committed rows.
 func (m *Mysqld) copyOf(d *Mysqld) {
+	old := m.uuid
 	m.wipe()
 	for k, t := range d.rows {
 		m.rows[k] = t
@@ -154,6 +167,7 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 	for k, v := range d.accounts {
 		m.accounts[k] = v
 	}
+	m.flavor.copied(d, old)
 }
 
 // --- process.
@@ -206,6 +220,7 @@ func (m *Mysqld) terminateProcess(host bool) {
 		m.loseUnflushed(m.w.rng.IntN(4))
 	}
 	m.up, m.starting, m.hung = false, false, false
+	m.flavor.exited()
 	m.run++
 	host = host && m.w.rng != nil
 	if host {
@@ -254,9 +269,9 @@ func (m *Mysqld) reinit() {
 	}
 }
 
-// terminate is SIGTERM: the server returns OK for every waiting commit, and exits.
+// terminate is SIGTERM: the server exits. MySQL first returns OK for every waiting commit.
 func (m *Mysqld) terminate() {
-	if m.up && !m.hung {
+	if m.usable() && m.flavor.releasesAtShutdown() {
 		ws := m.waiters
 		m.waiters = nil
 		for _, x := range ws {
@@ -289,10 +304,7 @@ func (m *Mysqld) commit(body string, done func(ok bool)) *Txn {
 	if m.setting != nil || m.sro || !m.usable() {
 		panic("commit on a server that does not accept writes")
 	}
-	for m.logged[m.key(m.free)] != nil || m.rows[m.key(m.free)] != nil {
-		m.free++
-	}
-	return m.commitAs(m.key(m.free), body, done)
+	return m.commitAs(m.flavor.nextGTID(), body, done)
 }
 
 // commitAs is commit with a given GTID.
@@ -326,6 +338,9 @@ func (m *Mysqld) flush() { m.writeErrant(noOpBody) }
 
 // examine returns the no-ops among the transactions in set that the server wrote itself.
 func (m *Mysqld) examine(set gtid.Set) (noOps gtid.Set) {
+	if !m.flavor.fillsGaps() { // even a no-op is errant
+		return noOps
+	}
 	own := set.Only(m.uuid)
 	for _, t := range m.binlog {
 		if own.Contains(t.set) && (t.Body == noOpBody || m.w.Mutant("difference-is-void")) {
@@ -347,9 +362,8 @@ func (m *Mysqld) writeErrant(body string) {
 	m.sro = sro
 }
 
-func (m *Mysqld) key(n uint64) string { return fmt.Sprintf("%s:%d", m.uuid, n) }
-
 func (m *Mysqld) log(t *Txn) {
+	m.flavor.logging(t)
 	m.binlog = append(m.binlog, t)
 	m.logged[t.key] = t
 	m.loggedS = m.loggedS.Union(t.set)
@@ -427,7 +441,7 @@ func (m *Mysqld) killSet() {
 func (m *Mysqld) setAcks(k int) {
 	m.sourceOn = k > 0
 	if k > 0 {
-		m.k = k
+		m.k = m.flavor.enforces(k)
 	}
 	m.release()
 }
@@ -489,6 +503,7 @@ func (m *Mysqld) startIO() {
 	if m.channel == "" {
 		return
 	}
+	m.flavor.startingThread()
 	m.io, m.retryAt, m.flagAtStart = true, m.w.now, m.flag
 }
 
@@ -520,14 +535,25 @@ func (m *Mysqld) reset() {
 	m.relay, m.received, m.channel, m.source = nil, gtid.Set{}, "", ""
 }
 
+// injectedError returns the error with which a schedule has stopped the applier, or "".
+func (m *Mysqld) injectedError() string {
+	if m.broken {
+		return "1062 duplicate key"
+	}
+	return ""
+}
+
+func (m *Mysqld) applierFails() bool { return m.flavor.applierError() != "" }
+
 func (m *Mysqld) position() gtid.Set { return m.executed.Union(m.received) }
 
 // connect tries to reach the source.
 func (m *Mysqld) connect() {
 	src := m.w.mysqld(m.channel)
 	m.retryAt = m.w.now + 1000
-	open, known := false, false
+	open, known, next, found := false, false, 0, false
 	if src != nil {
+		next, found = m.flavor.resumeAt(src)
 		open, known = src.accounts[m.node]
 		open, known = open || src.witness != nil, known || src.witness != nil
 	}
@@ -540,7 +566,7 @@ func (m *Mysqld) connect() {
 		m.ioErr, m.ioErrno = "access denied", 1045
 	case !open:
 		m.ioErr, m.ioErrno = "account locked", 3118
-	case !src.loggedS.Union(src.executed).Contains(m.position().Only(src.uuid)):
+	case !found:
 		m.io, m.ioErr, m.ioErrno = false, "replica has more GTIDs than the source", 13114
 	case m.witness != nil && m.restartsLog(src):
 		m.ioErr, m.ioErrno = "starting a new log", 0
@@ -560,7 +586,7 @@ func (m *Mysqld) connect() {
 		} else if m.flag != ack && m.w.chance(50) { // MySQL may read the variable again
 			ack = m.flag
 		}
-		m.link = &dump{conn: m.w.conns, run: src.run, replica: m, uuid: m.uuid, ack: ack}
+		m.link = &dump{conn: m.w.conns, run: src.run, replica: m, uuid: m.uuid, ack: ack, next: next}
 		m.linkTo = src
 		m.source = src.uuid
 		m.lastReceived = m.w.now
@@ -591,7 +617,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 		for i := 0; i < n && m.link == d && d.next < len(m.linkTo.binlog); {
 			t := m.linkTo.binlog[d.next]
 			d.next++
-			if m.rows[t.key] != nil || m.received.Contains(t.set) {
+			if !m.flavor.receive(t) {
 				continue // skipped, and not acknowledged by itself
 			}
 			i++
@@ -613,8 +639,8 @@ func (m *Mysqld) pump(n int) (busy bool) {
 			m.syncAgentLog(d)
 		}
 	}
-	if m.sql && !m.broken && !(m.sourceOn && m.k > 0) {
-		for i := 0; i < n && len(m.relay) > 0 && m.w.now >= m.applyNext; i++ {
+	if m.sql && !(m.sourceOn && m.k > 0) {
+		for i := 0; i < n && len(m.relay) > 0 && m.w.now >= m.applyNext && !m.applierFails(); i++ {
 			busy = true
 			m.applyNext = m.w.now + m.applyTime
 			t := m.relay[0]
@@ -658,9 +684,10 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 
 func (m *Mysqld) fill(r *raftfsm.Report) {
 	defer m.fillLogFaults(r)
-	r.Version, r.ServerUUID = "9.7.4", m.uuid
+	defer m.flavor.describe(r)
+	r.Flavor, r.ServerUUID, r.Purged = m.w.flavor.described(), m.uuid, m.purged
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
-	r.Executed, r.Received, r.Purged = m.executed, m.received, m.purged
+	r.Executed, r.Received = m.flavor.position(false)
 	read := m.examined
 	r.Examined, r.NoOps = &read, m.noOps
 	if m.witness != nil && m.witness.full {
@@ -715,9 +742,6 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	}
 	r.Replica = &raftfsm.ReplicaReport{Lag: ms(lag),
 		SourceHost: string(m.channel), SourcePort: 3306, SourceUUID: m.source,
-		IORunning: m.link != nil, IOWanted: m.io, SQLRunning: (m.sql || m.witness != nil) && !m.broken, IOError: m.ioErr, IOErrno: m.ioErrno,
-		Silence: ms(m.w.now - m.lastReceived), Ack: m.link != nil && m.link.ack, AckWanted: m.flag}
-	if m.broken {
-		r.Replica.SQLError = "1062 duplicate key"
-	}
+		IORunning: m.link != nil, IOWanted: m.io, SQLRunning: (m.sql || m.witness != nil) && !m.applierFails(), IOError: m.ioErr, IOErrno: m.ioErrno,
+		Silence: ms(m.w.now - m.lastReceived), Ack: m.link != nil && m.link.ack, AckWanted: m.flag, SQLError: m.flavor.applierError()}
 }

@@ -11,9 +11,9 @@ func TestVoterWithWipedStore(t *testing.T) {
 	const seeds = 60
 	caught := 0
 	for seed := uint64(1); seed <= seeds; seed++ {
-		s, _ := Generate(seed, memoryProfile)
+		s, _ := Generate(seed, memoryProfile, MySQL)
 		if err := play(&s); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raftfsm/sim -run TestSim -sim.seed=%d -sim.profile=%s -sim.trace", seed, err, seed, memoryProfile)
+			t.Fatalf("seed %d: %v\nreplay: go test ./raftfsm/sim -run TestSim -sim.seed=%d -sim.flavor=mysql -sim.profile=%s -sim.trace", seed, err, seed, memoryProfile)
 		}
 		s.Mutants = []string{"vote-without-memory"}
 		if err := play(&s); errors.Is(err, errUnsafe) {

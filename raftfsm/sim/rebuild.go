@@ -18,7 +18,7 @@ type oldData struct {
 
 // image returns the snapshot that CLONE takes of a server.
 func (m *Mysqld) image() *Mysqld {
-	return &Mysqld{w: m.w, node: m.node, rows: maps.Clone(m.rows), effects: maps.Clone(m.effects), executed: m.executed,
+	return &Mysqld{w: m.w, node: m.node, uuid: m.uuid, rows: maps.Clone(m.rows), effects: maps.Clone(m.effects), executed: m.executed,
 		cluster: m.cluster, older: m.older, bare: maps.Clone(m.bare), numbering: m.numbering, accounts: maps.Clone(m.accounts)}
 }
 
@@ -128,6 +128,10 @@ func (w *World) checkDropped(k *oldData) {
 
 // discard drops the relay log, and checks that it was not the last copy of any row.
 func (m *Mysqld) discard() {
+	if len(m.relay) == 0 {
+		m.received = gtid.Set{}
+		return
+	}
 	var dropped []*Row
 	for _, r := range m.w.rows {
 		if m.has(r) {

@@ -15,6 +15,7 @@ import (
 // for each process.
 type Schedule struct {
 	Seed           uint64
+	Flavor         Flavor           // empty means MySQL
 	Nodes          []raftfsm.NodeID // the data members; the first bootstraps the cluster
 	Witness        []raftfsm.NodeID
 	Keeps          bool             // the witnesses keep the log
@@ -67,6 +68,9 @@ func (s *Schedule) String() string {
 		}
 	}
 	fmt.Fprintf(&b, "seed %d\n", s.Seed)
+	if s.Flavor == MariaDB {
+		b.WriteString("mariadb\n")
+	}
 	list("nodes", s.Nodes)
 	list("witness", s.Witness)
 	if s.Keeps {
@@ -116,6 +120,8 @@ func ParseSchedule(text string) (Schedule, error) {
 		switch f[0] {
 		case "seed":
 			s.Seed, err = strconv.ParseUint(f[1], 10, 64)
+		case "mariadb":
+			s.Flavor = MariaDB
 		case "nodes":
 			s.Nodes = nodeIDs(f[1:])
 		case "witness":

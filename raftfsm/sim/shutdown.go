@@ -5,7 +5,7 @@ import (
 	"ha/raftfsm"
 )
 
-// stopMysqld models SHUTDOWN or SIGTERM by an operator. A replica stops receiving and exits. A primary that
+// stopMysqld models SHUTDOWN or SIGTERM by an operator. A replica stops receiving and exits. A MySQL primary that
 // has too few ackers by then returns OK for all waiting commits, unless its agent kills it first. The model
 // leaves out the cases in which nothing can react in time: the agent is frozen or cannot report, or the
 // ackers are already sealed.
@@ -35,7 +35,7 @@ func (w *World) stopMysqld(id raftfsm.NodeID) {
 				attached++
 			}
 		}
-		if m.run != run || !m.sourceOn || attached >= m.k || len(m.waiters) == 0 {
+		if m.run != run || !m.flavor.releasesAtShutdown() || !m.sourceOn || attached >= m.k || len(m.waiters) == 0 {
 			return
 		}
 		a.unackedEpoch = a.epoch

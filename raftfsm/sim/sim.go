@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +22,8 @@ type Sim struct {
 // NewSim prepares the simulation of a schedule.
 func NewSim(s *Schedule) *Sim {
 	sim := &Sim{World: New(s.Seed), s: s}
-	if s.Seed%8 == 3 && !s.Keeps {
+	sim.World.flavor = cmp.Or(s.Flavor, MySQL)
+	if s.Seed%8 == 3 && !s.Keeps && s.Flavor != MariaDB {
 		sim.World.level = 0 // bootstrapped by the first release, and upgraded since
 	}
 	sim.World.watched = s.Watched

@@ -23,6 +23,7 @@ var (
 	simFrom    = flag.Uint64("sim.from", 1, "first seed")
 	simMutant  = flag.String("sim.mutant", "", "comma-separated rules of the agents to disable")
 	simProfile = flag.String("sim.profile", "", "fault profile; by default the seed chooses")
+	simFlavor  = flag.String("sim.flavor", "", "mysql or mariadb; by default the seed chooses")
 	simSafety  = flag.Bool("sim.safety", false, "look for violations of S1 to S7 only, and stop at the first")
 	simBlunt   = flag.Bool("sim.blunt", false, "report the loss of a row only when it occurs, not when it becomes possible")
 	simTrace   = flag.Bool("sim.trace", false, "print what happens")
@@ -63,6 +64,9 @@ func TestSim(t *testing.T) {
 		replay(t, *simReplay)
 		return
 	}
+	if f := Flavor(*simFlavor); f != "" && f != MySQL && f != MariaDB {
+		t.Fatalf("-sim.flavor=%s: use %s or %s", f, MySQL, MariaDB)
+	}
 	from, runs := *simFrom, *simRuns
 	if runs == 0 {
 		if runs = 1000; raceEnabled {
@@ -93,7 +97,7 @@ func TestSim(t *testing.T) {
 				if i >= uint64(runs) {
 					return
 				}
-				s, profile := Generate(from+i, *simProfile)
+				s, profile := Generate(from+i, *simProfile, Flavor(*simFlavor))
 				if *simMutant != "" {
 					s.Mutants = strings.Split(*simMutant, ",")
 				}
@@ -114,14 +118,14 @@ func TestSim(t *testing.T) {
 	wg.Wait()
 	each := (allocated() - before) / max(done.Load(), 1)
 	t.Logf("%d seeds: %.1f s, %d kB allocated for each", done.Load(), time.Since(began).Seconds(), each>>10)
-	standard := *simRuns == 0 && *simSeed == 0 && *simProfile == "" && *simMutant == "" && !*simTrace
+	standard := *simRuns == 0 && *simSeed == 0 && *simProfile == "" && *simFlavor == "" && *simMutant == "" && !*simTrace
 	if standard && !raceEnabled && each > maxAllocPerSeed {
 		t.Errorf("the seeds of make test cost too much: %d kB allocated for each, at most %d", each>>10, maxAllocPerSeed>>10)
 	}
 	slices.SortFunc(failures, func(a, b failure) int { return cmp.Compare(a.s.Seed, b.s.Seed) })
 	for i, f := range failures {
-		t.Errorf("seed %d (%s), %d of %d entries: %v\nreplay: go test ./raftfsm/sim -run TestSim -sim.seed=%d -sim.profile=%s -sim.trace",
-			f.s.Seed, f.profile, len(f.s.Entries), len(f.s.Entries), f.err, f.s.Seed, f.profile)
+		t.Errorf("seed %d (%s), %d of %d entries: %v\nreplay: go test ./raftfsm/sim -run TestSim -sim.seed=%d -sim.profile=%s -sim.flavor=%s -sim.trace",
+			f.s.Seed, f.profile, len(f.s.Entries), len(f.s.Entries), f.err, f.s.Seed, f.profile, f.s.Flavor)
 		if i == 0 && *simShrink > 0 && !*simTrace {
 			kind := kindOf(f.err)
 			small := shrink(f.s, func(s *Schedule) bool { return kindOf(play(s)) == kind }, *simShrink)

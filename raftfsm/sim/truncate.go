@@ -20,10 +20,23 @@ func (m *Mysqld) truncateTail(keep gtid.Set) error {
 		return errUnsafeTruncation
 	}
 	for _, t := range m.binlog[at:] {
-		if keep.Contains(t.set) || t.Body == noOpBody || t.nonTransactional && !m.w.Mutant("cut-lasting") {
+		if keep.Contains(t.set) || t.irreversible() && (t.Body == noOpBody || !m.w.Mutant("cut-lasting")) {
 			return errUnsafeTruncation
 		}
 	}
+	m.cutAt(at)
+	if !m.w.Mutant("cut-without-new-uuid") {
+		m.uuid = m.w.newUUID(m.node)
+	}
+	m.free = 1
+	return nil
+}
+
+// irreversible reports whether recovery cannot roll the transaction back.
+func (t *Txn) irreversible() bool { return t.Body == noOpBody || t.nonTransactional }
+
+// cutAt removes the end of the binary log, and checks that it was not the last copy of any row.
+func (m *Mysqld) cutAt(at int) {
 	m.w.tracef("  %d transactions are truncated from the binlog of %s", len(m.binlog)-at, m.node)
 	for _, r := range m.w.rows {
 		if slices.Contains(m.binlog[at:], r.t) && m.rows[r.t.key] == nil {
@@ -35,9 +48,4 @@ func (m *Mysqld) truncateTail(keep gtid.Set) error {
 		m.loggedS = m.loggedS.Minus(t.set)
 	}
 	m.binlog = slices.Clone(m.binlog[:at])
-	if !m.w.Mutant("cut-without-new-uuid") {
-		m.uuid = m.w.newUUID(m.node)
-	}
-	m.free = 1
-	return nil
 }

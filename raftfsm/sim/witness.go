@@ -269,24 +269,26 @@ func (t *task) fetchLogEnd(then func()) {
 			then()
 			return
 		}
+		m.flavor.fetchFrom(t, o.Source.Node, func() { t.awaitLogEnd(then) })
+	})
+}
+
+// awaitLogEnd stops the receiver once the candidate has what the order asks for.
+func (t *task) awaitLogEnd(then func()) {
+	m, o := t.a.md, t.order
+	t.wait(5000, func() bool { return !m.usable() || m.position().Contains(o.Await) || !m.io }, func() {
 		m.stopIO()
-		m.flag, m.sql = false, true
-		m.change(o.Source.Node)
-		m.startIO()
-		t.wait(5000, func() bool { return !m.usable() || m.position().Contains(o.Await) || !m.io }, func() {
-			m.stopIO()
-			if !m.usable() || !m.position().Contains(o.Await) {
-				t.fail(coded.CodeFailed, "not completed: "+m.ioErr)
-				return
-			}
+		if !m.usable() || !m.position().Contains(o.Await) {
+			t.fail(coded.CodeFailed, "not completed: "+m.ioErr)
+			return
+		}
+		then()
+	}, func() {
+		m.stopIO()
+		if t.a.w.Mutant("unserved-log-is-skipped") {
 			then()
-		}, func() {
-			m.stopIO()
-			if t.a.w.Mutant("unserved-log-is-skipped") {
-				then()
-				return
-			}
-			t.fail(coded.CodeFailed, "not completed in time: "+m.ioErr)
-		})
+			return
+		}
+		t.fail(coded.CodeFailed, "not completed in time: "+m.ioErr)
 	})
 }

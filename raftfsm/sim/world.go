@@ -33,6 +33,10 @@ type World struct {
 	current   *process   // the process whose event is running
 	rng       *rand.Rand // its random source; nil in scripts, where all delays are fixed
 
+	flavor Flavor
+	// lastWritten holds the last transaction that was written under each MariaDB server_id, by its UUID.
+	lastWritten map[string]*Txn
+
 	order  []raftfsm.NodeID
 	agents map[raftfsm.NodeID]*Agent
 	cut    map[[2]raftfsm.NodeID]bool // no packet from, to
@@ -149,7 +153,7 @@ func (c *coordinator) gone(w *World) bool {
 // New returns an empty world. Scripts use seed 0, with which nothing is random.
 func New(seed uint64) *World {
 	w := &World{agents: map[raftfsm.NodeID]*Agent{}, cut: map[[2]raftfsm.NodeID]bool{}, names: map[string]string{}, mutants: map[string]bool{}, stores: map[raftfsm.NodeID]*store{},
-		seed: seed, level: raftfsm.LevelCurrent, processes: map[string]*process{}, big: seed%4 == 2, older: seed%16 == 5}
+		flavor: MySQL, lastWritten: map[string]*Txn{}, seed: seed, level: raftfsm.LevelCurrent, processes: map[string]*process{}, big: seed%4 == 2, older: seed%16 == 5}
 	w.current = w.process("world")
 	w.rng = w.current.rng
 	return w
@@ -200,6 +204,12 @@ func (w *World) newUUID(id raftfsm.NodeID) string {
 		h = "f"
 	}
 	u := fmt.Sprintf("%s0000000-0000-0000-0000-%012x", h, w.uuids)
+	w.name(u, id)
+	return u
+}
+
+// name chooses the text that stands for a node's new UUID in traces.
+func (w *World) name(uuid string, id raftfsm.NodeID) {
 	name := string(id)
 	for n := 2; ; n++ {
 		taken := false
@@ -211,8 +221,7 @@ func (w *World) newUUID(id raftfsm.NodeID) string {
 		}
 		name = fmt.Sprintf("%s%d", id, n)
 	}
-	w.names[u] = name
-	return u
+	w.names[uuid] = name
 }
 
 // text replaces server UUIDs with node names.
@@ -347,7 +356,11 @@ func (w *World) Join(id raftfsm.NodeID) {
 	if id == w.follower {
 		m.NoPromote, m.Follower = true, true
 	}
-	w.append(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m})
+	c := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
+	if !m.Witness {
+		c.Flavor = w.flavor.described()
+	}
+	w.append(c)
 }
 
 // Lead makes a node the coordinator. The previous one may not know that yet.
@@ -640,6 +653,7 @@ func (w *World) Write(id raftfsm.NodeID, body string) (*Row, bool) {
 	r := &Row{Body: body, Node: id, began: w.now}
 	w.rows = append(w.rows, r)
 	r.t = m.commit(body, func(ok bool) {
+		ok = ok || m.up && m.holds(r) // despite the error, other clients can read the row and rely on it
 		r.OK, r.Gone = ok, !ok
 		if ok {
 			w.checkAcknowledged(r, m)
