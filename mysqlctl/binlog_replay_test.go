@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-mysql-org/go-mysql/replication"
+
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -25,27 +27,37 @@ func TestReplay(t *testing.T) {
 			must(t, p.Insert(ctx, "row"))
 		}
 	}
-	insert(20)
+	insert(19)
+	early := p.MustStatus().Executed
+	insert(1)
+	early = p.MustStatus().Executed.Minus(early)
 	have := p.MustStatus().Executed
 	copies := make([]mysqlctl.Config, 3)
 	for i := range copies {
 		copies[i] = mysqltest.Config(t, t.TempDir())
-		must(t, p.CloneLocal(ctx, copies[i].DataDir, nil))
+		p.Snapshot(ctx, copies[i].DataDir)
 		copies[i].ServerID = mysqlctl.ReplayServerID
 		copies[i].Options = append(copies[i].Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	}
 	insert(10)
-	// What a replica has logged for itself alone, and a row before it that nobody has.
-	must(t, p.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:2")))
-	p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'",
-		"SET GLOBAL binlog_transaction_compression = ON", "CREATE TABLE app.other (id INT PRIMARY KEY)")
-	insert(10)
-	// The last log begins with an empty transaction, for which MySQL 8.4 would remove it as a relay log.
-	p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb:1'", "BEGIN", "COMMIT", "SET gtid_next = 'AUTOMATIC'")
+	if mysqltest.OnMariaDB(t) {
+		// Another server takes over, another domain begins, and numbers are skipped.
+		p.Exec("FLUSH BINARY LOGS", "SET STATEMENT server_id = 77 FOR INSERT INTO app.t (v) VALUES ('another server')",
+			"SET GLOBAL log_bin_compress = ON", "SET STATEMENT gtid_domain_id = 3 FOR CREATE TABLE app.other (id INT PRIMARY KEY)")
+		insert(10)
+		p.Exec("FLUSH BINARY LOGS", "SET gtid_seq_no = 500", "CREATE TABLE app.skipped (id INT PRIMARY KEY)")
+	} else {
+		// What a replica has logged for itself alone, and a row before it that nobody has.
+		must(t, p.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:2")))
+		p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'",
+			"SET GLOBAL binlog_transaction_compression = ON", "CREATE TABLE app.other (id INT PRIMARY KEY)")
+		insert(10)
+		// The last log begins with an empty transaction, for which MySQL 8.4 would remove it as a relay log.
+		p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb:1'", "BEGIN", "COMMIT", "SET gtid_next = 'AUTOMATIC'")
+	}
 	insert(7)
 	before := p.MustStatus().Executed
-	at := p.Value("SELECT NOW(6)")
-	mysqltest.Eventually(t, 10*time.Second, "another moment", func() bool { return p.Value("SELECT NOW(6)") > at })
+	moment := mysqltest.Moment(t) // on MariaDB, the DROP is logged with an earlier time than this
 	p.Exec("DROP TABLE app.t")
 	drop := p.MustStatus().Executed.Minus(before)
 	p.Exec("INSERT INTO app.other VALUES (1)")
@@ -53,14 +65,15 @@ func TestReplay(t *testing.T) {
 	if err != nil || len(logs) < 3 {
 		t.Fatal(logs, err)
 	}
-	moment, err := time.ParseInLocation("2006-01-02 15:04:05.999999", at, time.Local)
-	must(t, err)
 
 	_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
 	mustBe(t, err, binlog.ErrGap)
-	for _, until := range []binlog.Until{{GTID: have.Intersect(gtid.MustParse(have.UUIDs()[0] + ":1"))}, {Time: time.Unix(1, 0)}} {
+	for _, until := range []binlog.Until{{GTID: early}, {Time: time.Unix(1, 0)}} {
 		_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs, until)
 		mustBe(t, err, binlog.ErrPastTarget)
+	}
+	if mysqltest.OnMariaDB(t) {
+		refusesBrokenSequence(t, copies[2], have, logs)
 	}
 	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)
@@ -97,10 +110,48 @@ func TestReplay(t *testing.T) {
 			if rows := n.Value("SELECT COUNT(*) FROM app.t"); rows != "48" || st.Replica != nil || !st.SuperReadOnly {
 				t.Errorf("%s rows, %+v", rows, st)
 			}
+			if mysqltest.OnMariaDB(t) {
+				wantSet(t, "gtid_binlog_state", gtid.MustParse(n.Value("SELECT @@gtid_binlog_state")), before)
+				wantSet(t, "gtid_slave_pos", gtid.MustParse(n.Value("SELECT @@gtid_slave_pos")), gtid.MustParse(gtid.List(before.Latest())))
+			}
 			if len(left) == 0 || left[len(left)-1] != 0 {
 				t.Errorf("left were %d", left)
 			}
 			must(t, n.Stop(ctx))
 		})
 	}
+}
+
+// refusesBrokenSequence checks the faults that MariaDB's sets hide, because a GTID stands for the earlier ones too.
+func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs []string) {
+	prepare := func(have gtid.Set, logs ...string) error {
+		c.DataDir = t.TempDir()
+		_, err := mysqlctl.New(c, nil).PrepareReplay(t.Context(), have, logs, binlog.Until{})
+		return err
+	}
+	errant := gtid.DomainGTID{ServerID: 88, Number: have.Latest()[0].Number + 1}
+	mustBe(t, prepare(have.Union(errant.Through()), logs...), binlog.ErrDiverged)
+
+	last := logs[len(logs)-1]
+	text, err := os.ReadFile(last)
+	must(t, err)
+	var starts []int64
+	_, err = binlog.ReadTransactions(last, func(_ binlog.TxHeader, off, _ int64) error { starts = append(starts, off); return nil })
+	must(t, err)
+	changed := filepath.Join(t.TempDir(), "binlog.000009")
+
+	// The log of a server that began with a dump does not list the earlier transactions.
+	format, err := binlog.ReadFormat(last)
+	must(t, err)
+	w, err := binlog.Create(changed, format, gtid.Set{})
+	must(t, err)
+	must(t, w.Close())
+	head, err := os.ReadFile(changed)
+	must(t, err)
+	must(t, os.WriteFile(changed, append(head, text[starts[0]:]...), 0o600))
+	mustBe(t, prepare(have, changed), binlog.ErrGap)
+
+	text[starts[1]+4] = byte(replication.IGNORABLE_EVENT) // the type of a GTID event is damaged
+	must(t, os.WriteFile(changed, text, 0o600))
+	mustBe(t, prepare(have, append(slices.Clone(logs[:len(logs)-1]), changed)...), binlog.ErrUnreadable)
 }

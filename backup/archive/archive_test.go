@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -142,7 +143,8 @@ func (r *rig) transactions(names []string) []byte {
 		for text = text[4:]; len(text) > 0; {
 			size := binary.LittleEndian.Uint32(text[9:])
 			switch replication.EventType(text[4]) {
-			case replication.FORMAT_DESCRIPTION_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.ROTATE_EVENT, replication.STOP_EVENT:
+			case replication.FORMAT_DESCRIPTION_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.ROTATE_EVENT, replication.STOP_EVENT,
+				replication.MARIADB_GTID_LIST_EVENT, replication.MARIADB_BINLOG_CHECKPOINT_EVENT:
 			default:
 				out = append(out, text[:size]...)
 			}
@@ -185,23 +187,38 @@ func (r *rig) insert(rows int) {
 	}
 }
 
+// purge deletes the server's logs. MariaDB keeps a log until InnoDB has synced its commits.
+func (r *rig) purge() {
+	r.t.Helper()
+	r.Exec("FLUSH BINARY LOGS")
+	mysqltest.Eventually(r.t, 20*time.Second, "the purge", func() bool {
+		logs := r.files(r.Config.DataDir)
+		r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(logs[len(logs)-1]) + "'")
+		return len(r.files(r.Config.DataDir)) == 1
+	})
+}
+
 func (r *rig) executed() gtid.Set { return r.MustStatus().Executed }
 
 // Safe transactions are archived byte for byte, without gaps or duplicates, however the dump or
 // the agent is interrupted. Other transactions are held back.
 func TestArchive(t *testing.T) {
 	r := newRig(t)
-	r.Exec("SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'", "FLUSH BINARY LOGS")
+	other := []string{"SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'"}
+	compress := []string{"SET GLOBAL binlog_transaction_compression = ON", "SET SESSION binlog_transaction_compression = ON"}
+	reader, gtidLine := "mysqlbinlog", "GTID_NEXT"
+	if mysqltest.OnMariaDB(t) {
+		other = []string{"SET STATEMENT server_id = 77 FOR INSERT INTO app.t (v) VALUES ('another server')"}
+		compress, reader, gtidLine = []string{"SET GLOBAL log_bin_compress = ON, GLOBAL log_bin_compress_min_len = 10"}, "mariadb-binlog", "gtid_seq_no"
+	}
+	r.Exec(append(other, "FLUSH BINARY LOGS")...)
 	backup := r.executed()
 	copied := mysqltest.Config(t, t.TempDir())
-	if err := r.CloneLocal(r.ctx, copied.DataDir, nil); err != nil {
-		t.Fatal(err)
-	}
+	r.Snapshot(r.ctx, copied.DataDir)
 	r.insert(30)
 	safe := r.executed()
 	r.commit(safe)
-	r.Exec("SET GLOBAL binlog_transaction_compression = ON", "SET SESSION binlog_transaction_compression = ON",
-		"CREATE TABLE app.other (id INT PRIMARY KEY)", "FLUSH BINARY LOGS")
+	r.Exec(slices.Concat(compress, other, []string{"CREATE TABLE app.other (id INT PRIMARY KEY)", "FLUSH BINARY LOGS"})...)
 	r.insert(30)
 	r.run()
 	r.archived(safe)
@@ -252,8 +269,8 @@ func TestArchive(t *testing.T) {
 	if want, got := r.transactions(r.files(r.Config.DataDir)), r.transactions(files); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes of transactions are archived, not the server's %d", len(got), len(want))
 	}
-	out, err := exec.Command(filepath.Join(filepath.Dir(r.Config.Mysqld), "mysqlbinlog"), "--no-defaults", "--verify-binlog-checksum", files[len(files)-1]).CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("GTID_NEXT")) {
+	out, err := exec.Command(filepath.Join(filepath.Dir(r.Config.Mysqld), reader), "--no-defaults", "--verify-binlog-checksum", files[len(files)-1]).CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte(gtidLine)) {
 		t.Errorf("mysqlbinlog: %v\n%s", err, out)
 	}
 	early := schedule.Backup{Set: backup}
@@ -294,9 +311,7 @@ func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	release()
 
 	r.insert(5)
-	r.Exec("FLUSH BINARY LOGS")
-	logs := r.files(r.Config.DataDir)
-	r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(logs[len(logs)-1]) + "'")
+	r.purge()
 	r.commit(r.executed())
 	r.run()
 	r.problem(coded.CodeArchiveGap)
@@ -318,9 +333,7 @@ func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 
 	// A new archive starts after the server's purged transactions.
 	r.dir = t.TempDir()
-	r.Exec("FLUSH BINARY LOGS")
-	logs = r.files(r.Config.DataDir)
-	r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(logs[len(logs)-1]) + "'")
+	r.purge()
 	purged := r.executed()
 	r.insert(1)
 	r.commit(r.executed())

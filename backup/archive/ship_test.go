@@ -124,7 +124,7 @@ func TestShipping(t *testing.T) {
 	r := &shipRig{rig: newRig(t), spool: t.TempDir(), old: t.TempDir(), bucket: &flaky{Store: objects.Dir(t.TempDir())}, keys: crypt.IdentityFile(filepath.Join(t.TempDir(), "key"))}
 	backup := r.executed()
 	copied := mysqltest.Config(t, t.TempDir())
-	ok(t, r.CloneLocal(r.ctx, copied.DataDir, nil))
+	r.Snapshot(r.ctx, copied.DataDir)
 
 	// An older release has archived, and uploaded its closed files and a part of the open one.
 	r.insert(25)

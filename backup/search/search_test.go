@@ -17,6 +17,7 @@ import (
 	"ha/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -112,7 +113,13 @@ const allTypes = `CREATE TABLE o (id INT PRIMARY KEY, a TINYINT DEFAULT 1, b SMA
  l DATETIME(6) DEFAULT NOW(6), m TIMESTAMP(1) DEFAULT NOW(1), n YEAR DEFAULT 2020, p CHAR(6) DEFAULT 'secret' COMMENT 'x', q CHAR(200) DEFAULT 'q',
  r VARCHAR(10) DEFAULT 'secret', s VARCHAR(500) DEFAULT 's', u ENUM('x','y') DEFAULT 'y', v SET('x','y') DEFAULT 'x,y', w TINYBLOB DEFAULT ('w'),
  x MEDIUMTEXT DEFAULT ('x'), y POINT DEFAULT (POINT(1,2)), z INT, j JSON DEFAULT (JSON_OBJECT('a', REPEAT('a', 200), 'n', 1, 'l', JSON_ARRAY(1, 2))),
- j2 JSON, virt INT AS (id + 1), KEY ((CAST(j->'$.l' AS UNSIGNED ARRAY))))`
+ j2 JSON, virt INT AS (id + 1) /*!80000 , KEY ((CAST(j->'$.l' AS UNSIGNED ARRAY))) */
+ /*M! , uu UUID DEFAULT UUID(), ip INET6 DEFAULT '::1', zt TEXT COMPRESSED DEFAULT (REPEAT('z', 500)), zv VARCHAR(255) CHARSET latin1 COMPRESSED DEFAULT 'z' */)`
+
+// compress turns the compression of the log on or off.
+func compress(value string) string {
+	return "SET /*!80000 binlog_transaction_compression */ /*M! GLOBAL log_bin_compress_min_len = 10, GLOBAL log_bin_compress */ = " + value
+}
 
 func (s server) testEvents(t *testing.T) {
 	const three = "INSERT INTO o (id) VALUES (1), (2), (3)"
@@ -123,11 +130,11 @@ func (s server) testEvents(t *testing.T) {
 		want       string
 	}
 	steps := []step{
-		{[]string{allTypes, "SET binlog_transaction_compression = OFF"}, "create shop.o"},
+		{[]string{allTypes, compress("OFF")}, "create shop.o"},
 		{changeAll, changedAll},
-		{append([]string{"SET binlog_row_value_options = PARTIAL_JSON"}, changeAll...), changedAll},
-		{append([]string{"SET binlog_row_image = MINIMAL", "SET binlog_rows_query_log_events = ON"}, changeAll...), changedAll},
-		{append([]string{"SET binlog_transaction_compression = ON", "FLUSH BINARY LOGS"}, changeAll...), changedAll},
+		{append([]string{"SET /*!80000 binlog_row_value_options = PARTIAL_JSON */ /*M! binlog_annotate_row_events = OFF */"}, changeAll...), changedAll},
+		{append([]string{"SET binlog_row_image = MINIMAL", "SET /*!80000 binlog_rows_query_log_events */ /*M! binlog_annotate_row_events */ = ON"}, changeAll...), changedAll},
+		{append([]string{compress("ON"), "FLUSH BINARY LOGS"}, changeAll...), changedAll},
 		{[]string{"XA START 'x'", three, "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"}, "insert shop.o 3; xa ."},
 		{[]string{"SET binlog_format = STATEMENT", "DELETE FROM o WHERE r = 'secret'", "SET binlog_format = ROW"}, "delete shop.o ?"},
 		{[]string{"CREATE TABLE `größe.1` (i INT PRIMARY KEY)", "INSERT INTO `größe.1` VALUES (1)", "RENAME TABLE `größe.1` TO app.g"},
@@ -135,6 +142,7 @@ func (s server) testEvents(t *testing.T) {
 		{[]string{"SET NAMES latin1", "CREATE TABLE caf\xe9 (i INT PRIMARY KEY)", "SET NAMES utf8mb4"}, "create shop.café"},
 		{[]string{"SET sql_mode = ANSI_QUOTES", `TRUNCATE "o"`, "SET sql_mode = DEFAULT"}, "truncate shop.o"},
 		{[]string{"CREATE USER u IDENTIFIED BY 'secret'"}, "account ."},
+		{[]string{"CREATE TABLE plain (i INT PRIMARY KEY) ENGINE = MyISAM", "INSERT INTO plain VALUES (1), (2)"}, "create shop.plain; insert shop.plain 2"},
 		{[]string{"DROP TABLE café, app.g", "DROP DATABASE shop"}, "drop shop.café, drop app.g; drop shop."},
 	}
 	tags := mysqltest.AtLeast(s.Version(), 8, 3, 0)
@@ -142,7 +150,7 @@ func (s server) testEvents(t *testing.T) {
 		steps = append(steps, step{[]string{"SET gtid_next = 'AUTOMATIC:fix'", "INSERT INTO app.t (v) VALUES ('secret')", "SET gtid_next = AUTOMATIC"}, "insert app.t 1"})
 	}
 	for _, step := range steps {
-		since := time.Now()
+		since := mysqltest.Moment(t)
 		s.run(step.statements...)
 		found := s.find(t, Query{Since: since}).Transactions
 		if got := brief(found); got != step.want {
@@ -151,7 +159,7 @@ func (s server) testEvents(t *testing.T) {
 		if text := fmt.Sprint(found); strings.Contains(text, "secret") || strings.Contains(text, "$A$") {
 			t.Errorf("a value is shown: %s", text)
 		}
-		if s.Value("SELECT GTID_SUBSET(?, @@gtid_executed)", found[0].GTID) != "1" {
+		if !s.MustStatus().Executed.Contains(gtid.MustParse(found[0].GTID)) {
 			t.Errorf("%s is not executed", found[0].GTID)
 		}
 	}
@@ -160,9 +168,17 @@ func (s server) testEvents(t *testing.T) {
 	}
 }
 
+// precision returns the unit of the times in the log.
+func precision(t *testing.T) time.Duration {
+	if mysqltest.OnMariaDB(t) {
+		return time.Second
+	}
+	return time.Microsecond
+}
+
 func (s server) testFilters(t *testing.T) {
 	s.run("CREATE DATABASE f", "USE f", "CREATE TABLE a (i INT PRIMARY KEY)", "FLUSH BINARY LOGS", "INSERT INTO a VALUES (1), (2), (3)")
-	middle := time.Now()
+	middle := mysqltest.Moment(t).Truncate(precision(t))
 	s.run("DELETE FROM a WHERE i = 1", "FLUSH BINARY LOGS", "DELETE FROM a", "DROP DATABASE f", "CREATE TABLE ha.own (i INT PRIMARY KEY)")
 	a := []string{"f.a"}
 	for _, c := range []struct {
@@ -249,7 +265,9 @@ func (s server) testDamage(t *testing.T) {
 	// No changed bit goes unnoticed, or gives a wrong answer.
 	data, err := os.ReadFile(filepath.Join(s.dir, files[last-1].Name))
 	must(t, err)
-	for i := 130; i < len(data); i++ { // the Format_description event says whether there are checksums at all
+	format, err := binlog.ReadFormat(filepath.Join(s.dir, files[last-1].Name))
+	must(t, err)
+	for i := 4 + len(format); i < len(data); i++ { // the Format_description event says whether there are checksums at all
 		changed := slices.Clone(data)
 		changed[i] ^= 1 << (i % 8)
 		if _, err := newSearcher(filter(t, Query{}), func(Progress) {}).scan(t.Context(), strings.NewReader(string(changed)), nil); err == nil {
@@ -275,7 +293,7 @@ func (s server) testDamage(t *testing.T) {
 
 func (s server) testMemory(t *testing.T) {
 	s.run("FLUSH BINARY LOGS", "CREATE TABLE app.big (i INT PRIMARY KEY, b LONGBLOB)",
-		"INSERT INTO app.big VALUES (1, REPEAT('x', 40e6))", "SET binlog_transaction_compression = OFF", "INSERT INTO app.big VALUES (2, REPEAT('x', 40e6))")
+		"INSERT INTO app.big VALUES (1, REPEAT('x', 40e6))", compress("OFF"), "INSERT INTO app.big VALUES (2, REPEAT('x', 40e6))")
 	q := Query{Tables: []string{"app.big"}, Limit: 2}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

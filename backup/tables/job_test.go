@@ -38,13 +38,22 @@ func (s *server) Lag(context.Context) (node string, lag time.Duration, err error
 	return "n2", lag, nil
 }
 
-// mysql runs a script with the mysql client.
-func (s *server) mysql(script string) string {
-	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), "mysql"),
+// client runs a script with the server's client. Only MySQL reads /*!80000 comments, and only MariaDB /*M! comments.
+func (s *server) client(script string) ([]byte, error) {
+	program := "mysql"
+	if mysqltest.OnMariaDB(s.t) {
+		program = "mariadb"
+	}
+	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), program),
 		"--no-defaults", "--default-character-set=utf8mb4", "-uroot", "-NS", s.Config.Socket)
 	cmd.Stdin = strings.NewReader(script)
-	out, err := cmd.CombinedOutput()
+	return cmd.CombinedOutput()
+}
+
+// mysql runs a script that must succeed.
+func (s *server) mysql(script string) string {
+	s.t.Helper()
+	out, err := s.client(script)
 	if err != nil {
 		s.t.Fatalf("%v: %s\n%s", err, out, script)
 	}
@@ -62,12 +71,13 @@ func (s *server) state(tables ...string) (text string) {
 
 const odd = "shop.`o.d``d é`"
 
-const shop = `SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+03:00', sql_require_primary_key = 0;
+const shop = `SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+03:00' /*!80000 , sql_require_primary_key = 0 */;
 CREATE DATABASE shop; USE shop;
 CREATE TABLE types (id INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB, bits BIT(64), g GEOMETRY, f FLOAT, d DOUBLE, n DECIMAL(65,30),
  ts TIMESTAMP(6) NULL, dt DATETIME(3), day DATE, tm TIME(2), y YEAR, e ENUM('2','1','é') CHARSET latin1, s SET('a','b'), u BIGINT UNSIGNED,
  l VARCHAR(9) CHARSET latin1 DEFAULT 'ü', w CHAR(4) CHARSET utf16, sj TEXT CHARSET sjis, m VARCHAR(9), bn BINARY(3) DEFAULT 0xff00fe,
- hidden INT INVISIBLE DEFAULT 4, twice BIGINT AS (hidden * 2) STORED, up VARCHAR(9) AS (CONCAT(m, 'é')), r INT DEFAULT (1 + 1));
+ hidden INT INVISIBLE DEFAULT 4, twice BIGINT AS (hidden * 2) STORED, up VARCHAR(9) AS (CONCAT(m, 'é')), r INT DEFAULT (1 + 1)
+ /*M! , uu UUID DEFAULT '123e4567-e89b-12d3-a456-426655440000', i6 INET6 DEFAULT '2001:db8::ff00:1', i4 INET4 DEFAULT '10.0.0.1', z TEXT COMPRESSED DEFAULT 'z' */);
 INSERT INTO types (id, b, bits, g, f, d, n, ts, dt, day, tm, y, e, s, u, l, w, sj, m, hidden) VALUES
  (0, 0x00ff275c, ~0, ST_GeomFromText('POINT(1.1 2.2)', 4326), 1.2345678, 0.1e0 + 0.2e0, '12345678901234567890123456789012345.000000000000000000000000000001',
   '2021-10-31 02:30:00.000001', '2020-02-31 01:02:03.004', '2020-00-00', '-838:59:58.99', 2155, '1', 'a,b', ~0, 0x81e9ff, '😀', 0x815f, '😀 ', 9),
@@ -76,9 +86,10 @@ INSERT INTO types (id, b) VALUES (2, NULL), (3, REPEAT(0xff27, 2000000));
 CREATE TABLE docs (id INT PRIMARY KEY, j JSON) PARTITION BY HASH (id) PARTITIONS 3;
 INSERT INTO docs VALUES (1, '{"a": [1, 2.5, "😀", null, 18446744073709551615]}'), (2, 'null'), (3, NULL), (4, JSON_OBJECT('p', 1.10));
 CREATE TABLE bag (a INT, f FLOAT); INSERT INTO bag VALUES (1, 1), (1, 1), (1, 1), (NULL, 2);
-SET sql_generate_invisible_primary_key = 1; CREATE TABLE gipk (a INT); INSERT INTO gipk VALUES (7), (7); SET sql_generate_invisible_primary_key = 0;
+/*!80000 SET sql_generate_invisible_primary_key = 1 */; CREATE TABLE gipk (/*M! id SERIAL INVISIBLE, */ a INT); INSERT INTO gipk VALUES (7), (7);
+/*!80000 SET sql_generate_invisible_primary_key = 0 */;
 CREATE TABLE ` + odd + " (`a``b?` BINARY(2) PRIMARY KEY); INSERT INTO " + odd + ` VALUES (0xff00);
-CREATE TABLE users (id INT PRIMARY KEY, name VARCHAR(9), old INT); SET cte_max_recursion_depth = 3000;
+CREATE TABLE users (id INT PRIMARY KEY, name VARCHAR(9), old INT); SET /*!80000 cte_max_recursion_depth */ /*M! max_recursive_iterations */ = 3000;
 INSERT INTO users WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) SELECT i, 'ann', 0 FROM n;
 CREATE TABLE orders (id INT PRIMARY KEY, user INT, CONSTRAINT buyer FOREIGN KEY (user) REFERENCES users (id) ON DELETE CASCADE, CHECK (id > 0));
 INSERT INTO orders VALUES (1, 1), (2, 2);
@@ -96,7 +107,7 @@ func TestJob(t *testing.T) {
 		}
 		s.mysql("SET GLOBAL read_only = OFF;" + shop)
 	}
-	live.mysql("SET GLOBAL sql_require_primary_key = 1, GLOBAL time_zone = '-07:00'")
+	live.mysql("SET /*!80000 GLOBAL sql_require_primary_key = 1, */ GLOBAL time_zone = '-07:00'")
 	progress := func(string, string) {}
 	run := func(ctx context.Context, schema, as string, tables ...string) (Result, error) {
 		items, err := Parse(tables, schema, as, binlog.Until{})
@@ -144,7 +155,10 @@ func TestJob(t *testing.T) {
 	var steps []string
 	progress = func(step, _ string) { steps = append(steps, step) }
 	r := restore("shop", "")
-	expect(r.Text(), "view `v`", "foreign key `buyer`", "trigger `mark`", "in 1 row, a DECIMAL", "has 2500 rows")
+	expect(r.Text(), "view `v`", "foreign key `buyer`", "trigger `mark`", "has 2500 rows")
+	if textual := mysqltest.OnMariaDB(t); strings.Contains(r.Text(), "in 1 row, a DECIMAL") == textual {
+		t.Errorf("JSON is stored as text: %v, but the report is:\n%s", textual, r.Text())
+	}
 	if r.SQL != "" || !slices.Contains(steps, "waiting for the replicas") {
 		t.Errorf("steps %v, SQL:\n%s", steps, r.SQL)
 	}

@@ -3,8 +3,6 @@ package tables
 import (
 	"context"
 	"errors"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -14,10 +12,12 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+const anyTable = "/*!80000 SET sql_require_primary_key = 0 */; "
+
 // restore creates a schema, and restores it from the same server. mistake is called between the load and the comparison.
 func (s *server) restore(ctx context.Context, schema, create string, mistake func()) (Result, error) {
 	s.t.Helper()
-	s.mysql("SET sql_require_primary_key = 0; CREATE DATABASE " + schema + "; USE " + schema + "; " + create)
+	s.mysql(anyTable + "CREATE DATABASE " + schema + "; USE " + schema + "; " + create)
 	items, err := Parse(nil, schema, "", binlog.Until{})
 	if err != nil {
 		s.t.Fatal(err)
@@ -39,7 +39,7 @@ func (s *server) restore(ctx context.Context, schema, create string, mistake fun
 // undo is restore with a mistake in SQL.
 func (s *server) undo(schema, create, mistake string) Result {
 	s.t.Helper()
-	r, err := s.restore(s.t.Context(), schema, create, func() { s.mysql("SET sql_require_primary_key = 0; USE " + schema + "; " + mistake) })
+	r, err := s.restore(s.t.Context(), schema, create, func() { s.mysql(anyTable + "USE " + schema + "; " + mistake) })
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func (s *server) undo(schema, create, mistake string) Result {
 // comparing waits until a comparison runs on the server, or until none does.
 func (s *server) comparing(want bool) {
 	s.t.Helper()
-	const query = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SELECT SUM(%'"
+	query := mysqltest.ForVersion(s.Version(), "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SELECT SUM(%'")
 	for end := time.Now().Add(20 * time.Second); (s.mysql(query) != "") != want; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			s.t.Errorf("a comparison is running: %v", !want)
@@ -61,9 +61,7 @@ func (s *server) comparing(want bool) {
 // fails runs a script that must stop with the given error.
 func (s *server) fails(script, want string) {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), "mysql"), "--no-defaults", "-uroot", "-NS", s.Config.Socket)
-	cmd.Stdin = strings.NewReader(script)
-	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), want) {
+	if out, _ := s.client(script); !strings.Contains(string(out), want) {
 		s.t.Errorf("got %q, want %s from:\n%s", out, want, script)
 	}
 }
@@ -128,7 +126,7 @@ INSERT INTO a (id, ts) VALUES (1, '2026-01-02 03:00:00')`, ""), "generated colum
 			"TRUNCATE a; INSERT INTO a (v) VALUES (9)"), "AUTO_INCREMENT")
 	})
 	run("a dropped table is complete before other rows are inserted", func(s *server) {
-		r := s.undo("whole", `CREATE TABLE a (id INT PRIMARY KEY, CHECK (id > 0)); CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.id = NEW.id + 1;
+		r := s.undo("whole", `CREATE TABLE a (id INT PRIMARY KEY, /*M! CONSTRAINT a_chk_1 */ CHECK (id > 0)); CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.id = NEW.id + 1;
 CREATE TABLE b (id INT PRIMARY KEY, u INT UNIQUE); INSERT INTO b VALUES (1, 1)`, "DROP TABLE a; UPDATE b SET id = 2")
 		if strings.Index(r.SQL, "CHECK") > strings.Index(r.SQL, "RENAME") {
 			s.t.Errorf("adding the check blocks writes to the live table:\n%s", r.SQL)
@@ -137,13 +135,54 @@ CREATE TABLE b (id INT PRIMARY KEY, u INT UNIQUE); INSERT INTO b VALUES (1, 1)`,
 		s.returns("INSERT INTO whole.a VALUES (1); SELECT id FROM whole.a", "2")
 		s.fails("INSERT INTO whole.a VALUES (-5)", "a_chk_1")
 	})
+	onMariaDB := func(name string, test func(*server)) {
+		run(name, func(s *server) {
+			if !mysqltest.OnMariaDB(s.t) {
+				s.t.Skip("MySQL has neither system-versioned tables nor sequences")
+			}
+			test(s)
+		})
+	}
+	const versioned = `CREATE TABLE a (id INT PRIMARY KEY, v INT, CHECK (v > 0)) WITH SYSTEM VERSIONING;
+CREATE TABLE b (id INT PRIMARY KEY, v INT, s TIMESTAMP(6) AS ROW START, e TIMESTAMP(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING;
+INSERT INTO a VALUES (1, 1), (2, 1); UPDATE a SET v = 2; INSERT INTO b (id, v) VALUES (1, 1), (2, 1); UPDATE b SET v = 2;`
+	onMariaDB("only current rows are put back into a versioned table", func(s *server) {
+		r := s.undo("current", versioned, "DELETE FROM a WHERE id = 1; DELETE FROM b WHERE id = 1")
+		s.reports(r, "missing from the live table: 1 row, (id) = (1)")
+		s.reports(r, "history")
+		s.mysql(r.SQL)
+		s.returns("SELECT SUM(v) FROM current.a; SELECT SUM(v) FROM current.b", "4\n4")
+	})
+	onMariaDB("a dropped versioned table gets its history back", func(s *server) {
+		const history = "SELECT *, row_start, row_end FROM past.a FOR SYSTEM_TIME ALL ORDER BY id, v; SELECT * FROM past.b FOR SYSTEM_TIME ALL ORDER BY id, v; SHOW CREATE TABLE past.a"
+		var want string
+		r, err := s.restore(s.t.Context(), "past", versioned, func() { want = s.mysql(history + "; DROP DATABASE past") })
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.mysql(r.SQL)
+		s.returns(history, strings.TrimSpace(want))
+	})
+	onMariaDB("a dropped table gets its sequence back", func(s *server) {
+		r := s.undo("numbers", `CREATE SEQUENCE q START WITH 5 CACHE 10; CREATE TABLE a (id INT PRIMARY KEY DEFAULT NEXTVAL(q), n INT DEFAULT (NEXTVAL(q) + 1));
+INSERT INTO a () VALUES (), ()`, "DROP DATABASE numbers")
+		s.reports(r, "sequence `q`")
+		s.reports(r, "the default of `id`")
+		s.mysql(r.SQL)
+		s.returns("INSERT INTO numbers.a () VALUES (); SELECT id, n FROM numbers.a", "5\t7\n7\t9\n15\t17")
+	})
+	onMariaDB("what cannot be copied is named", func(s *server) {
+		s.reports(s.undo("refused", `CREATE TABLE a (id INT PRIMARY KEY); CREATE SEQUENCE q;
+CREATE TABLE x (v INT, s BIGINT UNSIGNED AS ROW START, e BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING`, ""),
+			"sequence `q`, table versioned by transaction ID `x`")
+	})
 	run("an interrupt ends the comparison on the server", func(s *server) {
 		ctx, cancel := context.WithCancel(s.t.Context())
 		defer cancel()
 		var watcher sync.WaitGroup
 		_, err := s.restore(ctx, "slow", `CREATE TABLE a (id INT PRIMARY KEY, n INT);
 INSERT INTO a WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 999) SELECT i, i FROM n`, func() {
-			s.mysql(`SET sql_require_primary_key = 0; USE slow; DROP TABLE a; CREATE TABLE a (n INT); INSERT INTO a SELECT x.n FROM slow_restored.a x, slow_restored.a y LIMIT 20000;
+			s.mysql(anyTable + `USE slow; DROP TABLE a; CREATE TABLE a (n INT); INSERT INTO a SELECT x.n FROM slow_restored.a x, slow_restored.a y LIMIT 20000;
 ALTER TABLE a ADD id INT AS (ASCII(SHA2(REPEAT(n, 1000000), 512))) VIRTUAL`) // reading this key takes minutes
 			watcher.Go(func() {
 				defer cancel()

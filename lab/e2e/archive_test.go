@@ -11,6 +11,7 @@ import (
 
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // archives configures a node's agent to archive binary logs in dir.
@@ -78,8 +79,10 @@ func TestArchive(t *testing.T) {
 	now := e.healthy()
 	acks := int64(len(e.load.Stop()))
 	e.exec(now.Primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")
-	moment := time.Now()
+	moment := mysqltest.Moment(t)
 	e.exec(now.Primary, "DROP TABLE app.precious")
+	mysqltest.Moment(t)
+	e.exec(now.Primary, "CREATE TABLE app.later (id INT PRIMARY KEY)") // its logged time is after the moment, even in whole seconds
 	all := e.number(now.Primary, "SELECT COUNT(*) FROM app.load_rows")
 	e.archived(keeper, moment)
 	if out := e.ha("status"); !strings.Contains(out, "archived up to") {

@@ -188,7 +188,7 @@ func (g *guide) undo(mistake string) {
 	}
 	g.asAdmin(mistake)
 	began, written := time.Now(), g.load.Count()
-	found := regexp.MustCompile(`--until (\S+:\d+)`).FindStringSubmatch(g.typed(commands[0]))
+	found := regexp.MustCompile(`--until (\S+[:-]\d+)`).FindStringSubmatch(g.typed(commands[0]))
 	if found == nil {
 		g.Fatal("the search suggests no GTID")
 	}

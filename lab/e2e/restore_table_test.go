@@ -12,6 +12,7 @@ import (
 
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // A DELETE and a DROP TABLE are undone from a replica's host while clients write. A restore that is killed,
@@ -25,7 +26,7 @@ func TestRestoreTable(t *testing.T) {
 	e.eventually(3*time.Minute, "a backup", func() (bool, string) { return len(e.whole(kept)) > 0, "none" })
 	e.exec(primary, "CREATE TABLE app.orders (id INT PRIMARY KEY, note TEXT)", "CREATE TABLE app.items (id INT PRIMARY KEY)", "INSERT INTO app.items VALUES (1)",
 		"INSERT INTO app.orders WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) SELECT i, REPEAT('x', 16000) FROM n")
-	until := time.Now().UTC().Format(time.RFC3339Nano)
+	until := mysqltest.Moment(t).UTC().Format(time.RFC3339Nano)
 	e.exec(primary, "DELETE FROM app.orders WHERE id > 100", "DROP TABLE app.items")
 	e.archived("n3", time.Now())
 	args := func(more ...string) []string {
