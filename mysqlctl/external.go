@@ -32,6 +32,9 @@ var ErrCutover = errors.New("another cutover of this server is under way")
 // ErrHeldOpen means that a session prevents the server from becoming read-only.
 var ErrHeldOpen = errors.New("a session prevents the server from becoming read-only")
 
+// ErrOtherProduct means that one of two servers is MySQL and the other MariaDB.
+var ErrOtherProduct = errors.New("MySQL and MariaDB cannot use each other's GTIDs")
+
 // closeWait is the lock_wait_timeout used when making the server read-only. New writes may block that long.
 const closeWait = 1 // seconds
 
@@ -81,10 +84,15 @@ func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error
 
 // execAll runs statements in order, up to the first that fails.
 func (f *Foreign) execAll(ctx context.Context, statements ...string) error {
-	for _, statement := range statements {
-		if err := f.exec(ctx, statement); err != nil {
-			return err
-		}
+	return flavor.Execer(f.exec).Each(ctx, statements...)
+}
+
+// CheckProduct returns ErrOtherProduct unless the external server is the same product as own.
+func (f *Foreign) CheckProduct(own *Server) error { return f.checkProduct(own.conn.flavor()) }
+
+func (f *Foreign) checkProduct(own flavor.Flavor) error {
+	if there, here := f.flavor.Product(), own.Product(); there != here {
+		return fmt.Errorf("the source runs %s, but this host runs %s: %w", there, here, ErrOtherProduct)
 	}
 	return nil
 }
@@ -123,14 +131,27 @@ func (f *Foreign) RequiredAcks(ctx context.Context) (acks, replicas int, err err
 	return f.flavor.RequiredAcks(ctx, f.read)
 }
 
-// CloseWrites makes the server read-only for all users. durable reports whether that survives a
-// restart, which depends on the version. Commits in progress finish before it returns. After an error
-// the server may be fully or partly read-only, which OpenWrites undoes.
-func (f *Foreign) CloseWrites(ctx context.Context) (durable bool, err error) {
-	if durable, err = f.flavor.MakeReadOnly(ctx, f.exec); flavor.Is(err, flavor.LockTimeout) {
+// ReadOnlyRules describes what CloseWrites needs and does.
+func (f *Foreign) ReadOnlyRules() flavor.ReadOnlyRules { return f.flavor.ReadOnlyRules() }
+
+// ExemptAccounts returns the accounts of clients that could still write after CloseWrites.
+func (f *Foreign) ExemptAccounts(ctx context.Context) ([]string, error) {
+	return f.flavor.ExemptAccounts(ctx, f.read)
+}
+
+// CountsApplied reports whether Executed includes the transactions that the server applies as a replica.
+func (f *Foreign) CountsApplied(ctx context.Context) (bool, error) {
+	return f.flavor.CountsApplied(ctx, f.read)
+}
+
+// CloseWrites makes the server read-only for all users. Commits in progress finish before it returns.
+// After an error the server may be fully or partly read-only, which OpenWrites undoes.
+func (f *Foreign) CloseWrites(ctx context.Context) error {
+	err := f.flavor.MakeReadOnly(ctx, f.read, f.exec)
+	if flavor.Is(err, flavor.LockTimeout) {
 		err = fmt.Errorf("%w: see SHOW PROCESSLIST for a long statement or LOCK TABLES", ErrHeldOpen)
 	}
-	return durable, err
+	return err
 }
 
 // OpenWrites undoes CloseWrites, and reconnects if the session was lost.
@@ -138,7 +159,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout)
 	defer cancel()
 	for {
-		err := f.flavor.MakeWritable(ctx, f.exec)
+		err := f.flavor.MakeWritable(ctx, f.read, f.exec)
 		if err == nil || conn.IsServerError(err) {
 			return err
 		}
@@ -163,7 +184,7 @@ func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	if err := f.flavor.DisableAcks(ctx, f.read, f.exec); err != nil {
 		return err
 	}
-	return f.execAll(ctx, f.flavor.CreateChannel(src, nil), f.flavor.StartReplica(flavor.BothThreads))
+	return f.flavor.StartFollowing(ctx, f.read, f.exec, f.flavor.CreateChannel(src, nil), f.flavor.StartReplica(flavor.BothThreads))
 }
 
 // Leave stops replication and removes the channel.
@@ -185,7 +206,7 @@ func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 		checked = time.Now()
 		why, stopped := f.replicationError(context.WithoutCancel(ctx))
 		if ended || stopped {
-			return fmt.Errorf("the server lacks %s: %w %s", set.Minus(has), cmp.Or(ctx.Err(), ErrApplier), why)
+			return fmt.Errorf("the server lacks %s: %w %s", set.Beyond(has), cmp.Or(ctx.Err(), ErrApplier), why)
 		}
 	}
 }

@@ -60,11 +60,13 @@ type Profile struct {
 
 // protections are the security variables that must stay ON when another server takes over the writes.
 var protections = []string{"require_secure_transport", "default_table_encryption", "table_encryption_privilege_check",
-	"binlog_encryption", "innodb_redo_log_encrypt", "innodb_undo_log_encrypt"}
+	"binlog_encryption", "innodb_redo_log_encrypt", "innodb_undo_log_encrypt",
+	"encrypt_binlog", "innodb_encrypt_log", "innodb_encrypt_tables", "aria_encrypt_tables", "encrypt_tmp_files", "encrypt_tmp_disk_tables"}
 
 // behaviours are variables that change what the statements of clients do.
 var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server", "transaction_isolation",
-	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key"}
+	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key",
+	"tx_isolation", "old_mode"}
 
 // Profile reads the profile of the managed server.
 func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
@@ -124,7 +126,7 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 		return fmt.Sprintf("%s from %q to %q", name, p.Variables[name], next.Variables[name])
 	}
 	for _, name := range protections {
-		if p.Variables[name] == "ON" && differs(name) {
+		if value := p.Variables[name]; (value == "ON" || value == "FORCE") && differs(name) {
 			lost[name] = change(name)
 		}
 	}

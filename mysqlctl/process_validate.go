@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
 )
 
@@ -19,7 +18,7 @@ var ErrInvalidConfig = errors.New("mysqld rejects its configuration")
 
 var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=']+)`)
 
-// ValidateConfig runs the installed mysqld with --validate-config and the options of the next start.
+// ValidateConfig has the installed mysqld check the options of the next start, without starting a server.
 // The server must be running: validation loads neither components nor installed plugins, so only the
 // running server can distinguish their options from misspelt ones.
 func (s *startOptions) ValidateConfig(ctx context.Context) error {
@@ -27,12 +26,16 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
 	}
-	if !fl.Has(flavor.ValidateConfig) {
-		return nil
-	}
 	userOpts, err := configured(ctx, s.cfg)
+	if err == nil {
+		err = refuseGalera(userOpts)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
+	}
+	validate := fl.ValidationOptions()
+	if validate == nil {
+		return nil
 	}
 	w, err := s.files.settings(userOpts)
 	if err != nil {
@@ -41,13 +44,14 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	args := s.startArgs(fl, os.DevNull, w)
 	var piped []string
 	for range len(userOpts) + 1 { // mysqld stops at the first unknown option
-		out, err := mysqldCommand(ctx, s.cfg.Mysqld, append(args, "--validate-config"), piped).CombinedOutput()
-		if err == nil || ctx.Err() != nil {
+		out, err := mysqldCommand(ctx, s.cfg.Mysqld, slices.Concat(args, validate), piped).CombinedOutput()
+		badValue := bytes.Contains(out, []byte("Error while setting value")) // for a plugin's option, MariaDB still exits with 0
+		if err == nil && !badValue || ctx.Err() != nil {
 			return ctx.Err()
 		}
 		invalid := fmt.Errorf("%w: %s", ErrInvalidConfig, process.LastErrors(bytes.NewReader(out)))
 		m := unknownOption.FindSubmatch(out)
-		if m == nil || bytes.Contains(out, []byte("Error while setting value")) {
+		if m == nil || badValue {
 			return invalid
 		}
 		name := strings.ReplaceAll(string(m[1]), "-", "_")
@@ -66,7 +70,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 		}
 		args, piped = withoutOption(args, name), withoutOption(piped, name)
 	}
-	return errors.New("cannot validate the configuration: mysqld --validate-config still fails after the plugin options that it rejected were left out")
+	return errors.New("cannot validate the configuration: mysqld still fails after the plugin options that it rejected were left out")
 }
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the

@@ -10,6 +10,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -35,10 +36,16 @@ type cutoverCheck struct {
 }
 
 func (svc *Service) newCheck(o *raftfsm.ExternalSource, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
-	if n := svc.Node(); n != nil && n.Admin != nil {
-		return &cutoverCheck{Service: svc, own: n.Admin, external: f, address: o.Address(), discard: discard}, nil
+	n := svc.Node()
+	if n == nil || n.Admin == nil {
+		return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
 	}
-	return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
+	if f != nil {
+		if err := f.CheckProduct(n.Admin); err != nil {
+			return nil, host.SourceError(err)
+		}
+	}
+	return &cutoverCheck{Service: svc, own: n.Admin, external: f, address: o.Address(), discard: discard}, nil
 }
 
 func (c *cutoverCheck) warn(format string, args ...any) {
@@ -141,6 +148,17 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 
 // checkHandBack checks scheduled events and settings before the writes are returned to the external source.
 func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
+	if err := c.otherWriters(ctx); err != nil {
+		return err
+	}
+	counts, err := c.external.CountsApplied(ctx)
+	if err != nil {
+		return coded.Failed("read the settings of %s: %w", c.address, err)
+	}
+	if !counts {
+		return coded.Refused(coded.CodeNotReady, "%s does not log the transactions that it replicates, so the cluster could not replicate from it afterwards", c.address).
+			WithHint("nothing has changed: add log_slave_updates=ON and read_only=ON to its my.cnf, restart it, and try again")
+	}
 	events, err := c.own.EventStates(ctx)
 	if err != nil {
 		return coded.Failed("read the scheduled events of %s: %w", c.Config.Name, err)

@@ -165,7 +165,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
-			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("use --user to name an account that may run SET PERSIST super_read_only on the source; if the source is permanently down: ha cutover --source-is-off")
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("use --user to name an account that may make the source read-only; if the source is permanently down: ha cutover --source-is-off")
 		}
 		defer f.Close()
 	}
@@ -182,7 +182,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if err != nil {
 		return done, err
 	}
-	done.Plan = cutoverPlan(o.Address(), svc.Config.Name, acks, ask.Off)
+	done.Plan = cutoverPlan(o.Address(), svc.Config.Name, acks, f)
 	check.addTo(&done)
 	if ask.DryRun {
 		return done, nil
@@ -197,9 +197,9 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	}
 	svc.Log.Info("making the external source read-only", "addr", o.Address(), "by", ask.By)
 	began := time.Now()
-	durable, err := f.CloseWrites(ctx)
-	if err != nil {
-		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET super_read_only, or use an account that may set it, and try again")
+	rules := f.ReadOnlyRules()
+	if err := f.CloseWrites(ctx); err != nil {
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET "+rules.Variable+", or use an account that may set it, and try again")
 	}
 	last, err := svc.awaitLastTransaction(ctx, f, ask.Timeout)
 	if err != nil {
@@ -212,10 +212,13 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if err != nil {
 		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("could not save which scheduled events are enabled on %s: %w", o.Address(), err), "try again")
 	}
-	if !durable {
-		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": otherwise it will accept writes after a restart")
+	if err := confirmFinal(ctx, f, last); err != nil {
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s has not stopped taking writes: %w", o.Address(), err), "stop what writes to it, and try again")
 	}
-	return svc.recordCutover(ctx, done, last, began, false)
+	if !rules.Durable {
+		addNote(&done, "put "+rules.Variable+"=ON into the my.cnf of "+o.Address()+": otherwise it will accept writes after a restart")
+	}
+	return svc.recordCutover(ctx, done, last, began, f)
 }
 
 // quickChecks runs the checks that need no comparison of data: the source's state, scheduled events and
@@ -223,14 +226,17 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+	check, err := svc.newCheck(o, f, ask.Discard)
+	if err != nil {
+		return nil, err
+	}
 	if s := svc.Cluster.State(); f != nil {
 		if err := svc.mayClose(ctx, f, &s); err != nil {
 			return nil, err
 		}
-	}
-	check, err := svc.newCheck(o, f, ask.Discard)
-	if err != nil {
-		return nil, err
+		if err := check.otherWriters(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return check, check.eventsAndSettings(ctx)
 }
@@ -254,23 +260,32 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 // first confirms that the cluster still replicates from the source, because a node may have taken over the writes.
 func (svc *Service) reopenSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
-		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address()))
+		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address(), f))
 	}
 	if opened := f.OpenWrites(ctx); opened != nil {
-		return coded.Failed("%w; the source may still be read-only: %w", why, opened).WithHint("%s", reopenHint(o.Address()))
+		return coded.Failed("%w; the source may still be read-only: %w", why, opened).WithHint("%s", reopenHint(o.Address(), f))
 	}
 	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s accepts writes again: %s", o.Address(), next)
 }
 
 // reopenHint tells an operator what to do about a source that stays read-only.
-func reopenHint(source string) string {
-	return "if, and only if, `ha status` still shows \"follows " + source + "\", make the source writable again: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
+func reopenHint(source string, f *mysqlctl.Foreign) string {
+	return "if, and only if, `ha status` still shows \"follows " + source + "\", make the source writable again: " + f.ReadOnlyRules().Undo
 }
 
-func cutoverPlan(source, node, acks string, off bool) []string {
-	first := source + " becomes read-only, also after a restart; from this step on, no server accepts writes"
-	if off {
-		first = source + " is assumed to be permanently down: transactions that were not replicated are lost"
+// cutoverPlan lists the steps of a cutover. f is nil if the source is down.
+func cutoverPlan(source, node, acks string, f *mysqlctl.Foreign) []string {
+	first := source + " is assumed to be permanently down: transactions that were not replicated are lost"
+	if f != nil {
+		rules := f.ReadOnlyRules()
+		first = source + " becomes read-only until it restarts"
+		if rules.Durable {
+			first = source + " becomes read-only, also after a restart"
+		}
+		if rules.EndsSessions {
+			first += ", and its clients are disconnected"
+		}
+		first += "; from this step on, no server accepts writes"
 	}
 	return []string{first, node + " applies the last transaction", node + " becomes the primary and accepts writes; " + acks}
 }
@@ -328,7 +343,7 @@ func missingAtSource(ctx context.Context, f interface {
 }, set gtid.Set) (gtid.Set, error) {
 	for end := time.Now().Add(sourceBehind); ; {
 		there, err := f.Executed(ctx)
-		own := set.Minus(there)
+		own := set.Beyond(there)
 		if err != nil || own.IsEmpty() || time.Now().After(end) {
 			return own, err
 		}
@@ -377,11 +392,13 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, 
 		return done, coded.Refused(coded.CodeNotReady, "%s cannot apply its relay log: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
 	}
 	addNote(&done, "never start "+done.Source+" as a writable server: its writes would not reach the cluster")
-	return svc.recordCutover(ctx, done, executed, began, true)
+	return svc.recordCutover(ctx, done, executed, began, nil)
 }
 
-// recordCutover retries until the coordinator has recorded the cutover, then waits for the primary.
-func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, off bool) (api.Cutover, error) {
+// recordCutover retries until the coordinator has recorded the cutover, then waits for the primary. f is nil
+// if the source is down.
+func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, f *mysqlctl.Foreign) (api.Cutover, error) {
+	off := f == nil
 	at := api.CutoverAt{Node: svc.ID, Floor: last, Off: off}
 	for until := time.Now().Add(recordTimeout); ; {
 		err := svc.conn.RecordCutover(ctx, at)
@@ -392,8 +409,11 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 			return done, err
 		}
 		if time.Now().After(until) || wait.For(ctx, recordPause) != nil {
-			return done, coded.NoQuorum("%s is read-only, and it is unknown whether the cutover was recorded: %w", done.Source, err).
-				WithHint("when `ha status` shows a coordinator, run `ha cutover` again, or: %s", reopenHint(done.Source))
+			hint := "when `ha status` shows a coordinator, run `ha cutover` again"
+			if !off {
+				hint += ", or: " + reopenHint(done.Source, f)
+			}
+			return done, coded.NoQuorum("%s is read-only, and it is unknown whether the cutover was recorded: %w", done.Source, err).WithHint("%s", hint)
 		}
 	}
 	for until := time.Now().Add(writableTimeout); time.Now().Before(until); {

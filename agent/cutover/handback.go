@@ -82,7 +82,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}
 	events, eventsErr := check.own.EventStates(ctx) // the cluster is read-only, so the states are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
-		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("that server has every transaction: run SET GLOBAL super_read_only=OFF, read_only=OFF on it")
+		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("that server has every transaction: run %s on it", f.ReadOnlyRules().Undo)
 	}
 	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
 	if eventsErr == nil {
@@ -97,7 +97,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 // catchUpSource makes the former source replicate from this primary until it has caught up.
 func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
 	if !ask.DryRun { // no client may write to the former source while it catches up
-		if _, err := f.CloseWrites(ctx); err != nil {
+		if err := f.CloseWrites(ctx); err != nil {
 			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
 		}
 	}
@@ -110,7 +110,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 	if err != nil {
 		return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 	}
-	if more := has.Minus(own); !more.IsEmpty() {
+	if more := has.Beyond(own); !more.IsEmpty() {
 		hint := "a client wrote to the former source after the cutover: inspect those transactions first"
 		if !ask.DryRun {
 			hint += "; the former source has been left read-only"

@@ -95,6 +95,9 @@ func SourceError(err error) error {
 		return coded.Refused(coded.CodeNoGTIDs, "%w: failover to another replica requires GTIDs", err).
 			WithHint("set gtid_mode to OFF_PERMISSIVE on all servers, then to ON_PERMISSIVE, then to ON (no restart is needed), and try again")
 	}
+	if errors.Is(err, mysqlctl.ErrOtherProduct) {
+		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("to change the product, create a new cluster and load a dump of the source into it")
+	}
 	return coded.Failed("read this replica's source settings: %w", err)
 }
 

@@ -74,14 +74,20 @@ func (mysqlExternal) IsReadOnly(ctx context.Context, q Querier) (is bool, err er
 	return is, err
 }
 
-func (d mysqlExternal) MakeReadOnly(ctx context.Context, exec Execer) (durable bool, err error) {
-	if d.atLeast(8, 0, 0) {
-		return true, exec(ctx, "SET PERSIST super_read_only = ON")
-	}
-	return false, exec(ctx, fenceStatement)
+func (d mysqlExternal) ReadOnlyRules() ReadOnlyRules {
+	return ReadOnlyRules{Variable: "super_read_only", Durable: d.atLeast(8, 0, 0), Undo: "RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"}
 }
 
-func (d mysqlExternal) MakeWritable(ctx context.Context, exec Execer) error {
+func (mysqlExternal) ExemptAccounts(context.Context, Querier) ([]string, error) { return nil, nil }
+
+func (d mysqlExternal) MakeReadOnly(ctx context.Context, _ Querier, exec Execer) error {
+	if d.atLeast(8, 0, 0) {
+		return exec(ctx, "SET PERSIST super_read_only = ON")
+	}
+	return exec(ctx, fenceStatement)
+}
+
+func (d mysqlExternal) MakeWritable(ctx context.Context, _ Querier, exec Execer) error {
 	if d.atLeast(8, 0, 0) {
 		if err := exec(ctx, "RESET PERSIST IF EXISTS super_read_only"); err != nil {
 			return err
@@ -94,3 +100,24 @@ func (d mysqlExternal) MakeWritable(ctx context.Context, exec Execer) error {
 	}
 	return nil
 }
+
+func (mysqlExternal) CountsApplied(context.Context, Querier) (bool, error) { return true, nil }
+
+func (mysqlExternal) StartFollowing(ctx context.Context, _ Querier, exec Execer, statements ...string) error {
+	return exec.Each(ctx, statements...)
+}
+
+func (d mysqlExternal) ValidationOptions() []string {
+	if !d.atLeast(8, 0, 16) {
+		return nil
+	}
+	return []string{"--validate-config"}
+}
+
+func (mysqlExternal) Applied(context.Context, Querier) (*Applied, error) { return nil, nil }
+
+func (mysqlExternal) PositionAt(context.Context, Querier, string, int64) (gtid.Set, error) {
+	return gtid.Set{}, ErrUnsupported
+}
+
+func (mysqlExternal) RecordApplied(gtid.Set, bool) []string { return nil }

@@ -17,6 +17,16 @@ type Querier func(ctx context.Context, scan func(*sql.Rows) error, query string,
 // Execer runs a statement that changes something.
 type Execer func(ctx context.Context, statement string, args ...any) error
 
+// Each runs statements in order, up to the first that fails.
+func (exec Execer) Each(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if err := exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // One reads the first row into dest. It returns sql.ErrNoRows if there is none.
 func (q Querier) One(ctx context.Context, dest []any, query string, args ...any) error {
 	return q(ctx, func(rows *sql.Rows) error {

@@ -1,0 +1,99 @@
+package mysqlctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+// ErrOwnTransactions means that a replica has transactions that its source lacks.
+var ErrOwnTransactions = errors.New("this replica has transactions that its source lacks")
+
+// ErrNamedChannels means that a server has replication channels besides the default one.
+var ErrNamedChannels = errors.New("ha manages only the default replication connection")
+
+// GTIDRepair is what a replica needs before its executed GTIDs list everything that it has applied. A MariaDB
+// replica lists only what it has logged itself: not the contents of the copy that it started from, and nothing
+// if it does not log replicated transactions. ha would take such a replica for one that lacks data.
+type GTIDRepair struct {
+	// Needed reports whether [Server.RepairGTIDs] must run after the replica has stopped.
+	Needed bool
+	// DropsLog reports whether the repair deletes binary logs that hold transactions.
+	DropsLog bool
+
+	statements []string
+}
+
+// PlanGTIDRepair compares this server's record of applied transactions with source. source is nil if the server
+// is not a replica, or if its source does not answer.
+func (s *replicaRole) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRepair, err error) {
+	fl := s.conn.flavor()
+	own, err := fl.Applied(ctx, s.conn.read)
+	switch {
+	case err != nil || own == nil:
+		return r, err
+	case len(own.Channels) > 0:
+		return r, fmt.Errorf("%w, and this server also has %s", ErrNamedChannels, strings.Join(own.Channels, ", "))
+	}
+	r.Needed = own.File != "" || !own.Logs
+	if source == nil {
+		return r, nil
+	}
+	if own.File != "" {
+		if own.Latest, err = source.flavor.PositionAt(ctx, source.read, own.File, own.Offset); err != nil {
+			return r, err
+		}
+	}
+	there, err := source.Executed(ctx)
+	if err != nil {
+		return r, err
+	}
+	all, err := completeApplied(own, there)
+	incomplete := !own.Logged.Contains(all)
+	r.Needed = r.Needed || incomplete
+	r.DropsLog = (incomplete || !own.Logs) && !own.Logged.IsEmpty()
+	r.statements = fl.RecordApplied(all, incomplete)
+	return r, err
+}
+
+// completeApplied returns all transactions that a replica has applied, given those of its source.
+func completeApplied(own *flavor.Applied, source gtid.Set) (gtid.Set, error) {
+	all, state := own.Logged, source.State()
+	for _, g := range own.Latest.Latest() {
+		// A replica keeps its position in the domains of former sources for ever.
+		if slices.ContainsFunc(state, func(o gtid.DomainGTID) bool { return o.Domain == g.Domain }) {
+			all = all.Union(g.Through())
+		}
+	}
+	if more := all.Beyond(source); !more.IsEmpty() {
+		return all, fmt.Errorf("%w: %s", ErrOwnTransactions, more)
+	}
+	for _, latest := range all.Latest() {
+		for _, g := range state {
+			if g.Domain == latest.Domain && g.Number <= latest.Number {
+				all = all.Union(g.Through())
+			}
+		}
+	}
+	return all, nil
+}
+
+// RepairGTIDs makes this replica of source list all transactions that it has applied, and continue after them
+// by GTID. Replication must be stopped. After an interruption it can run again.
+func (s *replicaRole) RepairGTIDs(ctx context.Context, source *Foreign) error {
+	r, err := s.PlanGTIDRepair(ctx, source)
+	if err != nil {
+		return err
+	}
+	for _, statement := range r.statements {
+		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
