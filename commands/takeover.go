@@ -67,6 +67,10 @@ func takeOver(c *cli.Context) error {
 	if err := t.StopOld(ctx); err != nil {
 		return err
 	}
+	prog.update("preparing the data")
+	if err := t.RepairGTIDs(ctx); err != nil {
+		return err
+	}
 	cfg.Follow = t.Begin == takeover.BeginFollow
 	cfg.Found = t.Begin != takeover.BeginJoin
 	if err := runTemporaryAgent(ctx, cfg, prog); err != nil {

@@ -29,12 +29,15 @@ func (h *Host) enabledUnits(pattern string) []string {
 
 // mysqlUnits reports services that start their own mysqld.
 func (h *Host) mysqlUnits() (out []finding) {
-	for _, name := range h.enabledUnits("*.service") {
+	for _, name := range append(h.enabledUnits("*.service"), h.enabledUnits("*.socket")...) {
 		unit := strings.TrimSuffix(filepath.Base(name), ".service")
-		if !slices.Contains([]string{"mysql", "mysqld", "mariadb"}, unit) { // an instance (mysqld@x) has its own data directory
+		if !slices.Contains([]string{"mysql", "mysqld", "mariadb", "mariadb.socket"}, unit) { // an instance (mysqld@x) has its own data directory
 			continue
 		}
 		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts its own mysqld at every boot", do: "systemctl disable --now " + unit}
+		if strings.HasSuffix(unit, ".socket") {
+			f.text = unit + " takes mysqld's port at every boot, and starts its own mysqld"
+		}
 		if _, ours := h.mysqld(); !ours {
 			f.do = "run ha takeover, which disables this service"
 		} else if h.Agent && len(h.enabledUnits("ha.service")) > 0 { // disable the unit only if the agent will start mysqld at boot instead
@@ -43,6 +46,14 @@ func (h *Host) mysqlUnits() (out []finding) {
 		out = append(out, f)
 	}
 	return out
+}
+
+// SocketUnit returns the enabled socket unit that starts a service on demand, or "".
+func (h *Host) SocketUnit(service string) string {
+	if unit := strings.TrimSuffix(service, ".service") + ".socket"; service != "" && len(h.enabledUnits(unit)) > 0 {
+		return unit
+	}
+	return ""
 }
 
 // disable removes the unit's link, as systemctl disable does. A running mysqld is not affected.

@@ -35,6 +35,24 @@ func (h *Host) LogInAs(account mysqlctl.Account) {
 			return
 		}
 	}
+	h.Mysqld.Socket = cmp.Or(h.listensAt(pid), h.Mysqld.Socket) // MariaDB writes no lock file
+}
+
+// listensAt returns the path of a Unix socket that a process has open, or "".
+func (h *Host) listensAt(pid int) string {
+	open := make(map[string]bool)
+	links, _ := filepath.Glob(h.path(fmt.Sprintf("/proc/%d/fd/*", pid)))
+	for _, link := range links {
+		to, _ := os.Readlink(link)
+		open[to] = true
+	}
+	const inode, path = 6, 7 // columns
+	for line := range strings.Lines(h.read(fmt.Sprintf("/proc/%d/net/unix", pid))) {
+		if f := strings.Fields(line); len(f) > path && filepath.IsAbs(f[path]) && open["socket:["+f[inode]+"]"] {
+			return f[path]
+		}
+	}
+	return ""
 }
 
 // Client reads the MySQL user and password from the [client] section of an option file. The default is root without a password.

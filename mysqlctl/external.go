@@ -88,10 +88,8 @@ func (f *Foreign) execAll(ctx context.Context, statements ...string) error {
 }
 
 // CheckProduct returns ErrOtherProduct unless the external server is the same product as own.
-func (f *Foreign) CheckProduct(own *Server) error { return f.checkProduct(own.conn.flavor()) }
-
-func (f *Foreign) checkProduct(own flavor.Flavor) error {
-	if there, here := f.flavor.Product(), own.Product(); there != here {
+func (f *Foreign) CheckProduct(own *Server) error {
+	if there, here := f.flavor.Product(), own.connections.flavor().Product(); there != here {
 		return fmt.Errorf("the source runs %s, but this host runs %s: %w", there, here, ErrOtherProduct)
 	}
 	return nil

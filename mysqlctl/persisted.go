@@ -92,14 +92,14 @@ func withoutGuarded(m map[string]any) (names []string) {
 }
 
 // StartsReadOnly reports whether a server would start read-only without ha, because its my.cnf or the
-// operator's own persisted variables set super_read_only.
-func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
+// operator's own persisted variables set variable, the result of [ReadOnlyVariable].
+func StartsReadOnly(ctx context.Context, c Config, variable string) (bool, error) {
 	userOpts, err := configured(ctx, c)
 	if err != nil {
 		return false, err
 	}
-	value, named := userOpts["super_read_only"]
-	closed := named && datadir.SameValue(value, "ON")
+	value, named := userOpts[variable]
+	closed := named && (value == "" || datadir.SameValue(value, "ON"))
 	for _, name := range []string{datadir.PersistedFile + ".before-ha", datadir.PersistedFile} {
 		text, err := os.ReadFile(filepath.Join(c.DataDir, name))
 		if errors.Is(err, os.ErrNotExist) {
@@ -113,7 +113,7 @@ func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 			return false, fmt.Errorf("%s: %w", name, err)
 		}
 		all.RemoveStartReadOnly()
-		if value, ok := datadir.PersistedValue(all, "super_read_only"); ok {
+		if value, ok := datadir.PersistedValue(all, variable); ok {
 			closed = datadir.SameValue(value, "ON")
 		}
 		break

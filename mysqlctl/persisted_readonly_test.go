@@ -25,7 +25,7 @@ func TestStartWithoutAgentIsReadOnly(t *testing.T) {
 		t.Errorf("started by hand: super_read_only and max_connections are %s", got)
 	}
 	kill()
-	if closed, err := mysqlctl.StartsReadOnly(ctx, n.Config); closed || err != nil {
+	if closed, err := mysqlctl.StartsReadOnly(ctx, n.Config, "super_read_only"); closed || err != nil {
 		t.Errorf("ha's own entry counts as the user's: %v, %v", closed, err)
 	}
 	must(t, datadir.RestorePersisted(n.Config.DataDir))

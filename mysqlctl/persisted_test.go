@@ -33,7 +33,7 @@ func TestStartsReadOnly(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got, err := mysqlctl.StartsReadOnly(t.Context(), mysqlctl.Config{DataDir: dir, Options: c.options})
+			got, err := mysqlctl.StartsReadOnly(t.Context(), mysqlctl.Config{DataDir: dir, Options: c.options}, "super_read_only")
 			if err != nil || got != c.want {
 				t.Errorf("got %v, %v", got, err)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,14 +41,19 @@ var setOnly = map[string]string{
 	"foreign_key_checks": "ON", "unique_checks": "ON", "sql_auto_is_null": "OFF", "sql_buffer_result": "OFF", "sql_log_off": "OFF",
 	"sql_notes": "ON", "sql_quote_show_create": "ON", "sql_safe_updates": "OFF", "sql_select_limit": "18446744073709551615",
 	"sql_warnings": "OFF", "profiling": "OFF", "keyring_operations": "ON", "default_collation_for_utf8mb4": "utf8mb4_0900_ai_ci",
+	"check_constraint_checks": "ON", "sql_if_exists": "OFF",
 }
+
+// optionOfVariable holds the options that are not named like their variables.
+var optionOfVariable = map[string]string{"time_zone": "default_time_zone", "tx_isolation": "transaction_isolation", "storage_engine": "default_storage_engine"}
 
 var (
 	// notInherited matches the settings that ha does not carry over from a running server: options that are
 	// specific to one start or installation, variables derived from others, and variables that trigger an action.
 	notInherited = regexp.MustCompile(`^(no_defaults|defaults_.*|daemonize|console|gdb|basedir|plugin_dir|upgrade|initialize.*|skip_networking|skip_grant_tables|` +
 		`innodb_force_recovery|mysqlx.*|(character_set|collation)_(client|connection|results|database)|sql_big_selects|rbr_exec_mode|` +
-		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list)$`)
+		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list|` +
+		`gtid_slave_pos|gtid_binlog_state|sql_slave_skip_counter|wsrep_new_cluster|wsrep_start_position)$`)
 	// logAndIDOptions are the options for the log paths and server_id. ha sets them itself, based on their configured values.
 	logAndIDOptions = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
 )
@@ -71,12 +77,16 @@ func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []str
 		return in, err
 	}
 	running := pairs(rows)
+	if running["wsrep_on"] == "ON" && isProvider(running["wsrep_provider"]) {
+		return in, ErrGalera
+	}
 	if err := in.addOptions(ctx, c, own, args); err != nil {
 		return in, err
 	}
 	if err := in.addVariables(ctx, s, own, running); err != nil {
 		return in, err
 	}
+	in.keepLogNames(s, own, running)
 	if _, named := options(append(inheritedArgs(in.Options), own...))["event_scheduler"]; !named && c.DefaultsFile == "" && running["event_scheduler"] == "ON" {
 		in.keep("--event-scheduler=ON", own, false) // without a my.cnf, ha would turn the event scheduler off
 	}
@@ -172,7 +182,7 @@ func afterProgram(args []string) []string {
 
 // addVariables records the variables that were changed with SET GLOBAL, so that a restart keeps them.
 func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []string, running map[string]string) error {
-	if running["performance_schema"] != "ON" || !s.conn.flavor().Has(flavor.VariableSources) {
+	if !s.conn.flavor().ShowsChanges(running) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
@@ -181,13 +191,11 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 	if err != nil {
 		return err
 	}
-	asOption := func(name string) string {
-		return cmp.Or(map[string]string{"time_zone": "default_time_zone"}[name], name)
-	}
+	asOption := func(name string) string { return cmp.Or(optionOfVariable[name], name) }
 	configured := options(slices.Concat(own, inheritedArgs(in.Options)))
 	var names, given []string
 	for _, name := range changed {
-		if _, global := running[name]; !global || !inheritable(name) || ReservedReason(name) != "" {
+		if _, global := running[name]; !global || !inheritable(name) || ReservedReason(name) != "" || isFilter(name) {
 			continue
 		}
 		names = append(names, name)
@@ -208,13 +216,29 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 			in.lose(name, fmt.Sprintf("the current value is %q, but the persisted value is %q", value, stored), "run SET PERSIST with the correct value")
 		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
 		case utf8.RuneCountInString(value) >= shownLength:
-			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", "set the variable with SET PERSIST, or put it into my.cnf and restart mysqld")
+			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", s.persistAdvice("set the variable with SET PERSIST, or put it into my.cnf and restart mysqld", "put the variable into my.cnf and restart mysqld"))
 		default: // use --loose, because a later MySQL version or a new data directory may not know the variable
 			in.keep("--loose-"+option+"="+value, own, true)
 		}
 	}
 	in.dropAliases()
 	return nil
+}
+
+// isFilter reports whether a variable is a replication filter. Its value is a list, which the option does not accept.
+func isFilter(name string) bool { return filterVariable.MatchString(name) }
+
+var filterVariable = regexp.MustCompile(`^replicate_(do|ignore|wild|rewrite)_`)
+
+// keepLogNames records the name of a binary log that the server has derived from its other options, as MariaDB
+// does from log_basename or pid_file. Under another name it would start a new log, and forget its GTIDs.
+func (in *Inheritance) keepLogNames(s *startOptions, own []string, running map[string]string) {
+	all := options(slices.Concat(own, inheritedArgs(in.Options)))
+	name, named := all["log_bin"]
+	if now := running["log_bin_basename"]; named && name == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
+		in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Name() == "log_bin" })
+		in.keep("--log-bin="+s.files.relative(now), own, false)
+	}
 }
 
 // dropAliases keeps only one name of a variable that MySQL has renamed (slave to replica, master to source):
@@ -257,6 +281,14 @@ func sameSetting(a, b string) bool {
 	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
+// persistAdvice chooses between the advice for a server with SET PERSIST and for one without.
+func (s *startOptions) persistAdvice(with, without string) string {
+	if s.conn.flavor().Has(flavor.Persist) {
+		return with
+	}
+	return without
+}
+
 // addOtherLosses records the other things that a restart by ha would change, such as the MySQL version or the port.
 func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
@@ -264,15 +296,15 @@ func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, runn
 		return err
 	}
 	if now, next := s.conn.flavor().Series(), installed.Series(); now != next {
-		in.lose("version", fmt.Sprintf("the server runs MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
+		in.lose("version", fmt.Sprintf("the server runs %s %s, and %s would convert its data to %s irreversibly", s.conn.flavor().Product(), now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
 		in.lose("port", fmt.Sprintf("the server listens on port %s, but would listen on %d after a restart", port, s.cfg.Port), "set mysql.port")
 	}
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
-		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
+		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld", s.persistAdvice("SET PERSIST time_zone", "SET GLOBAL time_zone"))
 	}
-	if running["performance_schema"] != "ON" || !s.conn.flavor().Has(flavor.VariableSources) {
+	if !s.conn.flavor().ShowsChanges(running) {
 		return nil
 	}
 	volatile, err := s.conn.flavor().VolatileState(ctx, s.conn.read)
@@ -280,7 +312,7 @@ func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, runn
 		in.lose("mysqlx", "clients have used the X Protocol, which ha disables", "switch those clients to the classic protocol")
 	}
 	if volatile.Filters > 0 {
-		in.lose("replication_filters", "CHANGE REPLICATION FILTER does not survive a restart", "put the filters into my.cnf and restart mysqld")
+		in.lose("replication_filters", "filters that were set at run time do not survive a restart", "put the filters into my.cnf and restart mysqld")
 	}
 	if volatile.MemoryTables > 0 {
 		in.Changes = append(in.Changes, fmt.Sprintf("the restart empties the server's MEMORY tables (%d)", volatile.MemoryTables))

@@ -51,6 +51,15 @@ func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 	return all["user"], err
 }
 
+// ReadOnlyVariable returns the name of the variable that makes the installed mysqld read-only.
+func ReadOnlyVariable(ctx context.Context, c Config) (string, error) {
+	fl, err := New(c, nil).installed(ctx)
+	if err != nil {
+		return "", err
+	}
+	return fl.ReadOnlyRules().Variable, nil
+}
+
 // ConfiguredPaths returns the socket, PID file and error log that my.cnf sets, or "" for each it omits.
 func ConfiguredPaths(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	c.Options = nil

@@ -33,7 +33,7 @@ func (c *cutoverCheck) otherWriters(ctx context.Context) error {
 		return coded.Failed("read the accounts of %s: %w", c.address, err)
 	}
 	if len(exempt) > 0 {
-		return coded.Refused(coded.CodeNotReady, "these accounts could still write to %s while it is read-only: %s", c.address, coded.List(exempt)).
+		return coded.Refused(coded.CodeNotReady, "these accounts could still write to %s while it is read-only: %s", c.address, strings.Join(exempt, ", ")).
 			WithHint("nothing has changed: on the server that accepts writes, run REVOKE READ_ONLY ADMIN ON *.* FROM %s (or from its role), or lock or drop the account; do the same for each, and try again", exempt[0])
 	}
 	monitor, err := c.external.MaxScale(ctx)

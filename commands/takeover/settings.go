@@ -19,6 +19,10 @@ import (
 func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
 	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // readable only by the process's owner
 	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
+	if errors.Is(err, mysqlctl.ErrGalera) {
+		return coded.Refused(coded.CodeOtherManager, "%w", err).
+			WithHint("nothing has changed: take over an ordinary replica of this node and cut over to it; then restart this server without wsrep_provider (docs/start/migrate.md)")
+	}
 	if err != nil {
 		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
 	}

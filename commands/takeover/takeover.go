@@ -55,6 +55,7 @@ type Takeover struct {
 	cfg       *config.Config
 	source    string // host:port of the server that this mysqld replicates from
 	needed    bool   // commits on the source would block without this replica's acknowledgements
+	dropsLog  bool   // the repair of the GTIDs deletes binary logs
 
 	lacksCluster bool
 }
@@ -72,6 +73,10 @@ type before struct {
 	Unit   string           `json:"unit,omitempty"`
 	Args   []string         `json:"args"`
 	Source *mysqlctl.Source `json:"source,omitempty"`
+	// Socket is the enabled socket unit that starts Unit on demand, if there is one.
+	Socket string `json:"socket,omitempty"`
+	// RepairGTIDs is true until the replica lists all transactions that it has applied: see [mysqlctl.GTIDRepair].
+	RepairGTIDs bool `json:"repair_gtids,omitempty"`
 	// Begin records whether the agent was to bootstrap, follow or join, so that an interrupted
 	// takeover can resume.
 	Begin string `json:"begin,omitempty"`
@@ -95,7 +100,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	case ours:
 		return nil, coded.Refused(coded.CodeAlready, "the mysqld on %s is already managed by an agent", c.MySQL.DataDir).WithHint("ha status")
 	}
-	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
+	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit, Socket: h.SocketUnit(unit)}}
 	if err := t.checkCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -114,6 +119,12 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	if err != nil {
 		return nil, coded.Failed("read mysqld's status: %w", err)
 	}
+	if err := refuseMaxScale(ctx, s, discard); err != nil {
+		return nil, err
+	}
+	if _, err := s.PlanGTIDRepair(ctx, nil); err != nil {
+		return nil, repairError(err)
+	}
 	if st.Replica != nil && st.Replica.SourceHost != "" {
 		src, err := s.Origin(ctx)
 		if err != nil {
@@ -123,7 +134,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 		if err := refuseActiveWriter(ctx, s, st); err != nil {
 			return nil, err
 		}
-		if err := t.askSource(ctx); err != nil {
+		if err := t.askSource(ctx, s, len(st.DumpThreads), discard); err != nil {
 			return nil, err
 		}
 	}
@@ -136,23 +147,35 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	return t, t.describe(ctx)
 }
 
-// askSource checks whether writers on a replica's source would wait while the replica restarts.
-func (t *Takeover) askSource(ctx context.Context) error {
+// askSource compares the replica s with its source, and checks whether writers on the source would wait while
+// the replica restarts. served is the number of servers that replicate from s.
+func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int, discard []string) error {
 	src := *t.before.Source
 	f, err := mysqlctl.ConnectForeign(ctx, src)
-	switch {
-	case err != nil && len(t.cfg.Join) > 0: // a node that joins will replicate from the cluster, so its old source need not answer
-		return nil
-	case err != nil:
-		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's account on the source")
+	if err != nil {
+		// A node that joins will replicate from the cluster, so it needs its old source only to repair its GTIDs.
+		if repair, failed := s.PlanGTIDRepair(ctx, nil); len(t.cfg.Join) > 0 && failed == nil && !repair.Needed {
+			return nil
+		}
+		return sourceDown(err)
 	}
 	defer f.Close()
+	if err := f.CheckProduct(s); err != nil {
+		return host.SourceError(err)
+	}
+	if err := t.planRepair(ctx, s, f, served, discard); err != nil {
+		return err
+	}
 	acks, replicas, err := f.RequiredAcks(ctx)
 	if err != nil {
 		return coded.Failed("ask %s:%d whether its commits wait for replicas: %w", src.Host, src.Port, err)
 	}
 	t.needed = acks > 0 && replicas <= acks
 	return nil
+}
+
+func sourceDown(err error) error {
+	return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's account on the source")
 }
 
 // interrupted returns the plan for resuming an earlier takeover that stopped mysqld but did not
@@ -203,10 +226,16 @@ func (t *Takeover) describe(ctx context.Context) error {
 	if t.before.Unit != "" {
 		who += ", of " + t.before.Unit + ", which is disabled"
 	}
+	if t.before.Socket != "" {
+		who += " together with " + t.before.Socket
+	}
 	if first := t.WaitsFor(); first != "" {
 		t.Plan = []string{first}
 	}
 	t.Plan = append(t.Plan, who+") is shut down cleanly: its clients lose their connections")
+	if t.before.RepairGTIDs {
+		t.Plan = append(t.Plan, t.repairStep())
+	}
 	pairs, err := mysqlctl.New(host.Inherit(t.cfg, host.StoredMysqldConfig(t.cfg), t.inherited), nil).Overridden(ctx)
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
@@ -244,8 +273,8 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 	if err := t.before.write(t.cfg); err != nil {
 		return err
 	}
-	if unit := t.before.Unit; unit != "" {
-		if err := systemctl(ctx, "disable", "--now", unit); err != nil {
+	if t.before.Unit != "" {
+		if err := t.before.switchUnits(ctx, "disable"); err != nil {
 			return err
 		}
 	}
@@ -301,7 +330,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		return "", coded.Failed("restore the persisted variables: %w", err)
 	}
 	if b.Unit != "" {
-		return "mysqld runs as before, under the systemd unit " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
+		return "mysqld runs as before, under the systemd unit " + b.Unit + note, b.switchUnits(ctx, "enable")
 	}
 	return "start mysqld as before: " + command + note, nil
 }
@@ -332,13 +361,17 @@ func refuseSecondPrimary(ctx context.Context, c *config.Config) error {
 	if name == "" || err != nil {
 		return err
 	}
-	closed, err := mysqlctl.StartsReadOnly(ctx, host.StoredMysqldConfig(c))
+	run, closed := host.StoredMysqldConfig(c), false
+	variable, err := mysqlctl.ReadOnlyVariable(ctx, run)
+	if err == nil {
+		closed, err = mysqlctl.StartsReadOnly(ctx, run, variable)
+	}
 	if err != nil {
 		return coded.Failed("check whether mysqld would be read-only: %w", err)
 	}
 	if !closed {
 		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes as a second primary", name).
-			WithHint("add super_read_only=ON to [mysqld] in its my.cnf and run this again, or stop the other agents first")
+			WithHint("add %s=ON to [mysqld] in its my.cnf and run this again, or stop the other agents first", variable)
 	}
 	return nil
 }
@@ -434,6 +467,17 @@ func Progress(ctx context.Context, c *config.Config) (doing string, healthy bool
 		return "the source uses semi-sync: waiting for this replica to start acknowledging commits", false
 	}
 	return "this replica has caught up", true
+}
+
+// switchUnits enables and starts, or disables and stops, the units that ran mysqld. The socket unit comes first,
+// because it cannot start while mysqld runs, and would start mysqld again after it has stopped.
+func (b before) switchUnits(ctx context.Context, verb string) error {
+	if b.Socket != "" {
+		if err := systemctl(ctx, verb, "--now", b.Socket); err != nil {
+			return err
+		}
+	}
+	return systemctl(ctx, verb, "--now", b.Unit)
 }
 
 func systemctl(ctx context.Context, args ...string) error {

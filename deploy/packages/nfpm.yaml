@@ -13,7 +13,7 @@ description: |
   within a fraction of a second when it fails. No acknowledged transaction is lost.
 
 # Not a dependency: a witness has no mysqld, and MySQL packages have various names.
-suggests: [mysql-server]
+suggests: [mysql-server, mariadb-server, mariadb-backup]
 
 contents:
   - { src: files/ha, dst: /usr/bin/ha, file_info: { mode: 0755 } }
@@ -21,6 +21,7 @@ contents:
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mysql.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mysqld.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.service.d/ha.conf }
+  - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.socket.d/ha.conf }
   - { src: files/ha.toml.example, dst: /etc/ha/ha.toml.example, type: config|noreplace }
   - { dst: /etc/ha, type: dir, file_info: { mode: 0755 } }
 

@@ -39,6 +39,8 @@ type External interface {
 	// after the server's last transaction.
 	StartFollowing(ctx context.Context, q Querier, exec Execer, statements ...string) error
 
+	// ShowsChanges reports whether ChangedVariables and VolatileState work on a server with these global variables.
+	ShowsChanges(variables map[string]string) bool
 	// ValidationOptions returns the options with which mysqld checks its other options and exits, or nil if it cannot.
 	ValidationOptions() []string
 	// Applied returns what a replica has recorded about the transactions that it has applied. It returns

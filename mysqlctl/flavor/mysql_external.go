@@ -107,6 +107,10 @@ func (mysqlExternal) StartFollowing(ctx context.Context, _ Querier, exec Execer,
 	return exec.Each(ctx, statements...)
 }
 
+func (d mysqlExternal) ShowsChanges(variables map[string]string) bool {
+	return variables["performance_schema"] == "ON" && d.atLeast(8, 0, 0)
+}
+
 func (d mysqlExternal) ValidationOptions() []string {
 	if !d.atLeast(8, 0, 16) {
 		return nil

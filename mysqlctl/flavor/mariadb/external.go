@@ -150,12 +150,13 @@ func (e external) endSessions(ctx context.Context, q flavor.Querier, exec flavor
 		return err
 	}
 	for end := time.Now().Add(sessionExit); ; {
-		var left sql.NullInt64
-		if err := q.One(ctx, []any{&left}, fmt.Sprintf("SELECT MIN(ID) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Killed' AND ID <= %d", slices.Max(ids))); err != nil || !left.Valid {
+		now, err := q.IDs(ctx, "SELECT ID FROM information_schema.PROCESSLIST")
+		left := slices.IndexFunc(now, func(id uint64) bool { return slices.Contains(ids, id) })
+		if err != nil || left < 0 {
 			return err
 		}
 		if time.Now().After(end) || !wait.Sleep(ctx, time.Millisecond) {
-			return fmt.Errorf("session %d has not ended within %s: see SHOW PROCESSLIST", left.Int64, sessionExit)
+			return fmt.Errorf("session %d has not ended within %s: see SHOW PROCESSLIST", now[left], sessionExit)
 		}
 	}
 }
@@ -173,6 +174,8 @@ func (e external) StartFollowing(ctx context.Context, q flavor.Querier, exec fla
 	}
 	return errors.Join(exec.Each(ctx, readWriteSessions, statements[last]), e.MakeReadOnly(ctx, q, exec))
 }
+
+func (external) ShowsChanges(map[string]string) bool { return true }
 
 // ValidationOptions uses --help, with which mariadbd parses all options and opens no data files.
 func (external) ValidationOptions() []string { return []string{"--help"} }

@@ -1,0 +1,80 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+
+	"ha/backup"
+	"ha/coded"
+	"ha/config/host"
+	"ha/mysqlctl"
+)
+
+// discardLogs is the name with which --discard accepts the deletion of a replica's binary logs.
+const discardLogs = "binary_logs"
+
+// planRepair decides whether the GTIDs of the replica s must be repaired, and refuses if that would do harm.
+func (t *Takeover) planRepair(ctx context.Context, s *mysqlctl.Server, source *mysqlctl.Foreign, served int, discard []string) error {
+	repair, err := s.PlanGTIDRepair(ctx, source)
+	if err != nil {
+		return repairError(err)
+	}
+	t.before.RepairGTIDs, t.dropsLog = repair.Needed, repair.DropsLog
+	const why = "this replica's gtid_binlog_state does not list all transactions that it has applied, and only an empty binary log can be corrected"
+	switch {
+	case repair.DropsLog && served > 0:
+		return coded.Refused(coded.CodeNotReady, "%s; but %d replicas read this server's log", why, served).
+			WithHint("nothing has changed: make them replicate from this server's source, and try again")
+	case repair.DropsLog && !discards(discard, discardLogs):
+		return coded.Refused(coded.CodeSettingsLost, "%s", why).
+			WithHint("nothing has changed: copy the binary logs if your backups need them, then let the takeover delete them: ha takeover --discard %s", discardLogs)
+	}
+	return nil
+}
+
+func repairError(err error) error {
+	switch {
+	case errors.Is(err, mysqlctl.ErrOwnTransactions):
+		return coded.Refused(coded.CodeErrant, "%w", err).
+			WithHint("inspect them with mariadb-binlog. If they changed no data that matter, run RESET MASTER on this replica and try again; the cutover compares the data. Otherwise copy the replica from its source again")
+	case errors.Is(err, mysqlctl.ErrNamedChannels):
+		return coded.Refused(coded.CodeNotReady, "%w", err).
+			WithHint("remove each with STOP SLAVE 'NAME'; RESET SLAVE 'NAME' ALL, and replicate from one source through a connection without a name")
+	}
+	return coded.Failed("compare this server's GTIDs with its source's: %w", err)
+}
+
+func (t *Takeover) repairStep() string {
+	step := "mysqld runs briefly without clients, to record the GTIDs of all transactions that it has applied"
+	if t.dropsLog {
+		step += "; its binary logs are deleted"
+	}
+	return step
+}
+
+// RepairGTIDs carries out the repair that the plan includes, after mysqld has stopped. It uses a temporary mysqld
+// with the agent's options, because the old one may have had no binary log.
+func (t *Takeover) RepairGTIDs(ctx context.Context) error {
+	if !t.before.RepairGTIDs {
+		return nil
+	}
+	source, err := mysqlctl.ConnectForeign(ctx, *t.before.Source)
+	if err != nil {
+		return sourceDown(err)
+	}
+	defer source.Close()
+	if err := host.PrepareDirs(t.cfg); err != nil {
+		return coded.Failed("prepare directories for mysqld's socket: %w", err)
+	}
+	run := host.StoredMysqldConfig(t.cfg)
+	run.Account.Password = host.RandomHex(16)
+	s := backup.TemporaryServer(run, run.DataDir, run.LogFile, ".scratch", nil)
+	if err = s.Start(ctx); err == nil {
+		err = s.RepairGTIDs(ctx, source)
+	}
+	if err = errors.Join(err, backup.StopTemporary(s, !s.Alive())); err != nil {
+		return coded.Failed("record the replica's GTIDs: %w", err).WithHint("mysqld is stopped: see %s, and run `ha takeover` again", run.LogFile)
+	}
+	t.before.RepairGTIDs = false
+	return t.before.write(t.cfg)
+}
