@@ -98,7 +98,7 @@ const RoleFollower = "follower"
 
 // MySQL configures how this node's mysqld is run.
 type MySQL struct {
-	Mysqld       string   `toml:"mysqld"`        // path of the binary; default: mysqld in PATH
+	Mysqld       string   `toml:"mysqld"`        // path of the binary; default: mysqld or mariadbd in PATH
 	DataDir      string   `toml:"data_dir"`      // initialised if empty; default DATA_DIR/mysql
 	Socket       string   `toml:"socket"`        // default: my.cnf's, else DataDir/../mysqld.sock
 	PidFile      string   `toml:"pid_file"`      // default: my.cnf's, else DataDir/../mysqld.pid
@@ -182,8 +182,11 @@ func inSeconds(d time.Duration) time.Duration {
 }
 
 func (m *MySQL) setDefaults(c *Config) {
-	if m.Mysqld == "" {
-		if path, err := exec.LookPath("mysqld"); err == nil {
+	for _, name := range []string{"mysqld", "mariadbd"} {
+		if m.Mysqld != "" {
+			break
+		}
+		if path, err := exec.LookPath(name); err == nil {
 			m.Mysqld = path
 		}
 	}

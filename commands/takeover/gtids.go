@@ -3,6 +3,7 @@ package takeover
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"ha/backup"
 	"ha/coded"
@@ -63,6 +64,9 @@ func (t *Takeover) RepairGTIDs(ctx context.Context) error {
 		return sourceDown(err)
 	}
 	defer source.Close()
+	quiet := slog.New(slog.DiscardHandler) // the agent repeats both steps, and logs their warnings
+	host.UseMyCnfUser(ctx, t.cfg, quiet)
+	host.SavePaths(ctx, t.cfg, quiet)
 	if err := host.PrepareDirs(t.cfg); err != nil {
 		return coded.Failed("prepare directories for mysqld's socket: %w", err)
 	}
