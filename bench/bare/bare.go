@@ -10,23 +10,36 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
 )
 
-// semisync makes a server acknowledge as a replica and wait indefinitely as a primary.
-var semisync = []string{
-	"--super-read-only=ON", "--sync-relay-log=1", "--relay-log-recovery=OFF",
-	"--plugin-load-add=semisync_source.so;semisync_replica.so", "--loose-rpl-semi-sync-replica-enabled=ON",
-	"--loose-rpl-semi-sync-source-timeout=4294967295000",
+// script has the steps that differ between the flavors.
+type script interface {
+	// options returns the options that a server needs to replicate.
+	options(s *Server) ([]string, error)
+	// semisync returns the options that make a server acknowledge as a replica and wait indefinitely as a primary.
+	semisync() []string
+	follow(ctx context.Context, s, primary *Server) error
+	// promote opens the one of two replicas that has received more, and repoints the other.
+	promote(ctx context.Context, rest []*Server) (*Server, error)
+	// rejoin makes a dead primary a replica of its successor.
+	rejoin(ctx context.Context, b *Cluster, old, primary *Server) error
+}
+
+func scriptFor(ctx context.Context, mysqld string) (script, error) {
+	version, err := mysqlctl.InstalledVersion(ctx, mysqld)
+	if mysqltest.IsMariaDB(version) {
+		return mariaDB{}, nil
+	}
+	return mySQL{}, err
 }
 
 // attachTimeout is how long a replica may take to attach.
@@ -51,7 +64,15 @@ func (b *Cluster) Load() (servers []load.Server) {
 
 // New starts a cluster in the network that follows base, a sandbox's base address.
 func New(ctx context.Context, base string) (*Cluster, error) {
-	b, err := Replicating(ctx, base, semisync)
+	mysqld, err := findMysqld()
+	if err != nil {
+		return nil, err
+	}
+	steps, err := scriptFor(ctx, mysqld)
+	if err != nil {
+		return nil, err
+	}
+	b, err := Replicating(ctx, base, steps.semisync())
 	if err == nil {
 		err = b.Servers[0].Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON")
 	}
@@ -81,14 +102,18 @@ func Replicating(ctx context.Context, base string, options []string) (*Cluster, 
 
 // Template initializes a data directory and returns the mysqld that it used.
 func Template(ctx context.Context, dir string) (mysqld string, err error) {
-	self, err := filepath.Abs("ha") // only the directory matters: it contains .deps
-	if err == nil {
-		mysqld, err = sandbox.FindMysqld("", self)
-	}
-	if err == nil {
+	if mysqld, err = findMysqld(); err == nil {
 		err = sandbox.InitData(ctx, mysqld, dir)
 	}
 	return mysqld, err
+}
+
+func findMysqld() (string, error) {
+	self, err := filepath.Abs("ha") // only the directory matters: it contains .deps
+	if err != nil {
+		return "", err
+	}
+	return sandbox.FindMysqld("", self)
 }
 
 // start starts three servers and makes the first the primary.
@@ -116,7 +141,7 @@ func (b *Cluster) start(ctx context.Context, base string, options []string) erro
 		return err
 	}
 	for _, s := range b.Servers[1:] {
-		if err := s.follow(ctx, p); err != nil {
+		if err := s.script.follow(ctx, s, p); err != nil {
 			return err
 		}
 	}
@@ -132,10 +157,6 @@ func (b *Cluster) copyTemplate(s *Server) error {
 func source(p *Server) string {
 	return fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s', SOURCE_PORT=3306, SOURCE_USER='repl', SOURCE_PASSWORD='repl', "+
 		"SOURCE_AUTO_POSITION=1, SOURCE_SSL=1, SOURCE_HEARTBEAT_PERIOD=0.5, SOURCE_CONNECT_RETRY=1", p.IP)
-}
-
-func (s *Server) follow(ctx context.Context, p *Server) error {
-	return s.Exec(ctx, source(p), "START REPLICA")
 }
 
 // FailOver kills the primary, promotes the replica that received more, and repoints the other.
@@ -159,42 +180,8 @@ func (b *Cluster) FailOver(ctx context.Context, old *Server) (*Server, error) {
 			return nil, err
 		}
 	}
-	received := make([]string, len(rest))
-	errs := make([]error, len(rest))
-	var wg sync.WaitGroup
-	for i, s := range rest {
-		wg.Go(func() {
-			errs[i] = s.Exec(ctx, "STOP REPLICA IO_THREAD")
-			if errs[i] == nil {
-				errs[i] = s.DB.QueryRowContext(ctx, "SELECT CONCAT_WS(',', NULLIF(RECEIVED_TRANSACTION_SET,''), NULLIF(@@gtid_executed,''))"+
-					" FROM performance_schema.replication_connection_status").Scan(&received[i])
-			}
-		})
-	}
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	next, other := rest[0], rest[1]
-	var first bool
-	if err := next.DB.QueryRowContext(ctx, "SELECT GTID_SUBSET(?, ?)", received[1], received[0]).Scan(&first); err != nil {
-		return nil, err
-	}
-	set := received[0]
-	if !first {
-		next, other, set = other, next, received[1]
-	}
-	set = strings.ReplaceAll(set, "\n", "")
-	var timedOut int
-	if err := next.DB.QueryRowContext(ctx, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", set).Scan(&timedOut); err != nil {
-		return nil, err
-	}
-	wg.Go(func() {
-		errs[0] = other.Exec(ctx, fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s'", next.IP), "START REPLICA IO_THREAD")
-	})
-	errs[1] = next.Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON", "SET GLOBAL super_read_only=OFF", "SET GLOBAL read_only=OFF")
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
+	next, err := old.script.promote(ctx, rest)
+	if err != nil {
 		return nil, err
 	}
 	return next, next.barrier(ctx)
@@ -205,8 +192,7 @@ func (b *Cluster) FailOver(ctx context.Context, old *Server) (*Server, error) {
 func (s *Server) barrier(ctx context.Context) error {
 	err := s.await(ctx, attachTimeout, func(ctx context.Context) bool {
 		var clients int
-		return s.DB.QueryRowContext(ctx, "SELECT VARIABLE_VALUE FROM performance_schema.global_status"+
-			" WHERE VARIABLE_NAME='Rpl_semi_sync_source_clients'").Scan(&clients) == nil && clients > 0
+		return s.DB.QueryRowContext(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'").Scan(new(string), &clients) == nil && clients > 0
 	})
 	if err != nil {
 		return err
@@ -214,32 +200,12 @@ func (s *Server) barrier(ctx context.Context) error {
 	return s.Exec(ctx, "INSERT INTO app.barrier VALUES ()")
 }
 
-// Replace rebuilds the killed server as a replica from a clone of the primary, because its own
-// data may hold unacknowledged rows.
+// Replace brings the killed server back as a replica.
 func (b *Cluster) Replace(ctx context.Context, old, primary *Server) error {
 	if err := old.Ended(ctx); err != nil {
 		return err
 	}
-	if err := primary.Exec(ctx, "STOP REPLICA", "RESET REPLICA ALL"); err != nil {
-		return err
-	}
-	if err := errors.Join(b.copyTemplate(old), old.Start(ctx)); err != nil {
-		return err
-	}
-	err := old.Exec(ctx, "SET GLOBAL super_read_only=OFF", "SET GLOBAL read_only=OFF",
-		fmt.Sprintf("SET GLOBAL clone_valid_donor_list='%s:3306'", primary.IP),
-		fmt.Sprintf("CLONE INSTANCE FROM repl@'%s':3306 IDENTIFIED BY 'repl'", primary.IP))
-	var done *mysql.MySQLError
-	if !errors.As(err, &done) || done.Number != 3707 { // the clone succeeded, but mysqld cannot restart itself
-		return fmt.Errorf("clone: %w", err)
-	}
-	if err := old.Ended(ctx); err != nil {
-		return err
-	}
-	if err := old.Start(ctx); err != nil {
-		return err
-	}
-	return old.follow(ctx, primary)
+	return old.script.rejoin(ctx, b, old, primary)
 }
 
 // Close stops the servers and removes their files.

@@ -8,10 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the driver
+	"ha/mysqlctl/mysqltest"
 )
 
 // startTimeout is how long a server may take to start.
@@ -28,6 +29,7 @@ type Server struct {
 	Options []string
 	DB      *sql.DB // as root, over the unix socket
 
+	script script
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
@@ -44,17 +46,23 @@ func Address(base string, i int) (string, error) {
 // Data returns the data directory.
 func (s *Server) Data() string { return filepath.Join(s.Dir, "data") }
 
-// Start starts the server on its existing data and waits until it responds.
-func (s *Server) Start(ctx context.Context) error {
+// Start starts the server on its existing data and waits until it responds. The extra options apply to
+// this start only.
+func (s *Server) Start(ctx context.Context, extra ...string) (err error) {
+	if s.script, err = scriptFor(ctx, s.Mysqld); err != nil {
+		return err
+	}
+	own, err := s.script.options(s)
+	if err != nil {
+		return err
+	}
 	socket := filepath.Join(s.Dir, "sock")
-	args := append([]string{
+	args := slices.Concat([]string{
 		"--no-defaults", "--datadir=" + s.Data(), "--socket=" + socket, "--pid-file=" + filepath.Join(s.Dir, "pid"),
 		"--log-error=" + filepath.Join(s.Dir, "log.err"), "--bind-address=" + s.IP, "--port=3306", fmt.Sprintf("--server-id=%d", s.ID),
-		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--log-bin=binlog", "--skip-replica-start",
-		"--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", "--plugin-load-add=mysql_clone.so", "--loose-mysqlx=OFF", "--event-scheduler=OFF",
-		"--loose-innodb-log-writer-threads=ON", "--replica-parallel-workers=16", // as ha sets them
+		"--log-bin=binlog", "--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", "--event-scheduler=OFF",
 		"--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48M", "--max-connections=100", "--table-open-cache=400",
-	}, s.Options...)
+	}, own, s.Options, extra)
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}
@@ -68,7 +76,7 @@ func (s *Server) Start(ctx context.Context) error {
 	s.exited = exited
 	go func(cmd *exec.Cmd) { _ = cmd.Wait(); close(exited) }(s.cmd)
 	if s.DB == nil {
-		db, err := sql.Open("mysql", "root@unix("+socket+")/?timeout=2s")
+		db, err := sql.Open(mysqltest.Driver, "root@unix("+socket+")/?timeout=2s")
 		if err != nil {
 			return err
 		}

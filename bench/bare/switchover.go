@@ -11,6 +11,9 @@ import (
 // in advance so that its first commit is acknowledged at once. The old primary then becomes
 // read-only, and the new one becomes writable when it has applied everything.
 func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) {
+	if old.script != (mySQL{}) {
+		return nil, errors.New("the switchover script is written for MySQL only")
+	}
 	var rest []*Server
 	for _, s := range b.Servers {
 		if s != old {

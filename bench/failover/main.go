@@ -14,6 +14,7 @@ import (
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 )
 
@@ -43,6 +44,7 @@ func run(ctx context.Context) error {
 	stop := flag.Int("stop", 0, "instead: how often the primary's mysqld is killed, and shut down by somebody")
 	all := flag.Int("stop-all", 0, "and how often all servers are shut down at once after that")
 	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0: not at all")
+	hosts := flag.Int("hosts", 0, "how often the primary's host is lost, in a cluster of its own")
 	against := flag.String("against", "", "instead: path of another build of ha, whose cluster takes turns with this one's")
 	flag.Parse()
 	if *against != "" {
@@ -85,20 +87,44 @@ func run(ctx context.Context) error {
 		report("bare semi-sync by a script", s.gaps)
 	}
 	if *agents > 0 {
-		byAgents, lost, err := measure(ctx, *binary, *base, *agents, has, *pace, raftfsm.AcksByAgent, nil)
-		if err != nil {
+		if err := withAgents(ctx, *binary, *base, *agents, has, *pace, gaps); err != nil {
 			return err
 		}
-		report("ha, where the agents acknowledge", byAgents)
-		fmt.Println(lost)
-		if gaps != nil {
-			fmt.Printf("ratio of p50, agents to mysqld: %s\n", stage.Compare(byAgents, gaps))
-		}
 	}
-	if *rounds == 0 {
+	var errs []error
+	if *hosts > 0 {
+		errs = append(errs, loseHosts(ctx, *binary, *base, *hosts, *pace))
+	}
+	if *rounds > 0 {
+		errs = append(errs, judge(gaps, s.gaps))
+	}
+	return errors.Join(errs...)
+}
+
+// withAgents measures a cluster whose agents acknowledge, and compares it with the gaps of one whose mysqlds do.
+func withAgents(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, byMysqld []time.Duration) error {
+	mysqld, err := sandbox.FindMysqld("", "ha")
+	if err != nil {
+		return err
+	}
+	fl, err := sandbox.FlavorOf(ctx, mysqld)
+	if err != nil {
+		return err
+	}
+	if !fl.Has(flavor.AgentAcks) {
+		fmt.Printf("NOT MEASURED: agents cannot acknowledge the commits of %s\n", fl.Product())
 		return nil
 	}
-	return judge(gaps, s.gaps)
+	gaps, lost, err := measure(ctx, binary, base, rounds, has, pace, raftfsm.AcksByAgent, nil)
+	if err != nil {
+		return err
+	}
+	report("ha, where the agents acknowledge", gaps)
+	fmt.Println(lost)
+	if byMysqld != nil {
+		fmt.Printf("ratio of p50, agents to mysqld: %s\n", stage.Compare(gaps, byMysqld))
+	}
+	return nil
 }
 
 // judge checks the targets as ratios, since a busy machine slows both sides. The ratios to the
