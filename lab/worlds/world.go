@@ -225,6 +225,10 @@ func (w *world) form(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(w.dir, "init.sql"), []byte("SET GLOBAL max_sort_length = 1025;\n"), 0o600); err != nil {
 		return err
 	}
+	// For file_key_management.
+	if err := os.WriteFile(filepath.Join(w.dir, "keys"), []byte("1;"+strings.Repeat("5a", 32)+"\n"), 0o600); err != nil {
+		return err
+	}
 	s, _, err := sandbox.Up(ctx, sandbox.Options{
 		Dir: filepath.Join(w.dir, "s"), Nodes: 2, Witnesses: 1, Base: "127.0.141.0",
 		Binary: w.told.Binary, Mysqld: w.told.Mysqld, DefaultsFile: cnf,

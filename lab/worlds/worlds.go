@@ -25,6 +25,22 @@ type Setting struct {
 	App string
 	// Alone gives the setting a world of its own.
 	Alone bool
+	// Only limits the setting to one flavor. If it is empty, both have the setting.
+	Only Product
+}
+
+// Product is the name of a flavor.
+type Product string
+
+// These are the flavors.
+const (
+	MySQL   Product = "MySQL"
+	MariaDB Product = "MariaDB"
+)
+
+// For returns the settings of [Table] that a flavor has.
+func For(p Product) []Setting {
+	return slices.DeleteFunc(slices.Clone(Table), func(s Setting) bool { return s.Only != "" && s.Only != p })
 }
 
 func (s Setting) String() string {

@@ -6,8 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,6 +17,7 @@ import (
 	"time"
 
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 var (
@@ -29,7 +32,11 @@ var (
 
 func settings(t *testing.T) []Setting {
 	t.Helper()
-	some := slices.DeleteFunc(slices.Clone(Table), func(s Setting) bool {
+	product := MySQL
+	if mysqltest.OnMariaDB(t) {
+		product = MariaDB
+	}
+	some := slices.DeleteFunc(For(product), func(s Setting) bool {
 		return !slices.ContainsFunc(strings.Split(*match, "|"), func(m string) bool { return strings.Contains(s.String(), m) })
 	})
 	if len(some) == 0 {
@@ -60,6 +67,9 @@ func options(t *testing.T) Options {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
+	if *agents {
+		mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
+	}
 	o := Options{Settings: settings(t), Size: *size, Seed: *seed, Agents: *agents, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
 	if o.Binary == "" {
 		o.Binary = build(t, nil)
@@ -73,6 +83,26 @@ func untilTold(t *testing.T) context.Context {
 	t.Cleanup(stop)
 	return ctx
 }
+
+// The server knows every option that the table gives to its flavor.
+func TestServerKnowsTheSettings(t *testing.T) {
+	if !*all {
+		t.Skip("with -all")
+	}
+	for _, s := range settings(t) {
+		dir := t.TempDir()
+		cnf := filepath.Join(dir, "my.cnf")
+		if err := os.WriteFile(cnf, []byte("[mysqld]\n"+strings.ReplaceAll(s.Cnf, "@DIR@", dir)+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		out, _ := exec.CommandContext(t.Context(), mysqltest.Mysqld(t), "--defaults-file="+cnf, "--datadir="+dir, "--help", "--verbose").CombinedOutput()
+		if bad := badOption.Find(out); bad != nil {
+			t.Errorf("%s: %s", s, bad)
+		}
+	}
+}
+
+var badOption = regexp.MustCompile(`(?im)^.*\[ERROR\].*(unknown (variable|option)|error while setting value|can't open shared library).*$`)
 
 // Every setting goes through all journeys, and nothing is lost.
 func TestWorlds(t *testing.T) {
