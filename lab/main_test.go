@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/lab"
+	"ha/mysqlctl/mysqltest"
 )
 
 var (
@@ -44,6 +45,9 @@ func newScene(t *testing.T) *scene {
 func newSceneOf(t *testing.T, faulty bool) *scene {
 	t.Helper()
 	needLab(t)
+	if *agents || *keeps {
+		mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
+	}
 	if faulty != sharedFaulty {
 		endShared()
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"ha/mysqlctl/flavor/detect"
 )
 
 // One seed gives one sequence, and every fault comes once before one comes again.
@@ -41,6 +43,22 @@ func TestSequence(t *testing.T) {
 	}
 	if c := sequence(8); c() == sequence(7)() {
 		t.Error("another seed begins in the same way") // 1 in 600; not with these
+	}
+}
+
+// No layout is drawn that the flavor refuses.
+func TestChooseLayouts(t *testing.T) {
+	for version, want := range map[string]int{"8.4.2": len(layouts), "10.11.18-MariaDB": 3} {
+		fl, err := detect.ForVersion(version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if chosen, err := chooseLayouts(fl, "", false, false); err != nil || len(chosen) != want {
+			t.Errorf("%s: %v, %v", version, chosen, err)
+		}
+		if _, err := chooseLayouts(fl, "3 data", true, false); (err == nil) != (want == len(layouts)) {
+			t.Errorf("%s with agents that acknowledge: %v", version, err)
+		}
 	}
 }
 

@@ -14,7 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	"ha/commands/sandbox"
 	"ha/lab"
+	"ha/mysqlctl/flavor"
 )
 
 func main() {
@@ -62,18 +64,16 @@ func run(ctx context.Context) error {
 	if *mysqld == "" {
 		return errors.New("no mysqld: give -mysqld, or set HA_MYSQLD")
 	}
-	var chosen []layout
-	for _, l := range layouts {
-		if strings.Contains(l.name, *only) {
-			l.agents, l.heavy = l.agents || *agents, *heavy
-			chosen = append(chosen, l)
-		}
+	fl, err := sandbox.FlavorOf(ctx, *mysqld)
+	if err != nil {
+		return err
 	}
-	if len(chosen) == 0 {
-		return fmt.Errorf("no layout is called %q", *only)
+	chosen, err := chooseLayouts(fl, *only, *agents, *heavy)
+	if err != nil {
+		return err
 	}
 	total := time.Duration(*minutes * float64(time.Minute))
-	fmt.Printf("chaos: seed %d, %s, %d layouts\n", *seed, total, len(chosen))
+	fmt.Printf("chaos: %s %s, seed %d, %s, %d layouts\n", fl.Product(), fl.Series(), *seed, total, len(chosen))
 	var errs []error
 	out := fmt.Sprintf("# Chaos of seed %d, %s\n", *seed, total)
 	for i, l := range chosen {
@@ -97,6 +97,25 @@ func run(ctx context.Context) error {
 		errs = append(errs, write(*report, out))
 	}
 	return errors.Join(errs...)
+}
+
+// chooseLayouts returns the layouts whose names contain only, without those that the flavor refuses.
+func chooseLayouts(fl flavor.Flavor, only string, agents, heavy bool) ([]layout, error) {
+	var chosen []layout
+	for _, l := range layouts {
+		l.agents, l.heavy = l.agents || agents, heavy
+		switch {
+		case !strings.Contains(l.name, only):
+		case (l.agents || l.keepLog) && !fl.Has(flavor.AgentAcks):
+			fmt.Printf("NOT TESTED: %s: agents and witnesses cannot acknowledge the commits of %s\n", l.name, fl.Product())
+		default:
+			chosen = append(chosen, l)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("no layout for %s is called %q", fl.Product(), only)
+	}
+	return chosen, nil
 }
 
 func write(path, text string) error {

@@ -73,7 +73,7 @@ var replicationFaults = []fault{
 				e.Fatal(err)
 			}
 			begins := 4
-			for range 2 { // skip the format description and previous GTIDs events
+			for i := 0; i < 2 && begins < len(text); i++ { // skip the format description and the event after it
 				begins += int(binary.LittleEndian.Uint32(text[begins+9:]))
 			}
 			clear(text[begins:])

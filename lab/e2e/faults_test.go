@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,6 +23,7 @@ import (
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/mysqltest"
 )
 
 // faultSteps are the steps between which a coordinator, a candidate or a replica
@@ -46,7 +46,7 @@ func TestMakeFaultsPlaysThemAll(t *testing.T) {
 		t.Fatal("the Makefile has no recipe of faults")
 	}
 	played := regexp.MustCompile(string(recipe[1]))
-	for _, file := range []string{"e2e_test.go", "faults_test.go", "shutdown_test.go", "switchover_test.go"} {
+	for _, file := range []string{"e2e_test.go", "faults_test.go", "faults_restart_test.go", "shutdown_test.go", "switchover_test.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -204,18 +204,11 @@ func loggedNotCommitted(ctx context.Context, db *sql.DB) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	logs, err := db.QueryContext(ctx, "SHOW BINARY LOGS")
+	_, file, err := logRange(ctx, db)
 	if err != nil {
 		return 0, err
 	}
-	defer logs.Close()
-	var file string
 	var ignored any
-	for logs.Next() {
-		if err := logs.Scan(&file, &ignored, &ignored); err != nil {
-			return 0, err
-		}
-	}
 	events, err := db.QueryContext(ctx, "SHOW BINLOG EVENTS IN '"+file+"'")
 	if err != nil {
 		return 0, err
@@ -239,7 +232,23 @@ func loggedNotCommitted(ctx context.Context, db *sql.DB) (int, error) {
 			n++
 		}
 	}
-	return n, errors.Join(logs.Err(), events.Err())
+	return n, events.Err()
+}
+
+// committing counts the INSERTs that are in their commit.
+func committing(ctx context.Context, db *sql.DB) (n int, err error) {
+	err = db.QueryRowContext(ctx, "SELECT COUNT(*) FROM information_schema.processlist"+
+		" WHERE INFO LIKE 'INSERT%' AND (STATE = 'Commit' OR STATE LIKE 'Waiting for semi-sync%')").Scan(&n)
+	return n, err
+}
+
+// logRange returns the names of a server's oldest and newest binary logs.
+func logRange(ctx context.Context, db *sql.DB) (oldest, newest string, err error) {
+	logs, err := load.Table(ctx, db, "SHOW BINARY LOGS")
+	if err != nil {
+		return "", "", err
+	}
+	return logs[0]["Log_name"], logs[len(logs)-1]["Log_name"], nil
 }
 
 // A primary that dies with any number of unacknowledged commits rejoins as an acker within
@@ -248,6 +257,10 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.56.0")
 	e.ha("config", "set", "availability=strict") // so that commits wait indefinitely
+	waiting := loggedNotCommitted
+	if mysqltest.OnMariaDB(t) { // it logs only two groups of commits while the first one waits
+		waiting = committing
+	}
 	for _, tail := range []int{1, 1000} {
 		st := e.healthy()
 		db := e.root(st.Primary)
@@ -282,7 +295,7 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		}
 		sent.Wait()
 		e.eventually(30*time.Second, "all commits wait", func() (bool, string) {
-			n, err := loggedNotCommitted(ctx, db)
+			n, err := waiting(ctx, db)
 			return err == nil && n > tail, fmt.Sprint(n, err) // the load's own writer waits, too
 		})
 		at := time.Now()
@@ -640,15 +653,9 @@ func (e *e2e) purge(node string) {
 	e.Helper()
 	db := e.root(node)
 	_, err := db.ExecContext(e.Context(), "FLUSH BINARY LOGS")
-	var name, size, crypted string
+	var name string
 	if err == nil {
-		rows, qerr := db.QueryContext(e.Context(), "SHOW BINARY LOGS")
-		if err = qerr; err == nil {
-			for rows.Next() {
-				err = errors.Join(err, rows.Scan(&name, &size, &crypted))
-			}
-			err = errors.Join(err, rows.Err(), rows.Close())
-		}
+		_, name, err = logRange(e.Context(), db)
 	}
 	if err != nil {
 		e.Fatalf("purge %s: %v", node, err)
@@ -657,11 +664,7 @@ func (e *e2e) purge(node string) {
 		var oldest string
 		_, err := db.ExecContext(e.Context(), "PURGE BINARY LOGS TO '"+name+"'")
 		if err == nil {
-			rows, qerr := db.QueryContext(e.Context(), "SHOW BINARY LOGS")
-			if err = qerr; err == nil {
-				rows.Next()
-				err = errors.Join(rows.Scan(&oldest, &size, &crypted), rows.Close())
-			}
+			oldest, _, err = logRange(e.Context(), db)
 		}
 		return err == nil && oldest == name, fmt.Sprint(oldest, " ", err)
 	})

@@ -3,12 +3,12 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
 
 	"ha/api"
 	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // A follower never acknowledges or is promoted, and keeps its delay and filters through a failover
@@ -40,9 +40,11 @@ func TestFollower(t *testing.T) {
 					break
 				}
 			}
-			delay := int64(-1) // unknown during the rebuild
-			_ = db.QueryRowContext(t.Context(), "SELECT DESIRED_DELAY FROM performance_schema.replication_applier_configuration").Scan(&delay)
-			return n.Role == "follower" && !n.Acker && !n.Attached && delay == 2 && n.LagSeconds != nil, n.Role + ", late by " + strconv.FormatInt(delay, 10) + " s"
+			delay := "?" // unknown during the rebuild
+			if channels, _ := load.Table(t.Context(), db, "SHOW REPLICA STATUS"); len(channels) > 0 {
+				delay = channels[0]["SQL_Delay"]
+			}
+			return n.Role == "follower" && !n.Acker && !n.Attached && delay == "2" && n.LagSeconds != nil, n.Role + ", late by " + delay + " s"
 		})
 	}
 	serves()

@@ -13,6 +13,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // Restarts of all servers, even at the same time, never leave the primary without an acker.
@@ -47,6 +48,7 @@ func TestRestartsKeepAnAcker(t *testing.T) {
 // A former primary that is started without its agent is read-only. If somebody writes to it all the
 // same, its agent later restarts and rebuilds it.
 func TestFormerPrimaryStartedWithoutAgent(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "without SET PERSIST, only my.cnf can make a server start read-only")
 	e := newE2E(t, "127.0.172.0")
 	name, at := e.healthy().Primary, time.Now()
 	e.kill(name, sandbox.KillHost)

@@ -15,6 +15,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // shutDown sends SHUTDOWN (as `mysqladmin shutdown` does) or RESTART to all nodes at once.
@@ -73,7 +74,11 @@ func TestMysqldStopped(t *testing.T) {
 	})
 
 	before = e.healthy()
-	e.shutDown("RESTART", replicas(before)...)
+	restart := "RESTART"
+	if mysqltest.OnMariaDB(t) { // it has no such statement
+		restart = "SHUTDOWN"
+	}
+	e.shutDown(restart, replicas(before)...)
 	if after := e.healthy(); after.Epoch != before.Epoch {
 		t.Errorf("the replicas were stopped, and the primary changed: epoch %d became %d", before.Epoch, after.Epoch)
 	}

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,9 +17,7 @@ import (
 // On slow disks mysqld acknowledges in a new cluster, and ha doctor recommends the agents. With acks_by=auto
 // they take over. Writers notice nothing of that, and lose nothing when the primary's host dies.
 func TestSlowDisk(t *testing.T) {
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	needsAgentAcks(t)
 	binary := filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), binary, "-ldflags", "-X ha/mysqlctl.syncTakes=2ms", "ha"); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 // The releases whose agents can run in one cluster with this version.
@@ -46,9 +47,7 @@ func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
 // opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
 	old, today := buildRelease(t, release), filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -13,9 +12,7 @@ import (
 // newWitnessed is two servers with data and a witness that keeps the log.
 func newWitnessed(t *testing.T, base string) *e2e {
 	t.Helper()
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	needsAgentAcks(t)
 	st, err := stage.UpWith(t.Context(), "", sandbox.Options{Base: base, Nodes: 2, Witnesses: 1, KeepLog: true})
 	if err != nil {
 		t.Fatal(err)

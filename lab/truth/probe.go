@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/lab/load"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -113,7 +114,7 @@ func (p *prober) query(ctx context.Context, node string) (*server, error) {
 }
 
 func (s *server) withSemiSync(ctx context.Context, db *sql.DB) (*server, error) {
-	variables, err := table(ctx, db, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%'")
+	variables, err := load.Table(ctx, db, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%'")
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func (s *server) withSemiSync(ctx context.Context, db *sql.DB) (*server, error) 
 }
 
 func (s *server) withChannels(ctx context.Context, db *sql.DB) (*server, error) {
-	channels, err := table(ctx, db, "SHOW REPLICA STATUS")
+	channels, err := load.Table(ctx, db, "SHOW REPLICA STATUS")
 	if err != nil {
 		return nil, err
 	}
@@ -147,34 +148,4 @@ func (s *server) withChannels(ctx context.Context, db *sql.DB) (*server, error) 
 			c["Replicate_Wild_Do_Table"]+c["Replicate_Wild_Ignore_Table"]+c["Replicate_Do_Domain_Ids"]+c["Replicate_Ignore_Domain_Ids"] != ""
 	}
 	return s, nil
-}
-
-// table returns the rows of a query, each by column name.
-func table(ctx context.Context, db *sql.DB, query string) ([]map[string]string, error) {
-	rows, err := db.QueryContext(ctx, query)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	columns, err := rows.Columns()
-	if err != nil {
-		return nil, err
-	}
-	var out []map[string]string
-	for rows.Next() {
-		values := make([]sql.NullString, len(columns))
-		into := make([]any, len(columns))
-		for i := range values {
-			into[i] = &values[i]
-		}
-		if err := rows.Scan(into...); err != nil {
-			return nil, err
-		}
-		row := map[string]string{}
-		for i, name := range columns {
-			row[name] = values[i].String
-		}
-		out = append(out, row)
-	}
-	return out, rows.Err()
 }

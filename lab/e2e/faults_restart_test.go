@@ -1,0 +1,178 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+)
+
+// These tests restart servers whose logs hold more than their tables. MariaDB loses rows there unless
+// the agent intervenes: it discards its relay logs when replication starts, and truncates only some
+// kinds of transactions correctly.
+
+// An acker dies with acknowledged rows that it has not applied. It restarts, and the primary dies before
+// the acker could fetch them again.
+func TestAckersRestartWithUnappliedRows(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.221.0")
+	e.ha("config", "set", "availability=strict") // so that every row has been acknowledged
+	for _, tc := range []struct {
+		name   string
+		strike func(st api.Status)
+	}{
+		{"the primary dies as soon as the ackers replicate again", func(st api.Status) {
+			for _, r := range replicasOf(st) {
+				e.kill(r, sandbox.KillMysqld)
+			}
+			e.eventually(time.Minute, "an acker starts its receiver", func() (bool, string) {
+				return slices.ContainsFunc(replicasOf(st), e.receives), ""
+			})
+			e.kill(st.Primary, sandbox.KillHost)
+		}},
+		{"the primary hangs while the ackers restart", func(st api.Status) {
+			e.frozen(st.Primary, "agent")
+			e.frozen(st.Primary, "mysqld")
+			for _, r := range replicasOf(st) {
+				e.kill(r, sandbox.KillMysqld)
+			}
+			e.wait(3 * time.Second)
+			e.kill(st.Primary, sandbox.KillHost)
+		}},
+		{"all hosts die at once, and the primary returns last", func(st api.Status) {
+			e.killAll()
+			for _, r := range replicasOf(st) {
+				e.start(r)
+			}
+		}},
+	} {
+		st := e.healthy()
+		e.holdAppliers(st)
+		at := time.Now()
+		tc.strike(st)
+		first := e.takenOver(st.Primary, at, time.Minute)
+		// The former primary has all rows, and must not be the reason why the others have them.
+		e.hasEveryRow(first.Server)
+		t.Logf("%s: %s took over after %s", tc.name, first.Server, first.At.Sub(at).Round(10*time.Millisecond))
+		e.start(st.Primary)
+	}
+	e.healthy()
+	e.check()
+}
+
+// holdAppliers blocks the appliers of all replicas until their servers die, and lets the replicas acknowledge
+// rows. The rows follow some large ones, so that it would take a while to fetch them again.
+func (e *e2e) holdAppliers(st api.Status) {
+	e.Helper()
+	db := e.root(st.Primary)
+	e.asRoot(st.Primary, "CREATE TABLE IF NOT EXISTS bulky (id INT PRIMARY KEY, b LONGBLOB)")
+	for _, r := range replicasOf(st) {
+		end, err := load.Lock(e.Context(), e.root(r), "load_rows")
+		if err != nil {
+			e.Fatal(err)
+		}
+		e.Cleanup(end)
+	}
+	e.grow(10)
+	for id := range 10 {
+		if _, err := db.ExecContext(e.Context(), "REPLACE INTO bulky VALUES (?, REPEAT(RANDOM_BYTES(1000), 1000))", id); err != nil {
+			e.Fatal(err)
+		}
+	}
+	e.grow(50)
+}
+
+// receives reports whether a server answers and has started its receiver.
+func (e *e2e) receives(node string) bool {
+	db, err := e.Root(node)
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	channels, _ := load.Table(e.Context(), db, "SHOW REPLICA STATUS")
+	return slices.ContainsFunc(channels, func(c map[string]string) bool { return c["Replica_IO_Running"]+c["Slave_IO_Running"] != "No" })
+}
+
+// hasEveryRow checks that a server has the rows that were acknowledged so far.
+func (e *e2e) hasEveryRow(node string) {
+	e.Helper()
+	server := e.Servers[slices.IndexFunc(e.Servers, func(s load.Server) bool { return s.Name == node })]
+	v, err := load.Check(e.Context(), []load.Server{server}, e.load.Acks(), -1, 5*time.Second)
+	if err != nil || v.Lost() > 0 {
+		e.Fatalf("%s has taken over without all acknowledged rows: %s, %v", node, v, err)
+	}
+}
+
+// Whatever kind of statement waits for its acknowledgement when the primary dies, the former primary
+// ends with the same contents as its successor: it takes the statement back, or is rebuilt.
+func TestOldPrimaryEndsWithEqualRows(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.222.0")
+	e.ha("config", "set", "availability=strict") // so that commits wait indefinitely
+	e.asRoot(e.healthy().Primary, "CREATE TABLE kept (id INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)",
+		"CREATE TABLE plain (id INT PRIMARY KEY) ENGINE=MyISAM")
+	for _, tail := range [][]string{
+		{"INSERT INTO kept VALUES (2)"},
+		{"CREATE TABLE created (id INT PRIMARY KEY)"},
+		{"TRUNCATE kept"},
+		{"INSERT INTO plain VALUES (1)"},
+		{"INSERT INTO kept VALUES (3)", "CREATE TABLE mixed (id INT PRIMARY KEY)"},
+	} {
+		st := e.healthy()
+		e.load.Pause()
+		db := e.root(st.Primary)
+		var thaw []func()
+		for _, r := range replicasOf(st) {
+			thaw = append(thaw, e.frozen(r, "mysqld"))
+		}
+		e.endDumps(db) // frozen servers would still receive what is in their sockets
+		answers := make(chan error, len(tail))
+		for _, statement := range tail {
+			go func() { _, err := db.ExecContext(t.Context(), statement); answers <- err }()
+			e.wait(300 * time.Millisecond)
+		}
+		if len(answers) > 0 {
+			t.Fatalf("%q did not wait: %v", tail, <-answers)
+		}
+		at := time.Now()
+		e.kill(st.Primary, sandbox.KillMysqld)
+		for _, f := range thaw {
+			f()
+		}
+		e.load.Resume()
+		successor := e.takenOver(st.Primary, at, 30*time.Second).Server
+		e.healthy()
+		e.eventually(30*time.Second, fmt.Sprintf("equal contents after %q", tail), func() (bool, string) {
+			has, want := e.contents(st.Primary), e.contents(successor)
+			return has == want, fmt.Sprintf("%s has %s, and %s has %s", st.Primary, has, successor, want)
+		})
+		t.Logf("%q: %s follows again after %s", tail, st.Primary, time.Since(at).Round(10*time.Millisecond))
+	}
+	e.check()
+}
+
+// contents describes the tables of TestOldPrimaryEndsWithEqualRows on a server.
+func (e *e2e) contents(node string) string {
+	ctx, cancel := context.WithTimeout(e.Context(), 5*time.Second)
+	defer cancel()
+	db, err := e.Root(node)
+	if err != nil {
+		return node + ": " + err.Error()
+	}
+	defer db.Close()
+	var all strings.Builder
+	for _, query := range []string{"SHOW TABLES", "SELECT id FROM kept ORDER BY id", "SELECT id FROM plain ORDER BY id"} {
+		rows, err := load.Table(ctx, db, query)
+		if err != nil {
+			return node + ": " + err.Error()
+		}
+		fmt.Fprint(&all, rows)
+	}
+	return all.String()
+}
