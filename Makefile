@@ -5,6 +5,7 @@ export HA_DEPS_DIR ?= $(CURDIR)/.deps
 
 # FLAVOR is mysql or mariadb. MARIADB is 10.11 or 11.8, and implies FLAVOR=mariadb.
 FLAVOR ?= $(if $(MARIADB),mariadb)
+on_mariadb := $(filter mariadb,$(FLAVOR))
 mysqld := $(abspath $(HA_DEPS_DIR))/mysql/bin/mysqld
 mariadbd := $(abspath $(HA_DEPS_DIR))/mariadb$(addprefix -,$(filter-out 10.11,$(MARIADB)))/bin/mariadbd
 
@@ -39,8 +40,8 @@ quick: ## run the tests that need no server (2 minutes)
 test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
 	@scripts/test.sh --background virtual,check unit real smoke
 
-test-all: deps-tests deps-older build-macos ## also run the race detector, all end-to-end tests and chaos (90 minutes)
-	@scripts/test.sh --background virtual_all,check,bubble_race,sim_race unit real slow race_all lab older e2e worlds chaos
+test-all: deps-tests deps-older deps-mariadb build-macos ## also run the race detector, all end-to-end tests and chaos (90 minutes)
+	@scripts/test.sh --background virtual_all,check,bubble_race,sim_race unit real slow race_all lab older mariadb e2e worlds chaos
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
 	@scripts/test.sh check pages
@@ -57,7 +58,7 @@ clean: ## remove the build output, but keep .deps
 
 ##@ Dependencies (other targets install what they need)
 
-deps: $(if $(filter mariadb,$(FLAVOR)),deps-mariadb) ## install the server (into .deps), system tools and Go modules
+deps: $(if $(on_mariadb),deps-mariadb) ## install the server (into .deps), system tools and Go modules
 	@scripts/deps.sh
 
 deps-tests: deps ## install HAProxy, Prometheus, Chromium and SeaweedFS
@@ -75,8 +76,8 @@ deps-mariadb: ## install MariaDB 10.11 and mariadb-backup, or 11.8 with MARIADB=
 
 ##@ More tests
 
-test-ci: deps ## run what CI adds to make test: 8.0, 8.4, some end-to-end tests, race detector
-	@scripts/test.sh --background bubble_race clusters older race
+test-ci: deps ## run what CI adds to make test: 8.0, 8.4, MariaDB, some end-to-end tests, race detector
+	@scripts/test.sh --background bubble_race clusters older mariadb race
 
 race: deps ## run the tests that need no server with the race detector
 	@scripts/test.sh race_all bubble_race sim_race
@@ -86,6 +87,10 @@ e2e: deps-tests ## run all end-to-end tests (50 minutes)
 
 test-mysql: deps deps-mysql ## run the tests on real servers with MySQL 8.4, or MYSQL=8.0
 	@HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld scripts/test.sh real smoke clusters lab worlds
+
+test-mariadb: ## run all tests on real servers with MariaDB 10.11, or MARIADB=11.8
+	@$(MAKE) --no-print-directory deps-tests FLAVOR=mariadb
+	@HA_MYSQLD=$(mariadbd) scripts/test.sh real lab e2e worlds chaos
 
 upgrade-mysql: deps ## upgrade a cluster from MySQL 8.0 to 8.4 under load (after make deps-older)
 	go test ./lab/series -count=1 -v -timeout 20m -run TestUpgradeMySQL -args -all
@@ -103,7 +108,7 @@ join: deps ## add empty hosts to a cluster with SIZE=5 GB, under load
 # SETTING selects the settings that contain this text. SEED sets the order of events.
 SETTING ?=
 worlds: deps ## test many server settings; options: SETTING, SEED, AGENTS
-	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(AGENTS),-agents)
+	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(ServerKnowsTheSettings|Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(AGENTS),-agents)
 
 FUZZTIME ?= 20s
 fuzz: deps ## run each fuzz target for FUZZTIME=20s
@@ -137,7 +142,7 @@ lab-fast: deps ## inject a few host and network faults (root)
 # FAULT is a regular expression that selects faults by name.
 FAULT ?= .
 lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS
-	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS),,-table $(CURDIR)/docs/design/faults.md)
+	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS)$(on_mariadb),,-table $(CURDIR)/docs/design/faults.md)
 
 # LAYOUT selects the cluster layouts whose name contains this text. The report goes to artifacts/.
 MINUTES ?= 30
@@ -175,9 +180,11 @@ install-test: deps ## follow the installation guide on three fresh hosts (root; 
 
 # LOG is the size of the binary log in MB. MEMORY (in GB) and CLIENTS (idle connections) compare a
 # large mysqld with a normal one. AGAINST is the path of another build of ha to compare with.
+# HOSTS is how often the primary's whole host is lost as well.
 LOG ?= 0
-bench-failover: deps ## client outage when the primary dies; options: LOG, MEMORY, CLIENTS, AGAINST
-	go run ./bench/failover -log $(LOG) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
+HOSTS ?= $(if $(on_mariadb),5,0)
+bench-failover: deps ## client outage when the primary dies; options: LOG, HOSTS, MEMORY, CLIENTS, AGAINST
+	go run ./bench/failover -log $(LOG) -hosts $(HOSTS) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
 
 bench-shutdown: deps ## client outage when the primary's mysqld is shut down
 	go run ./bench/failover -stop 20 -stop-all 10

@@ -24,6 +24,7 @@
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
 #   older          takeover on MySQL 8.0 and 8.4
+#   mariadb        the core journeys on MariaDB 10.11
 #   lab            the packages in lab/, except lab/e2e
 #   e2e            all of lab/e2e
 #   worlds         one sample of server settings
@@ -266,6 +267,15 @@ stage_older() {
 		fi
 	done
 	return $status
+}
+
+stage_mariadb() {
+	local mariadbd=$HA_DEPS_DIR/mariadb/bin/mariadbd
+	if [[ ! -x $mariadbd ]]; then
+		echo "== NOT TESTED: MariaDB; make deps-mariadb installs it"
+		return
+	fi
+	jobs_of mariadb | HA_MYSQLD=$mariadbd run_jobs 2
 }
 
 stage_chaos() {
