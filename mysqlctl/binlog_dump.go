@@ -23,7 +23,11 @@ const (
 
 // History returns the server's gtid_executed and gtid_purged.
 func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
-	return s.conn.flavor().History(ctx, s.conn.read)
+	fl := s.conn.flavor()
+	if executed, purged, err = fl.History(ctx, s.conn.read); err == nil {
+		purged, err = s.monitor.purged.read(ctx, fl, purged)
+	}
+	return executed, purged, err
 }
 
 // Dump streams the binary logs like an asynchronous replica, skipping the transactions in the set

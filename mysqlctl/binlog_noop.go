@@ -9,6 +9,7 @@ import (
 
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -19,7 +20,8 @@ import (
 // Only transactions that originated on this server and are readable in its binary log qualify: an
 // empty transaction from another server may replace a skipped change. Tagged GTIDs are excluded,
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
-// and the headers of the others. mysqld must be running only if the logs are encrypted.
+// and the headers of the others. mysqld must be running only if the logs are encrypted. Without the feature
+// EmptyTransactions it returns ErrUnsupported, because a no-op is then as errant as any other transaction.
 func (s *binaryLogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	noOps, err := s.findNoOps(ctx, set)
 	if err != nil {
@@ -36,6 +38,10 @@ func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, err
 	left := set.Only(uuid)
 	if left.IsEmpty() {
 		return left, nil
+	}
+	if fl := s.conn.flavor(); !fl.Has(flavor.EmptyTransactions) {
+		return gtid.Set{}, fmt.Errorf("%w: %s cannot add a replica's transaction to the primary, even one that changes no row, "+
+			"so the replica must be rebuilt; run FLUSH, ANALYZE and OPTIMIZE on a replica with LOCAL", ErrUnsupported, fl.Product())
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {

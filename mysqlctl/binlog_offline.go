@@ -13,6 +13,7 @@ import (
 	"ha/internal/platform"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -40,14 +41,31 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.files.finishCopied(pos.Executed); err != nil {
+	return s.writeBase(pos.Executed)
+}
+
+// saveAdoptedBase is like saveBase, for a server that may be committing. A server that truncates its own log reports
+// its waiting commits as executed. They may still be rolled back, so its own transactions since the start are left out.
+func (s *binaryLogs) saveAdoptedBase(ctx context.Context) error {
+	pos, err := s.replica.Position(ctx)
+	if err != nil {
+		return err
+	}
+	if old, err := s.files.readBase(); err == nil && s.conn.flavor().Has(flavor.TruncatesOwnLog) {
+		return s.writeBase(pos.Executed.Minus(pos.Executed.Only(pos.ServerUUID).Minus(old)))
+	}
+	return s.writeBase(pos.Executed)
+}
+
+func (s *binaryLogs) writeBase(executed gtid.Set) error {
+	if err := s.files.finishCopied(executed); err != nil {
 		return err
 	}
 	mark, err := s.files.dataMark()
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(base{mark, pos.Executed})
+	text, err := json.Marshal(base{mark, executed})
 	if err != nil {
 		return err
 	}
@@ -93,6 +111,9 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", ErrRunning)
+	}
+	if s.rollback.Load().valid() {
+		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w: mysqld is about to truncate it", binlog.ErrUnreadable)
 	}
 	set, err := s.readBase()
 	if err != nil {

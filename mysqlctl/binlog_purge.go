@@ -69,36 +69,19 @@ func (s *binaryLogs) BinlogSpace() (size, free int64, err error) {
 // BinlogBefore returns the Previous_gtids of a binary log. It asks the server, because the file may
 // be encrypted.
 func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
-	set, found, err := s.conn.flavor().PreviousGTIDs(ctx, s.conn.read, name)
-	if err == nil && !found {
-		err = fmt.Errorf("%w: the file has no Previous_gtids event", binlog.ErrUnreadable)
-	}
+	set, err := previousGTIDs(ctx, s.conn.flavor(), s.conn.read, name)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("binary log %s: %w", name, err)
 	}
 	return set, nil
 }
 
-// TakePurging disables the server's automatic purging of binary logs, so that ha can purge them itself. It
-// returns the configured retention; 0 means forever. Before MySQL 8.0.29 it returns ErrUnsupported and the
-// server keeps purging. It returns ErrBusy if an earlier statement is stuck, as a PURGE on a full disk is
-// even after KILL, so that the caller sends no further ones.
-func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
-	fl := s.conn.flavor()
-	r, err := fl.Retention(ctx, s.conn.read, s.cfg.Account.User)
-	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
-	case err != nil:
-		return 0, fmt.Errorf("read the retention of binary logs: %w", err)
-	case r.Stuck != "":
-		return 0, fmt.Errorf("%w: %s", ErrBusy, r.Stuck)
-	case !r.Switchable:
-		return 0, fmt.Errorf("%w: %s", ErrUnsupported, autoPurge)
-	case r.AutoPurge:
-		if err := s.conn.exec(ctx, "SET GLOBAL "+autoPurge+" = OFF"); err != nil {
-			return 0, fmt.Errorf("%s: %w", autoPurge, err)
-		}
+func previousGTIDs(ctx context.Context, fl flavor.Flavor, q flavor.Querier, name string) (gtid.Set, error) {
+	set, found, err := fl.PreviousGTIDs(ctx, q, name)
+	if err == nil && !found {
+		err = fmt.Errorf("%w: the file has no Previous_gtids event", binlog.ErrUnreadable)
 	}
-	return r.After, nil
+	return set, err
 }
 
 // PurgeTo removes the binary logs older than the named one, but stops at the first log that a replica

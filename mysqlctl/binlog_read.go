@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"github.com/go-mysql-org/go-mysql/replication"
@@ -25,7 +26,7 @@ func (s *binaryLogs) CopyTransactions(ctx context.Context, w io.Writer, have, up
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connection to mysqld
 	c := transactionCopier{w: w, wanted: upTo.Minus(have), events: binlog.NewDecoder()}
-	c.unseen = c.wanted.Count()
+	c.unseen, c.last = upTo.Beyond(have).Count(), c.wanted.Latest()
 	if _, err := w.Write(replication.BinLogFileHeader); err != nil || c.unseen == 0 {
 		return err
 	}
@@ -45,8 +46,10 @@ type transactionCopier struct {
 	events *binlog.Decoder
 	wanted gtid.Set
 	unseen uint64 // wanted transactions that have not begun
-	rest   int64  // bytes of the current transaction that are still to be copied
-	idle   int
+	inside bool   // the current transaction is being copied
+	// last holds the domain GTIDs that end the copy and have not begun. A domain's numbers can have gaps.
+	last []gtid.DomainGTID
+	idle int
 }
 
 func (c *transactionCopier) copy(p binlog.Piece) error {
@@ -63,16 +66,27 @@ func (c *transactionCopier) copy(p binlog.Piece) error {
 		_, err = c.w.Write(sent.Raw)
 		return err
 	case sent.Begins != nil && c.wanted.Has(sent.Begins.UUID, sent.Begins.Tag, sent.Begins.Number):
-		c.rest, c.idle = sent.Begins.Length, 0
-		c.unseen--
-	case c.rest <= 0:
+		c.inside, c.idle = true, 0
+		c.begin(sent.Begins)
+	case !c.inside:
 		return nil
 	}
 	if _, err := c.w.Write(sent.Raw); err != nil {
 		return err
 	}
-	if c.rest -= int64(len(sent.Raw)); c.rest <= 0 && c.unseen == 0 {
+	if c.inside = !sent.Ends; sent.Ends && c.unseen == 0 {
 		return errAllSeen
 	}
 	return nil
+}
+
+// begin counts a wanted transaction as seen.
+func (c *transactionCopier) begin(b *binlog.TxHeader) {
+	c.unseen--
+	if g, ok := b.Domain(); ok {
+		c.last = slices.DeleteFunc(c.last, func(l gtid.DomainGTID) bool { return l == g })
+		if c.unseen = max(c.unseen, 1); len(c.last) == 0 {
+			c.unseen = 0
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package mysqlctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/process"
 )
@@ -35,6 +37,8 @@ type Truncation struct {
 	// Copy is the path of a file that holds the log's header and the removed bytes. mysqlbinlog can read it. To
 	// undo the truncation, append the removed bytes to the log. The two newest such files are kept.
 	Copy string `json:"copy"`
+	// AtStart is true if the log is still unchanged, and the next Start has mysqld truncate it.
+	AtStart bool `json:"at_start,omitempty"`
 }
 
 // TruncateBinlog removes the transactions that are not in keep from the end of the last binary log
@@ -68,6 +72,11 @@ type Truncation struct {
 // After a power loss at any point it can be rerun, or mysqld started. The copy is made durable first,
 // then the UUID is removed (a new UUID with an intact log is merely a diverged server), and only then
 // is the log truncated. The time depends on the size of the last log, not of the data.
+//
+// A server with the feature TruncatesOwnLog truncates the log itself, in the next Start that begins before ctx
+// ends. Its transactions may span several logs, but may only change rows of transactional tables. It keeps those
+// that its engine has committed, which are then errant. It may also remove the last transactions of keep, so it must
+// replicate from the new primary before it is used.
 func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation, error) {
 	for !s.starting.TryLock() { // keeps Start from running during the truncation
 		if !wait.Sleep(ctx, time.Millisecond) {
@@ -75,14 +84,19 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation,
 		}
 	}
 	defer s.starting.Unlock()
-	cut, err := s.truncateTail(ctx, keep)
+	s.rollback.Store(nil)
+	fl, err := s.installed(ctx)
+	if err != nil {
+		return Truncation{}, fmt.Errorf("truncate binary log: %w", cmp.Or(ctx.Err(), err))
+	}
+	cut, err := s.truncateTail(ctx, fl, keep)
 	if err != nil {
 		return Truncation{}, fmt.Errorf("truncate binary log: %w", err)
 	}
 	return cut, nil
 }
 
-func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncation, error) {
+func (s *binaryLogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.Set) (Truncation, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 || s.files.dataLocked() {
 		return Truncation{}, ErrRunning
 	}
@@ -93,7 +107,7 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 	if err != nil {
 		return Truncation{}, refuseUnreadable(err)
 	}
-	if lacking := base.Minus(keep); !lacking.IsEmpty() {
+	if lacking := base.Beyond(keep); !lacking.IsEmpty() {
 		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it, so those transactions cannot be rolled back", ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
@@ -106,6 +120,9 @@ func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncatio
 	}
 	inMemory := func(schema, table string) bool {
 		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
+	}
+	if fl.Has(flavor.TruncatesOwnLog) {
+		return s.planRollback(ctx, files, keep, inMemory)
 	}
 	// A log file that was just created has no Previous_gtids event yet, so the previous file is read instead.
 	for i := len(files) - 1; i >= 0; i-- {
@@ -152,14 +169,11 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 		return Truncation{}, err
 	}
 	defer f.Close()
-	saved := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
-	if err := s.saveTail(f, t, saved); err != nil {
-		return Truncation{}, fmt.Errorf("save the removed transactions: %w", err)
-	}
-	if err := removeIfExists(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil {
+	saved, err := s.saveTail(t.Head, binlog.Part{File: name, Offset: t.Offset, Size: t.Size - t.Offset})
+	if err != nil {
 		return Truncation{}, err
 	}
-	if err := fsutil.SyncDir(s.cfg.DataDir); err != nil {
+	if err := s.files.forgetIdentity(); err != nil {
 		return Truncation{}, err
 	}
 	if err := f.Truncate(t.Offset); err != nil {
@@ -177,28 +191,53 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	return cut, nil
 }
 
-// saveTail copies a binary log's header and the bytes that will be truncated to a separate file.
-func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, saved string) error {
-	part := saved + ".new"
-	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
+// forgetIdentity durably deletes auto.cnf, so that the server gets a new server_uuid at its next start.
+func (s *dataFiles) forgetIdentity() error {
+	if err := removeIfExists(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil {
 		return err
 	}
-	_, err = io.Copy(to, io.MultiReader(io.NewSectionReader(f, 0, t.Head), io.NewSectionReader(f, t.Offset, t.Size-t.Offset)))
+	return fsutil.SyncDir(s.cfg.DataDir)
+}
+
+// saveTail copies the bytes that will be truncated to a separate file, and returns its name. The file begins with
+// the first head bytes of the log that holds the first part.
+func (s *binaryLogs) saveTail(head int64, parts ...binlog.Part) (string, error) {
+	first := parts[0]
+	saved := filepath.Join(filepath.Dir(first.File), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(first.File), first.Offset))
+	unfinished := saved + ".new"
+	to, err := os.OpenFile(unfinished, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err == nil {
-		err = to.Sync()
-	}
-	if err = errors.Join(err, to.Close()); err == nil {
-		err = s.cfg.chown(part)
+		err = copyParts(to, slices.Concat([]binlog.Part{{File: first.File, Size: head}}, parts))
+		err = errors.Join(err, to.Sync(), to.Close())
 	}
 	if err == nil {
-		err = os.Rename(part, saved)
+		err = s.cfg.chown(unfinished)
+	}
+	if err == nil {
+		err = os.Rename(unfinished, saved)
+	}
+	if err == nil {
+		err = fsutil.SyncDir(filepath.Dir(saved))
 	}
 	if err != nil {
-		_ = os.Remove(part)
-		return err
+		_ = os.Remove(unfinished)
+		return "", fmt.Errorf("save the removed transactions: %w", err)
 	}
-	return fsutil.SyncDir(filepath.Dir(saved))
+	return saved, nil
+}
+
+func copyParts(to io.Writer, parts []binlog.Part) error {
+	for _, p := range parts {
+		f, err := os.Open(p.File)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(to, io.NewSectionReader(f, p.Offset, p.Size))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pruneCopies deletes old files of truncated transactions. It keeps cutCopies files, including the one just saved.

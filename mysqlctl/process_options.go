@@ -62,6 +62,11 @@ func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
 // startArgs returns the command line. The options that ha's guarantees depend on come last, so that
 // neither my.cnf nor Options can override them.
 func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
+	return s.commandLine(fl, initFile, w, false)
+}
+
+// commandLine is like startArgs, but can also ask mysqld to truncate its binary log.
+func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSettings, truncate bool) []string {
 	c := s.cfg
 	args := s.firstArgs()
 	if c.DefaultsFile == "" {
@@ -78,6 +83,7 @@ func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSetting
 	)
 	start := flavor.Startup{
 		Logs:          []string{"--log-bin=" + w.Binary.Base, "--log-bin-index=" + w.Binary.Index, "--relay-log=" + w.Relay.Base, "--relay-log-index=" + w.Relay.Index},
+		Truncate:      truncate,
 		InitFile:      initFile,
 		SkipPersisted: len(s.files.persisted(false)) > 0,
 	}

@@ -76,6 +76,14 @@ func (s *Server) Initialize(ctx context.Context) error {
 func (s *Server) Start(ctx context.Context) error {
 	s.starting.Lock()
 	defer s.starting.Unlock()
+	if plan := s.rollback.Swap(nil); plan.valid() {
+		return s.startRollingBack(ctx, plan)
+	}
+	return s.start(ctx, false)
+}
+
+// start does the work of Start. With truncate, mysqld rolls back the transactions that a crash left uncommitted.
+func (s *Server) start(ctx context.Context, truncate bool) error {
 	if s.Alive() || s.findRunning() != 0 {
 		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
 	}
@@ -109,8 +117,9 @@ func (s *Server) Start(ctx context.Context) error {
 		return err
 	}
 	runRepairs(s.repairsBeforeStart(fl, w))
-	args := s.startArgs(fl, initFile, w)
+	args := s.commandLine(fl, initFile, w, truncate)
 	s.logOverridden(userOpts, args)
+	args = append(args, s.expiryArgs(fl, args)...)
 	logEnd := fileSize(s.cfg.LogFile)
 	proc, err := s.spawn(args)
 	if err != nil {

@@ -47,6 +47,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
 	s.statusMonitor = &statusMonitor{
 		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, source: s.sourceRole,
+		purged: &purgedSet{files: s.dataFiles, conn: s.connections},
 	}
 	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
 	s.replicaRole = &replicaRole{
@@ -77,8 +78,9 @@ type dataFiles struct {
 	log  *slog.Logger
 	proc *serverProcess
 
-	activeSettings  atomic.Pointer[ownSettings] // the settings of the running mysqld
-	removedSettings atomic.Pointer[ownSettings] // the settings of a data directory that was removed to free space for a clone
+	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
+	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
+	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
 }
 
 // connections holds the agent's sessions and runs statements on them.
@@ -121,6 +123,7 @@ type statusMonitor struct {
 	files  *dataFiles
 	conn   *connections
 	source *sourceRole
+	purged *purgedSet
 
 	progress  progress
 	attaching attaching

@@ -65,7 +65,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	fl := info.Flavor
 	st := Status{
 		ServerUUID: info.UUID, Version: info.Version, ReadOnly: raw.ReadOnly, SuperReadOnly: raw.SuperReadOnly,
-		Executed: raw.Executed, Received: raw.Received, Purged: raw.Purged,
+		Executed: raw.Executed, Received: raw.Received, Purged: s.purged.orLast(ctx, fl, raw.Purged),
 		Replica: raw.Replica, ReplicaAck: raw.ReplicaAck, ReplicaAckWanted: raw.ReplicaAckWanted,
 		Source: raw.Source, Waiting: raw.Waiting, WaitingFor: raw.WaitingFor, DumpThreads: raw.DumpThreads,
 		Uptime: raw.Uptime, NoClone: fl.Has(flavor.Clone) && !fl.Has(flavor.CloneLoaded),

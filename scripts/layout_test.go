@@ -44,7 +44,7 @@ var rules = map[string]rule{
 	"gossip":                  {layer: 1},
 	"vip":                     {layer: 1},
 	"wire":                    {layer: 1},
-	"xtra":                    {layer: 1},
+	"xtra":                    {layer: 1, also: "mysqlctl/datadir"},
 	"mysqlctl":                {layer: 1, also: "mysqlctl/*"},
 	"mysqlctl/flavor":         {layer: 1},
 	"mysqlctl/flavor/mariadb": {layer: 1, also: "mysqlctl/flavor"},

@@ -16,6 +16,7 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/mysqlctl/datadir"
 )
 
 // maxKept limits how many old data directories are kept for holding data that may exist on no other node.
@@ -34,7 +35,7 @@ const (
 
 // UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
 // sets are equal. The file contains the reason.
-const UnverifiedFile = "ha.unverified"
+const UnverifiedFile = datadir.UnverifiedFile
 
 // Replaced describes a node's old data, which a clone has replaced.
 type Replaced struct {

@@ -19,6 +19,7 @@ import (
 // Flags of MariaDB's GTID event.
 const (
 	flagStandalone    = 1  // one statement, without a commit event
+	flagGroupCommit   = 2  // a commit ID follows the flags
 	flagTransactional = 4  // all changes can be rolled back
 	flagDDL           = 32 // the transaction includes DDL
 	flagXA            = 64 | 128
@@ -39,9 +40,10 @@ var errAbandoned = errors.New("the transaction was not received completely")
 
 // domainStart is the content of MariaDB's GTID event.
 type domainStart struct {
-	id    gtid.DomainGTID
-	flags byte
-	at    time.Time // in whole seconds
+	id       gtid.DomainGTID
+	flags    byte
+	at       time.Time // in whole seconds
+	commitID uint64    // shared by the transactions of a commit group; 0 for a transaction that was logged alone
 }
 
 // parseDomainStart decodes MariaDB's GTID event, given with its header.
@@ -50,7 +52,7 @@ func parseDomainStart(raw []byte) (domainStart, error) {
 		return domainStart{}, fmt.Errorf("%w: a GTID event of %d bytes is too short", ErrUnreadable, len(raw))
 	}
 	body := raw[headerSize:]
-	return domainStart{
+	d := domainStart{
 		id: gtid.DomainGTID{
 			Domain:   binary.LittleEndian.Uint32(body[8:]),
 			ServerID: binary.LittleEndian.Uint32(raw[serverIDOffset:]),
@@ -58,7 +60,11 @@ func parseDomainStart(raw []byte) (domainStart, error) {
 		},
 		flags: body[12],
 		at:    time.Unix(int64(binary.LittleEndian.Uint32(raw)), 0),
-	}, nil
+	}
+	if d.flags&flagGroupCommit != 0 && len(body) >= domainGTIDSize+8 {
+		d.commitID = binary.LittleEndian.Uint64(body[domainGTIDSize:])
+	}
+	return d, nil
 }
 
 func (d domainStart) header() *TxHeader {
@@ -183,6 +189,19 @@ func (r *binlogReader) domainTransaction(e event) (transaction, error) {
 			return t, err
 		}
 	}
+}
+
+// readCheckpoint reads a Binlog_checkpoint event.
+func (r *binlogReader) readCheckpoint(e event) error {
+	raw, err := r.peek(e)
+	if err != nil {
+		return err
+	}
+	r.marker, r.checkpoint = e.end(), ""
+	if body := raw[headerSize:]; len(body) >= 4 && int64(binary.LittleEndian.Uint32(body)) <= int64(len(body)-4) {
+		r.checkpoint = string(body[4:][:binary.LittleEndian.Uint32(body)])
+	}
+	return nil
 }
 
 // addList decodes the body of a Gtid_list event.

@@ -44,23 +44,25 @@ var errTorn = errors.New("partly written")
 
 // binlogReader walks the events of one binary log file.
 type binlogReader struct {
-	file      io.ReaderAt
-	size      int64
-	window    []byte
-	windowOff int64
-	parser    *replication.BinlogParser
-	checksums bool     // events end with a CRC32
-	skim      bool     // do not verify checksums within transactions, because the caller does
-	inUse     bool     // mysqld has neither closed nor recovered the file
-	begun     bool     // the Previous_gtids event has been read
-	previous  gtid.Set // the GTID set in the Previous_gtids event
-	closed    bool     // a Rotate or Stop event was seen
-	head      int64    // offset after Previous_gtids
-	marker    int64    // offset after the last Binlog_checkpoint event
-	torn      int64    // offset of a trailing incomplete transaction, or 0
-	stray     event    // the last unexpected event outside a transaction
-	gtids     gtidCollector
-	databases []string // databases created by the transactions that rollbackObstacle has examined
+	file       io.ReaderAt
+	size       int64
+	window     []byte
+	windowOff  int64
+	parser     *replication.BinlogParser
+	checksums  bool     // events end with a CRC32
+	skim       bool     // do not verify checksums within transactions, because the caller does
+	inUse      bool     // mysqld has neither closed nor recovered the file
+	begun      bool     // the Previous_gtids event has been read
+	previous   gtid.Set // the GTID set in the Previous_gtids event
+	closed     bool     // a Rotate or Stop event was seen
+	rotated    bool     // that event was a Rotate
+	head       int64    // offset after Previous_gtids
+	marker     int64    // offset after the last Binlog_checkpoint event
+	checkpoint string   // the file that this event names: crash recovery begins there
+	torn       int64    // offset of a trailing incomplete transaction, or 0
+	stray      event    // the last unexpected event outside a transaction
+	gtids      gtidCollector
+	databases  []string // databases created by the transactions that rollbackObstacle has examined
 	// The callback each, if set, is called for every complete transaction.
 	each func(transaction) error
 }
@@ -225,7 +227,7 @@ func (r *binlogReader) step(off int64) (int64, error) {
 			err = r.readPrevious(e, r.gtids.addList)
 		}
 	case replication.MARIADB_BINLOG_CHECKPOINT_EVENT:
-		r.marker = e.end()
+		err = r.readCheckpoint(e)
 	case replication.MARIADB_START_ENCRYPTION_EVENT:
 		var header []byte
 		if header, err = r.at(e.off, headerSize); err == nil && startsEncryption(header) {
@@ -234,7 +236,7 @@ func (r *binlogReader) step(off int64) (int64, error) {
 	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT:
 		return r.transaction(e)
 	case replication.ROTATE_EVENT, replication.STOP_EVENT:
-		r.closed = true
+		r.closed, r.rotated = true, e.kind == replication.ROTATE_EVENT
 	default:
 		r.stray = e
 	}

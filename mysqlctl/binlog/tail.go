@@ -113,7 +113,11 @@ func (r *binlogReader) tornAtEnd() bool {
 	if e.size == 0 {
 		return true // r.header has already checked that the rest of the file is zeros
 	}
-	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= maxGTIDEventSize
+	switch e.kind {
+	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT, replication.MARIADB_BINLOG_CHECKPOINT_EVENT:
+		return e.size <= maxGTIDEventSize
+	}
+	return false
 }
 
 // rollbackObstacle returns why crash recovery would not roll back a transaction that is cut off the

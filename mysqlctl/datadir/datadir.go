@@ -43,6 +43,10 @@ func MakePublicDir(dir string) error {
 	return os.Chmod(dir, 0o755) //nolint:gosec // mysqld's user needs access
 }
 
+// UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
+// sets are equal. The file contains the reason.
+const UnverifiedFile = "ha.unverified"
+
 // WriteDurably replaces a file atomically, and syncs it and its directory.
 func WriteDurably(name string, text []byte) error {
 	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

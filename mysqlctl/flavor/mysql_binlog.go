@@ -47,6 +47,8 @@ SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.
 	return r, nil
 }
 
+func (mysqlBinlog) ConfiguredRetention([]string) (time.Duration, string) { return 0, "" }
+
 func (d mysqlBinlog) Compression(ctx context.Context, q Querier, user string) (c Compression, err error) {
 	var setBy string
 	err = q.One(ctx, []any{&setBy, &c.On, &c.MaxPacket}, "SELECT IF(i.VARIABLE_SOURCE = 'COMPILED' AND i.SET_USER IS NULL, ?, COALESCE(i.SET_USER, '')), g.VARIABLE_VALUE = 'ON', @@global."+d.replica+"_max_allowed_packet"+

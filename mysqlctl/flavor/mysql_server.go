@@ -14,7 +14,7 @@ func (d mysqlServer) Has(f Feature) bool {
 	switch f {
 	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, GTIDsInData, EmptyTransactions, SendsAnySet, LateGTIDs:
 		return true
-	case OwnCertificate:
+	case OwnCertificate, ReportsPurged:
 		return true
 	case Clone:
 		return d.hasClone()

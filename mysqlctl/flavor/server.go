@@ -50,6 +50,7 @@ const (
 	KeepsRelayLog                        // the relay log survives when both replication threads stop and start again
 	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which stands for the UUID
 	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
+	ReportsPurged                        // the server lists the transactions that are no longer in its binary logs
 	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain
 	LateGTIDs                            // a transaction counts as executed only once it is durable and acknowledged
 	GTIDsInData                          // the data files record the executed set, so a copy of them needs no binary log
