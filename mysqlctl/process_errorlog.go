@@ -92,5 +92,5 @@ func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
 	if p == nil || !p.Alive() {
 		return ""
 	}
-	return p.AwaitStop(ctx, s.cfg.LogFile, s.cfg.Account.User)
+	return p.AwaitStop(ctx, s.cfg.LogFile, s.cfg.Socket, s.cfg.Account.User)
 }

@@ -20,6 +20,11 @@ const maxEntryBacklog = 1000
 // changeAcks changes the ack set or the number of required acknowledgements by one step towards what the
 // policy asks for (R5). It reports whether other decisions have to wait for that step.
 func (d ackPlanner) changeAcks(p *NodeView) bool {
+	// After a client has killed a waiting commit, the primary still waits for all others. A barrier then restores
+	// the recorded count, so the primary need not stop waiting in between.
+	if d.s.Flavor.KillReleases && d.s.Intent == nil && p.Report.Unacked > 0 && EnforcedAcks(p.Report) > d.s.K && d.raiseK() {
+		return true
+	}
 	raising := d.s.Intent != nil && d.s.Intent.Kind == IntentRaise
 	if k := d.wantedWaitCount(p); !raising && d.acksDiffer(p) && EnforcedAcks(p.Report) != k {
 		// The primary waits for more acknowledgements than the state records, because an increase was aborted.

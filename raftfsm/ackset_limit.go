@@ -25,6 +25,11 @@ func (s *State) AckersWanted(eligible int) int {
 // AckSetFull reports whether the ack set has reached its limit, so that a healthy replica outside it is a spare.
 func (s *State) AckSetFull() bool { return s.Flavor.OneAck && len(s.Ackers) >= limitedAckers }
 
+// Spare reports whether a member is outside the ack set only because that is full.
+func Spare(s *State, v *View, id NodeID) bool {
+	return s.AckSetFull() && !s.IsAcker(id) && Fitness(s, v, id, UseAck).Code == ""
+}
+
 // drawback ranks the members that compete for a place in a limited ack set. Lower is better.
 type drawback int
 

@@ -1,9 +1,11 @@
 package raftfsm
 
 import (
+	"fmt"
 	"slices"
 
 	"ha/coded"
+	"ha/mysqlctl/gtid"
 )
 
 // If a replica outside the ack set acknowledges a commit, a failover may miss that commit. Three things
@@ -26,6 +28,17 @@ func (s *State) Strays(primary *Report) []string {
 	})
 }
 
+// ServerText names a connected server in a message. uuid is empty if the primary could not identify the server.
+func ServerText(uuid string) string {
+	if id, ok := gtid.ServerIDOf(uuid); ok {
+		return fmt.Sprintf("the server with server_id %d", id)
+	}
+	if uuid == "" {
+		return "an unidentified server"
+	}
+	return "server " + uuid
+}
+
 // disconnectStrays disconnects replicas that acknowledge commits although they are not in the ack set. It locks
 // the replication accounts of former and unresponsive members; responsive ones get an order from another planner.
 // A server that ha does not manage can reconnect, and is then shown in the status.
@@ -45,8 +58,8 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 		return
 	}
 	uuid := strays[0]
-	d.explain("server %s acknowledges commits of %s and is not in the ack set", uuid, d.name(d.s.Primary))
-	if m, ok := find(members, func(m Member) bool { return m.ServerUUID == uuid }); ok {
+	d.explain("%s acknowledges commits of %s and is not in the ack set", ServerText(uuid), d.name(d.s.Primary))
+	if m, ok := find(members, func(m Member) bool { return m.ServerUUID == uuid }); ok && uuid != "" {
 		n, user := d.v.Node(m.ID), m.ReplicationUser()
 		if !d.fresh(n) || n.Report.Mysqld != MysqldRunning && !slices.Contains(p.Report.Locked, user) {
 			d.ensure(Order{To: d.s.Primary, Op: OpLockOut, Account: user, UUID: uuid})

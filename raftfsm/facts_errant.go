@@ -96,5 +96,5 @@ func ErrantOf(s *State, v *View, id NodeID) gtid.Set {
 	if p.Report == nil || n.Report == nil {
 		return gtid.Set{}
 	}
-	return d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
+	return d.forDisplay(d.errantOf(p, n.Report).Minus(d.unexamined(p, n)), p, n)
 }

@@ -276,7 +276,7 @@ func (d failoverPlanner) committedUnacked() bool {
 			left++
 		}
 	}
-	return d.s.K > 0 && left >= Need(d.s.Ackers, d.s.K)
+	return d.s.K > 0 && !d.s.Flavor.SafeShutdown && left >= Need(d.s.Ackers, d.s.K)
 }
 
 // startToSeal starts the dead primary's mysqld to read its position, and reports whether it did. This is needed if

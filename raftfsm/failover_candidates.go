@@ -119,7 +119,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 		switch {
 		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the cluster's first member is always its first primary
 		case !required.metBy(x.reachable()):
-		case !first && d.grade(x.m.ID, UsePromote) == unfit:
+		case !first && d.grade(x.m.ID, UsePromote) == unfit, wouldReuseGTIDs(x, f):
 			incomplete = append(incomplete, x)
 		case !d.errantSealed(x).IsEmpty():
 			errant = append(errant, x)
@@ -201,7 +201,7 @@ func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
 	if x.m.ID == d.s.Primary || d.s.Primary == "" {
 		return gtid.Set{}
 	}
-	errant := Errant(x.a.Executed, x.a.Received, d.s.Floor.Union(d.s.Checkpoint(d.s.Primary)), d.s.PrimaryUUID)
+	errant := Errant(x.a.Executed, fromSources(x.a), d.s.Floor.Union(d.s.Checkpoint(d.s.Primary)), d.s.PrimaryUUID)
 	return errant.Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
 }
 

@@ -45,7 +45,7 @@ func (d failoverPlanner) required(f []sealed) requirement {
 // formerTail returns the transactions that a server has left over from earlier primaries, and that the current
 // primary never had. No client was told that they were committed, or the failover would have kept them.
 func (d failoverPlanner) formerTail(a *Answer) gtid.Set {
-	tail := a.Executed.Only(a.ServerUUID).Minus(a.Received)
+	tail := a.Executed.Only(a.ServerUUID).Minus(fromSources(a))
 	for _, r := range d.s.History {
 		if r.UUID != d.s.PrimaryUUID {
 			tail = tail.Union(a.Position().Only(r.UUID))

@@ -126,7 +126,7 @@ func (d *judge) checkNotErrant(m Member) Refusal {
 		errant = d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	}
 	if !errant.IsEmpty() {
-		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
+		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+d.forDisplay(errant, p, n).String())
 	}
 	return Refusal{}
 }
@@ -173,7 +173,7 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	}
 	n := d.v.Node(m.ID)
 	if o := d.olderMember(m.ID, memberIDs(d.s.DataMembers())); o != "" {
-		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", so "+d.name(o)+", which runs the older "+d.v.Node(o).Report.Version+", could not replicate from it")
+		return m.refusal(coded.CodeNewer, "runs "+d.s.Flavor.Name()+" "+n.Report.Version+", so "+d.name(o)+", which runs the older "+d.v.Node(o).Report.Version+", could not replicate from it")
 	}
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
@@ -220,7 +220,7 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	}
 	// A donor must not even have errant no-op transactions, because its copy could not prove that they change no row.
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
-		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
+		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+d.forDisplay(errant, p, n).String())
 	}
 	lacks := d.s.Floor.Beyond(n.Report.Executed)
 	switch c := n.Report.Replica; {
@@ -278,7 +278,7 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // mysqld may have committed more rows after the member's last report
 		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
-		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+errant.String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+d.forDisplay(errant, p, d.v.Node(m.ID)).String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
 	case HasProblem(r, coded.CodeUnverified):
 		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):

@@ -101,6 +101,9 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if b := d.breakAgainst(id); b != nil {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
+	if skipped := d.skippedOwn(r); !skipped.IsEmpty() {
+		found(incomplete[use], coded.CodeGTIDShrunk, "has lost transactions that it wrote as the primary, and cannot receive them again: "+skipped.String())
+	}
 	if gap, ok := d.gapOf(id); ok {
 		h := lacksTables[use]
 		if gap.differs() && use == UseArchive {
@@ -171,7 +174,7 @@ func (d *judge) unreliableAcks(id NodeID) bool { return d.grade(id, UseAck) == u
 
 // needsRebuild reports whether replication will never make a member's data equal to the primary's.
 func (d *judge) needsRebuild(p, n *NodeView) bool {
-	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty()
+	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty() || !d.skippedOwn(n.Report).IsEmpty()
 }
 
 // locksOut grades a replica that would reject accounts that the primary accepts.

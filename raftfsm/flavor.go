@@ -24,6 +24,14 @@ type Flavor struct {
 	NoCompression bool `json:"no_compression,omitempty" level:"3"`
 	// EarlyGTIDs is true if a primary reports a transaction as executed before it is durable and acknowledged.
 	EarlyGTIDs bool `json:"early_gtids,omitempty" level:"3"`
+	// DropsRelayLog is true if a replica cannot keep its unapplied transactions when its source changes.
+	DropsRelayLog bool `json:"drops_relay_log,omitempty" level:"3"`
+	// SafeShutdown is true if a primary that shuts down never reports success for an unacknowledged commit.
+	SafeShutdown bool `json:"safe_shutdown,omitempty" level:"3"`
+	// KillReleases is true if a client can make a single commit finish unacknowledged, by killing its statement.
+	KillReleases bool `json:"kill_releases,omitempty" level:"3"`
+	// SlowSeal is true if an acker needs a second to stop receiving from a primary that does not answer.
+	SlowSeal bool `json:"slow_seal,omitempty" level:"3"`
 }
 
 // Name returns the name of the server for messages.

@@ -11,7 +11,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-var mariaDB = Flavor{Product: "MariaDB", OneAck: true, NoAgentAcks: true, NoCompression: true, EarlyGTIDs: true}
+var mariaDB = Flavor{Product: "MariaDB", OneAck: true, NoAgentAcks: true, NoCompression: true, EarlyGTIDs: true,
+	DropsRelayLog: true, SafeShutdown: true, KillReleases: true, SlowSeal: true}
 
 // serverOf returns the UUID of the member with a one-letter name: a has server_id 1, b has 2 and so on.
 func serverOf(id NodeID) string { return gtid.ServerIDUUID(uint32(id[0]-'a') + 1) }
@@ -112,14 +113,8 @@ func TestLimitedAckSet(t *testing.T) {
 
 func TestPromotionLimitsTheAckSet(t *testing.T) {
 	p := mariaCluster(t, "xyyzz")
-	p.v.Node("a").Age = time.Minute
-	p.apply(Command{Kind: CmdRevoke, Epoch: 1})
-	for _, o := range Decide(p.m.State, p.v).Do {
-		if n := p.v.Node(o.To); o.To != "a" {
-			n.Orders = []OrderView{{Order: o, Answer: &Answer{Token: o.Token, Op: o.Op, OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}}}
-		}
-	}
-	d := Decide(p.m.State, p.v)
+	const has = "0-9-100,0-1-5000"
+	d := p.failOver(map[NodeID]string{"b": has, "c": has, "d": has, "e": has})
 	if len(d.Commit) != 1 {
 		t.Fatalf("no promotion: %s", d.Why)
 	}

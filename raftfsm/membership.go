@@ -2,6 +2,8 @@ package raftfsm
 
 import (
 	"time"
+
+	"ha/mysqlctl/gtid"
 )
 
 // membershipPlanner updates the members' records, removes members, raises the feature level and transfers the
@@ -59,7 +61,7 @@ func (d membershipPlanner) recordCheckpoints() bool {
 		if d.s.Rebuilding(m.ID) {
 			continue
 		}
-		if more := n.Report.Executed.Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
+		if more := d.committed(n).Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
 			ps = append(ps, Checkpoint{Node: m.ID, Set: more})
 		}
 	}
@@ -68,6 +70,21 @@ func (d membershipPlanner) recordCheckpoints() bool {
 	}
 	d.commit(Command{Kind: CmdCheckpoint, Checkpoints: ps})
 	return true
+}
+
+// committed returns the transactions that a member has executed, except commits that may still be waiting for an
+// acknowledgement. A failover or a power failure can take those back, so they belong in no checkpoint.
+func (d membershipPlanner) committed(n *NodeView) gtid.Set {
+	if !d.s.Flavor.EarlyGTIDs || n.ID != d.s.Primary || !n.Report.SourceOn && d.s.K == 0 {
+		return n.Report.Executed
+	}
+	received := d.s.Floor
+	for _, a := range d.s.Ackers {
+		if r := d.v.Node(a.Node).Report; r != nil && r.ServerUUID == a.ServerUUID && r.Replica != nil && r.Replica.Ack {
+			received = received.Union(r.Position())
+		}
+	}
+	return n.Report.Executed.Intersect(received)
 }
 
 // transferLeadership moves the coordinator away from the primary's host, so that losing that host needs no

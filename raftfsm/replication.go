@@ -58,7 +58,9 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 		}
 		switch errant := d.provenErrant(p, n); {
 		case !errant.IsEmpty():
-			d.rebuilds.rebuildDiverged(m, "errant transactions "+errant.String())
+			d.rebuilds.rebuildDiverged(m, "errant transactions "+d.forDisplay(errant, p, n).String())
+		case !d.skippedOwn(r).IsEmpty():
+			d.rebuilds.rebuildDiverged(m, "it has skipped its own transactions "+d.skippedOwn(r).String())
 		case d.follows(r, acker):
 		case !d.errantOf(p, r).IsEmpty():
 			d.recheck(retryStep) // the primary's report may just be out of date
@@ -104,10 +106,20 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})
 	case acker && surplus.IsEmpty():
-		d.ensure(d.ackOrder(m, d.primarySource(m)))
+		d.ensure(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
 	case !acker:
-		d.ensure(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !surplus.IsEmpty()})
+		d.ensure(d.withRefetch(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !surplus.IsEmpty()}))
 	}
+}
+
+// withRefetch extends an order to replicate from the primary, for a server that must empty its relay log first. The
+// server may discard the transactions of earlier epochs instead of applying them, if the primary can send them again.
+func (d replicationPlanner) withRefetch(o Order) Order {
+	p, r := d.v.Node(d.s.Primary).Report, d.v.Node(o.To).Report
+	if d.s.Flavor.DropsRelayLog && d.s.External == nil && p != nil && r != nil && r.Executed.Contains(p.Purged) {
+		o.Keep = d.s.Floor
+	}
+	return o
 }
 
 // refusedBySource reports whether the replica's I/O thread has stopped because the source refused to send its log.
@@ -164,10 +176,10 @@ func (d replicationPlanner) repointAll() {
 		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):
 		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:
-			d.send(d.ackOrder(m, d.primarySource(m)))
+			d.send(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
 		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard received rows that clients may have been told are committed
 		case d.s.Epoch > 1:
-			d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)})
+			d.send(d.withRefetch(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)}))
 		}
 	}
 }

@@ -67,9 +67,7 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 		return d.v.Node(p.ID).Report.Executed.Beyond(d.v.Node(m.ID).Report.Executed).Count() / 100
 	}
 	receives := func(m Member) bool { return d.v.Node(m.ID).Report.Replica.IORunning }
-	acknowledges := func(m Member) bool { // a spare is as good as an acker
-		return d.s.IsAcker(m.ID) || d.s.AckSetFull() && d.fitness(m.ID, UseAck).Code == ""
-	}
+	acknowledges := func(m Member) bool { return d.s.IsAcker(m.ID) || Spare(d.s, d.v, m.ID) }
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
 			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),

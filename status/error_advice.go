@@ -14,8 +14,29 @@ func (b *statusBuilder) adviceFor(table map[raftfsm.ErrorClass]advice, class raf
 	if !known {
 		a = table[raftfsm.ClassOther]
 	}
-	a.text = strings.NewReplacer("NODE", node, "SOURCE", b.primary.Name, "SUBJECT", subject).Replace(a.text)
+	a.text = strings.NewReplacer("NODE", node, "SOURCE", b.primary.Name, "SUBJECT", subject).Replace(b.inDialect(a.text))
 	return a
+}
+
+// dialects holds, by product, the phrases of the advice that differ from MySQL's.
+var dialects = map[string]*strings.Replacer{
+	"MariaDB": strings.NewReplacer(
+		"replica_max_allowed_packet", "slave_max_allowed_packet",
+		"TRUNCATE performance_schema.host_cache", "FLUSH LOCAL HOSTS",
+		"give each server a unique server_id and server_uuid (remove auto.cnf of a copied data directory)",
+		"give NODE a new server_id: stop its mysqld, remove auto.cnf from its data directory, and start it",
+		"systemctl disable mysql", "systemctl disable mariadb",
+		"load the plugin named in the error, or install xtrabackup", "install mariadb-backup",
+		"MySQL version", "MariaDB version",
+	),
+}
+
+// inDialect words advice for the cluster's kind of server.
+func (b *statusBuilder) inDialect(text string) string {
+	if dialect := dialects[b.State.Flavor.Product]; dialect != nil {
+		return dialect.Replace(text)
+	}
+	return text
 }
 
 // startAdvice holds the advice for a mysqld that does not start, by the class of the error.

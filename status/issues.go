@@ -256,7 +256,7 @@ func (b *statusBuilder) ackIssues() {
 			continue
 		}
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
-			"server %s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", uuid, b.primary.Name)
+			"%s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", raftfsm.ServerText(uuid), b.primary.Name)
 	}
 	if b.report.Waiting > 0 && b.report.WaitingFor >= waitReportThreshold {
 		b.degraded = true
@@ -306,6 +306,9 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	if lease, ok := b.State.Rebuild(m.ID); ok || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
 		b.rebuildIssue(m, lease, r.Rebuild)
 		return
+	}
+	if raftfsm.HasProblem(r, coded.CodeOtherFlavor) && r.Mysqld != raftfsm.MysqldRunning {
+		return // that problem says why mysqld is not started
 	}
 	log := "see mysqld's error log on " + m.Name
 	if e := r.DecodedStartError(); e != nil {
@@ -399,7 +402,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
-		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(no.Code, m.Name, b.primary.Name),
+		b.issue(api.Warning, coded.CodeNotFilled, m.Name, b.inDialect(provisionAdvice(no.Code, m.Name, b.primary.Name)),
 			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
@@ -446,7 +449,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	}
 	_, acker := b.State.Acker(m.ID)
 	switch {
-	case b.report == nil || b.State.KPolicy() == 0 || m.Follower:
+	case b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
 	case !acker:
 		next := ""
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {

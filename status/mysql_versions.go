@@ -54,5 +54,5 @@ func (b *statusBuilder) seriesIssue() {
 	default:
 		next = "ha switchover, then upgrade " + b.primary.Name
 	}
-	b.issue(severity, coded.CodeMixedMySQL, "", next, "the servers run different MySQL series: %s", strings.Join(groups, "; "))
+	b.issue(severity, coded.CodeMixedMySQL, "", next, "the servers run different %s series: %s", b.State.Flavor.Name(), strings.Join(groups, "; "))
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,8 @@ type fakeMysqld struct {
 	fail           map[string]error
 	after          map[string]func(*fakeMysqld) // what else happens by the time a method returns
 	noClone        bool
+	version        string        // "" means MySQL
+	sealFor        time.Duration // what stopping a running receiver takes
 	startFor       time.Duration
 	statusDelay    time.Duration // what a Status takes
 	clone          func(ctx context.Context, dir string) error
@@ -317,7 +320,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	shown := f.superRO || f.fences > 0 // as MySQL 9 does
-	st := mysqlctl.Status{ServerUUID: f.uuid, Version: "9.7.4", NoClone: f.noClone, ReadOnly: shown, SuperReadOnly: shown,
+	st := mysqlctl.Status{ServerUUID: f.uuid, Version: cmp.Or(f.version, "9.7.4"), NoClone: f.noClone, ReadOnly: shown, SuperReadOnly: shown,
 		Executed: f.executed, Received: f.received, ReplicaAck: f.io && f.ack, ReplicaAckWanted: f.ack, Waiting: f.waiting, WaitingFor: f.waitFor}
 	st.Source = mysqlctl.SourceStatus{Plugin: true, Enabled: f.k > 0, On: f.k > 0, WaitForCount: f.k, YesTx: f.yes, NoTx: f.no}
 	for _, uuid := range f.attached {
@@ -553,6 +556,12 @@ func (f *fakeMysqld) LockAccount(ctx context.Context, user string, locked bool) 
 }
 
 func (f *fakeMysqld) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
+	f.mu.Lock()
+	takes, receives := f.sealFor, f.io
+	f.mu.Unlock()
+	if receives && takes > 0 && !wait.Sleep(ctx, takes) {
+		return mysqlctl.Position{}, ctx.Err()
+	}
 	err := f.changes(ctx, "SealReplica", func() error { f.io = false; return nil })
 	return f.position(), err
 }

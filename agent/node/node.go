@@ -185,10 +185,11 @@ func (n *Node) wire() {
 	n.sup = supervisor.New(supervisor.Config{
 		Server: n.md, Tokens: n.tokens, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir, StartTimeout: cfg.StartTimeout,
 		InMaintenance: n.inMaintenance, Trigger: n.Trigger,
-		Start:      func(ctx context.Context) error { return n.tryStart(ctx, n.rebuild.Active()) },
-		AfterStart: n.invalidate,
-		OnAdopt:    func() { n.rebuild.InspectData() },
-		OnDead:     n.onDead, OnExit: n.onExit,
+		Start:        func(ctx context.Context) error { return n.tryStart(ctx, n.rebuild.Active()) },
+		AfterStart:   n.invalidate,
+		SafeShutdown: func() bool { return n.Report().Flavor.SafeShutdown },
+		OnAdopt:      func() { n.rebuild.InspectData() },
+		OnDead:       n.onDead, OnExit: n.onExit,
 	})
 	n.fence = fence.New(fence.Config{
 		ID: cfg.ID, Server: n.md, Lease: n.lease, Tokens: n.tokens, Supervisor: n.sup, Clock: cfg.Clock, Log: n.log,

@@ -21,6 +21,8 @@ import (
 const (
 	// sealTimeout is the time limit for one attempt to stop the replication I/O thread and read the GTID set.
 	sealTimeout = time.Second
+	// slowSealTimeout replaces sealTimeout for a server that first tries for a second to reach its source.
+	slowSealTimeout = 2500 * time.Millisecond
 	// sealKillAfter is how long a failover retries sealing a server that still answers, before mysqld is killed.
 	sealKillAfter = 5 * time.Second
 	sealRetry     = 50 * time.Millisecond // between two attempts
@@ -103,12 +105,20 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 	}
 }
 
+// sealLimit returns the time limit for one attempt to seal the server.
+func (e *executor) sealLimit() time.Duration {
+	if e.obs.LastReport().Flavor.SlowSeal {
+		return slowSealTimeout
+	}
+	return sealTimeout
+}
+
 // sealReplica stops the replication I/O thread. If that keeps failing on a member of the ack set, mysqld is
 // killed and restarted without replication. Other replicas are not killed, because no failover waits for them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
-		limited, cancel := context.WithTimeout(ctx, sealTimeout)
+		limited, cancel := context.WithTimeout(ctx, e.sealLimit())
 		defer cancel()
 		pos, err = e.md.SealReplica(limited)
 		return err
@@ -277,7 +287,7 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 
 // sealFenced reads the position of a read-only server, and seals its replication channel if it has one.
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
-	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.sealLimit())
 	defer cancel()
 	pos, err := e.md.SealReplica(ctx)
 	if err != nil {

@@ -181,7 +181,7 @@ func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
 	}
 	d := Duties{id: id, serves: true, k: c.State.KPolicy()}
 	if d.k > 0 && c.returning(id) {
-		d.ackers = len(c.State.Members)
+		d.ackers = c.State.AckersWanted(len(c.State.Members))
 	}
 	return c.Missing(d)
 }

@@ -16,6 +16,8 @@ func (d mysqlServer) Has(f Feature) bool {
 		return true
 	case OwnCertificate, ReportsPurged:
 		return true
+	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce:
+		return true
 	case Clone:
 		return d.hasClone()
 	case CloneLoaded:

@@ -54,6 +54,9 @@ const (
 	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain
 	LateGTIDs                            // a transaction counts as executed only once it is durable and acknowledged
 	GTIDsInData                          // the data files record the executed set, so a copy of them needs no binary log
+	ShutdownReleases                     // a shutdown reports success for the commits that wait for an acknowledgement
+	WaitSurvivesKill                     // KILL QUERY does not end a commit's wait for an acknowledgement
+	StopsReceiverAtOnce                  // a semi-sync receiver stops without contacting its source
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

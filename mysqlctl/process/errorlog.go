@@ -18,8 +18,12 @@ import (
 // timestamp, which is too long for a client to forge in a user or schema name that gets logged.
 var stopLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[(?:System|Note)\] (?:\[MY-\d+\] \[Server\] )?Received (SHUTDOWN|RESTART) from user (.+?)\. +(?:Shutting|Restarting) `)
 
+// shortStopLine is MariaDB's form of stopLine. It would fit in the user name of a failed login, which MariaDB
+// logs, so it is believed only if mysqld then removes its socket.
+var shortStopLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d +\d+:\d\d:\d\d 0 \[Note\] .* \(initiated by: ([^[\n]*)(\[.*)?\): Normal shutdown$`)
+
 // startLine matches the line that mysqld logs when it starts. Lines before it come from an earlier process.
-var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\S+ \d+ \[(?:System|Note)\] .* starting as process (\d+)`)
+var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d(?:T| +)\S+ \d+ \[(?:System|Note)\] (?:.* starting|Starting MariaDB .*) as process (\d+)`)
 
 const (
 	// signalled is the user name that the error log shows for a shutdown caused by SIGTERM.
@@ -28,11 +32,13 @@ const (
 	logTail = 1 << 20
 	// logPollInterval is how often the error log is checked for changes that inotify misses, such as a rotation.
 	logPollInterval = time.Second
+	// socketLinger is how long mysqld may keep its socket after it has logged a shortStopLine.
+	socketLinger = time.Second
 )
 
 // AwaitStop waits until the error log shows a shutdown request, and returns who sent it. It returns "" if
 // mysqld exits without such a request, if ctx ends, or if the account ownUser sent SHUTDOWN.
-func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by string) {
+func (p *Process) AwaitStop(ctx context.Context, logFile, socket, ownUser string) (by string) {
 	l := &errorLog{path: logFile}
 	defer l.close()
 	l.open()
@@ -40,7 +46,7 @@ func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by st
 	again := time.NewTicker(logPollInterval)
 	defer again.Stop()
 	for {
-		if by := stopRequester(text); by != "" {
+		if by := stopRequester(text); by != "" && (stopLine.Match(text) || awaitRemoved(ctx, socket)) {
 			if by == "SHUTDOWN by "+ownUser {
 				return ""
 			}
@@ -57,6 +63,19 @@ func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by st
 		}
 		text = l.read()
 	}
+}
+
+// awaitRemoved reports whether mysqld removes its socket within socketLinger.
+func awaitRemoved(ctx context.Context, socket string) bool {
+	for began := time.Now(); time.Since(began) < socketLinger; {
+		if _, err := os.Stat(socket); err != nil {
+			return true
+		}
+		if !wait.Sleep(ctx, time.Millisecond+time.Since(began)/10) {
+			break
+		}
+	}
+	return false
 }
 
 // forcedShutdownLine matches the warning that mysqld logs when it shuts down with too few semi-sync
@@ -90,8 +109,12 @@ func loggedBy(pid int, text []byte) []byte {
 
 // stopRequester returns who requested a shutdown according to an excerpt of the error log, or "".
 func stopRequester(text []byte) string {
-	found := stopLine.FindSubmatch(text)
+	found, short := stopLine.FindSubmatch(text), shortStopLine.FindSubmatch(text)
 	switch {
+	case found == nil && short != nil && short[2] == nil: // a signal has no account
+		return "SIGTERM"
+	case found == nil && short != nil:
+		return "SHUTDOWN by " + string(short[1])
 	case found == nil:
 		return ""
 	case string(found[2]) == signalled:

@@ -13,6 +13,15 @@ func FlavorOf(version string) (raftfsm.Flavor, error) {
 	if err != nil || fl.Product() == mysql.Name() {
 		return mysql, err
 	}
-	return raftfsm.Flavor{Product: fl.Product(), OneAck: !fl.Has(flavor.SeveralAcks), NoAgentAcks: !fl.Has(flavor.AgentAcks),
-		NoCompression: !fl.Has(flavor.BinlogCompression), EarlyGTIDs: !fl.Has(flavor.LateGTIDs)}, nil
+	return raftfsm.Flavor{
+		Product:       fl.Product(),
+		OneAck:        !fl.Has(flavor.SeveralAcks),
+		NoAgentAcks:   !fl.Has(flavor.AgentAcks),
+		NoCompression: !fl.Has(flavor.BinlogCompression),
+		EarlyGTIDs:    !fl.Has(flavor.LateGTIDs),
+		DropsRelayLog: !fl.Has(flavor.KeepsRelayLog),
+		SafeShutdown:  !fl.Has(flavor.ShutdownReleases),
+		KillReleases:  !fl.Has(flavor.WaitSurvivesKill),
+		SlowSeal:      !fl.Has(flavor.StopsReceiverAtOnce),
+	}, nil
 }

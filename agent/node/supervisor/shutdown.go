@@ -141,6 +141,9 @@ func (s *Supervisor) killStopping(ctx context.Context, by string) {
 	}
 	cancel()
 	cause := fmt.Errorf("shutting down the primary (%s) would return OK for commits that no replica has acknowledged", by)
+	if s.cfg.SafeShutdown != nil && s.cfg.SafeShutdown() {
+		cause = fmt.Errorf("shutting down the primary (%s) would delay the failover and keep commits that no replica has acknowledged", by)
+	}
 	if err := s.KillFor(ctx, KillShutdown, cause); err != nil {
 		s.log.Error("cannot kill mysqld", "err", err)
 	}

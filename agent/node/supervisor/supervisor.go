@@ -69,6 +69,8 @@ type Config struct {
 	// OnDead is called as soon as mysqld has stopped working, and OnExit when its process has finished exiting.
 	OnDead func()
 	OnExit func(expected bool)
+	// SafeShutdown, if set, reports whether mysqld shuts down without reporting success for unacknowledged commits.
+	SafeShutdown func() bool
 	// Trigger makes the node send a report to the coordinator at once.
 	Trigger func()
 }

@@ -1,0 +1,96 @@
+package raftfsm
+
+import (
+	"testing"
+	"time"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// failOver closes the epoch with the given executed sets as the members' final positions. Members without one are dead.
+func (p *decisionLoop) failOver(positions map[NodeID]string) Decision {
+	p.Helper()
+	for i, n := range p.v.Nodes {
+		if positions[n.ID] == "" {
+			p.v.Nodes[i].Age = time.Minute
+		}
+	}
+	p.apply(Command{Kind: CmdRevoke, Epoch: p.m.State.Epoch})
+	for _, o := range Decide(p.m.State, p.v).Do {
+		if n := p.v.Node(o.To); n.Age == 0 {
+			n.Orders = []OrderView{{Order: o, Answer: &Answer{Token: o.Token, Op: o.Op, OK: true, Running: true, ServerUUID: serverOf(n.ID), Executed: gtid.MustParse(positions[n.ID])}}}
+		}
+	}
+	return Decide(p.m.State, p.v)
+}
+
+func TestSuccessorWithDomainGTIDs(t *testing.T) {
+	const has = "0-9-100,0-1-5000"
+	for _, tt := range []struct {
+		name      string
+		positions map[NodeID]string
+		leftFirst bool
+		want      NodeID
+	}{
+		{"a running primary keeps its role", map[NodeID]string{"a": has, "b": has, "c": has}, false, "a"},
+		{"but not if it would issue a GTID again", map[NodeID]string{"a": "0-9-100,0-1-4999", "b": "0-9-100,0-1-4999", "c": has}, false, "c"},
+		{"a client of the primary has set another server_id", map[NodeID]string{"b": has + ",0-77-5001", "c": has + ",0-77-5001"}, false, "b"},
+		{"an errant replica", map[NodeID]string{"b": has + ",0-2-5001", "c": has}, false, "c"},
+		{"a second domain", map[NodeID]string{"b": has, "c": has + ",7-1-1"}, false, "c"},
+		{"the ackers were shut down before the primary", map[NodeID]string{"b": has, "c": has}, true, "b"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := mariaCluster(t, "   ")
+			if tt.leftFirst {
+				p.v.Node("b").Report.Problems = []Problem{{Code: coded.CodeLeftFirst}}
+				p.v.Node("c").Report.Problems = p.v.Node("b").Report.Problems
+			}
+			if d := p.failOver(tt.positions); len(d.Commit) != 1 || d.Commit[0].Primary != tt.want {
+				t.Errorf("want %s, got %+v: %s", tt.want, d.Commit, d.Why)
+			}
+		})
+	}
+}
+
+func TestCheckpointOmitsWaitingCommits(t *testing.T) {
+	p := mariaCluster(t, "    ")
+	p.v.Node("a").Report.Executed, p.v.Node("a").CheckpointAge = gtid.MustParse("0-9-100,0-1-5003"), time.Hour
+	p.v.Node("c").Report.Received = gtid.MustParse("0-1-5001")
+	p.v.Node("d").Report.Received = gtid.MustParse("0-1-5002") // a spare
+	p.settle()
+	if got := p.m.State.Checkpoint("a").String(); got != "0-9-100,0-1-5001" {
+		t.Errorf("the primary's checkpoint is %s", got)
+	}
+}
+
+func TestFormerPrimaryHasSkippedItsOwn(t *testing.T) {
+	for executed, want := range map[string]string{"0-2-95": "", "0-2-100,0-1-5000": "", "0-2-95,0-1-5000": coded.CodeGTIDShrunk} {
+		p := mariaCluster(t, "   ")
+		p.m.State.Floor = gtid.MustParse("0-2-100")
+		p.v.Node("a").Report.Executed = gtid.MustParse("0-2-100,0-1-5000")
+		p.v.Node("b").Report.Executed = gtid.MustParse(executed)
+		if got := Fitness(&p.m.State, &p.v, "b", UseAck); got.Code != want {
+			t.Errorf("%s: %+v", executed, got)
+		}
+	}
+}
+
+func TestErrantDomainGTIDsAreCounted(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.v.Node("a").Report.Executed = gtid.MustParse("0-9-100,0-1-6000")
+	p.v.Node("b").Report.Executed = gtid.MustParse("0-9-100,0-1-5000,0-2-5002")
+	if got := ErrantOf(&p.m.State, &p.v, "b"); got.Count() != 2 || got.String() != "0-2-5001..5002" {
+		t.Errorf("%d errant transactions: %s", got.Count(), got)
+	}
+}
+
+// A killed commit is recorded as asynchronous replication, but the primary is never told to stop waiting.
+func TestKilledCommitKeepsThePrimaryWaiting(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.v.Node("a").Report.Unacked = 1
+	p.apply(Decide(p.m.State, p.v).Commit[0])
+	if d := Decide(p.m.State, p.v); p.m.State.K != 0 || len(d.Commit) != 1 || d.Commit[0].Intent == nil || d.Commit[0].Intent.K != 1 {
+		t.Errorf("k is %d; next: %+v", p.m.State.K, d)
+	}
+}
