@@ -37,7 +37,7 @@ func (s *dataFiles) dataMark() (string, error) {
 
 // saveBase writes the gtid_executed of a server that has just started to baseFile.
 func (s *binaryLogs) saveBase(ctx context.Context) error {
-	pos, err := s.replica.Position(ctx)
+	pos, _, err := s.conn.flavor().Position(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"ha/internal/fsutil"
@@ -54,7 +53,20 @@ const printDefaultsTimeout = 10 * time.Second
 //   - Any other data directory, including a new one, uses the settings in my.cnf.
 //   - A directory that was copied from elsewhere keeps only the logs that are inside it.
 //   - An operator may move the logs: see currentBinaryLog.
+//   - A server that is identified by its server_id always has that ID: see prepareIdentity.
 func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
+	w, err := s.chooseSettings(userOpts)
+	return s.withIdentity(w), err
+}
+
+func (s *dataFiles) withIdentity(w ownSettings) ownSettings {
+	if id, ok := s.identityServerID(); ok {
+		w.ServerID = id
+	}
+	return w
+}
+
+func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, error) {
 	wanted := s.wanted(userOpts)
 	wanted.ID = newSettingsID()
 	var err error
@@ -71,7 +83,7 @@ func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
 	if !known {
 		// A clone without a server_uuid has never started, so binary logs at the configured paths are not its own.
 		take := takesLog
-		if uuid, err := s.ServerUUIDOnDisk(); err != nil || uuid == "" {
+		if !s.hasStarted() {
 			take = beginsLog
 		}
 		wanted.Binary.Take, wanted.Relay.Take, wanted.Open = take, take, true
@@ -384,23 +396,4 @@ func (s *dataFiles) Initialized() (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// ServerUUIDOnDisk returns the server_uuid in auto.cnf, or "" if the file is missing, in which case
-// mysqld generates a new one at its next start.
-func (s *dataFiles) ServerUUIDOnDisk() (string, error) {
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, "auto.cnf"))
-	if errors.Is(err, os.ErrNotExist) {
-		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(text)) {
-		name, value, ok := strings.Cut(line, "=")
-		if ok && strings.ReplaceAll(strings.TrimSpace(name), "_", "-") == "server-uuid" {
-			return strings.ToLower(strings.TrimSpace(value)), nil
-		}
-	}
-	return "", fmt.Errorf("no server-uuid in %s/auto.cnf", s.cfg.DataDir)
 }

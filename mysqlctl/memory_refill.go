@@ -207,7 +207,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	}
 	n, ok := s.files.refilled()
 	if !ok {
-		return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+		return s.startThread(ctx, flavor.ApplierThread)
 	}
 	pos, err := s.Position(ctx)
 	if err != nil {
@@ -220,7 +220,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 		if err := s.files.forgetRefill(); err != nil {
 			return err
 		}
-		return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+		return s.startThread(ctx, flavor.ApplierThread)
 	}
 	var quoted []string
 	for _, t := range n.Tables {
@@ -232,7 +232,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	if n.Why == "" {
 		return s.conn.exec(ctx, fl.StartApplierUntil(n.At))
 	}
-	return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+	return s.startThread(ctx, flavor.ApplierThread)
 }
 
 // passRefillTimeout is how long to wait for the applier to catch up with the reloaded MEMORY tables.

@@ -41,7 +41,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	if err := s.connect(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
-	return true, s.saveAdoptedBase(ctx)
+	return true, errors.Join(s.recordIdentity(s.lastInfo()), s.saveAdoptedBase(ctx))
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.

@@ -1,7 +1,6 @@
 package mysqlctl
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -48,17 +47,6 @@ func (s *startOptions) firstArgs() []string {
 	return append(args, "--datadir="+s.cfg.DataDir)
 }
 
-func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
-	args, piped := s.userInitArgs()
-	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
-		"--skip-log-bin", // the initial content gets no GTID
-		"--init-file="+cmp.Or(s.cfg.BootstrapFile, "/dev/null"), // the init_file of my.cnf runs at the first start
-		"--log-error="+s.cfg.LogFile,                            // my.cnf may name an error log that cannot be written yet
-		"--innodb-fast-shutdown=1",                              // mysqld cannot start on a data directory that was initialized with the value 2
-	)
-	return mysqldCommand(ctx, s.cfg.Mysqld, args, piped)
-}
-
 // startArgs returns the command line. The options that ha's guarantees depend on come last, so that
 // neither my.cnf nor Options can override them.
 func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
@@ -86,6 +74,9 @@ func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 		Truncate:      truncate,
 		InitFile:      initFile,
 		SkipPersisted: len(s.files.persisted(false)) > 0,
+	}
+	if own, _ := s.userOptions(); options(own)["tmpdir"] == "" {
+		start.TmpDir = c.DataDir
 	}
 	if c.Host != "" {
 		start.Listen = append(start.Listen, "--bind-address="+c.bindAddress())

@@ -47,7 +47,11 @@ func (s *Server) Initialize(ctx context.Context) error {
 	}
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
-	cmd := s.initCommand(ctx)
+	cmd, cleanUp, err := s.initCommand(ctx)
+	if err != nil {
+		return err
+	}
+	defer cleanUp()
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
@@ -98,8 +102,12 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err != nil {
 		return err
 	}
-	w, err := s.settings(userOpts)
+	w, err := s.settings(userOpts) // first, because a copy is recognized by its missing identity
 	if err == nil {
+		err = s.prepareIdentity(fl)
+	}
+	if err == nil {
+		w = s.withIdentity(w)
 		err = s.commitSettings(w)
 	}
 	if err != nil {

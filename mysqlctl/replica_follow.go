@@ -17,7 +17,8 @@ import (
 //
 // An existing channel is repointed in 20 to 30 ms by stopping only the receiver. With both threads
 // stopped, CHANGE REPLICATION SOURCE would discard unapplied transactions, so a stopped applier is
-// started first. If it has failed with transactions left to apply, the error is ErrApplier.
+// started first. A server without flavor.KeepsRelayLog applies its whole relay log first. If the applier has failed
+// with transactions left to apply, the error is ErrApplier.
 //
 // A channel that the server cannot open (its repository and relay logs disagree) is recreated only if
 // ack is false, because an acker may hold the only copy of a transaction.
@@ -84,13 +85,18 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 		return nil
 	}
 	fl := s.conn.flavor()
-	for _, statement := range []string{fl.StopReplica(flavor.ApplierThread), fl.SetDelay(s.cfg.Delay)} {
-		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
-			return err
-		}
+	stop := flavor.ApplierThread
+	if !fl.Has(flavor.KeepsRelayLog) {
+		stop = flavor.BothThreads
+	}
+	if err := s.changeChannel(ctx, fl.StopReplica(stop), fl.SetDelay(s.cfg.Delay)); err != nil {
+		return err
 	}
 	if st.Replica != nil {
 		st.Replica.SQLState = "No"
+	}
+	if stop == flavor.BothThreads {
+		return s.startThread(ctx, flavor.ReceiverThread)
 	}
 	return nil
 }
@@ -145,7 +151,7 @@ func (st *Status) hasAckers() bool {
 // global variables for up to a second, which would delay clients that search for the new primary.
 func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
-		if st.hasAckers() {
+		if st.hasAckers() && s.conn.flavor().Has(flavor.AckListenerLingers) {
 			if err := s.awaitAckListenerIdle(ctx); err != nil {
 				return err
 			}
@@ -154,7 +160,7 @@ func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 			return err
 		}
 	}
-	if st.Replica != nil && st.Replica.SQLState == "Yes" {
+	if st.Replica != nil && st.Replica.SQLState == "Yes" && s.conn.flavor().Has(flavor.KeepsRelayLog) { // otherwise it may have been stopped since
 		return nil
 	}
 	if err := s.startApplier(ctx); err != nil {
@@ -180,7 +186,7 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 		settings := channelTLS(*src.Trust)
 		verify = &settings
 	}
-	return s.conn.execUninterrupted(ctx, statement(src, verify))
+	return s.changeChannel(ctx, statement(src, verify))
 }
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
@@ -214,34 +220,29 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	if err := s.keepReceived(ctx); err != nil {
 		return err
 	}
-	if err := s.setAckFlag(ctx, ack); err != nil {
+	if err := s.changeSource(ctx, s.conn.flavor().RepointChannel, src); err != nil {
 		return err
 	}
-	if err := s.changeSource(ctx, s.conn.flavor().RepointChannel, src); err != nil {
+	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
 	after, err := s.Position(ctx)
 	if err != nil {
 		return err
 	}
-	if lost := before.All().Minus(after.All()); !lost.IsEmpty() {
+	if lost := before.All().Minus(after.All()); !lost.IsEmpty() && (s.cfg.Delay == 0 || s.conn.flavor().Has(flavor.KeepsRelayLog)) {
 		// The applier stopped just before the change, so mysqld discarded the relay log. This replica must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
 	return s.startReceiver(ctx, ack)
 }
 
-// startReceiver starts the receiver, and waits until it is connected with semi-sync on or off, as ack requests.
-func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
-	if err := s.conn.exec(ctx, s.conn.flavor().StartReplica(flavor.ReceiverThread)); err != nil {
-		return err
-	}
-	return s.awaitReceiver(ctx, ack)
-}
-
 // keepReceived makes sure that the applier is running or has executed everything. Otherwise CHANGE
 // REPLICATION SOURCE would discard received transactions.
 func (s *replicaRole) keepReceived(ctx context.Context) error {
+	if !s.conn.flavor().Has(flavor.KeepsRelayLog) {
+		return s.finishRelayLog(ctx)
+	}
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Drained() {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -21,7 +22,7 @@ func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaEr
 // 9.7.4: "Can't create/write to file", error 17).
 func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
 	file, err := fl.LoadFile(ctx, s.conn.read)
-	if err != nil {
+	if err != nil || file == "" {
 		return err
 	}
 	switch err := os.Remove(file); {
@@ -36,16 +37,16 @@ func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) erro
 // DiscardReceived removes the channel, if any, with its unapplied transactions. The caller must know
 // that no client received OK for them.
 func (s *replicaRole) DiscardReceived(ctx context.Context) error {
-	if _, err := s.SealReplica(ctx); err != nil {
+	if _, err := s.SealReplica(ctx); err != nil && !errors.Is(err, binlog.ErrUnreadable) {
 		return err
 	}
-	if a, err := s.applier(ctx); err != nil || a.Channels == 0 {
+	if a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read); err != nil || a.Channels == 0 {
 		return err
 	}
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil {
+	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("discard the relay log: %w", err)
 	}
 	return nil

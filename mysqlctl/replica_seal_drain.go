@@ -26,8 +26,18 @@ const applierStopGrace = 40 * time.Millisecond
 // Position reads the GTIDs that the server has received, and then those that it has executed. The sets
 // can still grow unless the receiver and writes have been stopped: see SealReplica and Fence.
 func (s *replicaRole) Position(ctx context.Context) (Position, error) {
-	pos, _, err := s.conn.flavor().Position(ctx, s.conn.read)
+	pos, _, err := s.position(ctx)
 	return pos, err
+}
+
+// position also returns the number of running receivers.
+func (s *replicaRole) position(ctx context.Context) (pos Position, receivers int, err error) {
+	pos, receivers, err = s.conn.flavor().Position(ctx, s.conn.read)
+	if err == nil && pos.Partial {
+		pos.Partial = false
+		pos.Received, err = s.files.completeReceived(pos.Received, pos.Executed)
+	}
+	return pos, receivers, err
 }
 
 // SealReplica stops the receiver of every channel, confirms that, and then reads the position. Nothing
@@ -39,14 +49,14 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
 	if len(s.conn.pending.with(flavor.ChangesChannel)) > 0 { // STOP REPLICA would block behind the unfinished statement, even if no receiver runs
-		if pos, running, err := fl.Position(ctx, s.conn.read); err != nil || running == 0 {
+		if pos, running, err := s.position(ctx); err != nil || running == 0 {
 			return pos, err
 		}
 	}
 	if err := s.conn.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	pos, running, err := fl.Position(ctx, s.conn.read)
+	pos, running, err := s.position(ctx)
 	if err == nil && running > 0 {
 		return Position{}, fmt.Errorf("%w: %d replication I/O threads are still running", ErrNotSealed, running)
 	}
@@ -54,7 +64,11 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 }
 
 func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error) {
-	return s.conn.flavor().ApplierStatus(ctx, s.conn.read)
+	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
+	if err == nil && a.Partial {
+		a.Received, err = s.files.completeReceived(a.Received, a.Executed)
+	}
+	return a, err
 }
 
 // Drain waits until everything received before the call is executed, and returns the executed set. It
@@ -124,7 +138,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
 	}
-	a, err := s.applier(ctx)
+	a, err := fl.ApplierStatus(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}
@@ -188,7 +202,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil {
+	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
 	return s.files.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
@@ -222,10 +236,7 @@ func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 	if !runs {
 		return nil
 	}
-	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
-		return fmt.Errorf("start receiver: %w", err)
-	}
-	err = s.awaitReceiver(ctx, on)
+	err = s.startReceiver(ctx, on)
 	if !on && errors.Is(err, ErrNotConnected) {
 		return nil
 	}
@@ -275,7 +286,8 @@ func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("relay logs %s: %w", base, err)
 	}
-	for _, name := range files {
+	channel, _ := filepath.Glob(filepath.Join(s.cfg.DataDir, "*.info")) // MariaDB does not sync the files that describe its channel
+	for _, name := range append(files, channel...) {
 		if err := syncFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // the applier may have purged the file in the meantime
 			return fmt.Errorf("sync relay log: %w", err)
 		}
@@ -310,6 +322,8 @@ func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
 			return nil
 		case r.State == "ON":
 			last = ErrNotAcking
+		case r.Error.SourceBehind():
+			return fmt.Errorf("%w: %w: %d %s", ErrNotConnected, errSourceBehind, r.Error.Number, r.Error.Text)
 		case r.Error.Number != 0:
 			return fmt.Errorf("%w: %d %s", ErrNotConnected, r.Error.Number, r.Error.Text)
 		default:

@@ -81,6 +81,7 @@ type dataFiles struct {
 	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
 	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
 	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
+	relayScan       relayScan
 }
 
 // connections holds the agent's sessions and runs statements on them.

@@ -75,6 +75,11 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 			_, refilling := s.files.refilled() // the agent sets this filter itself while MEMORY tables are being reloaded
 			r.Filtered = r.Filtered || !refilling
 		}
+		if raw.Partial {
+			if st.Received, err = s.files.completeReceived(st.Received, st.Executed); err != nil {
+				r.SQLError = flavor.UnreadableRelayLog(err)
+			}
+		}
 		s.progress.update(r, raw.Progress)
 		s.adjustNetTimeout(ctx, fl, r)
 	}

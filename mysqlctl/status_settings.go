@@ -12,7 +12,7 @@ import (
 type check struct {
 	code string
 	name string // current name
-	old  string // name before 8.0.26, if different
+	old  string // name before 8.0.26 and in MariaDB, if different
 	want []string
 	why  string
 }
@@ -20,6 +20,7 @@ type check struct {
 var checks = []check{
 	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "ha cannot compare the servers' transactions without GTIDs"},
 	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
+	{coded.CodeGTIDOff, "gtid_strict_mode", "", []string{"ON"}, "a replica with transactions of its own continues to replicate without an error. Run SET GLOBAL gtid_strict_mode=ON"},
 	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "this server cannot become the primary"},
 	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
 	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may end up with different rows"},
@@ -30,7 +31,7 @@ var checks = []check{
 	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart discards transactions that this replica has acknowledged"},
 	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "gtid_executed has gaps while this replica applies transactions"},
 	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications cannot connect"},
-	{coded.CodeRefusesWrites, "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
+	{coded.CodeRefusesWrites, "transaction_read_only", "tx_read_only", []string{"OFF"}, "new sessions cannot write"},
 	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
 	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
 	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ func (t *Tracker) Commit(statement string) (gtid string, err error) {
 	}
 	defer r.Close()
 	if r.SessionTracking != nil {
-		gtid = r.SessionTracking.GTID
+		gtid = cmp.Or(r.SessionTracking.GTID, r.SessionTracking.Variables[flavor.LastGTID])
 	}
 	return gtid, nil
 }

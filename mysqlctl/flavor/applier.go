@@ -21,7 +21,8 @@ type Applier interface {
 	// ApplierSessions returns the sessions to kill in order to stop the applier at once: its coordinator thread and
 	// its busy workers. It omits a worker whose current transaction is in the given GTID set.
 	ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) ([]uint64, error)
-	// LoadFile returns the path of the file that the applier creates at startup to test replica_load_tmpdir.
+	// LoadFile returns the path of the file that the applier creates at startup to test replica_load_tmpdir,
+	// or "" if no such file can be left behind.
 	LoadFile(ctx context.Context, q Querier) (string, error)
 	// SetDelay returns the statement that sets the replication delay. The applier must be stopped.
 	SetDelay(time.Duration) string
@@ -39,6 +40,11 @@ type ApplierStatus struct {
 	Received, Executed gtid.Set
 	Channels, Running  int
 	Error              ReplicaError
+
+	// The other fields are set only for a server that lacks the feature KeepsRelayLog.
+	Partial    bool // see Position.Partial
+	Receivers  int  // the number of running receivers
+	ByPosition bool // the channel follows file positions instead of GTIDs
 }
 
 // Drained reports whether the replica has executed every transaction that it has received.

@@ -55,7 +55,7 @@ var startErrors = []errorPattern{
 	{"bad_option", regexp.MustCompile(`(?i)ambiguous option|while setting value|option '[^']+' (?:requires|cannot take)|unknown suffix|wrong value`)},
 	{"no_defaults_file", regexp.MustCompile(`(?i)could not open required defaults file: ?([^\s;]+)`)},
 	{"disk_full", regexp.MustCompile(`(?i)errcode: 28|errno:? 28\b|error number 28\b|no space left`)},
-	{"data_in_use", regexp.MustCompile(`MY-010259|(?i)unable to lock \S*ibdata|another mysqld server running on the same InnoDB`)},
+	{"data_in_use", regexp.MustCompile(`MY-010259|(?i)unable to lock \S*ibdata|another mysqld server running on the same InnoDB|can't lock aria control file`)},
 	{"port_in_use", regexp.MustCompile(`MY-010262|MY-010257|(?i)address already in use`)},
 	{"socket", regexp.MustCompile(`MY-01026[78]|MY-01027[0-9]|MY-01028[01]`)},
 	{"permission", regexp.MustCompile(`(?i)errcode: 13\b|errno:? 13\b|error number 13\b|permission denied`)},
@@ -68,10 +68,10 @@ var startErrors = []errorPattern{
 }
 
 var receiveErrors = []errorPattern{
-	{"purged", regexp.MustCompile(`(?i)purged required binary logs|\b1236\b.*purged`)},
-	{"ahead_of_source", regexp.MustCompile(`(?i)more GTIDs than the source`)},
+	{"purged", regexp.MustCompile(`(?i)purged required binary logs|could not find GTID state requested|\b1236\b.*purged`)},
+	{"ahead_of_source", regexp.MustCompile(`(?i)more GTIDs than the source|` + sourceBehind)},
 	{"password_expired", regexp.MustCompile(`(?i)password has expired|must reset your password|\b1862\b|\b1820\b`)},
-	{"account_locked", regexp.MustCompile(`(?i)account is locked|\b3118\b`)},
+	{"account_locked", regexp.MustCompile(`(?i)account is locked|\b3118\b|\b4151\b`)},
 	{"too_many_connections", regexp.MustCompile(`(?i)max_user_connections|too many connections|\b1203\b|\b1226\b|\b1040\b`)},
 	{"tls", regexp.MustCompile(`(?i)SSL|TLS|certificate|requires secure connection|\b2061\b`)},
 	{"login_denied", regexp.MustCompile(`(?i)access denied|\b1045\b`)},
@@ -84,7 +84,7 @@ var receiveErrors = []errorPattern{
 }
 
 var applyErrors = []errorPattern{
-	{"data_differ", regexp.MustCompile(`\b(?:1032|1062|1146|1050|1051|1008|1007|1452|1451|1091|1060|1061)\b`)},
+	{"data_differ", regexp.MustCompile(`\b(?:1032|1062|1146|1050|1051|1008|1007|1452|1451|1091|1060|1061|1950)\b`)},
 	{"definition_differs", regexp.MustCompile(`\b(?:1677|13146|1534|1535)\b|cannot be converted`)},
 	{"disk_full", regexp.MustCompile(`(?i)\b(?:1114|1021)\b|errcode: 28|no space left`)},
 	{"lock_wait", regexp.MustCompile(`\b(?:1205|1213)\b`)},

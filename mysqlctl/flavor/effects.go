@@ -25,12 +25,12 @@ var effectsByText = []struct {
 	text   []string
 	effect Effect
 }{
-	{[]string{"super_read_only = OFF"}, OpensWrites},
-	{[]string{"super_read_only = ON"}, ClosesWrites},
+	{[]string{"super_read_only = OFF", "GLOBAL read_only = OFF"}, OpensWrites},
+	{[]string{"super_read_only = ON", "GLOBAL read_only = ON"}, ClosesWrites},
 	{[]string{"START REPLICA IO_THREAD", "START SLAVE IO_THREAD"}, StartsReceiver},
 	{[]string{"START REPLICA", "START SLAVE"}, StartsThread | ChangesChannel},
 	{[]string{"STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
-		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log"}, ChangesChannel},
+		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log", "GLOBAL gtid_slave_pos"}, ChangesChannel},
 	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, ChangesSource},
 	{[]string{"ALTER USER"}, ChangesAccount},
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 )
@@ -47,15 +48,15 @@ const (
 	TLSFailed          // the handshake or the verification of the source failed
 )
 
-// classes maps MySQL's error numbers to their classes. Errors are recognized by number because
+// classes maps the error numbers of MySQL and MariaDB to their classes. Errors are recognized by number because
 // lc_messages translates their text.
 var classes = map[int]Class{
 	1045: AccessDenied,
-	3118: AccountLocked,
+	3118: AccountLocked, 4151: AccountLocked,
 	1044: AccountUnusable, 1524: AccountUnusable, 3955: AccountUnusable,
 	1862: PasswordExpired,
 	1820: PasswordMustChange,
-	1227: PrivilegeMissing,
+	1227: PrivilegeMissing, 1959: PrivilegeMissing,
 	1142: TableDenied,
 
 	1040: TooManyConnections,
@@ -110,6 +111,15 @@ type ReplicaError struct {
 
 // Class returns the class of the error.
 func (e ReplicaError) Class() Class { return ClassifyNumber(e.Number) }
+
+// SourceBehind reports whether the source has refused a receiver because it lacks the replica's last transaction.
+func (e ReplicaError) SourceBehind() bool { return strings.Contains(e.Text, sourceBehind) }
+
+// sourceBehind is a part of MariaDB's message for that error, which has no number of its own.
+const sourceBehind = "requested to start from GTID"
+
+// UnreadableRelayLog returns the applier's error for a relay log that cannot be read.
+func UnreadableRelayLog(cause error) ReplicaError { return ReplicaError{1594, cause.Error()} }
 
 // Damaged reports whether the relay log is unreadable, as after a power loss before it was synced.
 func (e ReplicaError) Damaged() bool { return e.Class() == RelayLogDamaged }

@@ -28,6 +28,7 @@ type Flavor interface {
 	GTIDs
 	Replication
 	Applier
+	RelayLog
 	SemiSync
 	ReadOnly
 	Sessions

@@ -28,6 +28,8 @@ type Position struct {
 	Executed   gtid.Set `json:"executed"`
 	Received   gtid.Set `json:"received"`
 	ServerUUID string   `json:"server_uuid"`
+	// Partial means that the relay log may hold more than Received. It is never set while the receiver runs.
+	Partial bool `json:"-"`
 }
 
 // All returns the GTIDs of all transactions that the server has executed or received.

@@ -22,6 +22,7 @@ type Monitor interface {
 type Status struct {
 	ReadOnly, SuperReadOnly      bool
 	Executed, Received, Purged   gtid.Set
+	Partial                      bool // see Position.Partial
 	ReplicaAck, ReplicaAckWanted bool
 	Source                       SourceStatus
 	Waiting                      int

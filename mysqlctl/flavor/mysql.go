@@ -2,7 +2,6 @@ package flavor
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -52,35 +51,6 @@ func (d dialect) inspect(ctx context.Context, q Querier, watched []string) (dial
 	return d, err
 }
 
-// selectVariables returns a query that reads all of d.variables as one row. It avoids
-// performance_schema.global_variables, which can block: see [HomeSchema].
-func (d dialect) selectVariables() string {
-	query := "SELECT 'variable' AS kind"
-	for _, name := range slices.Sorted(maps.Keys(d.variables)) {
-		query += ", @@global." + name + " AS " + name
-	}
-	return query
-}
+func (d dialect) selectVariables() string { return SelectVariables(d.variables) }
 
-// globals returns the status variables and system variables from the results of a status query as one map. Names
-// are in lower case, and booleans are ON or OFF as in SHOW VARIABLES.
-func (d dialect) globals(sets map[string][]Row) map[string]string {
-	all := make(map[string]string)
-	for _, r := range sets["global"] {
-		all[strings.ToLower(r["name"])] = r["value"]
-	}
-	for _, r := range sets["variable"] {
-		for name, value := range r {
-			switch {
-			case name == "kind":
-				continue
-			case d.variables[name] && value == "0":
-				value = "OFF"
-			case d.variables[name] && value == "1":
-				value = "ON"
-			}
-			all[name] = value
-		}
-	}
-	return all
-}
+func (d dialect) globals(sets map[string][]Row) map[string]string { return Globals(sets, d.variables) }

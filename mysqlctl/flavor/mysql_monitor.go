@@ -2,7 +2,6 @@ package flavor
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -82,25 +81,8 @@ func (st *Status) addChannel(channels, receivers []Row) {
 		return
 	}
 	c := channels[0]
-	r := &ReplicaStatus{
-		SourceHost: c["Source_Host"], SourcePort: int(Number(c["Source_Port"])), SourceUUID: c["Source_UUID"],
-		User: c["Source_User"], IOState: c["Replica_IO_Running"], SQLState: c["Replica_SQL_Running"],
-		IOError:  ReplicaError{int(Number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
-		SQLError: ReplicaError{int(Number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
-		Lag:      -1,
-		Delay:    time.Duration(Number(c["SQL_Delay"])) * time.Second,
-		Channels: len(channels), AutoPos: c["Auto_Position"] == "1",
-	}
-	for name, value := range c {
-		r.Filtered = r.Filtered || strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && name != "Replicate_Ignore_Table" && value != ""
-	}
-	// If IGNORE_SERVER_IDS includes the source, the replica acknowledges events that it then discards.
-	// That counts as a filter. Ignoring any other server ID is harmless.
-	ignored := strings.Split(strings.ReplaceAll(c["Replicate_Ignore_Server_Ids"], " ", ""), ",")
-	r.Filtered = r.Filtered || c["Source_Server_Id"] != "" && slices.Contains(ignored, c["Source_Server_Id"])
-	if c["Seconds_Behind_Source"] != "" {
-		r.Lag = time.Duration(Number(c["Seconds_Behind_Source"])) * time.Second
-	}
+	r := ReplicaStatusOf(c)
+	r.Channels, r.AutoPos = len(channels), c["Auto_Position"] == "1"
 	var arrival Row
 	for _, rc := range receivers {
 		if rc["channel"] == c["Channel_Name"] {

@@ -51,7 +51,7 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
  WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'INTENTION_EXCLUSIVE' AND m.LOCK_STATUS = 'GRANTED'
  AND `+commits+` AND t.PROCESSLIST_USER <> ?
  GROUP BY t.PROCESSLIST_ID, t.PROCESSLIST_USER, t.PROCESSLIST_HOST, t.PROCESSLIST_STATE, t.PROCESSLIST_COMMAND, t.PROCESSLIST_TIME ORDER BY t.PROCESSLIST_TIME DESC, t.PROCESSLIST_ID`,
-		maxStatement, user)
+		MaxStatement, user)
 }
 
 func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error) {

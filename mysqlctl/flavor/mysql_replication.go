@@ -28,12 +28,16 @@ func (d mysqlReplication) RepointChannel(src Source, verify *TLS) string {
 	return d.changeSource(withTLS(receiverOptions(src), verify)...)
 }
 
+func (mysqlReplication) ApplyRelayLog(RelayPosition) []string { return nil }
+
+func (mysqlReplication) ResumeByGTID(context.Context, Querier) ([]string, error) { return nil, nil }
+
 // receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
 func receiverOptions(src Source) []option {
 	return []option{
 		{"HOST", Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
 		{"USER", Quote(src.User)}, {"PASSWORD", Quote(src.Password)},
-		{"SSL", bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
+		{"SSL", Bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
 		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.HeartbeatPeriod().Seconds(), 'f', 3, 64)},
 		{"CONNECT_RETRY", "1"}, {"RETRY_COUNT", strconv.Itoa(math.MaxInt32)},
 	}
@@ -43,7 +47,7 @@ func withTLS(options []option, t *TLS) []option {
 	if t == nil {
 		return options
 	}
-	return override(options, []option{{"SSL", bit(t.Enabled)}, {"SSL_CA", Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", bit(t.VerifyName)}})
+	return override(options, []option{{"SSL", Bit(t.Enabled)}, {"SSL_CA", Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", Bit(t.VerifyName)}})
 }
 
 // override appends more to options, and removes the earlier options of the same names.
@@ -53,7 +57,8 @@ func override(options, more []option) []option {
 	}), more...)
 }
 
-func bit(on bool) string {
+// Bit returns the value of a boolean option of CHANGE REPLICATION SOURCE.
+func Bit(on bool) string {
 	if on {
 		return "1"
 	}

@@ -16,7 +16,7 @@ func (d mysqlServer) Has(f Feature) bool {
 		return true
 	case OwnCertificate, ReportsPurged:
 		return true
-	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce:
+	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce, AckListenerLingers:
 		return true
 	case Clone:
 		return d.hasClone()
@@ -120,6 +120,13 @@ func (d mysqlServer) PluginOptions(configured map[string]string) (args []string)
 		}
 	}
 	return args
+}
+
+func (mysqlServer) Initializer() Initializer {
+	return Initializer{Options: []string{
+		"--initialize-insecure", "--loose-mysqlx=OFF", "--skip-log-bin",
+		"--innodb-fast-shutdown=1", // mysqld cannot start on a data directory that was initialized with the value 2
+	}}
 }
 
 func (d mysqlServer) RequiredOptions(s Startup) []string {

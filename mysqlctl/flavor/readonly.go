@@ -53,5 +53,5 @@ const (
 	BlockerStatement = "statement that runs"
 )
 
-// maxStatement is the longest Blocker.Statement, in characters.
-const maxStatement = 80
+// MaxStatement is the longest Blocker.Statement, in characters.
+const MaxStatement = 80

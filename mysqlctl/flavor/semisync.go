@@ -32,6 +32,9 @@ type SemiSync interface {
 // of that server. The agent cannot connect under that UUID, because a source allows only one connection per UUID.
 const AcksFor = "ha_acks_for"
 
+// LastGTID is the session variable through which a server reports the GTID of a commit, if it has no tracker for GTIDs.
+const LastGTID = "last_gtid"
+
 // SourceStatus holds a server's settings and counters as a semi-sync source.
 type SourceStatus struct {
 	Plugin       bool  `json:"plugin"`  // the plugin is loaded

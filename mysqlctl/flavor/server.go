@@ -24,6 +24,8 @@ type Server interface {
 	TuningOptions() []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
 	PluginOptions(configured map[string]string) []string
+	// Initializer describes how to fill an empty data directory.
+	Initializer() Initializer
 	// RequiredOptions returns the options that the agent's guarantees depend on.
 	RequiredOptions(Startup) []string
 }
@@ -57,6 +59,7 @@ const (
 	ShutdownReleases                     // a shutdown reports success for the commits that wait for an acknowledgement
 	WaitSurvivesKill                     // KILL QUERY does not end a commit's wait for an acknowledgement
 	StopsReceiverAtOnce                  // a semi-sync receiver stops without contacting its source
+	AckListenerLingers                   // turning the semi-sync source off blocks logins for a second after its last replica has left
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 
@@ -84,13 +87,23 @@ type VolatileState struct {
 	MemoryTables int
 }
 
+// Initializer describes how to fill an empty data directory. The new server has no GTIDs, and root@localhost has
+// no password.
+type Initializer struct {
+	Program string // a program that is installed with the server, or "" if mysqld does the work
+	Options []string
+	// Statements must come first in the file of statements that Program runs. StatementsOption names that file.
+	Statements, StatementsOption string
+}
+
 // Startup holds the mysqld options that differ between installations, as input for RequiredOptions.
 type Startup struct {
 	Logs          []string // options that set the paths of the binary log and the relay log
 	Listen        []string // options for the address and port
 	InitFile      string
-	SkipPersisted bool // ignore mysqld-auto.cnf, because it would override required options
-	Truncate      bool // roll back the transactions that were not committed at the crash; requires the feature TruncatesOwnLog
+	TmpDir        string // a directory for temporary files that no other server uses; empty if my.cnf names one
+	SkipPersisted bool   // ignore mysqld-auto.cnf, because it would override required options
+	Truncate      bool   // roll back the transactions that were not committed at the crash; requires the feature TruncatesOwnLog
 }
 
 // SystemSchemas is a list for SQL's IN operator, with the schemas that hold no user data.

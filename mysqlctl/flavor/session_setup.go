@@ -17,7 +17,8 @@ const HomeSchema = "performance_schema"
 // setting is a session variable and the value that the agent's statements rely on.
 type setting struct {
 	name, value string
-	since       int  // the first MySQL version with this variable, such as 80026 for 8.0.26; 0 means 5.7
+	since       int  // the first MySQL version with this variable, such as 80026 for 8.0.26; 0 means all flavors
+	mariaDB     bool // only MariaDB has this variable
 	agent       bool // set it only in sessions of the agent's account, because setting it may need privileges
 }
 
@@ -30,8 +31,10 @@ var settings = []setting{
 	{name: "completion_type", value: "0"}, // else a COMMIT may end the session
 	// The agent's barrier writes need READ COMMITTED to avoid gap locks, and that level requires row-based logging.
 	{name: "binlog_format", value: "'ROW'", agent: true},
-	{name: "transaction_isolation", value: "'READ-COMMITTED'"},
-	{name: "transaction_read_only", value: "0"},
+	{name: "transaction_isolation", value: "'READ-COMMITTED'", since: 50700},
+	{name: "transaction_read_only", value: "0", since: 50700},
+	{name: "tx_isolation", value: "'READ-COMMITTED'", mariaDB: true},
+	{name: "tx_read_only", value: "0", mariaDB: true},
 	{name: "sql_mode", value: "'ANSI_QUOTES'"},
 	{name: "character_set_client", value: "utf8mb4"}, // the server may ignore the handshake's character set
 	{name: "character_set_results", value: "utf8mb4"},
@@ -47,7 +50,11 @@ var settings = []setting{
 	{name: "net_write_timeout", value: "60"},
 	{name: "lock_wait_timeout", value: "31536000"},
 	{name: "innodb_lock_wait_timeout", value: "1", agent: true},
-	{name: "max_execution_time", value: "0"},
+	{name: "max_execution_time", value: "0", since: 50700},
+	{name: "max_statement_time", value: "0", mariaDB: true},
+	{name: "idle_transaction_timeout", value: "0", mariaDB: true},
+	{name: "idle_readonly_transaction_timeout", value: "0", mariaDB: true},
+	{name: "idle_write_transaction_timeout", value: "0", mariaDB: true},
 
 	// Settings for ha's own tables.
 	{name: "default_storage_engine", value: "'InnoDB'"},
@@ -63,7 +70,8 @@ var settings = []setting{
 	{name: "sql_select_limit", value: "18446744073709551615"},
 	{name: "max_sort_length", value: "1024"},
 	{name: "group_concat_max_len", value: "1048576"},
-	{name: "big_tables", value: "0"},
+	{name: "big_tables", value: "0", since: 50700},
+	{name: "max_session_mem_used", value: "9223372036854775807", mariaDB: true},
 	{name: "tmp_table_size", value: "16777216"},
 	{name: "max_heap_table_size", value: "16777216"},
 	{name: "parser_max_mem_size", value: "18446744073709551615", since: 80000, agent: true},
@@ -71,7 +79,7 @@ var settings = []setting{
 
 // SessionSetup returns the first statement to run in a session. It overrides the global settings that could
 // affect ha's statements. If agent is true, it includes settings that need the agent's privileges. It runs
-// before the server's version is known, so it uses version comments.
+// before the server's version is known, so it uses version comments. MariaDB ignores those for MySQL 5.7 and later.
 func SessionSetup(agent bool) string {
 	return assign(agent, func(s setting) string { return s.value })
 }
@@ -85,6 +93,8 @@ func assign(agent bool, value func(setting) string) string {
 	for i, s := range settings {
 		switch {
 		case s.agent && !agent:
+		case s.mariaDB:
+			fmt.Fprintf(&b, " /*M! , SESSION %s = %s */", s.name, value(s))
 		case s.since > 0:
 			fmt.Fprintf(&b, " /*!%d , SESSION %s = %s */", s.since, s.name, value(s))
 		case i == 0:

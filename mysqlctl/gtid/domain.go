@@ -101,6 +101,16 @@ func (s Set) Latest() []DomainGTID {
 	return latest
 }
 
+// Pending returns the entries of the state s that executed lacks, each with the earlier numbers of its server.
+func (s Set) Pending(executed Set) (pending Set) {
+	for _, g := range s.State() {
+		if !executed.Has(g.Parts()) {
+			pending = pending.Union(g.Through())
+		}
+	}
+	return pending
+}
+
 // List formats GTIDs as the value of a variable such as gtid_slave_pos.
 func List(gtids []DomainGTID) string {
 	texts := make([]string, len(gtids))

@@ -276,17 +276,21 @@ func makeTemplate(t testing.TB, dir string) error {
 	if err != nil {
 		return err
 	}
+	version, require := Version(t, n.Config.Mysqld), "SSL"
+	if IsMariaDB(version) { // it may have no certificate
+		require = "NONE"
+	}
 	for _, statement := range []string{
 		"SET GLOBAL super_read_only = OFF",
 		"SET SESSION sql_log_bin = 0",
 		fmt.Sprintf("CREATE USER %s@'%%' IDENTIFIED BY '%s'", AppUser, AppPassword),
 		fmt.Sprintf("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, INDEX, ALTER, LOCK TABLES ON *.* TO %s@'%%'", AppUser),
-		fmt.Sprintf("CREATE USER %s@'%%' IDENTIFIED BY '%s' REQUIRE SSL", ReplUser, ReplPassword),
+		fmt.Sprintf("CREATE USER %s@'%%' IDENTIFIED BY '%s' REQUIRE %s", ReplUser, ReplPassword, require),
 		fmt.Sprintf("GRANT REPLICATION SLAVE, BACKUP_ADMIN ON *.* TO %s@'%%'", ReplUser),
 		"CREATE DATABASE app",
-		ForVersion(Version(t, n.Config.Mysqld), "RESET BINARY LOGS AND GTIDS"),
+		"RESET BINARY LOGS AND GTIDS",
 	} {
-		if _, err := c.ExecContext(ctx, statement); err != nil {
+		if _, err := c.ExecContext(ctx, ForVersion(version, statement)); err != nil {
 			return fmt.Errorf("%s: %w", statement, err)
 		}
 	}

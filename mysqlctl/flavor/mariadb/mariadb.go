@@ -9,17 +9,37 @@ package mariadb
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
 type mariaDB struct {
-	flavor.Flavor
+	server
+	monitor
+	gtids
+	replication
+	applier
+	relayLog
+	semiSync
+	readOnly
+	sessions
+	accounts
+	cloning
+	flavor.Binlog
+	flavor.Diagnostics
+	flavor.External
+	inherited
 }
+
+// inherited supplies MySQL's version of the methods that no part implements.
+type inherited struct{ deeper }
+
+type deeper struct{ flavor.Flavor }
 
 // release describes one version of MariaDB.
 type release struct {
@@ -57,7 +77,12 @@ func ForVersion(version string) (flavor.Flavor, error) {
 }
 
 func (r release) flavor() flavor.Flavor {
-	return &mariaDB{flavor.Default()}
+	dumps := &dumpThreads{}
+	return &mariaDB{
+		server: server{r}, monitor: monitor{r, dumps}, applier: applier{r}, semiSync: semiSync{r, dumps, new(atomic.Pointer[time.Time])},
+		accounts: accounts{r}, Binlog: newBinlog(r), Diagnostics: newDiagnostics(r), External: newExternal(r),
+		inherited: inherited{deeper{flavor.Default()}},
+	}
 }
 
 // Inspect identifies a running server. watched names extra variables that every [flavor.Status] should
@@ -86,11 +111,4 @@ func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.In
 	return info, nil
 }
 
-// selectVariables returns a query that reads all of r.variables as one row.
-func (r release) selectVariables() string {
-	query := "SELECT 'variable' AS kind"
-	for _, name := range slices.Sorted(maps.Keys(r.variables)) {
-		query += ", @@global." + name + " AS " + name
-	}
-	return query
-}
+func (r release) selectVariables() string { return flavor.SelectVariables(r.variables) }

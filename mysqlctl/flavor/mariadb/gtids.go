@@ -1,0 +1,142 @@
+package mariadb
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+// selectPosition reads the GTID variables. It must follow showChannels, so that a transaction that is applied
+// between the two statements is not missed.
+const selectPosition = "SELECT 'now' AS kind, @@global.gtid_binlog_state AS logged, @@global.gtid_slave_pos AS applied, @@global.server_id AS id"
+
+// showChannels lists the replication channels. Unlike SHOW SLAVE STATUS, it includes named channels and heartbeats.
+const showChannels = "SHOW ALL SLAVES STATUS"
+
+// position is the result of showChannels and selectPosition.
+type position struct {
+	channels []flavor.Row
+	serverID uint32
+	logged   gtid.Set // gtid_binlog_state
+	applied  gtid.Set // gtid_slave_pos
+	received gtid.Set // the entries of Gtid_IO_Pos that are not executed
+}
+
+func positionOf(sets map[string][]flavor.Row) (p position, err error) {
+	p.channels = sets["replica"]
+	for _, now := range sets["now"] {
+		p.serverID = uint32(flavor.Number(now["id"]))
+		if p.logged, err = gtid.Parse(now["logged"]); err != nil {
+			return p, err
+		}
+		if p.applied, err = gtid.Parse(now["applied"]); err != nil {
+			return p, err
+		}
+	}
+	for _, c := range p.channels {
+		set, err := gtid.Parse(c["Gtid_IO_Pos"])
+		if err != nil {
+			return p, err
+		}
+		p.received = p.received.Union(set)
+	}
+	// Gtid_IO_Pos begins as a copy of gtid_slave_pos, so an executed entry may never have come from the source.
+	p.received = p.received.Pending(p.executed())
+	return p, nil
+}
+
+// executed includes gtid_slave_pos, because a filtered transaction leaves no GTID in the binary log.
+func (p position) executed() gtid.Set { return p.logged.Union(p.applied) }
+
+func (p position) count(column string) (running int) {
+	for _, c := range p.channels {
+		if c[column] != "No" {
+			running++
+		}
+	}
+	return running
+}
+
+func (p position) receivers() int { return p.count("Replica_IO_Running") }
+func (p position) appliers() int  { return p.count("Replica_SQL_Running") }
+
+// byGTID reports whether all channels are in GTID mode.
+func (p position) byGTID() bool {
+	return !slices.ContainsFunc(p.channels, func(c flavor.Row) bool { return c["Using_Gtid"] == "No" })
+}
+
+// partial reports whether the relay log of a stopped receiver may hold more than p.received shows. Gtid_IO_Pos
+// is empty after a restart, is kept only in GTID mode, and names only the last server of each domain.
+func (p position) partial() bool {
+	if len(p.channels) == 0 || p.receivers() > 0 {
+		return false
+	}
+	if !p.byGTID() || p.channels[0]["Gtid_IO_Pos"] == "" {
+		return true
+	}
+	latest := p.executed().Latest()
+	return slices.ContainsFunc(p.received.State(), func(g gtid.DomainGTID) bool {
+		return !slices.ContainsFunc(latest, func(l gtid.DomainGTID) bool { return l.Domain == g.Domain && l.ServerID == g.ServerID })
+	})
+}
+
+// commitTimeout is how long readPosition waits for the applier to commit a transaction that it has logged.
+const commitTimeout = 200 * time.Millisecond
+
+// readPosition reads the position. The applier logs a transaction before it commits it, so readPosition then
+// waits until the rows of the logged transactions are visible.
+func readPosition(ctx context.Context, q flavor.Querier) (position, error) {
+	sets, err := q.Sets(ctx, showChannels+"; "+selectPosition)
+	if err != nil {
+		return position{}, err
+	}
+	p, err := positionOf(sets)
+	if err != nil || p.appliers() == 0 {
+		return p, err
+	}
+	committing := slices.DeleteFunc(p.executed().Latest(), func(g gtid.DomainGTID) bool {
+		return g.ServerID == p.serverID || p.applied.Has(g.Parts())
+	})
+	return p, waitApplied(ctx, q, committing, commitTimeout)
+}
+
+func waitApplied(ctx context.Context, q flavor.Querier, position []gtid.DomainGTID, timeout time.Duration) error {
+	if len(position) == 0 {
+		return nil
+	}
+	return q.One(ctx, []any{new(any)}, "SELECT MASTER_GTID_WAIT(?, ?)", gtid.List(position), timeout.Seconds())
+}
+
+type gtids struct{}
+
+func (gtids) Executed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
+	p, err := readPosition(ctx, q)
+	return p.executed(), err
+}
+
+// History returns no purged set, because MariaDB has no variable for it.
+func (g gtids) History(ctx context.Context, q flavor.Querier) (executed, purged gtid.Set, err error) {
+	executed, err = g.Executed(ctx, q)
+	return executed, purged, err
+}
+
+func (gtids) Position(ctx context.Context, q flavor.Querier) (flavor.Position, int, error) {
+	p, err := readPosition(ctx, q)
+	return flavor.Position{Executed: p.executed(), Received: p.received, ServerUUID: gtid.ServerIDUUID(p.serverID), Partial: p.partial()}, p.receivers(), err
+}
+
+func (gtids) WaitExecuted(ctx context.Context, q flavor.Querier, set gtid.Set, timeout time.Duration) error {
+	return waitApplied(ctx, q, set.Latest(), timeout)
+}
+
+func (gtids) AddExecuted(context.Context, flavor.Execer, gtid.Set) error {
+	return fmt.Errorf("%w: MariaDB cannot add GTIDs to a server that has a binary log", flavor.ErrUnsupported)
+}
+
+func (gtids) CommitEmpty(context.Context, flavor.Execer, []string) error {
+	return fmt.Errorf("%w: MariaDB cannot commit a GTID out of order", flavor.ErrUnsupported)
+}

@@ -1,0 +1,32 @@
+package mariadb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+type relayLog struct{}
+
+// ApplyRelayLog takes the channel out of GTID mode, in which the start of a thread discards the relay log. It
+// always names a log of the source, because a parallel applier crashes without one.
+func (relayLog) ApplyRelayLog(at flavor.RelayPosition) []string {
+	return []string{fmt.Sprintf("CHANGE MASTER TO MASTER_USE_GTID=no, MASTER_LOG_FILE=%s, MASTER_LOG_POS=%d, RELAY_LOG_FILE=%s, RELAY_LOG_POS=%d",
+		flavor.Quote(cmp.Or(at.SourceFile, "binlog.000001")), max(at.SourceOffset, 4), flavor.Quote(at.File), at.Offset)}
+}
+
+// ResumeByGTID also moves gtid_slave_pos up to the server's own binary log. It is behind on a former primary,
+// and after a crash during a DDL statement.
+func (relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statements []string, err error) {
+	p, err := readPosition(ctx, q)
+	if want := gtid.List(p.executed().Latest()); want != gtid.List(p.applied.Latest()) {
+		statements = append(statements, asAdmin("SET GLOBAL gtid_slave_pos = "+flavor.Quote(want)))
+	}
+	if len(p.channels) > 0 && p.channels[0]["Using_Gtid"] != "Slave_Pos" {
+		statements = append(statements, "CHANGE MASTER TO MASTER_USE_GTID=slave_pos")
+	}
+	return statements, err
+}

@@ -1,0 +1,151 @@
+package mariadb
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ha/internal/wait"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+const (
+	// ackTimeout is how many milliseconds a commit waits before the server falls back to asynchronous replication.
+	ackTimeout = "4294967295000"
+	// killTimeout names how many seconds a semi-sync receiver that stops may spend on ending its session on the
+	// source. A seal takes that long if the source is silent. 1 is the lowest value that limits the time.
+	killTimeout = "rpl_semi_sync_slave_kill_conn_timeout"
+	// switchPause is the least time between turning the source side off and on again. If it is turned on sooner,
+	// the old listener thread closes the new one's pipe, and the next attempt to turn it off hangs.
+	switchPause = 300 * time.Millisecond
+
+	sourcePrefix = "rpl_semi_sync_master_"
+	// selectStatus reads status variables. LIKE lets the server skip the others.
+	selectStatus = "SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM information_schema.GLOBAL_STATUS" +
+		" WHERE VARIABLE_NAME LIKE 'Rpl_semi_sync%' OR VARIABLE_NAME = 'Uptime'"
+)
+
+type semiSync struct {
+	release
+	dumps     *dumpThreads
+	turnedOff *atomic.Pointer[time.Time]
+}
+
+func sourceStatus(globals map[string]string) flavor.SourceStatus {
+	number := func(name string) int64 { return flavor.Number(globals[sourcePrefix+name]) }
+	return flavor.SourceStatus{
+		Plugin:       true,
+		Enabled:      flavor.IsOn(globals[sourcePrefix+"enabled"]),
+		On:           flavor.IsOn(globals[sourcePrefix+"status"]),
+		WaitForCount: 1,
+		Clients:      int(number("clients")),
+		NoTx:         number("no_tx"),
+		YesTx:        number("yes_tx"),
+		WaitSessions: int(number("wait_sessions")),
+		Lenient:      len(lenient(globals)) > 0,
+	}
+}
+
+// lenient returns an assignment for each setting that would let a commit return or become visible without an
+// acknowledgement.
+func lenient(globals map[string]string) (assignments []string) {
+	for _, want := range [][2]string{{"wait_point", "AFTER_SYNC"}, {"timeout", ackTimeout}, {"wait_no_slave", "ON"}} {
+		if !strings.EqualFold(globals[sourcePrefix+want[0]], want[1]) {
+			assignments = append(assignments, "GLOBAL "+sourcePrefix+want[0]+" = "+want[1])
+		}
+	}
+	return assignments
+}
+
+func (s semiSync) globals(ctx context.Context, q flavor.Querier) (map[string]string, error) {
+	sets, err := q.Sets(ctx, s.selectVariables()+"; "+selectStatus)
+	return flavor.Globals(sets, s.variables), err
+}
+
+func (s semiSync) SourceStatus(ctx context.Context, q flavor.Querier) (flavor.SourceStatus, error) {
+	globals, err := s.globals(ctx, q)
+	return sourceStatus(globals), err
+}
+
+func (s semiSync) RequireAcks(ctx context.Context, q flavor.Querier, exec flavor.Execer, k int) error {
+	if k > 1 {
+		return fmt.Errorf("%w: MariaDB waits for one acknowledgement only", flavor.ErrUnsupported)
+	}
+	globals, err := s.globals(ctx, q)
+	if err != nil {
+		return err
+	}
+	enabled, set := sourceStatus(globals).Enabled, lenient(globals)
+	switch {
+	case k <= 0 && enabled:
+		defer func() { s.turnedOff.Store(new(time.Now())) }()
+		return exec(ctx, "SET GLOBAL "+sourcePrefix+"enabled = OFF")
+	case k <= 0, enabled && len(set) == 0:
+		return nil
+	case !enabled:
+		if off := s.turnedOff.Load(); off != nil && time.Since(*off) < switchPause && !wait.Sleep(ctx, switchPause-time.Since(*off)) {
+			return ctx.Err()
+		}
+		set = append(set, "GLOBAL "+sourcePrefix+"enabled = ON") // last, so that the other settings are already in effect
+	}
+	return exec(ctx, "SET "+strings.Join(set, ", "))
+}
+
+// Poison is not needed, because MariaDB never reports success for a waiting commit when it shuts down.
+func (semiSync) Poison(context.Context, flavor.Querier, flavor.Execer) error {
+	return fmt.Errorf("%w: MariaDB waits for one acknowledgement only", flavor.ErrUnsupported)
+}
+
+func (semiSync) TrackingSetup() string {
+	return flavor.SessionSetup(true) + ", SESSION session_track_system_variables = '" + flavor.LastGTID +
+		"', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
+}
+
+// CommitEvidence also counts a commit that finished without an acknowledgement as a fallback, because KILL QUERY
+// makes a waiting commit return successfully.
+func (s semiSync) CommitEvidence(ctx context.Context, q flavor.Querier, committed string) (flavor.CommitEvidence, error) {
+	sets, err := q.Sets(ctx, s.selectVariables()+"; "+selectStatus+"; "+selectPosition)
+	if err != nil {
+		return flavor.CommitEvidence{}, err
+	}
+	p, err := positionOf(sets)
+	if err != nil {
+		return flavor.CommitEvidence{}, err
+	}
+	set, err := gtid.Parse(committed)
+	globals := flavor.Globals(sets, s.variables)
+	st := sourceStatus(globals)
+	return flavor.CommitEvidence{
+		Executed: p.logged.Contains(set), Enabled: st.Enabled, On: st.On, Acks: st.WaitForCount,
+		Fallbacks: flavor.Number(globals[sourcePrefix+"no_times"]) + st.NoTx,
+	}, err
+}
+
+func (semiSync) NewestDump(ctx context.Context, q flavor.Querier, within time.Duration) (id uint64, err error) {
+	err = q.One(ctx, []any{&id}, "SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE "+isDump+" AND TIME <= ?", int(within.Seconds())+1)
+	return id, err
+}
+
+func (s semiSync) DumpSessions(ctx context.Context, q flavor.Querier, replicaUUID, account string) ([]uint64, error) {
+	sets, err := q.Sets(ctx, selectDumps+"; SELECT 'account' AS kind, ID AS id FROM information_schema.PROCESSLIST WHERE USER <> '' AND USER = "+flavor.Quote(account))
+	if err != nil {
+		return nil, err
+	}
+	var ids []uint64
+	for _, r := range sets["account"] {
+		ids = append(ids, uint64(flavor.Number(r["id"])))
+	}
+	threads, err := s.dumps.describe(ctx, q, sets["dump"], 0)
+	for _, t := range threads {
+		if t.ReplicaUUID == replicaUUID && t.User != account && (replicaUUID != "" || t.SemiSync) {
+			ids = append(ids, t.id)
+		}
+	}
+	return ids, err
+}
+
+// ReceivingAgents returns 0, because MariaDB lacks the feature AgentAcks.
+func (semiSync) ReceivingAgents(context.Context, flavor.Querier) (int, error) { return 0, nil }

@@ -1,0 +1,60 @@
+package mysqlctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+)
+
+// initCommand returns the command that fills an empty data directory. Call cleanUp after it has run.
+func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp func(), err error) {
+	fl, err := s.installed(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	init := fl.Initializer()
+	if init.Program == "" {
+		args, piped := s.userInitArgs()
+		args = slices.Concat(args, init.Options, []string{
+			"--init-file=" + cmp.Or(s.cfg.BootstrapFile, "/dev/null"), // the init_file of my.cnf runs at the first start
+			"--log-error=" + s.cfg.LogFile,                            // my.cnf may name an error log that cannot be written yet
+		})
+		return mysqldCommand(ctx, s.cfg.Mysqld, args, piped), func() {}, nil
+	}
+	program, err := ProgramBeside(s.cfg.Mysqld, init.Program)
+	if err != nil {
+		return nil, nil, err
+	}
+	statements := []byte(init.Statements)
+	if s.cfg.BootstrapFile != "" {
+		text, err := os.ReadFile(s.cfg.BootstrapFile)
+		if err != nil {
+			return nil, nil, err
+		}
+		statements = append(statements, terminateInitFile(string(text))...)
+	}
+	file := initFileOf(s.cfg.Socket)
+	if err := os.WriteFile(file, statements, 0o600); err != nil {
+		return nil, nil, err
+	}
+	_, inherited := s.userOptions()
+	args := slices.Concat(s.firstArgs(), s.cfg.Options, inheritedArgs(inherited), init.Options, []string{
+		init.StatementsOption + "=" + file, "--tmpdir=" + s.cfg.DataDir, "--log-error=" + s.cfg.LogFile,
+	})
+	return exec.CommandContext(ctx, program, args...), func() { _ = os.Remove(file) }, nil
+}
+
+// ProgramBeside returns the path of a program that is installed with the server mysqld.
+func ProgramBeside(mysqld, name string) (string, error) {
+	dir := filepath.Dir(mysqld)
+	for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, "../bin", name), filepath.Join(dir, "../scripts", name), name} {
+		if found, err := exec.LookPath(path); err == nil {
+			return found, nil
+		}
+	}
+	return "", fmt.Errorf("%s is neither next to %s nor on PATH: install the server's complete package", name, mysqld)
+}
