@@ -112,7 +112,7 @@ func (r *receiver) try(args ...string) (int, string) {
 }
 
 func (r *receiver) set(statement string) {
-	r.server.Exec("STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
+	r.server.Exec(withApplierStopped(r.T, statement)...)
 }
 
 // write suspends the agent, which would make the server read-only and kill the session.
@@ -156,7 +156,7 @@ func (r *receiver) cutOver(fit bool) (bool, string) {
 	if fit {
 		return code == coded.ExitOK, said
 	}
-	if code == coded.ExitOK || r.source.Value("SELECT @@super_read_only") != "0" {
+	if code == coded.ExitOK || r.source.Value("SELECT @@super_read_only + 0") != "0" {
 		r.Fatalf("the source was closed for an unfit receiver: %s", said)
 	}
 	// A refusal counts only if it is for the receiver's data.

@@ -122,6 +122,19 @@ var unfitRows = []struct {
 		replica.renew},
 }
 
+// notOnMariaDB gives the reason for each row that cannot occur on MariaDB.
+var notOnMariaDB = map[string]string{
+	"missed an import": "it has no gtid_purged",
+}
+
+// withApplierStopped wraps a statement in those that stop and start the applier.
+func withApplierStopped(t *testing.T, statement string) []string {
+	if mysqltest.OnMariaDB(t) { // it changes no setting of a channel while the receiver runs
+		return []string{"STOP REPLICA", statement, "START REPLICA"}
+	}
+	return []string{"STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD"}
+}
+
 const createFit = "CREATE TABLE app.fit (id INT AUTO_INCREMENT PRIMARY KEY)"
 
 // Every kind of unfit replica against every use, through the commands that DBAs run. That the table
@@ -145,6 +158,10 @@ func TestUnfitServers(t *testing.T) {
 func playUnfit[T replica](t *testing.T, server T, probes map[raftfsm.Use]probe[T]) {
 	cure := func(replica) {}
 	for _, row := range unfitRows {
+		if reason := notOnMariaDB[row.name]; reason != "" && mysqltest.OnMariaDB(t) {
+			t.Logf("NOT TESTED on MariaDB: %s: %s", row.name, reason)
+			continue
+		}
 		verdicts := strings.Fields(row.verdicts)
 		var columns []int
 		for i, use := range unfitColumns {
@@ -189,7 +206,7 @@ func newMember(t *testing.T) *member {
 }
 
 func (m *member) set(statement string) {
-	m.asRoot(m.node, "STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
+	m.asRoot(m.node, withApplierStopped(m.T, statement)...)
 }
 func (m *member) write(statement string)        { m.writeOnReplica(m.node, statement) }
 func (m *member) onSource(statements ...string) { m.inSession(m.primary, statements...) }

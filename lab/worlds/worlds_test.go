@@ -84,10 +84,10 @@ func untilTold(t *testing.T) context.Context {
 	return ctx
 }
 
-// The server knows every option that the table gives to its flavor.
+// MariaDB knows every option that the table gives to it.
 func TestServerKnowsTheSettings(t *testing.T) {
-	if !*all {
-		t.Skip("with -all")
+	if !*all || !mysqltest.OnMariaDB(t) {
+		t.Skip("with -all, on MariaDB: MySQL's --help does not check options")
 	}
 	for _, s := range settings(t) {
 		dir := t.TempDir()

@@ -2,6 +2,7 @@ package mysqltest
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -55,11 +56,14 @@ var mariaDBWords = strings.NewReplacer(
 	"VECTOR(3)", "BLOB", "STRING_TO_VECTOR(", "(",
 )
 
+// changeFilter matches a statement that sets one replication filter, which is a variable in MariaDB.
+var changeFilter = regexp.MustCompile(`^CHANGE REPLICATION FILTER (\w+) ?= ?\(([\w., ]*)\)$`)
+
 // ForVersion translates a statement from MySQL's current syntax for a server of the given version, which
 // may be one of MariaDB.
 func ForVersion(version, statement string) string {
 	if IsMariaDB(version) {
-		return mariaDBWords.Replace(statement)
+		return mariaDBWords.Replace(changeFilter.ReplaceAllString(statement, "SET GLOBAL $1 = '$2'"))
 	}
 	for _, w := range words {
 		if AtLeast(version, w.major, w.minor, w.patch) {
