@@ -584,7 +584,7 @@ func (a *Agent) resetChannelLater(tok raftfsm.Token) {
 
 func (t *task) position(running bool) {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received = m.flavor.position(true)
+	t.ans.Executed, t.ans.Received = m.flavor.position()
 	t.ans.ServerUUID, t.ans.Running = m.uuid, running
 }
 
@@ -807,6 +807,7 @@ func (t *task) barrier() {
 				case len(t.strays()) > 0:
 					t.fail(coded.CodeStrayAcker, "stray")
 				default:
+					m.unacked = 0
 					t.ok()
 				}
 			})

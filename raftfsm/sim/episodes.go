@@ -205,7 +205,7 @@ func (g *generator) hit(who string) string {
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
 	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
-	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied"}
+	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
@@ -222,6 +222,7 @@ var episodes = map[string]func(g *generator){
 	"backlog":     (*generator).backlog,
 	"standing":    (*generator).standing,
 	"chained":     (*generator).chained,
+	"interrupted": (*generator).interrupted,
 	"recopied":    (*generator).recopied,
 	"mysqld": func(g *generator) {
 		g.at(g.t, "kill mysqld %s", g.of("P", string(g.node()), g.replica()))

@@ -22,14 +22,16 @@ type serverModel interface {
 	nextGTID() string
 	// logging is called before a transaction is appended to the binary log.
 	logging(t *Txn)
-	// exited is called when the process has ended.
-	exited()
+	// exited is called when the process has ended, with powerLoss if its host has died.
+	exited(powerLoss bool)
+	// killQuery is KILL QUERY for the first commit that waits.
+	killQuery()
 	// releasesAtShutdown reports whether a shutdown returns OK for the commits that wait.
 	releasesAtShutdown() bool
 	// fillsGaps reports whether any missing GTID can be committed as an empty transaction.
 	fillsGaps() bool
-	// enforces returns how many acknowledgements a commit waits for, if the server was told to wait for k.
-	enforces(k int) int
+	// waitFor tells the server to wait for k acknowledgements, and returns how many it really waits for.
+	waitFor(k int) int
 
 	// startingThread is called before the receiver or the applier is started.
 	startingThread()
@@ -40,8 +42,8 @@ type serverModel interface {
 	// applierError returns the error that keeps the applier from running, or "".
 	applierError() string
 
-	// position returns the GTID sets that the server shows. With final, the agent also reads the relay log.
-	position(final bool) (executed, received gtid.Set)
+	// position returns the GTID sets that the server shows.
+	position() (executed, received gtid.Set)
 	// describe adds the server's version and other details of its flavor to a report.
 	describe(r *raftfsm.Report)
 }
@@ -77,7 +79,8 @@ type flavorModel interface {
 // described returns the flavor as the agents describe it to the coordinator.
 func (f Flavor) described() raftfsm.Flavor {
 	if f == MariaDB {
-		return raftfsm.Flavor{Product: "MariaDB", OneAck: true, NoAgentAcks: true, NoCompression: true, EarlyGTIDs: true}
+		return raftfsm.Flavor{Product: "MariaDB", OneAck: true, NoAgentAcks: true, NoCompression: true, EarlyGTIDs: true,
+			DropsRelayLog: true, SafeShutdown: true, KillReleases: true, SlowSeal: true}
 	}
 	return raftfsm.Flavor{}
 }

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -12,6 +14,7 @@ import (
 const (
 	killConnTimeout = 1000  // rpl_semi_sync_slave_kill_conn_timeout
 	disconnectAfter = 200   // how long clients may keep a server from becoming read-only
+	refetchAfter    = 200   // how long a repoint applies transactions that the new source can send again
 	drainTimeout    = 50000 // how long a repoint waits for the applier
 )
 
@@ -28,13 +31,17 @@ func (f *mariadb) truncate(keep gtid.Set) error {
 	if keep.Contains(m.loggedS) {
 		return nil
 	}
-	if err := f.recoverAsReplica(); err != nil {
-		return err
+	tail := m.binlog[slices.IndexFunc(m.binlog, func(t *Txn) bool { return !keep.Contains(t.set) }):]
+	if !keep.Contains(m.atStart) || slices.ContainsFunc(tail, (*Txn).irreversible) {
+		return errUnsafeTruncation
 	}
 	if !m.w.Mutant("cut-without-new-uuid") {
 		m.uuid = f.newUUID()
 	}
-	return nil
+	if m.w.chance(5) { // the agent is interrupted, and the server starts as usual
+		return errUnsafeTruncation
+	}
+	return f.recoverAsReplica()
 }
 
 func (f *mariadb) copied(donor *Mysqld, old string) {
@@ -134,19 +141,29 @@ func (f *mariadb) repoint(t *task, source raftfsm.NodeID, ack bool, then func())
 	})
 }
 
-// drain applies the whole relay log before the server replicates from source.
+// drain empties the relay log before the server replicates from source. It applies the log, unless that takes long
+// and the order says that a new source has all of it.
 func (f *mariadb) drain(t *task, source raftfsm.NodeID, then func()) {
 	m, run := f.m, f.m.run
 	died := func() bool { return !m.usable() || m.run != run }
-	skipped := m.channel != source && m.w.Mutant("repoint-without-draining")
-	if !died() && !skipped {
+	discardAt := m.w.now + 2*drainTimeout
+	_, received := f.position()
+	switch {
+	case m.channel == source:
+	case m.w.Mutant("repoint-without-draining"):
+		discardAt = m.w.now
+	case !t.order.Keep.IsEmpty() && t.order.Keep.Union(m.executed).Contains(received):
+		discardAt = m.w.now + refetchAfter
+	}
+	if !died() && discardAt > m.w.now {
 		f.applyRelayLog()
 	}
-	t.wait(drainTimeout, func() bool { return died() || skipped || len(m.relay) == 0 || f.applierError() != "" }, func() {
+	refetches := discardAt <= m.w.now+refetchAfter
+	t.wait(drainTimeout, func() bool { return died() || m.w.now >= discardAt || len(m.relay) == 0 || m.applierFails() }, func() {
 		switch {
 		case died():
 			t.fail(coded.CodeFailed, "mysqld died")
-		case len(m.relay) > 0 && !skipped && !m.w.Mutant("stopped-applier-is-drained"):
+		case len(m.relay) > 0 && !refetches && !m.w.Mutant("stopped-applier-is-drained"):
 			t.fail(coded.CodeFailed, "the relay log cannot be applied: "+f.applierError())
 		default:
 			then()

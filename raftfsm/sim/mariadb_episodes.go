@@ -2,9 +2,9 @@ package sim
 
 // mariadbProfiles are drawn in place of the profiles for features that only MySQL has.
 var mariadbProfiles = []profile{
-	{"restarts", []int{2, 3, 3, 4}, 3000, 30, map[string]int{"restarted": 6, "unapplied": 2, "slow": 2, "mysqld": 2, "host": 1, "lead": 1, "step": 1}},
+	{"restarts", []int{2, 3, 3, 4}, 3000, 30, map[string]int{"restarted": 6, "unapplied": 2, "interrupted": 1, "slow": 2, "mysqld": 2, "host": 1, "lead": 1, "step": 1}},
 	{"backlog", []int{3, 3, 4}, 3000, 30, map[string]int{"backlog": 5, "standing": 3, "chained": 3, "lead": 1, "step": 1, "own": 1}},
-	{"identity", []int{2, 3, 3, 4}, 6000, 40, map[string]int{"tail": 4, "recopied": 4, "switchover": 2, "lead": 1}},
+	{"identity", []int{2, 3, 3, 4}, 6000, 40, map[string]int{"tail": 4, "recopied": 4, "interrupted": 3, "switchover": 2, "lead": 1}},
 }
 
 // lagOthers stops all replicas but one from receiving.
@@ -85,6 +85,19 @@ func (g *generator) standing() {
 	for _, id := range g.s.Nodes {
 		g.at(g.t, "mend %s", id)
 	}
+	g.startAll(g.t)
+}
+
+// interrupted has a client kill a commit that waits, and often ends the primary soon afterwards.
+func (g *generator) interrupted() {
+	end := g.t + g.span(20, 1500)
+	g.lagOthers(g.t, end, "P")
+	g.burst(g.t+2, 3)
+	g.at(g.t+15, "killquery P")
+	if g.chance(60) {
+		g.at(end+g.span(-4, 1000), "kill %s P", g.of("mysqld", "host"))
+	}
+	g.t = end + g.span(1000, 5000)
 	g.startAll(g.t)
 }
 

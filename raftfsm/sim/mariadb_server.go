@@ -65,9 +65,25 @@ func (f *mariadb) logging(t *Txn) {
 	f.checkOrder(t)
 }
 
-func (f *mariadb) exited() {
+func (f *mariadb) exited(powerLoss bool) {
+	if powerLoss && f.m.w.chance(50) {
+		f.loseUnsynced()
+	}
 	f.ioPos = nil
 	f.recount()
+}
+
+// loseUnsynced drops the last commits that wait and that no replica has received. The server shows their GTIDs
+// before it syncs the binary log, and sends them only afterwards.
+func (f *mariadb) loseUnsynced() {
+	m := f.m
+	for _, x := range slices.Backward(m.waiters) {
+		if x.t.sent || x.t.irreversible() {
+			return
+		}
+		m.cutAt(x.at - 1)
+		delete(m.w.lastWritten, m.uuid)
+	}
 }
 
 // recount computes the server's GTID sets again after transactions were removed, which Minus cannot do for
@@ -89,7 +105,7 @@ func (*mariadb) releasesAtShutdown() bool { return false }
 
 func (*mariadb) fillsGaps() bool { return false }
 
-func (*mariadb) enforces(int) int { return 1 }
+func (*mariadb) waitFor(int) int { return 1 }
 
 // applying reports whether the applier runs.
 func (f *mariadb) applying() bool { return f.m.sql && f.applierError() == "" }
@@ -127,7 +143,7 @@ func (f *mariadb) resumeAt(src *Mysqld) (next int, ok bool) {
 
 // receive skips the transactions that have the replica's own server_id, unless the replica is semi-synchronous.
 func (f *mariadb) receive(t *Txn) bool {
-	f.ioPos = t
+	f.ioPos, t.sent = t, true
 	return t.id.ServerID != f.serverID() || f.m.flagAtStart
 }
 
@@ -140,15 +156,19 @@ func (f *mariadb) applierError() string {
 	return f.m.injectedError()
 }
 
-// position includes the commits that wait. The server shows only the last GTID that it has received, and
-// none after a restart.
-func (f *mariadb) position(final bool) (executed, received gtid.Set) {
+// position includes the commits that wait. Received holds only what is not executed. The server shows only the last
+// GTID that it has received, and none after a restart, so the agent reads the relay log of a stopped receiver.
+func (f *mariadb) position() (executed, received gtid.Set) {
 	m := f.m
-	if f.ioPos != nil && m.channel != "" {
+	if len(m.relay) > 0 && f.ioPos != nil {
 		received = f.ioPos.set
 	}
-	if final && !m.w.Mutant("relay-log-not-read") {
-		received = received.Union(m.received)
+	if !m.io && !m.w.Mutant("relay-log-not-read") {
+		for _, t := range slices.Backward(m.relay) {
+			if !received.Has(t.id.Parts()) {
+				received = received.Union(t.set)
+			}
+		}
 	}
 	if len(m.waiters) > 0 {
 		return m.executed.Union(m.loggedS), received
@@ -160,6 +180,17 @@ func (f *mariadb) describe(r *raftfsm.Report) {
 	r.Version, r.Examined = "10.11.19-MariaDB", nil
 	if f.m.setting != nil && f.m.commitsWait() { // read_only changes only when the SET returns
 		r.ReadOnly, r.SuperReadOnly = false, false
+	}
+}
+
+// killQuery completes a commit without an acknowledgement. The server answers OK, but no promise covers that row, so
+// the checks treat it as unanswered.
+func (f *mariadb) killQuery() {
+	if m := f.m; m.usable() && m.commitsWait() {
+		m.commitInEngine(m.waiters[0].t)
+		m.waiters = m.waiters[1:]
+		m.unacked++
+		m.release()
 	}
 }
 

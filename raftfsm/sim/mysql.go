@@ -24,13 +24,16 @@ func (f mysql) nextGTID() string {
 
 func (mysql) logging(*Txn) {}
 
-func (mysql) exited() {}
+func (mysql) exited(bool) {}
+
+// killQuery does nothing, because the commit keeps waiting.
+func (mysql) killQuery() {}
 
 func (mysql) releasesAtShutdown() bool { return true }
 
 func (mysql) fillsGaps() bool { return true }
 
-func (mysql) enforces(k int) int { return k }
+func (mysql) waitFor(k int) int { return k }
 
 func (mysql) startingThread() {}
 
@@ -43,7 +46,7 @@ func (f mysql) receive(t *Txn) bool { return f.m.rows[t.key] == nil && !f.m.rece
 
 func (f mysql) applierError() string { return f.m.injectedError() }
 
-func (f mysql) position(bool) (executed, received gtid.Set) { return f.m.executed, f.m.received }
+func (f mysql) position() (executed, received gtid.Set) { return f.m.executed, f.m.received }
 
 func (mysql) describe(r *raftfsm.Report) { r.Version = "9.7.4" }
 

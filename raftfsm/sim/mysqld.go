@@ -24,6 +24,7 @@ type Txn struct {
 	// On MariaDB, its GTID and the transaction before it in the binlog of the server that wrote it.
 	id    gtid.DomainGTID
 	after *Txn
+	sent  bool // some replica has received it
 }
 
 func (t *Txn) String() string {
@@ -102,6 +103,7 @@ type Mysqld struct {
 	sourceOn     bool
 	k            int
 	waiters      []waiter
+	unacked      uint64         // commits that completed unacknowledged since the last barrier or change of k
 	acked        map[string]int // by replica uuid, the acknowledged position; kept after a disconnect
 	dumps        []*dump
 	flag         bool // rpl_semi_sync_replica_enabled
@@ -176,7 +178,7 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 func (m *Mysqld) start() {
 	m.up, m.starting, m.hung = true, false, false
 	m.run++
-	m.sro, m.setting, m.sourceOn, m.k = true, nil, false, 1
+	m.sro, m.setting, m.sourceOn, m.k, m.unacked = true, nil, false, 1, 0
 	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
 	m.waiters, m.acked, m.dumps = nil, map[string]int{}, nil
 	m.flag, m.io, m.ioErr, m.ioErrno, m.sql = false, false, "", 0, false
@@ -220,7 +222,7 @@ func (m *Mysqld) terminateProcess(host bool) {
 		m.loseUnflushed(m.w.rng.IntN(4))
 	}
 	m.up, m.starting, m.hung = false, false, false
-	m.flavor.exited()
+	m.flavor.exited(host)
 	m.run++
 	host = host && m.w.rng != nil
 	if host {
@@ -439,9 +441,9 @@ func (m *Mysqld) killSet() {
 
 // setAcks is ConfigureSource: k = 0 switches semi-sync off.
 func (m *Mysqld) setAcks(k int) {
-	m.sourceOn = k > 0
+	m.sourceOn, m.unacked = k > 0, 0
 	if k > 0 {
-		m.k = m.flavor.enforces(k)
+		m.k = m.flavor.waitFor(k)
 	}
 	m.release()
 }
@@ -687,7 +689,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	defer m.flavor.describe(r)
 	r.Flavor, r.ServerUUID, r.Purged = m.w.flavor.described(), m.uuid, m.purged
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
-	r.Executed, r.Received = m.flavor.position(false)
+	r.Executed, r.Received = m.flavor.position()
 	read := m.examined
 	r.Examined, r.NoOps = &read, m.noOps
 	if m.witness != nil && m.witness.full {
@@ -696,7 +698,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	if m.unverified {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeUnverified})
 	}
-	r.SourceOn, r.WaitFor = m.sourceOn, m.k
+	r.SourceOn, r.WaitFor, r.Unacked = m.sourceOn, m.k, m.unacked
 	r.Waiting = len(m.waiters)
 	if r.Waiting > 0 {
 		r.WaitingFor = ms(m.w.now - m.wasWaiting)

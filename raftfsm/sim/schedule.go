@@ -395,6 +395,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				m.reinit()
 			}
 		})
+	case "killquery": // the first commit that waits on NODE
+		onMysqld(id(1), func(m *Mysqld) { m.flavor.killQuery() })
 	case "flush": // run FLUSH on NODE, which logs a transaction
 		onMysqld(id(1), (*Mysqld).flush)
 	case "stray": // BODY NODE: write an errant transaction, although NODE is read-only
