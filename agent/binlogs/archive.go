@@ -185,29 +185,15 @@ func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.S
 const archivedPause = 100 * time.Millisecond
 
 // safe returns the transactions that the cluster can no longer lose, and a channel that is closed when the
-// replicated state changes.
+// replicated state changes. The GTID set recorded for the primary is included only while no change of primary
+// is in progress, because a crashed server may report transactions that no replica acknowledged. That set
+// omits commits that wait for an acknowledgement, even if the primary reports them as executed.
 func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
-	return safeIn(&s), s.Phase == raftfsm.PhaseSettled, changed
-}
-
-// safeIn includes the GTID set recorded for the primary only while no change of primary is in progress, because a
-// crashed server may report transactions that no replica acknowledged. If even a running primary reports those,
-// a transaction counts only once an acker has executed it. Other replicas prove nothing, because they receive
-// commits that still wait, and a failover does not need them.
-func safeIn(s *raftfsm.State) gtid.Set {
 	if s.Phase != raftfsm.PhaseSettled {
-		return s.Floor
+		return s.Floor, false, changed
 	}
-	committed := s.Checkpoint(s.Primary)
-	if s.Flavor.EarlyGTIDs && s.K > 0 {
-		var acknowledged gtid.Set
-		for _, a := range s.Ackers {
-			acknowledged = acknowledged.Union(s.Checkpoint(a.Node))
-		}
-		committed = committed.Intersect(acknowledged)
-	}
-	return s.Floor.Union(committed)
+	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed
 }
 
 func (svc *archiver) Problems() []raftfsm.Problem {

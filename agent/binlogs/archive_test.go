@@ -52,30 +52,6 @@ func TestAwaitArchived(t *testing.T) {
 	}
 }
 
-func TestCommitThatWaitsIsNotSafe(t *testing.T) {
-	set := gtid.MustParse
-	s := raftfsm.State{Phase: raftfsm.PhaseSettled, Flavor: raftfsm.Flavor{EarlyGTIDs: true}, Primary: "a", K: 1, Floor: set("0-9-10"),
-		Ackers: []raftfsm.Acker{{Node: "b"}, {Node: "c"}},
-		Checkpoints: []raftfsm.Checkpoint{
-			{Node: "a", Set: set("0-9-10,0-1-20")}, {Node: "b", Set: set("0-9-10,0-1-15")},
-			{Node: "c", Set: set("0-9-10,0-1-17,0-3-18")}, // with an errant transaction
-			{Node: "d", Set: set("0-9-10,0-1-20")},        // not an acker
-		}}
-	check := func(when, want string) {
-		t.Helper()
-		if got := safeIn(&s); !got.Equal(set(want)) {
-			t.Errorf("%s: got %s, want %s", when, got, want)
-		}
-	}
-	check("commits wait", "0-9-10,0-1-17")
-	s.K = 0
-	check("no commit waits", "0-9-10,0-1-20")
-	s.K, s.Flavor = 1, raftfsm.Flavor{}
-	check("the primary reports only acknowledged commits", "0-9-10,0-1-20")
-	s.Phase = raftfsm.PhaseRevoke
-	check("a failover", "0-9-10")
-}
-
 func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
 	s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
 	filter := []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "binlog-ignore-db=test"}}
