@@ -28,10 +28,12 @@ type Applier interface {
 	SetDelay(time.Duration) string
 	// IgnoreTables returns the statement that sets REPLICATE_IGNORE_TABLE to these quoted names. Stop the applier first.
 	IgnoreTables(tables []string) string
-	// StartApplierUntil returns the statement that runs the applier until it has executed the set.
+	// StartApplierUntil returns the statement that runs the applier until it has executed the set. Without
+	// the feature KeepsRelayLog, both threads must be stopped and drained, and it starts both.
 	StartApplierUntil(gtid.Set) string
 	// Replay returns the statements that make the applier execute binary logs that were installed as relay
-	// logs, with all replication filters off. first is the name of the first file.
+	// logs, with all replication filters off. first is the name of the first file. The files of a log with
+	// domain GTIDs must hold no executed transaction.
 	Replay(first string) []string
 }
 
