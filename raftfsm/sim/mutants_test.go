@@ -101,8 +101,7 @@ var mutants = []mutant{
 	{name: "old data removed with the swap", agents: "old-data-removed", profile: "relay"},
 	{name: "forgotten though it may acknowledge", profile: "members", changes: []change{{"membership.go", "if m.HoldsLog() && !d.cannotAcknowledge(m.ID) {", "if false {"}}},
 	{name: "acker added after it acknowledges", changes: []change{
-		{"replication.go", "d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)})",
-			"d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Ack: true, Discard: !d.s.Floor.Contains(n.Report.Received)})"}}},
+		{"replication.go", "Discard: !d.s.Floor.Contains(n.Report.Received)}", "Ack: true, Discard: !d.s.Floor.Contains(n.Report.Received)}"}}},
 	{name: "k lowered before it is recorded", profile: "members", changes: []change{ // carried out first, committed afterwards
 		{"ackset_waitcount.go", "	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,", "	if okAnswer(d.send(Order{To: d.s.Primary, Op: OpSetAcks, K: have})) == nil {\n		return true\n	}\n	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,"}}},
 
@@ -158,7 +157,7 @@ var mutants = []mutant{
 
 	// Imports and resets of GTIDs.
 	{name: "a member from before a break is promoted", profile: "breaks", changes: []change{
-		{"failover_candidates.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit:", "case false:"}}},
+		{"failover_candidates.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit,", "case false,"}}},
 	{name: "a member from before a break donates", profile: "breaks", changes: []change{
 		{"fitness_data.go", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit,", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit,"}}},
 	{name: "a member from before a break acknowledges", profile: "breaks", changes: []change{{"fitness_data.go", "grades{UseAck: unfit, ", "grades{"}}},
