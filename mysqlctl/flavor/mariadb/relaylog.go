@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -15,7 +16,7 @@ type relayLog struct{}
 // always names a log of the source, because a parallel applier crashes without one.
 func (relayLog) ApplyRelayLog(at flavor.RelayPosition) []string {
 	return []string{fmt.Sprintf("CHANGE MASTER TO MASTER_USE_GTID=no, MASTER_LOG_FILE=%s, MASTER_LOG_POS=%d, RELAY_LOG_FILE=%s, RELAY_LOG_POS=%d",
-		flavor.Quote(cmp.Or(at.SourceFile, "binlog.000001")), max(at.SourceOffset, 4), flavor.Quote(at.File), at.Offset)}
+		flavor.Quote(cmp.Or(at.SourceFile, "binlog.000001")), max(at.SourceOffset, 4), flavor.Quote(filepath.Base(at.File)), at.Offset)}
 }
 
 // ResumeByGTID also moves gtid_slave_pos up to the server's own binary log. It is behind on a former primary,

@@ -84,6 +84,8 @@ func (server) RequiredOptions(s flavor.Startup) []string {
 		"--relay-log-recovery=OFF", "--sync-relay-log=1",
 		"--slave-net-timeout=4", "--master-retry-count=0",
 		"--performance-schema=ON",
+		// These two show which sessions block a switchover. MySQL has them on by default.
+		"--performance-schema-instrument=wait/lock/metadata/sql/mdl=ON", "--performance-schema-consumer-events-statements-current=ON",
 		"--rpl-semi-sync-master-enabled=OFF", "--rpl-semi-sync-slave-enabled=OFF",
 		"--rpl-semi-sync-master-timeout="+ackTimeout,
 		"--rpl-semi-sync-master-wait-point=AFTER_SYNC",
