@@ -71,6 +71,16 @@ func (s *dataFiles) beginCopied(fl flavor.Flavor) ([]string, error) {
 	return statements, nil
 }
 
+// rollBackOption returns the option for one run of mysqld that repairs the cause of a failed start on copied data, or "".
+// A parallel applier lets a copy tool pass while transactions are prepared and wait for an earlier one. They are not in the
+// donor's binary log yet, so they must be rolled back, but a server without a binary log cannot know that.
+func (s *dataFiles) rollBackOption(fl flavor.Flavor, failure error) string {
+	if !errors.Is(failure, ErrExited) || !fsutil.Exists(s.inDir(copiedFile)) {
+		return ""
+	}
+	return fl.RollBackOption(failure.Error())
+}
+
 // finishCopied removes copiedFile. executed is the set of the running server.
 func (s *dataFiles) finishCopied(executed gtid.Set) error {
 	set, err := s.copiedGTIDs()

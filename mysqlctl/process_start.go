@@ -128,21 +128,39 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	args := s.commandLine(fl, initFile, w, truncate)
 	s.logOverridden(userOpts, args)
 	args = append(args, s.expiryArgs(fl, args)...)
+	err = s.launch(ctx, args)
+	if option := s.rollBackOption(fl, err); option != "" {
+		s.log.Info("rolling back the transactions that were only prepared when the data were copied")
+		if err = s.launch(ctx, append(args, option)); errors.Is(err, ErrExited) {
+			_, err = s.writeInitFile(ctx, fl, fill)
+		}
+		if err == nil {
+			err = s.launch(ctx, args)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	runRepairs(s.repairsAfterStart(ctx, fill))
+	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.
+	s.startedUntouched.Store(s.untouched(ctx))
+	info := s.lastInfo()
+	s.log.Info("mysqld started", "pid", s.PID(), "server_uuid", info.UUID, "version", info.Version)
+	return nil
+}
+
+// launch runs mysqld with a complete command line, and waits until it answers queries.
+func (s *Server) launch(ctx context.Context, args []string) error {
 	logEnd := fileSize(s.cfg.LogFile)
 	proc, err := s.spawn(args)
 	if err != nil {
-		_ = os.Remove(initFile)
+		_ = os.Remove(initFileOf(s.cfg.Socket))
 		return err
 	}
 	s.setProcess(proc)
 	if err := s.becomeReady(ctx, proc); err != nil {
 		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
-	runRepairs(s.repairsAfterStart(ctx, fill))
-	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.
-	s.startedUntouched.Store(s.untouched(ctx))
-	info := s.lastInfo()
-	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 
 func (mysqlGTIDs) InitialGTIDs(gtid.Set) ([]string, error) { return nil, ErrUnsupported }
 
+func (mysqlGTIDs) RollBackOption(string) string { return "" }
+
 func (mysqlGTIDs) ExecutedAt(context.Context, Querier, string, int64) (gtid.Set, error) {
 	return gtid.Set{}, ErrUnsupported
 }

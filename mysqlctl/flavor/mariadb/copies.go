@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"strings"
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -22,6 +23,14 @@ func (mariaDB) InitialGTIDs(set gtid.Set) ([]string, error) {
 		"FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS",
 		ifEmpty("gtid_binlog_state", set.State()),
 	}, nil
+}
+
+// RollBackOption leaves the XA transactions of clients prepared.
+func (mariaDB) RollBackOption(failure string) string {
+	if !strings.Contains(failure, "prepared transactions!") {
+		return ""
+	}
+	return "--tc-heuristic-recover=ROLLBACK"
 }
 
 // ExecutedAt does not use SHOW BINLOG EVENTS, which would return every event of the file.
