@@ -1,4 +1,4 @@
-// Command rebuild compares the duration of `ha rebuild` with a script that uses CLONE and with a
+// Command rebuild compares the duration of `ha rebuild` with a script that uses CLONE or mariadb-backup, and with a
 // plain file copy. It also measures how a throttled rebuild and backup affect clients.
 package main
 
@@ -19,13 +19,15 @@ import (
 
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/flavor"
 )
 
 // Performance targets.
 const (
-	wantRatio = 0.9                    // of the script's speed
-	wantGap   = 100 * time.Millisecond // without an acknowledged row
-	wantShare = 0.7                    // of the rows that are acknowledged without a rebuild
+	wantRatio       = 0.9                    // of the script's speed
+	wantRatioByTool = 1 / 1.1                // the same, if the script uses mariadb-backup
+	wantGap         = 100 * time.Millisecond // without an acknowledged row
+	wantShare       = 0.7                    // of the rows that are acknowledged without a rebuild
 )
 
 type options struct {
@@ -161,6 +163,10 @@ func (b *bench) quiet(ctx context.Context) error {
 	if b.rounds == 0 {
 		return nil
 	}
+	method, want := "CLONE, restart and CHANGE SOURCE", wantRatio
+	if !b.st.Flavor.Has(flavor.Clone) {
+		method, want = "mariadb-backup, start and CHANGE MASTER", wantRatioByTool
+	}
 	var ha, script, files []time.Duration
 	for round := 1; round <= b.rounds; round++ {
 		to, from, primary, err := b.roles(ctx)
@@ -193,15 +199,15 @@ func (b *bench) quiet(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("copy files: %w", err)
 		}
-		fmt.Printf("%d: ha rebuild %s; CLONE, restart and CHANGE SOURCE by a script %s; a copy of the files with cp %s\n", round, sec(h), sec(s), sec(f))
+		fmt.Printf("%d: ha rebuild %s; %s by a script %s; a copy of the files with cp %s\n", round, sec(h), method, sec(s), sec(f))
 		ha, script, files = append(ha, h), append(script, s), append(files, f)
 	}
 	h, s, f := stage.Percentile(ha, 50), stage.Percentile(script, 50), stage.Percentile(files, 50)
 	ratio := s.Seconds() / h.Seconds()
 	fmt.Printf("from the start to lag 0, without load, median of %d: ha rebuild %s, script %s, files %s; ha has %.2f of the script's speed\n",
 		b.rounds, sec(h), sec(s), sec(f), ratio)
-	if ratio < wantRatio {
-		return fmt.Errorf("too slow: %.2f of the script's speed, and %.2f is wanted", ratio, wantRatio)
+	if ratio < want {
+		return fmt.Errorf("too slow: %.2f of the script's speed, and %.2f is wanted", ratio, want)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"ha/bench/bare"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/flavor"
 )
 
 // The script's accounts.
@@ -24,7 +25,7 @@ const (
 )
 
 // script provisions an empty, running server by hand, without any safety checks: CLONE, restart,
-// CHANGE REPLICATION SOURCE. It returns the time from CLONE to zero lag.
+// CHANGE REPLICATION SOURCE. It returns the time from CLONE to zero lag. Without CLONE, it uses mariadb-backup.
 func (b *bench) script(ctx context.Context, donor, primary string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
@@ -49,10 +50,11 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	if err := load.AwaitExecuted(ctx, p, d); err != nil {
 		return 0, err
 	}
-	s, err := b.newServer(ctx)
+	ip, err := bare.Address(b.base, 1)
 	if err != nil {
 		return 0, err
 	}
+	s := &bare.Server{Name: "the script's server", Mysqld: b.st.Mysqld, Dir: filepath.Join(b.st.Dir, "script"), IP: ip, ID: 4711}
 	defer s.Close()
 
 	from, err := b.st.Node(donor)
@@ -61,6 +63,12 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	}
 	source, err := b.st.Node(primary)
 	if err != nil {
+		return 0, err
+	}
+	if !b.st.Flavor.Has(flavor.Clone) {
+		return b.byTool(ctx, s, donor, source.MySQL, p)
+	}
+	if err := startEmpty(ctx, s); err != nil {
 		return 0, err
 	}
 	host, port, err := net.SplitHostPort(source.MySQL)
@@ -94,25 +102,15 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	return time.Since(began), err
 }
 
-// newServer starts an empty server on the sandbox's disk.
-func (b *bench) newServer(ctx context.Context) (*bare.Server, error) {
-	ip, err := bare.Address(b.base, 1)
-	if err != nil {
-		return nil, err
+// startEmpty starts a server on a new data directory.
+func startEmpty(ctx context.Context, s *bare.Server) error {
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return err
 	}
-	s := &bare.Server{Name: "the script's server", Mysqld: b.st.Mysqld, Dir: filepath.Join(b.st.Dir, "script"), IP: ip, ID: 4711}
-	err = os.MkdirAll(s.Dir, 0o700)
-	if err == nil {
-		err = sandbox.InitData(ctx, s.Mysqld, s.Data())
+	if err := sandbox.InitData(ctx, s.Mysqld, s.Data()); err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.Start(ctx)
-	}
-	if err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
+	return s.Start(ctx)
 }
 
 // files copies a data directory with cp and syncs it. The copy is unusable; it only measures the disk.
