@@ -30,6 +30,7 @@ func must(t *testing.T, err error) {
 // beside the binary, so the server is run through a link, which a wrapper script does not allow.
 func withKeyring(t *testing.T, keys string) mysqlctl.Config {
 	t.Helper()
+	mysqltest.SkipOnMariaDB(t, "it has no keyring components")
 	dir := t.TempDir()
 	c := mysqltest.Config(t, dir)
 	for _, mysqld := range []string{c.Mysqld, filepath.Join(os.Getenv("HA_DEPS_DIR"), "mysql-8.4", "bin", "mysqld")} {

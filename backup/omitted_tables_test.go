@@ -19,6 +19,7 @@ import (
 // A backup that would omit rows is refused unless the operator allows it. The manifest then lists
 // the tables, and a member restored from it has its data compared.
 func TestBackupWithoutRows(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "mariadb-backup copies the tables of all engines")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 5*time.Minute)
 	if err := n.OpenWrites(ctx); err != nil {

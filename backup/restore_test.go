@@ -13,6 +13,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
+	"ha/xtra"
 )
 
 // A failed restore leaves the data directory unchanged and no temporary files.
@@ -70,6 +71,22 @@ func TestRestoreLeavesNothing(t *testing.T) {
 				t.Errorf("in the data directory: %v", inside)
 			}
 		})
+	}
+}
+
+// A backup of one kind of server is refused by the other, before anything is copied.
+func TestRestoreOfOtherProductIsRefused(t *testing.T) {
+	for product, installed := range map[string]string{"MySQL": "10.11.19-MariaDB", "MariaDB": "8.4.6"} {
+		host, dir := t.TempDir(), t.TempDir()
+		var m xtra.Manifest
+		m.SetServer(product, "1.2.3")
+		must(t, xtra.WriteManifest(dir, m))
+		r := Restore{Server: mysqlctl.Config{Mysqld: filepath.Join(host, "mysqld"), DataDir: filepath.Join(host, "data")}, Backup: dir}
+		must(t, os.WriteFile(r.Server.Mysqld, []byte("#!/bin/sh\necho mysqld Ver "+installed+"\n"), 0o700))
+		_, err := r.Run(t.Context(), func(Progress) {})
+		if left, _ := os.ReadDir(host); coded.Word(err) != coded.CodeVersion || !strings.Contains(err.Error(), "is a backup of "+product) || len(left) != 1 {
+			t.Errorf("%s on %s: %v, left %v", product, installed, err, left)
+		}
 	}
 }
 

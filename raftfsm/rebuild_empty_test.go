@@ -59,6 +59,35 @@ func TestEmptyMemberNeverReplaysWhatIsInNoLog(t *testing.T) {
 	}
 }
 
+// On a server without CLONE, its own tool is the default, and a refusal is about that tool alone.
+func TestDefaultEngineWithoutClone(t *testing.T) {
+	s, v := replicated(t)
+	s.Rebuilds = nil
+	report := func(missing string) {
+		for i := range v.Nodes {
+			v.Nodes[i].Report.Engines = []EngineReport{{Engine: EngineClone, Unavailable: "no CLONE", Inapplicable: true},
+				{Engine: EngineXtraBackup, Unavailable: "for MySQL", Inapplicable: true}, {Engine: EngineMariaDBBackup, Unavailable: missing}}
+		}
+	}
+	m, _ := s.Member("c")
+	for _, missing := range []string{"", "install it"} {
+		report(missing)
+		plan, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"})
+		donors, auto := newDecider(&s, &v).rebuilds.autoDonors(m)
+		for _, refusal := range []Refusal{no, donors[0].refusal} {
+			if (refusal.Code == "") != (missing == "") || !strings.HasSuffix(refusal.Text, missing) || strings.Contains(refusal.Text, "CLONE") {
+				t.Errorf("%q: %+v", missing, refusal)
+			}
+		}
+		if plan.Engine != EngineMariaDBBackup || auto.Engine != EngineMariaDBBackup {
+			t.Errorf("%q: by %q on request, by %q automatically", missing, plan.Engine, auto.Engine)
+		}
+	}
+	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c", Copying: Copying{Engine: EngineClone}}); !strings.Contains(no.Text, "no CLONE") {
+		t.Errorf("--engine clone: %+v", no)
+	}
+}
+
 // A copy must have the rows of all tables. Otherwise it is refused, and the tables are named. Another engine
 // may work.
 func TestCopyThatWouldLackRows(t *testing.T) {

@@ -196,6 +196,21 @@ func TestManifestHasASum(t *testing.T) {
 	}
 }
 
+// Only a backup of another server than MySQL names its product, in a format that earlier releases refuse.
+func TestManifestNamesProduct(t *testing.T) {
+	for product, format := range map[string]int{"MySQL": manifestFormat, "MariaDB": withProduct} {
+		var m Manifest
+		m.SetServer(product, "1.2.3")
+		text, err := EncodeManifest(m)
+		if err == nil {
+			m, err = DecodeManifest(text)
+		}
+		if err != nil || m.Format != format || m.Server() != product || bytes.Contains(text, []byte("product")) != (format == withProduct) {
+			t.Errorf("%s: %v: %s", product, err, text)
+		}
+	}
+}
+
 func TestListBackups(t *testing.T) {
 	dir := t.TempDir()
 	madeBackup(t, dir, "b")

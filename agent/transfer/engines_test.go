@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -58,6 +59,31 @@ func TestEnginesOfAHost(t *testing.T) {
 	if len(got) != 2 || got[0] != (raftfsm.EngineReport{Engine: raftfsm.EngineXtraBackup}) ||
 		got[1].Engine != raftfsm.EngineMariaDBBackup || !strings.Contains(got[1].Unavailable, "copies MariaDB, and the server is MySQL 9.7.4") {
 		t.Errorf("%+v", got)
+	}
+}
+
+// On MariaDB, only the tool that was installed with the server applies.
+func TestEnginesOfMariaDB(t *testing.T) {
+	const version = "10.11.19-MariaDB"
+	prefix := t.TempDir()
+	t.Setenv("PATH", t.TempDir())
+	install := func(name string) string {
+		path := filepath.Join(prefix, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("#!/bin/sh\necho based on MariaDB server "+version+"\n"), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	mysqld := install("sbin/mariadbd")
+	got := checkEngines(t.Context(), mysqld, version)
+	if len(got) != 3 || !got[0].Inapplicable || !strings.Contains(got[0].Unavailable, "MariaDB 10.11 has no CLONE") || !got[1].Inapplicable ||
+		got[2].Inapplicable || !strings.Contains(got[2].Unavailable, "install the package mariadb-backup") {
+		t.Errorf("without the tool: %+v", got)
+	}
+	install("bin/mariadb-backup")
+	install("bin/mbstream")
+	if got := checkEngines(t.Context(), mysqld, version); got[2] != (raftfsm.EngineReport{Engine: raftfsm.EngineMariaDBBackup}) {
+		t.Errorf("with the tool: %+v", got)
 	}
 }
 

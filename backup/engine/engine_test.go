@@ -23,7 +23,7 @@ func TestFits(t *testing.T) {
 		"another release":    {XtraBackup, pxb84, "9.7.4-2", "was built for MySQL 8.4.0, but the server is 9.7.4-2"},
 		"MariaDB":            {XtraBackup, pxb84, "10.11.19-MariaDB", "copies MySQL, and the server is MariaDB"},
 		"MariaDB same":       {MariaDBBackup, mdb, "10.11.19-MariaDB-0+deb12u1-log", ""},
-		"MariaDB release":    {MariaDBBackup, mdb, "11.8.3-MariaDB", "but the server is 11.8.3"},
+		"MariaDB release":    {MariaDBBackup, mdb, "11.8.3-MariaDB", "but the server is 11.8.3-MariaDB: install the package mariadb-backup"},
 		"MySQL":              {MariaDBBackup, mdb, "9.7.4", "copies MariaDB, and the server is MySQL 9.7.4"},
 		"another tool":       {MariaDBBackup, pxb80, "10.11.19-MariaDB", "cannot determine"},
 		"says nothing":       {XtraBackup, "", "8.0.35", "cannot determine"},

@@ -15,6 +15,7 @@ import (
 	"ha/api/stream"
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
 	"ha/wire"
 	"ha/xtra"
 )
@@ -146,7 +147,7 @@ func TestWhatToolsDoWrong(t *testing.T) {
 				t.Errorf("directory: %v", statErr)
 			}
 			// The recipient may return before the donor has cleaned up.
-			within(t, 10*time.Second, "the donor's directory is gone", func() bool { _, err := os.Lstat(d.Dir); return err != nil })
+			mysqltest.Eventually(t, 10*time.Second, "the donor's directory is gone", func() bool { _, err := os.Lstat(d.Dir); return err != nil })
 		})
 	}
 }
@@ -288,7 +289,7 @@ func TestDonorIsBusy(t *testing.T) {
 	refused("n1 is already serving another copy")
 	end()
 	<-ended
-	within(t, 10*time.Second, "the donor is free", func() bool {
+	mysqltest.Eventually(t, 10*time.Second, "the donor is free", func() bool {
 		if !d.busy.TryLock() {
 			return false
 		}

@@ -2,13 +2,13 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -17,76 +17,81 @@ import (
 
 	"ha/api"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )
 
 // slow is a throttle, in bytes per second, that leaves time to interrupt a copy.
 const slow = 20 << 20
 
-// realDonor returns a MariaDB with about 80 MB of data under load, and its Donor.
-func realDonor(t *testing.T) (*server, *Donor) {
-	s := newServer(t, mariadb(t))
-	s.start(1, "root", "")
-	s.exec("CREATE USER ha@localhost IDENTIFIED BY 'a\"b\\\\c#d ''e'; GRANT ALL ON *.* TO ha@localhost WITH GRANT OPTION")
-	s.exec("CREATE DATABASE app; CREATE TABLE app.small (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(900)); CREATE TABLE app.aria (id INT PRIMARY KEY) ENGINE=Aria; INSERT INTO app.aria VALUES (1), (2)")
-	// Random bytes, because compressible data would be sent too quickly.
-	s.exec("CREATE TABLE app.big (id INT PRIMARY KEY, n INT DEFAULT 0, b LONGBLOB) AS SELECT seq AS id, 0 AS n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) AS b FROM app.seq_1_to_3000")
-	for i := range 4 {
-		s.exec("INSERT INTO app.big SELECT id + 3000 * (1 << " + strconv.Itoa(i) + "), n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) FROM app.big")
-	}
-	d := &Donor{Source: Source{Server: s.login, Log: slog.New(slog.DiscardHandler)}, Node: "n1", Dir: s.login.DataDir + ".tool",
-		Version: func(ctx context.Context) (v string, err error) {
-			return v, s.db.QueryRowContext(ctx, "SELECT @@version").Scan(&v)
-		}}
-	return s, d
+// donorOf returns the Donor of a running server.
+func donorOf(t *testing.T, n *mysqltest.Node) *Donor {
+	return &Donor{Source: Source{Server: n.Config, Log: mysqltest.Logger(t)}, Node: "n1", Dir: n.Config.DataDir + ".tool",
+		Version: func(context.Context) (string, error) { return n.Inspected().Version, nil }}
 }
 
-// place returns an empty data directory and a server for it that is not started yet.
-func place(t *testing.T, prefix string) (*server, xtra.Place) {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "ha-mdb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	s := &server{t: t, prefix: prefix, login: mysqlctl.Config{DataDir: filepath.Join(dir, "data"), Socket: filepath.Join(dir, "s")}}
-	if err := os.Mkdir(s.login.DataDir, 0o750); err != nil {
-		t.Fatal(err)
-	}
-	return s, xtra.Place{DataDir: s.login.DataDir}
+// realDonor returns a MariaDB with about 80 MB of data, and its Donor.
+func realDonor(t *testing.T) (*mysqltest.Node, *Donor) {
+	needsMariaDB(t)
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1, withPassword)...)
+	n.Exec("CREATE TABLE app.aria (id INT PRIMARY KEY) ENGINE=Aria", "INSERT INTO app.aria VALUES (1), (2)",
+		// Random bytes, because compressible data would be sent too quickly.
+		"CREATE TABLE app.big (id INT PRIMARY KEY, n INT DEFAULT 0, b LONGBLOB) AS SELECT seq AS id, 0 AS n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) AS b FROM app.seq_1_to_48000")
+	return n, donorOf(t, n)
 }
 
-// sequence is the number in MariaDB's GTID 0-1-N.
-func sequence(t *testing.T, id string) int {
+// recipient returns a server with an empty data directory that is ready for a copy, and the engine on its host.
+func recipient(t *testing.T, edit ...func(*mysqlctl.Config)) (*mysqltest.Node, xtra.Place, Engine) {
 	t.Helper()
-	n, err := strconv.Atoi(id[strings.LastIndex(id, "-")+1:])
-	if err != nil {
-		t.Fatalf("%q is no GTID of one domain: %v", id, err)
+	c := mysqltest.Config(t, t.TempDir())
+	for _, e := range edit {
+		e(&c)
 	}
+	p := xtra.Place{DataDir: c.DataDir}
+	must(t, os.Mkdir(c.DataDir, 0o750))
+	must(t, p.Prepare())
+	return mysqltest.Wrap(t, c), p, MariaDBBackup.Beside(c.Mysqld)
+}
+
+// copyOf returns a stopped server with a copy of the donor's data.
+func copyOf(t *testing.T, d *Donor, throttle int64, progress func(api.BackupProgress), edit ...func(*mysqlctl.Config)) *mysqltest.Node {
+	t.Helper()
+	addr, client := serve(t, d)
+	n, p, e := recipient(t, edit...)
+	must(t, p.Take(t.Context(), func(ctx context.Context, dir string) error {
+		_, err := e.Fetch(ctx, client, addr, dir, throttle, progress)
+		return err
+	}))
+	nothingLeft(t, d, p)
+	must(t, p.Swap())
 	return n
+}
+
+func quiet(api.BackupProgress) {}
+
+// follows checks that a copy can replicate from source, and then has the same GTIDs and rows.
+func follows(t *testing.T, n, source *mysqltest.Node, tables string) {
+	t.Helper()
+	must(t, n.Follow(mysqltest.Ctx(t, time.Minute), source.Source(), false))
+	mysqltest.CaughtUp(t, source, n)
+	if have, want := n.MustStatus(), source.MustStatus(); !have.Executed.Equal(want.Executed) || have.ServerUUID == want.ServerUUID {
+		t.Errorf("the copy %s has %s, and its source %s has %s", have.ServerUUID, have.Executed, want.ServerUUID, want.Executed)
+	}
+	if have, want := n.Rows("CHECKSUM TABLE "+tables), source.Rows("CHECKSUM TABLE "+tables); have != want {
+		t.Errorf("the copy has %s, and its source has %s", have, want)
+	}
 }
 
 // A copy taken under load replicates from its donor, which proves that its position is exact. Being
 // one transaction off would stop replication or change the checksums.
 func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
-	for name, throttle := range map[string]int64{"throttled": slow, "in parallel": 0} {
-		t.Run(name, func(t *testing.T) { testMariaDBCopy(t, throttle) })
-	}
-}
-
-func testMariaDBCopy(t *testing.T, throttle int64) {
 	src, d := realDonor(t)
-	addr, client := serve(t, d)
-	dst, p := place(t, src.prefix)
-	if err := p.Prepare(); err != nil {
-		t.Fatal(err)
-	}
-	stop := src.load()
-	first := sequence(t, src.get("SELECT @@gtid_binlog_pos"))
-	var got Copy
-	var sawArgs, sawCopied atomic.Bool
-	copied := func(ctx context.Context, dir string) (err error) {
-		got, err = MariaDBBackup.Fetch(ctx, client, addr, dir, throttle, func(at api.BackupProgress) {
+	for _, throttle := range []int64{slow, 0} {
+		stop := load(t, src)
+		before := src.MustStatus().Executed
+		var sawArgs, sawCopied atomic.Bool
+		dst := copyOf(t, d, throttle, func(at api.BackupProgress) {
 			sawCopied.Store(sawCopied.Load() || at.Done > 1<<20)
 			for _, line := range processes(t, d.Dir) {
 				sawArgs.Store(true)
@@ -95,45 +100,132 @@ func testMariaDBCopy(t *testing.T, throttle int64) {
 				}
 			}
 		})
-		return err
+		if throttle > 0 && (!sawArgs.Load() || !sawCopied.Load()) {
+			t.Errorf("the tool was seen: %v; progress was told: %v", sawArgs.Load(), sawCopied.Load())
+		}
+		must(t, dst.Start(mysqltest.Ctx(t, time.Minute)))
+		if n := stop(); n == 0 {
+			t.Error("there was no load")
+		}
+		if has := dst.MustStatus().Executed; !has.Contains(before) {
+			t.Errorf("the copy has %s, but the donor had %s before", has, before)
+		}
+		follows(t, dst, src, "app.big, app.t, app.aria")
 	}
-	began := time.Now()
-	if err := p.Take(t.Context(), copied); err != nil {
-		t.Fatal(err)
+}
+
+// writeAs commits a row in the name of another server, in the given domain.
+func writeAs(n *mysqltest.Node, domain, serverID int) {
+	n.Exec(fmt.Sprintf("BEGIN NOT ATOMIC SET SESSION gtid_domain_id = %d, server_id = %d; INSERT INTO app.t (v) VALUES ('other'); "+
+		"SET SESSION gtid_domain_id = 0, server_id = @@global.server_id; END", domain, serverID))
+}
+
+// A copy has the last GTID of every server, although the tool records at most one for each domain. That holds with
+// settings that ha or the tool cannot guess, and after a crash at any step of the first start.
+func TestMariaDBCopyHasExactGTIDs(t *testing.T) {
+	needsMariaDB(t)
+	keys := filepath.Join(t.TempDir(), "keys")
+	must(t, os.WriteFile(keys, []byte("1;"+strings.Repeat("5a", 32)+"\n"), 0o600))
+	for name, options := range map[string][]string{
+		"small pages": {"--innodb-page-size=8k"},
+		"encrypted":   {"--plugin-load-add=file_key_management", "--file-key-management-filename=" + keys, "--encrypt-binlog", "--innodb-encrypt-tables", "--innodb-encrypt-log"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := mysqltest.Ctx(t, 5*time.Minute)
+			with := func(c *mysqlctl.Config) { c.Options = append(c.Options, options...) }
+			c := mysqltest.Config(t, t.TempDir())
+			with(&c)
+			src := mysqltest.Wrap(t, c)
+			must(t, src.Initialize(ctx))
+			must(t, src.Start(ctx))
+			src.Exec("CREATE DATABASE app", "CREATE TABLE app.t (v TEXT)")
+			writeAs(src, 0, 7)
+			src.Exec("FLUSH BINARY LOGS")
+			writeAs(src, 3, 8)
+			writeAs(src, 0, 9)
+			want := src.MustStatus().Executed
+
+			logs := filepath.Join(t.TempDir(), "binlog")
+			must(t, os.WriteFile(logs+".state", []byte("0-5-500\n"), 0o600)) // left by the data that the copy replaces
+			dst := copyOf(t, donorOf(t, src), 0, quiet, with, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--log-bin="+logs) })
+			for _, step := range []string{"the first start", "a crash before the file was removed", "a later crash"} {
+				if strings.Contains(step, "removed") {
+					must(t, mysqlctl.SetCopiedGTIDs(dst.Config.DataDir, want))
+				}
+				must(t, dst.Start(ctx))
+				position, _ := gtid.Parse(dst.Value("SELECT @@global.gtid_slave_pos"))
+				if have := dst.MustStatus().Executed; !have.Equal(want) || len(want.State()) != 4 || !slices.Equal(position.State(), want.Latest()) {
+					t.Errorf("after %s, the copy has %s and replicates from %s; the donor has %s", step, have, position, want)
+				}
+				if rows := dst.Value("SELECT COUNT(*) FROM app.t"); rows != "3" {
+					t.Errorf("after %s, the copy has %s rows", step, rows)
+				}
+				must(t, dst.Kill(ctx))
+			}
+		})
 	}
-	last := sequence(t, src.get("SELECT @@gtid_binlog_pos"))
-	t.Logf("%d MB in %s, GTID %s of %d to %d", got.Bytes>>20, time.Since(began).Round(time.Millisecond), got.GTID, first, last)
-	if n := sequence(t, got.GTID); n <= first || n > last || got.Bytes < 50<<20 {
-		t.Errorf("copied %d bytes at %s, between %d and %d", got.Bytes, got.GTID, first, last)
+}
+
+// A parallel applier lets the tool pass while later transactions are prepared and wait for an earlier one.
+// The copy contains them, but not their GTIDs.
+func TestMariaDBCopyOfParallelApplier(t *testing.T) {
+	needsMariaDB(t)
+	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--slave-parallel-threads=4") })
+	primary, replica := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	primary.Exec("INSERT INTO app.t VALUES (1, 'old'), (2, 'old')")
+	mysqltest.CaughtUp(t, primary, replica)
+	before := replica.MustStatus().Executed
+	lock, err := replica.Root.BeginTx(t.Context(), nil)
+	must(t, err)
+	_, err = lock.Exec("SELECT * FROM app.t WHERE id = 1 FOR UPDATE")
+	must(t, err)
+	primary.Exec("UPDATE app.t SET v = 'new' WHERE id = 1", "INSERT INTO app.t VALUES (3, 'new')")
+	mysqltest.Eventually(t, 30*time.Second, "a prepared transaction", func() bool {
+		return replica.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for prior transaction to commit'") != "0"
+	})
+	dst := copyOf(t, donorOf(t, replica), 0, quiet)
+	must(t, lock.Rollback())
+	must(t, dst.Start(mysqltest.Ctx(t, 2*time.Minute)))
+	if have, rows := dst.MustStatus().Executed, dst.Rows("SELECT v FROM app.t"); !have.Equal(before) || rows != "old\nold\n" {
+		t.Errorf("the copy has %s with the rows %q, and the donor had %s", have, rows, before)
 	}
-	if !sawArgs.Load() || !sawCopied.Load() {
-		t.Errorf("the tool was seen: %v; progress was told: %v", sawArgs.Load(), sawCopied.Load())
+	follows(t, dst, primary, "app.t")
+}
+
+// While a commit waits for its acknowledgement, there is no copy. The tool gives up its place in the queue
+// for the lock, and does so at once if the primary changes.
+func TestMariaDBCopyBehindWaitingCommit(t *testing.T) {
+	needsMariaDB(t)
+	src := mysqltest.Primary(t, 1, mysqltest.Start(t, 1)...)
+	src.InsertWaiting("unacknowledged")
+	queued := func() bool {
+		return src.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'BACKUP STAGE BLOCK_COMMIT%'") != "0"
 	}
-	nothingLeft(t, d, p)
-	if err := p.Swap(); err != nil {
-		t.Fatal(err)
+	for then, want := range map[Role]string{Primary: "blocked the donor's commits for 10s", Changing: "the primary is changing"} {
+		var role atomic.Int64
+		role.Store(int64(Primary))
+		s := Source{Server: src.Config, Role: func() Role { return Role(role.Load()) }}
+		done := make(chan error, 1)
+		dir := filepath.Join(t.TempDir(), "copy")
+		go func() {
+			done <- s.Copy(mysqltest.Ctx(t, time.Minute), MariaDBBackup.Beside(src.Config.Mysqld), dir, func(int64, bool) {})
+		}()
+		mysqltest.Eventually(t, 30*time.Second, "the tool asks for the lock", queued)
+		role.Store(int64(then))
+		if err := <-done; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q: %v", want, err)
+		}
+		mysqltest.Eventually(t, 10*time.Second, "the request for the lock is gone", func() bool { return !queued() })
 	}
-	dst.start(2, "ha", password)
-	if n := stop(); n == 0 {
-		t.Error("there was no load")
-	}
-	// Its networking is off: the replica comes over a port of this test.
-	port := relay(t, src.login.Socket)
-	dst.exec("SET GLOBAL gtid_slave_pos = '" + got.GTID + "'")
-	dst.exec("CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=" + port + ", MASTER_USER='ha', MASTER_PASSWORD='a\"b\\\\c#d ''e', MASTER_USE_GTID=slave_pos; START SLAVE")
-	end := src.get("SELECT @@gtid_binlog_pos")
-	if why := dst.get("SELECT MASTER_GTID_WAIT('" + end + "', 60)"); why != "0" {
-		t.Fatalf("the copy does not come to %s: it is at %s", end, dst.get("SELECT @@gtid_slave_pos"))
-	}
-	if want, have := src.sums(), dst.sums(); want != have || !strings.Contains(want, "app.big=") {
-		t.Errorf("donor %s, copy %s", want, have)
+	if waiting := src.MustStatus().Waiting; waiting != 1 {
+		t.Errorf("%d commits wait", waiting)
 	}
 }
 
 // nothingLeft checks that no tool is running and that its directory is gone.
 func nothingLeft(t *testing.T, d *Donor, p xtra.Place) {
 	t.Helper()
-	within(t, 10*time.Second, "tools and their directories gone", func() bool {
+	mysqltest.Eventually(t, 10*time.Second, "tools and their directories gone", func() bool {
 		_, err := os.Lstat(d.Dir)
 		return err != nil && len(processes(t, d.Dir)) == 0 && len(processes(t, p.DataDir)) == 0
 	})
@@ -141,7 +233,7 @@ func nothingLeft(t *testing.T, d *Donor, p xtra.Place) {
 
 func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	src, d := realDonor(t)
-	defer src.load()()
+	defer load(t, src)()
 	var flip atomic.Bool
 	addr, client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if flip.Load() {
@@ -174,16 +266,13 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			flip.Store(name == "flipped byte")
-			_, p := place(t, src.prefix)
-			if err := p.Prepare(); err != nil {
-				t.Fatal(err)
-			}
+			_, p, e := recipient(t)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			through, cut := breakableProxy(t, addr)
 			var harmed atomic.Bool
 			err := p.Take(ctx, func(ctx context.Context, dir string) error {
-				_, err := MariaDBBackup.Fetch(ctx, client, through, dir, slow, func(at api.BackupProgress) {
+				_, err := e.Fetch(ctx, client, through, dir, slow, func(at api.BackupProgress) {
 					if at.Done > 8<<20 && harmed.CompareAndSwap(false, true) {
 						c.harm(t, p, cut, cancel)
 					}
@@ -204,8 +293,8 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	}
 	// The donor still works.
 	flip.Store(false)
-	_, p := place(t, src.prefix)
-	if _, err := MariaDBBackup.Fetch(t.Context(), client, addr, p.DataDir+".copy", 0, func(api.BackupProgress) {}); err != nil {
+	_, p, e := recipient(t)
+	if _, err := e.Fetch(t.Context(), client, addr, p.DataDir+".copy", 0, func(api.BackupProgress) {}); err != nil {
 		t.Error(err)
 	}
 }
@@ -230,19 +319,6 @@ func (f *bitFlipper) Unwrap() http.ResponseWriter { return f.ResponseWriter }
 // breakableProxy forwards connections to addr until cut is called.
 func breakableProxy(t *testing.T, addr string) (through string, cut func()) {
 	t.Helper()
-	return pass(t, "tcp", addr)
-}
-
-// relay passes connections on to a socket.
-func relay(t *testing.T, socket string) (port string) {
-	t.Helper()
-	through, _ := pass(t, "unix", socket)
-	_, port, _ = net.SplitHostPort(through)
-	return port
-}
-
-func pass(t *testing.T, network, addr string) (through string, cut func()) {
-	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -255,7 +331,7 @@ func pass(t *testing.T, network, addr string) (through string, cut func()) {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial(network, addr)
+			out, err := net.Dial("tcp", addr)
 			if err != nil {
 				_ = in.Close()
 				continue

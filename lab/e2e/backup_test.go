@@ -88,7 +88,7 @@ func TestBackup(t *testing.T) {
 	if code, out := e.local("backup", "delete", dir, "--keep", "1"); code != 0 || !strings.Contains(out, "nothing to delete") {
 		t.Errorf("delete: exit %d\n%s", code, out)
 	}
-	name := filepath.Join(path, "data", "mysql.ibd")
+	name := filepath.Join(path, "data", systemFile(t))
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	if code, out := e.local("backup", "verify", path); code != coded.ExitFailed || !strings.Contains(out, "mysql.ibd differs") {
+	if code, out := e.local("backup", "verify", path); code != coded.ExitFailed || !strings.Contains(out, systemFile(t)+" differs") {
 		t.Errorf("verify of a flipped bit: exit %d\n%s", code, out)
 	}
 	if code, out := e.try("backup", "--to", dir, "--from", "n9"); code != coded.ExitUsage {

@@ -16,6 +16,8 @@ import (
 
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/mysqltest"
 )
 
 // standIn imitates xtrabackup and xbstream as documented, using CLONE and tar. It reports the
@@ -72,32 +74,36 @@ func standIns(t *testing.T) (install func()) {
 // An external tool rebuilds a replica under load, even if its mysqld cannot start. The rebuild is
 // refused if the tool is missing or does not support this server.
 func TestCopyByATool(t *testing.T) {
-	install := standIns(t)
+	tool, other := "mariadb-backup", "xtrabackup"
+	var install func() // nil if the tool comes with the server
+	if !mysqltest.OnMariaDB(t) {
+		tool, other, install = other, tool, standIns(t)
+	}
 	c := newCopies(t, "127.0.114.0")
 	st := c.healthy()
 	node := c.replicas(st)[0]
 	ask := func(engine string, more ...string) []string {
 		return append([]string{"rebuild", "--node", node, "--from", "best", "--engine", engine}, more...)
 	}
-	// The agents have already detected the installed tools.
-	var said string
-	c.eventually(20*time.Second, "a reason", func() (bool, string) {
-		_, said = c.try(ask("xtrabackup", "--dry-run")...)
-		return strings.Contains(said, "is not installed"), said
-	})
-	said = c.must(coded.ExitRefused, ask("xtrabackup", "--dry-run")...)
-	if !strings.Contains(said, "HA-NO-ENGINE") || !strings.Contains(said, node+" cannot copy with xtrabackup: xbstream is not installed") {
+	if install != nil {
+		c.eventually(20*time.Second, "a reason", func() (bool, string) {
+			_, said := c.try(ask(tool, "--dry-run")...)
+			return strings.Contains(said, "is not installed"), said
+		})
+		said := c.must(coded.ExitRefused, ask(tool, "--dry-run")...)
+		if !strings.Contains(said, "HA-NO-ENGINE") || !strings.Contains(said, node+" cannot copy with xtrabackup: xbstream is not installed") {
+			t.Errorf("said %s", said)
+		}
+		install()
+	}
+	if said := c.must(coded.ExitRefused, ask(other)...); !strings.Contains(said, "cannot copy with "+other) {
 		t.Errorf("said %s", said)
 	}
-	if said := c.must(coded.ExitRefused, ask("mariadb-backup")...); !strings.Contains(said, "cannot copy with mariadb-backup") {
-		t.Errorf("said %s", said)
-	}
-	install()
 	found := func() {
 		t.Helper()
 		c.eventually(60*time.Second, "the tool is found", func() (bool, string) {
-			code, said := c.try(ask("xtrabackup", "--dry-run")...)
-			return code == 0 && strings.Contains(said, "by xtrabackup"), said
+			code, said := c.try(ask(tool, "--dry-run")...)
+			return code == 0 && strings.Contains(said, "by "+tool), said
 		})
 	}
 	found()
@@ -111,14 +117,14 @@ func TestCopyByATool(t *testing.T) {
 			uuid = c.value(node, "SELECT @@server_uuid")
 		}
 		at := time.Now()
-		said := c.must(0, ask("xtrabackup", "--wait", "90s")...)
+		said := c.must(0, ask(tool, "--wait", "90s")...)
 		t.Logf("%s: %s after %s", state, strings.TrimSpace(said), time.Since(at).Round(10*time.Millisecond))
 		c.awaitClean(node)
 		if c.value(node, "SELECT @@server_uuid") == uuid {
 			t.Error("the copy has the server_uuid of the old data")
 		}
-		if _, err := os.Stat(filepath.Join(c.NodeDir(node), "data", "xtrabackup_checkpoints")); err != nil {
-			t.Errorf("the data were not copied by the tool: %v", err)
+		if left, _ := filepath.Glob(filepath.Join(c.NodeDir(node), "data", "*backup_checkpoints")); len(left) == 0 {
+			t.Error("the data were not copied by the tool")
 		}
 	}
 	faults := toolFaults[:1]
@@ -129,7 +135,7 @@ func TestCopyByATool(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		c.fault(f, 30, "xtrabackup")
+		c.fault(f, 30, tool)
 		c.noTools()
 	}
 	c.check()
@@ -140,7 +146,11 @@ var toolFaults = []copyFault{
 	{"donor's tool killed", func(c copies, _, from string) { c.killAt(toolDir(c, from)) }, true, 0},
 	{"recipient's agent killed while the copy is opened", func(c copies, to, _ string) {
 		c.eventually(60*time.Second, "the copy is opened", func() (bool, string) {
-			return len(processes("--datadir="+unfinished(c, to))) > 0, c.rebuild(to).Phase
+			dir := "--datadir=" + unfinished(c, to)
+			if !c.Flavor.Has(flavor.GTIDsInData) { // there is no temporary server
+				dir = "--target-dir=" + unfinished(c, to)
+			}
+			return len(processes(dir)) > 0, c.rebuild(to).Phase
 		})
 		c.kill(to, sandbox.KillAgent)
 		c.start(to)

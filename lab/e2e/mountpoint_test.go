@@ -119,11 +119,7 @@ func TestMountPoint(t *testing.T) {
 	if err := os.Rename(dump, filepath.Join(data, ".dump")); err != nil {
 		t.Fatal(err)
 	}
-	c.asRoot(node, "SET PERSIST max_connect_errors = 177")
-	c.copied(node, "--in-place")
-	if got := c.value(node, "SELECT @@max_connect_errors"); got != "177" {
-		t.Errorf("a persisted 177 is %s after the rebuild", got)
-	}
+	c.keepsPersisted(node, func() { c.copied(node, "--in-place") })
 	if err := os.Rename(filepath.Join(data, ".dump"), dump); err != nil {
 		t.Fatal(err)
 	}

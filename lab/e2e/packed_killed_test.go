@@ -160,7 +160,7 @@ func (s *shelf) killRestores() {
 		s.Errorf("--dry-run:\n%s", out)
 	}
 	s.untouched()
-	for _, step := range []struct{ file, throttle string }{{"*.restore/data/mysql.ibd", "2MB"}, {"*.restore/mysqld.log", "1GB"}, {"*.pid.restore", "1GB"}} {
+	for _, step := range []struct{ file, throttle string }{{"*.restore/data/" + systemFile(s.T), "2MB"}, {"*.restore/mysqld.log", "1GB"}, {"*.pid.restore", "1GB"}} {
 		r := s.background(s.Binary, "restore", "--config", s.config, "--identity", s.key, "--throttle", step.throttle)
 		s.await(r, step.file, func(*started) bool {
 			found, _ := filepath.Glob(filepath.Join(s.host, step.file))

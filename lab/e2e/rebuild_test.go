@@ -18,6 +18,8 @@ import (
 	"ha/coded"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -180,12 +182,13 @@ func TestCopy(t *testing.T) {
 	if said := c.must(0, "rebuild", "--node", node, "--from", "best", "--dry-run"); !strings.Contains(said, "Nothing was changed") || c.value(node, "SELECT @@server_uuid") != uuid {
 		t.Errorf("said %s", said)
 	}
-	c.asRoot(node, "SET PERSIST max_connect_errors = 177")
-	at := time.Now()
-	said = c.must(0, "rebuild", "--node", node, "--from", "best", "--wait", "50s")
-	if got := c.value(node, "SELECT @@max_connect_errors"); got != "177" {
-		t.Errorf("a persisted 177 is %s after the rebuild", got)
+	if !c.Flavor.Has(flavor.Clone) {
+		if said := c.must(coded.ExitRefused, "rebuild", "--node", node, "--from", "best", "--engine", "clone"); !strings.Contains(said, "has no CLONE") {
+			t.Errorf("said %s", said)
+		}
 	}
+	at := time.Now()
+	c.keepsPersisted(node, func() { said = c.must(0, "rebuild", "--node", node, "--from", "best", "--wait", "50s") })
 	t.Logf("healthy: %s after %s", strings.TrimSpace(said), time.Since(at).Round(10*time.Millisecond))
 	c.awaitClean(node)
 	if c.value(node, "SELECT @@server_uuid") == uuid {
@@ -234,11 +237,42 @@ func TestCopy(t *testing.T) {
 	c.check()
 }
 
+// keepsPersisted runs a rebuild, and checks that it keeps the node's SET PERSIST values if the server has that statement.
+func (c copies) keepsPersisted(node string, rebuild func()) {
+	c.Helper()
+	if !c.Flavor.Has(flavor.Persist) {
+		rebuild()
+		return
+	}
+	c.asRoot(node, "SET PERSIST max_connect_errors = 177")
+	rebuild()
+	if got := c.value(node, "SELECT @@max_connect_errors"); got != "177" {
+		c.Errorf("a persisted 177 is %s after the rebuild", got)
+	}
+}
+
+// engine returns the default engine of a rebuild.
+func (e *e2e) engine() string {
+	if e.Flavor.Has(flavor.Clone) {
+		return string(raftfsm.EngineClone)
+	}
+	return string(raftfsm.EngineMariaDBBackup)
+}
+
+// systemFile returns the name of the data file that holds InnoDB's dictionary.
+func systemFile(t *testing.T) string {
+	t.Helper()
+	if mysqltest.OnMariaDB(t) {
+		return "ibdata1"
+	}
+	return "mysql.ibd"
+}
+
 // garble stops a node and corrupts its data.
 func (c copies) garble(node string) {
 	c.Helper()
 	c.kill(node, sandbox.KillHost)
-	for _, file := range []string{"ibdata1", "mysql.ibd"} {
+	for _, file := range []string{"ibdata1", systemFile(c.T)} {
 		f, err := os.OpenFile(filepath.Join(c.NodeDir(node), "data", file), os.O_WRONLY, 0)
 		if err == nil {
 			_, err = f.WriteAt(make([]byte, 1<<20), 0)
@@ -311,7 +345,7 @@ func TestCopyFaults(t *testing.T) {
 			t.Run(fmt.Sprintf("%s at %d %%", f.name, percent), func(one *testing.T) {
 				c.T = one
 				defer func() { c.T = t }()
-				c.fault(f, percent, "clone")
+				c.fault(f, percent, c.engine())
 				c.grow(20)
 			})
 		}

@@ -99,9 +99,9 @@ func TestRestore(t *testing.T) {
 	}
 	e.lost()
 
-	ibd := filepath.Join(path, "data", "mysql.ibd")
+	ibd := filepath.Join(path, "data", systemFile(t))
 	flip(t, ibd)
-	if code, out := e.restore("n1", path); code != coded.ExitRefused || !strings.Contains(out, "mysql.ibd differs") || !strings.Contains(out, "HA-BAD-BACKUP") {
+	if code, out := e.restore("n1", path); code != coded.ExitRefused || !strings.Contains(out, systemFile(t)+" differs") || !strings.Contains(out, "HA-BAD-BACKUP") {
 		t.Errorf("a flipped bit: exit %d\n%s", code, out)
 	}
 	e.nothingLeft("n1")
