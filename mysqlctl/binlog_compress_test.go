@@ -9,6 +9,7 @@ import (
 
 // A value that an operator has set, in a file or by hand, is kept.
 func TestCompressLog(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it cannot compress whole transactions")
 	free := mysqltest.Start(t, 1)[0]
 	told := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
 		c.Options = append(c.Options, "--loose-binlog-transaction-compression=OFF")

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -14,6 +15,7 @@ import (
 // A read-only server logs no-op statements under its own GTIDs. They count as divergence unless its
 // binary log proves that they change no row.
 func TestNoOpTransactions(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it cannot fill gaps: see TestNoOpIsErrantWithoutEmptyTransactions")
 	nodes := mysqltest.Start(t, 2)
 	p, n := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
@@ -113,6 +115,25 @@ func TestNoOpTransactions(t *testing.T) {
 	if got, err := n.NoOps(ctx, last); err == nil || !got.IsEmpty() {
 		t.Errorf("encrypted: %s, %v", got, err)
 	}
+}
+
+func TestNoOpIsErrantWithoutEmptyTransactions(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has empty transactions")
+	}
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, enough)
+	before := n.MustStatus().Executed
+	n.Exec("FLUSH LOCAL STATUS", "ANALYZE LOCAL TABLE mysql.db")
+	wantSet(t, "with LOCAL", n.MustStatus().Executed, before)
+	n.Exec("FLUSH STATUS")
+	errant := n.MustStatus().Executed.Minus(before)
+	got, err := n.NoOps(ctx, errant)
+	mustBe(t, err, mysqlctl.ErrUnsupported)
+	if errant.IsEmpty() || !got.IsEmpty() {
+		t.Errorf("%q of %q are no-ops", got, errant)
+	}
+	mustBe(t, n.FillGaps(ctx, errant), mysqlctl.ErrUnsupported)
 }
 
 // lastLog is the name of the binary log that is written to.

@@ -17,7 +17,7 @@ func TestBinlogs(t *testing.T) {
 	logs := t.TempDir()
 	n := mysqltest.New(t, func(c *mysqlctl.Config) {
 		c.Options = append(c.Options, "--log-bin="+filepath.Join(logs, "bin"))
-		c.Options = append(c.Options, "--binlog-expire-logs-auto-purge=ON", "--binlog-expire-logs-seconds=1")
+		c.Options = append(c.Options, "--loose-binlog-expire-logs-auto-purge=ON", "--binlog-expire-logs-seconds=1")
 	})
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, n.Start(ctx))
@@ -46,19 +46,43 @@ func TestBinlogs(t *testing.T) {
 	if _, err := n.BinlogBefore(ctx, "bin.999999"); err == nil {
 		t.Error("there is no such log")
 	}
-	for _, auto := range []string{"OFF", "ON"} {
-		n.Exec("SET GLOBAL binlog_expire_logs_auto_purge = " + auto)
-		if after, err := n.TakePurging(ctx); err != nil || after != time.Second || n.Value("SELECT @@global.binlog_expire_logs_auto_purge") != "0" {
-			t.Errorf("%s: %v, %v", auto, after, err)
+	retention := func(s *mysqlctl.Server, want time.Duration) {
+		t.Helper()
+		if after, err := s.TakePurging(ctx); err != nil || after != want {
+			t.Errorf("the retention is %v, want %v: %v", after, want, err)
 		}
+	}
+	retention(n.Server, time.Second)
+	if !mysqltest.OnMariaDB(t) {
+		n.Exec("SET GLOBAL binlog_expire_logs_auto_purge = ON")
+	}
+	n.Exec("SET GLOBAL binlog_expire_logs_seconds = 2")
+	retention(n.Server, 2*time.Second)
+	restarted := mysqlctl.New(n.Config, nil)
+	_, err = restarted.Adopt(ctx)
+	must(t, err)
+	retention(restarted, 2*time.Second)
+	n.Exec("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
+	n.Exec("SET GLOBAL binlog_expire_logs_seconds = 0")
+	retention(n.Server, 0)
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	retention(n.Server, time.Second)
+	now, err := n.Binlogs()
+	if err != nil || now[0].Name != files[0].Name || !n.MustStatus().Purged.IsEmpty() {
+		t.Fatalf("mysqld has purged: %+v, %v", now, err)
 	}
 	if size, free, err := n.BinlogSpace(); err != nil || free <= 0 || size < free {
 		t.Errorf("%d of %d bytes are free: %v", free, size, err)
 	}
 	must(t, n.PurgeTo(ctx, last))
-	if left, err := n.Binlogs(); err != nil || len(left) != 1 || left[0].Name != last {
+	if left, err := n.Binlogs(); err != nil || len(left) != 3 || left[0].Name != last {
 		t.Errorf("left are %+v, %v", left, err)
 	}
+	_, purged, err := n.History(ctx)
+	must(t, err)
+	wantSet(t, "purged", purged, second)
+	wantSet(t, "purged, in the status", n.MustStatus().Purged, second)
 	must(t, n.Kill(ctx))
 	if _, err := n.TakePurging(ctx); !errors.Is(err, mysqlctl.ErrNotRunning) {
 		t.Error(err)

@@ -63,7 +63,7 @@ func transactionsIn(t *testing.T, n *mysqltest.Node) int {
 			return -1
 		}
 		switch h[4] {
-		case 33, 42: // GTID
+		case 33, 42, 162: // GTID
 			count++
 			end = false
 		case 2, 16, 38, 40: // Query, Xid, XA prepare, payload
@@ -119,7 +119,7 @@ func (x *pair) rejoin(t *testing.T, transactions int) mysqlctl.Truncation {
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
 	keep := x.r.MustStatus().Executed
-	tail := offline(t, x.p).Minus(keep)
+	tail := offline(t, x.p).Beyond(keep)
 	old, err := x.p.ServerUUIDOnDisk()
 	must(t, err)
 	start := time.Now()
@@ -131,11 +131,13 @@ func (x *pair) rejoin(t *testing.T, transactions int) mysqlctl.Truncation {
 	if cut.Transactions != transactions || cut.Removed.Count() != uint64(transactions) {
 		t.Errorf("%d transactions removed, %s, want %d", cut.Transactions, cut.Removed, transactions)
 	}
-	if set := offline(t, x.p); !keep.Contains(set) {
-		t.Errorf("after the cut %s is left", set.Minus(keep))
+	if !cut.AtStart {
+		if set := offline(t, x.p); !keep.Contains(set) {
+			t.Errorf("after the cut %s is left", set.Minus(keep))
+		}
 	}
 	repeated, err := x.p.TruncateBinlog(ctx, keep)
-	if err != nil || !repeated.Removed.IsEmpty() {
+	if err != nil || cut.AtStart && !repeated.Removed.Equal(cut.Removed) || !cut.AtStart && !repeated.Removed.IsEmpty() {
 		t.Errorf("a second cut: %+v, %v", repeated, err)
 	}
 	must(t, x.p.Start(ctx))
@@ -197,6 +199,18 @@ func TestTruncateAndRejoin(t *testing.T) {
 	rows := func(n int) string {
 		return fmt.Sprintf("INSERT INTO app.t (v) WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < %d) SELECT REPEAT(n %% 10, 2000) FROM r", n)
 	}
+	maria := mysqltest.OnMariaDB(t)
+	// group makes n commits form one group. MariaDB logs at most two groups while the first one waits.
+	group := func(n int) []string {
+		if maria {
+			return []string{fmt.Sprintf("SET GLOBAL binlog_commit_wait_usec = 60000000, binlog_commit_wait_count = %d", n)}
+		}
+		return []string{"SET GLOBAL binlog_group_commit_sync_delay = 1000000", fmt.Sprintf("SET GLOBAL binlog_group_commit_sync_no_delay_count = %d", n)}
+	}
+	deepRecursion := "SET cte_max_recursion_depth = 100000"
+	if maria {
+		deepRecursion = "SET max_recursive_iterations = 100000"
+	}
 	prepared := func(name string) func(*testing.T, *mysqltest.Node) {
 		return func(t *testing.T, n *mysqltest.Node) {
 			if got := n.Rows("XA RECOVER"); !strings.Contains(got, name) || name == "" && got != "" {
@@ -210,6 +224,7 @@ func TestTruncateAndRejoin(t *testing.T) {
 		wait         func(t *testing.T, p *mysqltest.Node)
 		transactions int
 		look         func(t *testing.T, n *mysqltest.Node) // at the rejoined one
+		mysqlOnly    bool                                  // MariaDB cannot log such a tail, or cannot undo it: see TestRollbackRefusesOtherChanges
 	}{
 		{name: "nothing", wait: func(*testing.T, *mysqltest.Node) {}},
 		{name: "one", wait: func(t *testing.T, p *mysqltest.Node) { p.InsertWaiting("doomed") }, transactions: 1, look: func(t *testing.T, n *mysqltest.Node) {
@@ -217,18 +232,18 @@ func TestTruncateAndRejoin(t *testing.T) {
 				t.Errorf("%s rows are doomed and there", got)
 			}
 		}},
-		{name: "a thousand", acked: []string{"SET GLOBAL max_connections = 1200"}, wait: many(1000), transactions: 1000},
+		{name: "a thousand", mysqlOnly: true, acked: []string{"SET GLOBAL max_connections = 1200"}, wait: many(1000), transactions: 1000},
 		{name: "a group of 200",
-			acked: []string{"SET GLOBAL max_connections = 300", "SET GLOBAL binlog_group_commit_sync_delay = 1000000", "SET GLOBAL binlog_group_commit_sync_no_delay_count = 200"},
+			acked: append(group(200), "SET GLOBAL max_connections = 300"),
 			wait:  many(200), transactions: 200},
 		{name: "40 MB", wait: func(t *testing.T, p *mysqltest.Node) {
-			waits(t, p, "SET cte_max_recursion_depth = 100000", rows(20000))
+			waits(t, p, deepRecursion, rows(20000))
 		}, transactions: 1},
-		{name: "compressed", wait: func(t *testing.T, p *mysqltest.Node) {
+		{name: "compressed", mysqlOnly: true, wait: func(t *testing.T, p *mysqltest.Node) {
 			waits(t, p, "SET binlog_transaction_compression = ON", "SET cte_max_recursion_depth = 100000", rows(3000))
 			waits(t, p, "SET binlog_transaction_compression = ON", "INSERT INTO app.t (v) VALUES ('small, and packed')")
 		}, transactions: 2},
-		{name: "DDL", acked: []string{"CREATE TABLE app.dropped (id INT PRIMARY KEY)", "INSERT INTO app.dropped VALUES (1)", "CREATE TABLE app.altered (id INT PRIMARY KEY)",
+		{name: "DDL", mysqlOnly: true, acked: []string{"CREATE TABLE app.dropped (id INT PRIMARY KEY)", "INSERT INTO app.dropped VALUES (1)", "CREATE TABLE app.altered (id INT PRIMARY KEY)",
 			"CREATE TABLE app.copied (id INT PRIMARY KEY)", "INSERT INTO app.copied VALUES (1)", "CREATE TABLE app.emptied (id INT PRIMARY KEY)", "INSERT INTO app.emptied VALUES (1)",
 			"CREATE TABLE app.renamed (id INT PRIMARY KEY)"},
 			wait: func(t *testing.T, p *mysqltest.Node) {
@@ -250,27 +265,27 @@ func TestTruncateAndRejoin(t *testing.T) {
 					}
 				}
 			}},
-		{name: "no row, and MEMORY tables", acked: []string{"CREATE DATABASE cache", "CREATE TABLE cache.t (id INT PRIMARY KEY) ENGINE = MEMORY", "INSERT INTO cache.t VALUES (1)"},
+		{name: "no row, and MEMORY tables", mysqlOnly: true, acked: []string{"CREATE DATABASE cache", "CREATE TABLE cache.t (id INT PRIMARY KEY) ENGINE = MEMORY", "INSERT INTO cache.t VALUES (1)"},
 			wait: func(t *testing.T, p *mysqltest.Node) {
 				waits(t, p, "FLUSH STATUS")
 				waits(t, p, "INSERT INTO cache.t VALUES (2)")
 				p.InsertWaiting("behind them")
 			}, transactions: 3},
-		{name: "accounts", wait: func(t *testing.T, p *mysqltest.Node) { waits(t, p, "CREATE USER doomed IDENTIFIED BY 'x'") }, transactions: 1},
+		{name: "accounts", mysqlOnly: true, wait: func(t *testing.T, p *mysqltest.Node) { waits(t, p, "CREATE USER doomed IDENTIFIED BY 'x'") }, transactions: 1},
 		// One at a time: a second XA PREPARE would block in "starting" behind the first.
-		{name: "XA", acked: []string{"CREATE TABLE app.xa (id INT PRIMARY KEY)"},
+		{name: "XA", mysqlOnly: true, acked: []string{"CREATE TABLE app.xa (id INT PRIMARY KEY)"},
 			wait: func(t *testing.T, p *mysqltest.Node) {
 				waits(t, p, "XA START 'doomed'", "INSERT INTO app.xa VALUES (1)", "XA END 'doomed'", "XA PREPARE 'doomed'")
 			}, transactions: 1, look: prepared("")},
-		{name: "XA packed",
+		{name: "XA packed", mysqlOnly: true,
 			wait: func(t *testing.T, p *mysqltest.Node) {
 				waits(t, p, "SET binlog_transaction_compression = ON", "XA START 'packed'", "INSERT INTO app.xa VALUES (2)", "XA END 'packed'", "XA PREPARE 'packed'")
 			}, transactions: 1, look: prepared("")},
-		{name: "XA COMMIT", acked: []string{"XA START 'old'", "INSERT INTO app.xa VALUES (3)", "XA END 'old'", "XA PREPARE 'old'"},
+		{name: "XA COMMIT", mysqlOnly: true, acked: []string{"XA START 'old'", "INSERT INTO app.xa VALUES (3)", "XA END 'old'", "XA PREPARE 'old'"},
 			wait: func(t *testing.T, p *mysqltest.Node) { waits(t, p, "XA COMMIT 'old'") }, transactions: 1, look: prepared("old")},
-		{name: "XA ROLLBACK",
+		{name: "XA ROLLBACK", mysqlOnly: true,
 			wait: func(t *testing.T, p *mysqltest.Node) { waits(t, p, "XA ROLLBACK 'old'") }, transactions: 1, look: prepared("old")},
-		{name: "databases", acked: []string{"CREATE DATABASE filled", "CREATE TABLE filled.t (id INT PRIMARY KEY)"},
+		{name: "databases", mysqlOnly: true, acked: []string{"CREATE DATABASE filled", "CREATE TABLE filled.t (id INT PRIMARY KEY)"},
 			wait: func(t *testing.T, p *mysqltest.Node) {
 				waits(t, p, "CREATE DATABASE made")
 				waits(t, p, "DROP DATABASE filled")
@@ -284,6 +299,9 @@ func TestTruncateAndRejoin(t *testing.T) {
 			}},
 	} {
 		ok := t.Run(c.name, func(t *testing.T) {
+			if c.mysqlOnly {
+				mysqltest.SkipOnMariaDB(t, "it logs at most two commit groups ahead, and rolls back only rows")
+			}
 			x.p.Exec(c.acked...)
 			x.crash(t, c.transactions, func(p *mysqltest.Node) { c.wait(t, p) })
 			x.promote(t)
@@ -428,6 +446,7 @@ func everything(t *testing.T, n *mysqltest.Node) string {
 
 // After a power loss at any step of the truncation, the next attempt reaches the same state.
 func TestTruncateInterrupted(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "ha does not cut its files: see TestRollbackOnlyAtThePlannedStart")
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)
 	x := &pair{nodes[0], nodes[1]}

@@ -28,6 +28,9 @@ func connect(t *testing.T) *sql.Conn {
 	if binary == "" {
 		t.Skip("NOT COMPARED WITH A REAL SERVER: set HA_MYSQLD to a mysqld, as .deps/mysql/bin/mysqld of `make deps`")
 	}
+	if version, _ := exec.Command(binary, "--no-defaults", "--version").Output(); strings.Contains(string(version), "MariaDB") {
+		t.Skip("not on MariaDB: it has no GTID sets; see TestDomainsAgainstServer")
+	}
 	// t.TempDir holds the test's name: too long for a socket.
 	sockets, err := os.MkdirTemp("", "gtid")
 	if err != nil {
