@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -47,15 +48,17 @@ func byHand(t *testing.T, n *mysqltest.Node, more ...string) (kill func()) {
 }
 
 // waitsForAck commits a row that is in the binary log and waits for an acknowledgement. Crash recovery
-// commits it only if it finds that log.
-func waitsForAck(t *testing.T, n *mysqltest.Node) {
+// commits it only if it finds that log. It returns the transactions before that row.
+func waitsForAck(t *testing.T, n *mysqltest.Node) gtid.Set {
 	t.Helper()
 	n.Exec("SET GLOBAL super_read_only = OFF", "SET GLOBAL read_only = OFF", "CREATE TABLE IF NOT EXISTS app.t (id INT PRIMARY KEY)",
 		"SET GLOBAL rpl_semi_sync_source_timeout = 4294967295", "SET GLOBAL rpl_semi_sync_source_enabled = ON")
+	before := gtid.MustParse(n.Value("SELECT @@global.gtid_executed"))
 	go func() { _, _ = n.Root.Exec("INSERT INTO app.t VALUES (1)") }()
 	mysqltest.Eventually(t, time.Minute, "the commit waits", func() bool {
 		return n.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE 'Waiting for semi-sync ACK%'") == "1"
 	})
+	return before
 }
 
 // An unmanaged server crashed with its binary log on another disk. When ha starts it, transactions
@@ -213,8 +216,7 @@ func TestLogOfAnotherServer(t *testing.T) {
 func TestTruncateOutsideLog(t *testing.T) {
 	n, logs, _ := withCnf(t, "log_bin = @LOGS@/mysql-bin")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
-	waitsForAck(t, n)
-	keep := n.MustStatus().Executed
+	keep := waitsForAck(t, n)
 	must(t, n.Kill(mysqltest.Ctx(t, time.Minute)))
 	cut, err := n.TruncateBinlog(mysqltest.Ctx(t, time.Minute), keep)
 	if err != nil || cut.Transactions != 1 || filepath.Dir(cut.File) != logs {

@@ -122,7 +122,11 @@ func TestPurge(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	r := watch(t, mysqltest.Primary(t, 1, nodes...))
 	const day, room = 24 * time.Hour, 50 << 30
-	if r.Value("SELECT @@global.binlog_expire_logs_auto_purge") != "0" {
+	stopped, resume := "SELECT @@global.binlog_expire_logs_auto_purge = 0", ", GLOBAL binlog_expire_logs_auto_purge = ON"
+	if mysqltest.OnMariaDB(t) {
+		stopped, resume = "SELECT @@global.expire_logs_days > 98", ""
+	}
+	if r.Value(stopped) != "1" {
 		t.Error("mysqld purges by itself")
 	}
 	r.set(room, Holder{Name: "n2"})
@@ -149,9 +153,9 @@ func TestPurge(t *testing.T) {
 
 	// Operators may change the server's retention. mysqld's own purging, which would run at each
 	// rotation, is turned off again.
-	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 7200, GLOBAL binlog_expire_logs_auto_purge = ON")
+	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 7200" + resume)
 	mysqltest.Eventually(t, 20*time.Second, "it purges by itself no longer", func() bool {
-		return r.Value("SELECT @@global.binlog_expire_logs_auto_purge") == "0"
+		return r.Value(stopped) == "1"
 	})
 	r.set(room)
 	r.row()
@@ -182,7 +186,7 @@ func TestPurge(t *testing.T) {
 	// A replica's logs, while it is read-only.
 	on := watch(t, nodes[1])
 	on.set(room, Holder{Name: "n1", Has: r.MustStatus().Executed})
-	on.next(900 * day)
+	on.next(90 * day)
 	on.awaitFiles(1, "")
 	if st := on.MustStatus(); !st.SuperReadOnly {
 		t.Error("the replica is writable")
@@ -247,7 +251,7 @@ func TestPurgeBehindWaitingCommits(t *testing.T) {
 		rotated <- err
 	}()
 	mysqltest.Eventually(t, 10*time.Second, "a rotation waits", func() bool {
-		return r.Value("SELECT COUNT(*) FROM performance_schema.processlist WHERE INFO LIKE 'FLUSH NO_WRITE%'") == "1"
+		return r.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE INFO LIKE 'FLUSH NO_WRITE%'") == "1"
 	})
 	r.set(50 << 30)
 	for range 3 { // in addition to the purger's rounds

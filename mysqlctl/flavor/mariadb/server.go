@@ -51,8 +51,11 @@ func (server) VolatileState(ctx context.Context, q flavor.Querier) (v flavor.Vol
 	return v, err
 }
 
-// TuningOptions enables a parallel applier, which shares the syncs of the binary log among transactions.
-func (server) TuningOptions() []string { return []string{"--slave-parallel-threads=8"} }
+// TuningOptions enables a parallel applier, which shares the syncs of the binary log among transactions. It also sets
+// MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
+func (server) TuningOptions() []string {
+	return []string{"--slave-parallel-threads=8", "--binlog-expire-logs-seconds=2592000"}
+}
 
 func (server) PluginOptions(map[string]string) []string { return nil }
 
