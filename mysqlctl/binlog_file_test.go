@@ -198,3 +198,24 @@ func TestLogFileDropsPartialTransaction(t *testing.T) {
 	}
 	must(t, l.Close())
 }
+
+// The copy ends with the last wanted transaction, whatever follows it.
+func TestCopyTransactions(t *testing.T) {
+	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	have := p.MustStatus().Executed
+	p.Exec("INSERT INTO app.t (v) VALUES ('first')", "SET gtid_next = 'AUTOMATIC:tagged'", "CREATE TABLE app.second (id INT PRIMARY KEY)",
+		"SET gtid_next = 'AUTOMATIC'", "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
+	if mysqltest.OnMariaDB(t) {
+		p.Exec("SET gtid_seq_no = 1000", "INSERT INTO app.t (v) VALUES ('after a gap')")
+	}
+	p.Exec("INSERT INTO app.t (v) VALUES ('third')")
+	upTo := p.MustStatus().Executed
+	p.Exec("INSERT INTO app.t (v) VALUES ('too late')")
+	var copied bytes.Buffer
+	must(t, p.CopyTransactions(mysqltest.Ctx(t, enough), &copied, have, upTo))
+	for text, want := range map[string]bool{"first": true, "second": true, "third": true, "too late": false} {
+		if strings.Contains(copied.String(), text) != want {
+			t.Errorf("the copy holds %q: %t", text, !want)
+		}
+	}
+}

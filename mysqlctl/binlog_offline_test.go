@@ -66,7 +66,7 @@ func TestOfflinePositionMatchesRecovery(t *testing.T) {
 	must(t, n.Kill(ctx))
 	<-waiting
 	dead := offline(t, n)
-	if extra := dead.Minus(acknowledged); extra.Count() != 2 || !dead.Contains(acknowledged) {
+	if extra := dead.Beyond(acknowledged); extra.Count() != 2 || !dead.Contains(acknowledged) {
 		t.Errorf("with two that wait: %s, executed was %s", dead, acknowledged)
 	}
 	must(t, n.Start(ctx))

@@ -113,8 +113,11 @@ func TestRollbackSpansFiles(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	n.Exec("SET GLOBAL max_binlog_size = 4096")
 	keep := stall(t, n)
+	large := "large" + strings.Repeat("x", 1900)
 	for i := range uint64(2) {
-		go func() { _ = n.Insert(ctx, "large"+strings.Repeat("x", 6000)) }()
+		go func() {
+			_, _ = n.App.ExecContext(ctx, "INSERT INTO app.t (v) VALUES (?), (?), (?)", large, large, large)
+		}()
 		loggedBeyond(t, n, keep, i+1)
 	}
 	must(t, n.Kill(ctx))

@@ -79,7 +79,9 @@ func parseHead(text []byte) (h Head, begun bool, err error) {
 			return Head{r.previous, start.at}, r.begun, err
 		}
 		if e.kind != replication.GTID_EVENT && e.kind != replication.GTID_TAGGED_LOG_EVENT {
-			if off, err = r.step(off); err != nil {
+			if off, err = r.step(off); errors.Is(err, errTorn) {
+				break
+			} else if err != nil {
 				return h, r.begun, err
 			}
 			continue

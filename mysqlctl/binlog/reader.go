@@ -223,7 +223,7 @@ func (r *binlogReader) step(off int64) (int64, error) {
 	case replication.PREVIOUS_GTIDS_EVENT:
 		err = r.readPrevious(e, r.gtids.addPrevious)
 	case replication.MARIADB_GTID_LIST_EVENT:
-		if !r.begun { // any later list was sent by a source
+		if _, err = r.verify(e.off, e.end()); err == nil && !r.begun { // any later list was sent by a source
 			err = r.readPrevious(e, r.gtids.addList)
 		}
 	case replication.MARIADB_BINLOG_CHECKPOINT_EVENT:

@@ -39,6 +39,10 @@ var mariaDBWords = strings.NewReplacer(
 	"@@GLOBAL.gtid_executed", "@@global.gtid_binlog_state",
 	"RESET BINARY LOGS AND GTIDS", "RESET MASTER",
 	"SHOW BINARY LOG STATUS", "SHOW MASTER STATUS",
+	// A domain stands in for a tag, and compressed events for a compressed transaction.
+	"gtid_next = 'AUTOMATIC:tagged'", "gtid_domain_id = 7", "gtid_next = 'AUTOMATIC'", "gtid_domain_id = 0",
+	"gtid_next = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:only_tags:7'", "gtid_domain_id = 8",
+	"SESSION binlog_transaction_compression", "GLOBAL log_bin_compress", "SET binlog_transaction_compression", "SET GLOBAL log_bin_compress",
 
 	"@@global.rpl_semi_sync_source_wait_for_replica_count", "1",
 	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
