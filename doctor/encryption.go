@@ -8,11 +8,13 @@ import (
 	"ha/coded"
 	"ha/config"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 )
 
 // unencryptedCopies reports the unencrypted copies that ha keeps of an encrypted binary log.
 func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []finding {
-	if v, err := s.Globals(ctx, "binlog_encryption"); err != nil || v["binlog_encryption"] != "1" {
+	variable := s.Flavor().Name(flavor.BinlogEncryption)
+	if v, err := s.Globals(ctx, variable); err != nil || v[variable] != "1" {
 		return nil
 	}
 	var places []string
@@ -34,5 +36,5 @@ func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []find
 	if len(places) == 0 {
 		return nil
 	}
-	return []finding{{code: coded.CodeClearCopy, text: "binlog_encryption is ON, but MySQL decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
+	return []finding{{code: coded.CodeClearCopy, text: variable + " is ON, but " + s.Flavor().Product() + " decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
 }

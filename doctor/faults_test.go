@@ -143,7 +143,7 @@ func statements(code, plant, cure string) fault {
 func variable(code, name, wrong string) fault {
 	return fault{code, func(p *testHost) func() {
 		p.t.Helper()
-		was := p.node.Value("SELECT VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
+		was := p.node.Value("SELECT @@global." + name)
 		if _, err := strconv.Atoi(was); err != nil {
 			was = "'" + was + "'"
 		}
@@ -154,32 +154,15 @@ func variable(code, name, wrong string) fault {
 
 const aSource = "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.254', SOURCE_AUTO_POSITION="
 
-var faults = []fault{
-	variable("HA-SYNC-BINLOG", "sync_binlog", "0"),
-	variable("HA-FLUSH-LOG", "innodb_flush_log_at_trx_commit", "2"),
-	statements("HA-SYNC-RELAY", "SET GLOBAL rpl_semi_sync_replica_enabled = ON; SET GLOBAL sync_relay_log = 10000",
-		"SET GLOBAL sync_relay_log = 1; SET GLOBAL rpl_semi_sync_replica_enabled = OFF"),
+// mysqlFaults need statements or features that only MySQL has.
+var mysqlFaults = []fault{
 	variable("HA-BINLOG-ERROR", "binlog_error_action", "IGNORE_ERROR"),
-	variable("HA-EXEC-MODE", "replica_exec_mode", "IDEMPOTENT"),
 	variable("HA-OFFLINE-MODE", "offline_mode", "ON"),
-	variable("HA-WAIT-NO-REPLICA", "rpl_semi_sync_source_wait_no_replica", "OFF"),
-	variable("HA-WAIT-POINT", "rpl_semi_sync_source_wait_point", "AFTER_COMMIT"),
 	variable("HA-COMMIT-ORDER", "replica_preserve_commit_order", "OFF"),
 	variable("HA-DOUBLEWRITE", "innodb_doublewrite", "DETECT_ONLY"),
-	variable("HA-CONNECTIONS", "max_connections", "30"),
 	statements("HA-FILTER", "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", "CHANGE REPLICATION FILTER REPLICATE_DO_DB = ()"),
 	statements("HA-AUTO-POSITION", aSource+"0", "RESET REPLICA ALL"),
-	statements("HA-DELAY", aSource+"1, SOURCE_DELAY=60", "RESET REPLICA ALL"),
 	statements("HA-CHANNELS", aSource+"1 FOR CHANNEL 'a'; "+aSource+"1 FOR CHANNEL 'b'", "RESET REPLICA ALL"),
-	statements("HA-NO-KEY", "CREATE TABLE app.a (id INT, UNIQUE (id))", "DROP TABLE app.a"),
-	statements("HA-ENGINE", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MyISAM", "DROP TABLE app.a"),
-	statements("HA-MEMORY", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MEMORY", "DROP TABLE app.a"),
-	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
-	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' VIEW app.v AS SELECT 1", "DROP VIEW app.v"),
-	statements("", "SET GLOBAL event_scheduler = ON; CREATE DEFINER='app'@'10.0.0.5' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1",
-		"DROP EVENT app.e; SET GLOBAL event_scheduler = OFF"), // app@'%' does
-	statements("HA-SCHEDULER", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
-	statements("", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DISABLE DO SELECT 1", "DROP EVENT app.e"),
 	statements("HA-PRIVILEGES", "REVOKE CLONE_ADMIN ON *.* FROM ha_agent@localhost", "GRANT CLONE_ADMIN ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
 	// An upgrade leaves these behind.
 	statements("HA-OLD-LOGIN", "CREATE USER old; UPDATE mysql.user SET plugin='mysql_native_password' WHERE User='old'; FLUSH PRIVILEGES",
@@ -200,6 +183,51 @@ var faults = []fault{
 			p.node.Exec("STOP GROUP_REPLICATION", "SET GLOBAL super_read_only = OFF", "UNINSTALL PLUGIN group_replication", "RESET REPLICA ALL")
 		}
 	}},
+}
+
+// mariaDBFaults need statements or features that only MariaDB has.
+var mariaDBFaults = []fault{
+	statements("HA-FILTER", aSource+"1; SET GLOBAL replicate_do_db = 'app'", "SET GLOBAL replicate_do_db = ''; RESET REPLICA ALL"),
+	statements("HA-CHANNELS", "CHANGE MASTER 'a' TO MASTER_HOST='127.0.3.254'; CHANGE MASTER 'b' TO MASTER_HOST='127.0.3.253'", "RESET SLAVE 'a' ALL; RESET SLAVE 'b' ALL"),
+	statements("HA-PRIVILEGES", "REVOKE BINLOG REPLAY ON *.* FROM ha_agent@localhost", "GRANT BINLOG REPLAY ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
+	statements("HA-ENGINE", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=Aria", "DROP TABLE app.a"),
+	statements("HA-NO-KEY", "CREATE TABLE app.a (id INT) WITH SYSTEM VERSIONING", "DROP TABLE app.a"),
+	statements("", "CREATE SEQUENCE app.s", "DROP SEQUENCE app.s"),
+	statements("", "CREATE ROLE r; CREATE DEFINER=r VIEW app.v AS SELECT 1", "DROP VIEW app.v; DROP ROLE r"),
+	statements("HA-IGNORES-READ-ONLY", "CREATE USER boss; GRANT ALL ON *.* TO boss", "DROP USER boss"),
+	statements("HA-IGNORES-READ-ONLY", "CREATE ROLE boss; GRANT READ_ONLY ADMIN ON *.* TO boss", "DROP ROLE boss"),
+	statements("", "CREATE USER boss; GRANT ALL ON *.* TO boss; REVOKE READ_ONLY ADMIN ON *.* FROM boss", "DROP USER boss"),
+	statements("", "CREATE USER boss ACCOUNT LOCK; GRANT ALL ON *.* TO boss", "DROP USER boss"),
+	variable("HA-DOMAINS", "gtid_domain_id", "7"),
+	{"HA-NO-BACKUP-TOOL", func(p *testHost) func() {
+		was, alone := p.node.Config.Mysqld, filepath.Join(p.t.TempDir(), "mariadbd")
+		p.must(os.WriteFile(alone, []byte("#!/bin/sh\nexec "+was+" \"$@\"\n"), 0o700))
+		tool := filepath.Join(filepath.Dir(alone), "mariadb-backup") // this hides any tool in PATH
+		p.must(os.WriteFile(tool, []byte("#!/bin/sh\nexit 1\n"), 0o700))
+		p.node.Config.Mysqld = alone
+		return func() { p.node.Config.Mysqld = was }
+	}},
+}
+
+var faults = []fault{
+	variable("HA-SYNC-BINLOG", "sync_binlog", "0"),
+	variable("HA-FLUSH-LOG", "innodb_flush_log_at_trx_commit", "2"),
+	statements("HA-SYNC-RELAY", "SET GLOBAL rpl_semi_sync_replica_enabled = ON; SET GLOBAL sync_relay_log = 10000",
+		"SET GLOBAL sync_relay_log = 1; SET GLOBAL rpl_semi_sync_replica_enabled = OFF"),
+	variable("HA-EXEC-MODE", "replica_exec_mode", "IDEMPOTENT"),
+	variable("HA-WAIT-NO-REPLICA", "rpl_semi_sync_source_wait_no_replica", "OFF"),
+	variable("HA-WAIT-POINT", "rpl_semi_sync_source_wait_point", "AFTER_COMMIT"),
+	variable("HA-CONNECTIONS", "max_connections", "30"),
+	statements("HA-DELAY", aSource+"1, SOURCE_DELAY=60", "RESET REPLICA ALL"),
+	statements("HA-NO-KEY", "CREATE TABLE app.a (id INT, UNIQUE (id))", "DROP TABLE app.a"),
+	statements("HA-ENGINE", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MyISAM", "DROP TABLE app.a"),
+	statements("HA-MEMORY", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MEMORY", "DROP TABLE app.a"),
+	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
+	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' VIEW app.v AS SELECT 1", "DROP VIEW app.v"),
+	statements("", "SET GLOBAL event_scheduler = ON; CREATE DEFINER='app'@'10.0.0.5' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1",
+		"DROP EVENT app.e; SET GLOBAL event_scheduler = OFF"), // app@'%' does
+	statements("HA-SCHEDULER", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
+	statements("", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DISABLE DO SELECT 1", "DROP EVENT app.e"),
 	{"HA-CERTIFICATE", oldCertificate},
 	{"HA-LONG-LOG", longLog},
 	{"", func(p *testHost) func() { // logrotate will rotate it
@@ -300,7 +328,11 @@ func TestDoctorFindsInjectedFaults(t *testing.T) {
 	n.Exec("SET GLOBAL super_read_only = OFF")
 	p.healthy("at first")
 	codes := map[string]bool{}
-	for _, f := range faults {
+	own := mysqlFaults
+	if mysqltest.OnMariaDB(t) {
+		own = mariaDBFaults
+	}
+	for _, f := range slices.Concat(own, faults) {
 		undo := f.plant(p)
 		if f.code == "" {
 			p.healthy("with what is no fault")
@@ -406,15 +438,23 @@ func oldCertificate(p *testHost) func() {
 	p.must(err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	p.must(err)
-	dir := p.t.TempDir()
-	p.must(os.WriteFile(dir+"/cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600))
-	p.must(os.WriteFile(dir+"/key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
-	set := func(cert, key string) {
-		p.node.Exec("SET GLOBAL ssl_cert = '"+cert+"', GLOBAL ssl_key = '"+key+"'", "ALTER INSTANCE RELOAD TLS")
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
+	was := map[string][]byte{}
+	for _, variable := range []string{"ssl_cert", "ssl_key"} {
+		path := filepath.Join(p.node.Config.DataDir, filepath.Base(p.node.Value("SELECT @@"+variable)))
+		was[path], err = os.ReadFile(path)
+		p.must(err)
 	}
-	wasCert, wasKey := p.node.Value("SELECT @@ssl_cert"), p.node.Value("SELECT @@ssl_key")
-	set(dir+"/cert.pem", dir+"/key.pem")
-	return func() { set(wasCert, wasKey) }
+	for path := range was {
+		p.must(os.WriteFile(path, both, 0o600))
+	}
+	p.node.Exec("ALTER INSTANCE RELOAD TLS")
+	return func() {
+		for path, text := range was {
+			p.must(os.WriteFile(path, text, 0o600))
+		}
+		p.node.Exec("ALTER INSTANCE RELOAD TLS")
+	}
 }
 
 // --fix applies and reports the safe fixes, and leaves the other findings.
@@ -451,6 +491,9 @@ func TestDoctorComparesServerIDs(t *testing.T) {
 	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
 	if !shared(newTestHost(t, nodes[1])) {
 		t.Error("the replica does not see it")
+	}
+	if mysqltest.OnMariaDB(t) { // a source knows its replicas only by their server_id
+		return
 	}
 	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[2].Value("SELECT @@server_id"), "START REPLICA")
 	mysqltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })

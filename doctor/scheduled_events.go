@@ -14,7 +14,7 @@ import (
 // replicate that variable, so the events would stop running after a switchover to this server.
 func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })
-	if byRole || h.Config.Role == config.RoleFollower {
+	if byRole || s.SchedulerPaused() || h.Config.Role == config.RoleFollower {
 		return nil
 	}
 	v, err := s.Globals(ctx, "event_scheduler")

@@ -118,7 +118,7 @@ func (s *accountManager) LockAccount(ctx context.Context, user string, locked bo
 	if locked {
 		word = "lock"
 	}
-	err = s.conn.exec(ctx, "SET SESSION sql_log_bin = 0; "+fl.SetLocked(user, locked)+"; SET SESSION sql_log_bin = 1")
+	err = s.conn.exec(ctx, "SET LOCAL sql_log_bin = 0; "+fl.SetLocked(user, locked)+"; SET LOCAL sql_log_bin = 1")
 	if err != nil {
 		return fmt.Errorf("account %s %s: %w", user, word, readOnly(err))
 	}

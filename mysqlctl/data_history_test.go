@@ -24,18 +24,6 @@ func TestUnloggedHistory(t *testing.T) {
 	must(t, n.EnsureSchema(ctx, "c")) // its accounts and a schema were made without the log
 	unlogged(true, "a server that was in use")
 
-	// What a copy by CLONE lacks: rows of tables that InnoDB does not keep.
-	n.Exec("CREATE TABLE app.m (id INT) ENGINE=MyISAM", "CREATE TABLE app.empty (id INT) ENGINE=MyISAM", "INSERT INTO app.m VALUES (1)",
-		"CREATE TABLE app.`we[i]rd.c_1` (id INT NOT NULL) ENGINE=CSV", "INSERT INTO app.`we[i]rd.c_1` VALUES (1)",
-		"CREATE TABLE app.a (id INT) ENGINE=ARCHIVE", "INSERT INTO app.a VALUES (1)",
-		"CREATE TABLE app.mem (id INT) ENGINE=MEMORY", "CREATE TABLE app.unused (id INT) ENGINE=MEMORY", "INSERT INTO app.mem VALUES (1)",
-		"CREATE TABLE app.hole (id INT) ENGINE=BLACKHOLE", "CREATE TABLE app.i (id INT)", "INSERT INTO app.i VALUES (1)")
-	got, err := n.Uncloned(ctx)
-	must(t, err)
-	if want := []string{"app.a (ARCHIVE)", "app.m (MyISAM)", "app.we[i]rd.c_1 (CSV)"}; !slices.Equal(got, want) {
-		t.Errorf("left behind by CLONE: %q, want %q", got, want)
-	}
-
 	must(t, n.ForgetCluster(ctx))
 	n.Exec("SET GLOBAL super_read_only = OFF", "DROP DATABASE app", "DROP USER "+mysqltest.AppUser+"@'%', "+mysqltest.ReplUser+"@'%'")
 	must(t, n.Kill(ctx))
@@ -49,4 +37,22 @@ func TestUnloggedHistory(t *testing.T) {
 	n.Exec("CREATE USER later")
 	must(t, n.EnsureSchema(ctx, "d"))
 	unlogged(false, "a server whose data came through the log")
+}
+
+// What a copy by CLONE lacks: rows of tables that InnoDB does not keep.
+func TestUncloned(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, n.OpenWrites(ctx))
+	n.Exec("CREATE TABLE app.m (id INT) ENGINE=MyISAM", "CREATE TABLE app.empty (id INT) ENGINE=MyISAM", "INSERT INTO app.m VALUES (1)",
+		"CREATE TABLE app.`we[i]rd.c_1` (id INT NOT NULL) ENGINE=CSV", "INSERT INTO app.`we[i]rd.c_1` VALUES (1)",
+		"CREATE TABLE app.a (id INT) ENGINE=ARCHIVE", "INSERT INTO app.a VALUES (1)",
+		"CREATE TABLE app.mem (id INT) ENGINE=MEMORY", "CREATE TABLE app.unused (id INT) ENGINE=MEMORY", "INSERT INTO app.mem VALUES (1)",
+		"CREATE TABLE app.hole (id INT) ENGINE=BLACKHOLE", "CREATE TABLE app.i (id INT)", "INSERT INTO app.i VALUES (1)")
+	got, err := n.Uncloned(ctx)
+	must(t, err)
+	if want := []string{"app.a (ARCHIVE)", "app.m (MyISAM)", "app.we[i]rd.c_1 (CSV)"}; !slices.Equal(got, want) {
+		t.Errorf("left behind by CLONE: %q, want %q", got, want)
+	}
 }

@@ -20,6 +20,10 @@ func TestUnreadableTablespaces(t *testing.T) {
 	}
 	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.lost (i INT PRIMARY KEY)", "CREATE TABLE app.kept (i INT PRIMARY KEY)",
 		"CREATE TABLE app.discarded (i INT PRIMARY KEY)", "ALTER TABLE app.discarded DISCARD TABLESPACE")
+	if mysqltest.OnMariaDB(t) { // it cannot tell a discarded tablespace from a lost one
+		expect("with a discarded tablespace", "app/discarded")
+		n.Exec("DROP TABLE app.discarded")
+	}
 	expect("with a discarded tablespace", "")
 
 	must(t, n.Stop(ctx))
@@ -33,8 +37,15 @@ func TestUnreadableTablespaces(t *testing.T) {
 
 // Without the validation InnoDB opens a tablespace only when it is used.
 func TestUnusedTablespacesAreReadable(t *testing.T) {
-	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--innodb-validate-tablespace-paths=OFF") })[0]
-	if got, err := n.UnreadableTablespaces(mysqltest.Ctx(t, enough)); got != "" || err != nil {
+	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
+		c.Options = append(c.Options, "--loose-innodb-validate-tablespace-paths=OFF")
+	})[0]
+	ctx := mysqltest.Ctx(t, 4*enough)
+	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.`größe-1` (i INT PRIMARY KEY) PARTITION BY HASH (i) PARTITIONS 2",
+		"CREATE TABLE app.words (t TEXT, FULLTEXT (t))")
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	if got, err := n.UnreadableTablespaces(ctx); got != "" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
 }

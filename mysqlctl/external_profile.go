@@ -70,7 +70,11 @@ var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "characte
 
 // Profile reads the profile of the managed server.
 func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
-	return readProfile(ctx, s.conn.flavor(), s.conn.read)
+	p, err := readProfile(ctx, s.conn.flavor(), s.conn.read)
+	if s.source.SchedulerPaused() {
+		p.Variables["event_scheduler"] = "ON"
+	}
+	return p, err
 }
 
 // Profile reads the profile of the external server.

@@ -66,45 +66,34 @@ func (n refillRecord) names() string {
 	return strings.Join(names, ", ")
 }
 
-// MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
-func (s *dataFiles) MemoryTables() ([]MemoryTable, error) {
-	var found []MemoryTable
-	err := s.otherTables(func(_ string, t tableFile) error {
-		m := MemoryTable{Schema: t.Object.Schema, Name: t.Object.Name}
-		if t.Object.Engine == "MEMORY" && !slices.ContainsFunc(found, func(o MemoryTable) bool { return o.quoted() == m.quoted() }) {
-			found = append(found, m)
-		}
-		return nil
-	})
-	return found, err
+func (n refillRecord) quoted() []string {
+	var names []string
+	for _, t := range n.Tables {
+		names = append(names, t.quoted())
+	}
+	return names
 }
 
 // RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.
 func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
 
-// statementEnd is the delimiter in the init file, because triggers contain semicolons. mysqld accepts
-// no other delimiter there.
-const statementEnd = "$$"
-
-// refillStatements returns the statements that load the primary's rows into the MEMORY tables. They
-// come last in the init file, because the user's init_file may fill these tables too.
-func refillStatements(r *Refill) string {
-	if r == nil || r.Why != "" || len(r.Tables) == 0 {
-		return ""
+// refillScript returns the part of the init file that loads the primary's rows into the MEMORY tables. It
+// comes last, because the user's init_file may fill these tables too.
+func (s *dataFiles) refillScript(fl flavor.Flavor, r *Refill) string {
+	var statements []string
+	if own, err := memoryForms(s.cfg.DataDir); err != nil || len(own) > 0 {
+		statements = fl.OpenMemoryTables()
 	}
-	var b strings.Builder
-	b.WriteString("DELIMITER " + statementEnd + "\n")
-	for _, statement := range []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(refillMode)} {
-		b.WriteString(statement + statementEnd + "\n")
-	}
-	for _, t := range r.Tables {
-		b.WriteString("DROP TABLE IF EXISTS " + t.quoted() + statementEnd + "\n")
-		for _, statement := range t.Statements {
-			b.WriteString(statement + statementEnd + "\n")
+	if r != nil && r.Why == "" {
+		for _, t := range r.Tables {
+			statements = append(append(statements, "DROP TABLE IF EXISTS "+t.quoted()), t.Statements...)
 		}
 	}
-	b.WriteString("DELIMITER ;\n")
-	return b.String()
+	if len(statements) == 0 {
+		return ""
+	}
+	setup := []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(refillMode)}
+	return fl.InitScript(append(setup, statements...))
 }
 
 // refillMode is the sql_mode for reloading MEMORY tables. It accepts rows that a stricter mode would reject.
@@ -156,6 +145,16 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 	}
 	if n.Why == "" {
 		s.log.Info("MEMORY tables refilled from the primary", "tables", n.names(), "at", n.At)
+	} else if slices.ContainsFunc(n.Tables, func(t MemoryTable) bool { return strings.Contains(t.quoted(), "@") }) { // see decodeFileName
+		rows, err := s.conn.textRows(ctx, selectMemoryTables)
+		if err != nil {
+			return err
+		}
+		for _, v := range rows {
+			if t := (MemoryTable{Schema: v[0], Name: v[1]}); !slices.Contains(n.quoted(), t.quoted()) {
+				n.Tables = append(n.Tables, t)
+			}
+		}
 	}
 	return s.files.writeRefill(n)
 }
@@ -182,19 +181,37 @@ func (s *dataFiles) UnfilledReason() string {
 	return n.Why
 }
 
-// LogEmptiedTables opens each MEMORY table that a restart emptied on this writable primary. mysqld then
-// writes a statement to the binary log that empties the table on the replicas too.
+// LogEmptiedTables logs, for each MEMORY table that a restart emptied on this primary, a statement that empties the
+// table on the replicas too. Call it before the server accepts writes, while commits need no acknowledgement, and
+// again afterwards: a server with the feature SuperReadOnly does nothing until it is writable.
 func (s *tableData) LogEmptiedTables(ctx context.Context) error {
+	fl := s.conn.flavor()
 	n, ok := s.files.refilled()
-	if !ok {
+	if !ok || n.Why == "" {
 		return nil
 	}
-	for _, t := range n.Tables {
-		if err := s.conn.commit(ctx, "SELECT 1 FROM "+t.quoted()+" LIMIT 0"); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
-			return fmt.Errorf("open %s: %w", t.quoted(), err)
+	var closed bool
+	if err := s.conn.readOne(ctx, []any{&closed}, "SELECT @@global.read_only"); err != nil || closed && fl.Has(flavor.SuperReadOnly) {
+		return err
+	}
+	for ; ; n.Tables = n.Tables[1:] {
+		// Record the progress, because clients may write to a finished table before the next attempt.
+		if err := s.files.writeRefill(n); err != nil {
+			return err
+		}
+		table := n.Tables[0].quoted()
+		if err := s.conn.commit(ctx, fl.LogEmptied(table)); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
+			return fmt.Errorf("log that %s is empty: %w", table, err)
+		}
+		if len(n.Tables) == 1 {
+			break
 		}
 	}
-	return s.files.forgetRefill()
+	if fl.Has(flavor.KeepsRelayLog) {
+		return s.files.forgetRefill()
+	}
+	// The filter outlives the channel. A record without a position makes receiveToRefill remove it.
+	return s.files.writeRefill(refillRecord{PID: s.proc.PID(), Tables: n.Tables})
 }
 
 // startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were
@@ -207,6 +224,12 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	}
 	n, ok := s.files.refilled()
 	if !ok {
+		return s.startThread(ctx, flavor.ApplierThread)
+	}
+	if !fl.Has(flavor.KeepsRelayLog) { // receiveToRefill does the rest
+		if err := s.ignoreEmptied(ctx, n); err != nil {
+			return err
+		}
 		return s.startThread(ctx, flavor.ApplierThread)
 	}
 	pos, err := s.Position(ctx)
@@ -222,11 +245,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 		}
 		return s.startThread(ctx, flavor.ApplierThread)
 	}
-	var quoted []string
-	for _, t := range n.Tables {
-		quoted = append(quoted, t.quoted())
-	}
-	if err := s.conn.exec(ctx, fl.IgnoreTables(quoted)); err != nil {
+	if err := s.conn.exec(ctx, fl.IgnoreTables(n.quoted())); err != nil {
 		return fmt.Errorf("ignore MEMORY tables: %w", err)
 	}
 	if n.Why == "" {
@@ -242,7 +261,7 @@ const passRefillTimeout = 2 * time.Second
 // from the primary, and then restarts it. If the applier stops later than that, a later call restarts it.
 func (s *replicaRole) passRefill(ctx context.Context) error {
 	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {
-		if n, ok := s.files.refilled(); !ok || n.Why != "" {
+		if n, ok := s.files.refilled(); !ok || n.Why != "" || !s.conn.flavor().Has(flavor.KeepsRelayLog) {
 			return nil
 		}
 		a, err := s.applier(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -41,6 +42,13 @@ func memoryRows(n *mysqltest.Node) string {
 		n.Rows("SHOW TABLES FROM app") + n.Rows("SELECT TRIGGER_NAME, ACTION_STATEMENT, ACTION_ORDER, SQL_MODE, DEFINER FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = 'app' ORDER BY 1")
 }
 
+func ignoredTables(t *testing.T, n *mysqltest.Node) string {
+	if mysqltest.OnMariaDB(t) {
+		return n.Value("SELECT COALESCE(@@replicate_ignore_table, '')")
+	}
+	return n.Value("SELECT COALESCE(GROUP_CONCAT(FILTER_RULE), '') FROM performance_schema.replication_applier_filters")
+}
+
 // refillProblems are all but that a receiver which does not acknowledge is lazy.
 func refillProblems(st mysqlctl.Status) []mysqlctl.Problem {
 	return slices.DeleteFunc(slices.Clone(st.Problems), func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
@@ -49,6 +57,7 @@ func refillProblems(st mysqlctl.Status) []mysqlctl.Problem {
 // CLONE copies no rows of MEMORY tables, and no sign that there are any. They are refilled at the
 // copy's first start.
 func TestRefillOfACopy(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -119,8 +128,7 @@ func TestRefill(t *testing.T) {
 		if len(refillProblems(st)) > 0 || st.Replica.SQLError.Number != 0 {
 			t.Fatalf("problems %v, applier %v", st.Problems, st.Replica.SQLError)
 		}
-		left := r.Value("SELECT COALESCE(GROUP_CONCAT(FILTER_RULE), '') FROM performance_schema.replication_applier_filters")
-		return st.Replica.SQLState == "Yes" && left == ""
+		return st.Replica.SQLState == "Yes" && ignoredTables(t, r) == ""
 	})
 	time.Sleep(200 * time.Millisecond) // written to since
 	stop()
@@ -158,21 +166,26 @@ func TestRefill(t *testing.T) {
 		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.UnfilledReason())
 	}
 
-	// Opening an emptied table logs a no-op transaction.
+	// Opening an emptied table logs a no-op transaction. MariaDB could not pass that on, so it must log nothing.
 	r.Value("SELECT COUNT(*) FROM app.m")
 	errant := r.MustStatus().Executed.Minus(p.MustStatus().Executed)
-	void, err := r.NoOps(ctx, errant)
-	must(t, err)
-	if errant.IsEmpty() || !void.Equal(errant) {
-		t.Errorf("reading an emptied table logged %q, of which %q changes no row", errant, void)
+	unlogged := len(own) - 1 // one is gone
+	if mysqltest.OnMariaDB(t) {
+		wantSet(t, "logged by reading an emptied table", errant, gtid.Set{})
+	} else {
+		void, err := r.NoOps(ctx, errant)
+		must(t, err)
+		if unlogged--; errant.IsEmpty() || !void.Equal(errant) {
+			t.Errorf("reading an emptied table logged %q, of which %q changes no row", errant, void)
+		}
 	}
 
 	// It becomes the primary like that: what is empty here is empty for its replicas, too.
 	must(t, r.OpenWrites(ctx))
 	before := r.MustStatus().Executed
 	must(t, r.LogEmptiedTables(ctx))
-	if made := r.MustStatus().Executed.Minus(before); r.UnfilledReason() != "" || made.Count() != uint64(len(own)-2) {
-		t.Errorf("%d tables were emptied, one is known, one is gone, and it made %s; unfilled %q", len(own), made, r.UnfilledReason())
+	if made := r.MustStatus().Executed.Beyond(before); r.UnfilledReason() != "" || made.Count() != uint64(unlogged) {
+		t.Errorf("%d emptied tables were not logged yet, and it made %s; unfilled %q", unlogged, made, r.UnfilledReason())
 	}
 
 	// A locked table does not block other writers for long.
@@ -186,4 +199,30 @@ func TestRefill(t *testing.T) {
 	if _, err := p.MemoryRows(short, own); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("read although the table is locked: %v", err)
 	}
+}
+
+// A restarted replica ignores emptied tables whatever their names, and reading them does not make it errant.
+func TestEmptiedTablesWithEncodedNames(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	tables := []string{"app.`größe`", "app.`a-b`"}
+	for _, table := range tables {
+		p.Exec("CREATE TABLE "+table+" (id INT PRIMARY KEY) ENGINE=MEMORY", "INSERT INTO "+table+" VALUES (1)")
+	}
+	mysqltest.CaughtUp(t, p, r)
+	must(t, r.Stop(ctx))
+	own, err := r.MemoryTables()
+	must(t, err)
+	r.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
+	must(t, r.Start(ctx))
+	must(t, r.Follow(ctx, p.Source(), false))
+	for _, table := range tables {
+		p.Exec("UPDATE " + table + " SET id = 2")
+		if got := r.Rows("SELECT * FROM " + table); got != "" {
+			t.Errorf("%s has the rows %q", table, got)
+		}
+	}
+	must(t, p.Insert(ctx, "last"))
+	mysqltest.CaughtUp(t, p, r)
 }

@@ -36,7 +36,7 @@ var ErrTooManyRows = errors.New("too many rows")
 func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
-		if err == nil || errors.Is(err, ErrTooManyRows) || errors.Is(err, ErrNotRunning) {
+		if err == nil || errors.Is(err, ErrTooManyRows) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNotRunning) {
 			return r, err
 		}
 		if !wait.Sleep(ctx, memoryPause) {
@@ -94,11 +94,19 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 	return out, nil
 }
 
+const selectMemoryTables = "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE <> 'TEMPORARY' AND TABLE_SCHEMA NOT IN " +
+	flavor.SystemSchemas + " ORDER BY TABLE_SCHEMA, TABLE_NAME"
+
 func memoryTables(ctx context.Context, r *compare.Reader) ([]MemoryTable, error) {
 	var tables []MemoryTable
-	err := r.Rows(ctx, func(v []string) { tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]}) },
-		"SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas+" ORDER BY TABLE_SCHEMA, TABLE_NAME")
-	return tables, err
+	var refused error
+	err := r.Rows(ctx, func(v []string) {
+		tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]})
+		if v[2] != "BASE TABLE" {
+			refused = fmt.Errorf("%w: %s.%s is a MEMORY table of the type %s, which cannot be refilled: convert it to InnoDB", ErrUnsupported, v[0], v[1], v[2])
+		}
+	}, selectMemoryTables)
+	return tables, errors.Join(err, refused)
 }
 
 // memoryTable adds to t the statements that recreate it. Triggers are created last, so the INSERTs do not fire them.
@@ -199,7 +207,7 @@ func triggers(ctx context.Context, r *compare.Reader, t *MemoryTable) error {
 			set += ", character_set_client = " + v[6] + ", collation_connection = " + v[7]
 		}
 		t.Statements = append(t.Statements, set,
-			"CREATE DEFINER = "+scheduledEvent{definer: v[0]}.definerClause()+" TRIGGER "+compare.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
+			"CREATE DEFINER = "+flavor.Definer(v[0])+" TRIGGER "+compare.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
 			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+flavor.Quote(refillMode))
 	}, `SELECT DEFINER, TRIGGER_NAME, ACTION_TIMING, EVENT_MANIPULATION, ACTION_STATEMENT, SQL_MODE, CHARACTER_SET_CLIENT, COLLATION_CONNECTION
  FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ? ORDER BY EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER`, t.Schema, t.Name)

@@ -34,7 +34,7 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 		return "", err
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
-	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements + refillStatements(fill))
+	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements + s.files.refillScript(fl, fill))
 	return file, err
 }
 
@@ -54,6 +54,9 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	}
 	return flavor.SessionDefaults() + ";\n" + terminateInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
+
+// statementEnd is the only delimiter besides the semicolon that mysqld accepts in an init file.
+const statementEnd = "$$"
 
 // terminateInitFile adds a delimiter after the user's init_file, whose last statement may lack one, so that more
 // statements can follow. If the delimiter was already there, the result is a harmless empty statement.

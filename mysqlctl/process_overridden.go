@@ -1,6 +1,7 @@
 package mysqlctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,7 +13,7 @@ import (
 )
 
 // agentManaged are options that ha changes while mysqld runs, or merges with its own values.
-var agentManaged = []string{"init_file", "plugin_load_add", "super_read_only", "read_only"}
+var agentManaged = []string{"event_scheduler", "init_file", "plugin_load_add", "super_read_only", "read_only"}
 
 // overrideReasons explains, for each option that ha overrides, why it does or where to set it instead.
 var overrideReasons = map[string]string{
@@ -49,6 +50,9 @@ var overrideReasons = map[string]string{
 	"log_error": "the agent reads the error log to report why mysqld exited: see mysql.log_file", "user": "see mysql.user",
 	"port": "members connect to each other on this port: see mysql.port", "bind_address": "members connect to each other at this address: see mysql.host, and mysql.bind_address for more addresses",
 }
+
+// deferredReasons explains the options that take effect later. Unlike those in overrideReasons, users may set them.
+var deferredReasons = map[string]string{"event_scheduler": "the agent starts the event scheduler when the server accepts writes"}
 
 // overrideReason returns why ha sets an option, or "" if it does not.
 func overrideReason(name string) string {
@@ -107,7 +111,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 		name, was, _ := strings.Cut(o[0], "=")
 		_, used, _ := strings.Cut(o[1], "=")
 		if name != "init_file" && name != "plugin_load_add" { // ha extends these two options instead of overriding them
-			st.Otherwise = append(st.Otherwise, OverriddenOption{name, was, used, overrideReason(name)})
+			st.Otherwise = append(st.Otherwise, OverriddenOption{name, was, used, cmp.Or(overrideReason(name), deferredReasons[name])})
 		}
 	}
 	return st, nil

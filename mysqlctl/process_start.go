@@ -127,6 +127,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	runRepairs(s.repairsBeforeStart(fl, w))
 	args := s.commandLine(fl, initFile, w, truncate)
 	s.logOverridden(userOpts, args)
+	s.scheduler.set(s.cfg.DataDir, startsPaused(fl, userOpts))
 	args = append(args, s.expiryArgs(fl, args)...)
 	err = s.launch(ctx, args)
 	if option := s.rollBackOption(fl, err); option != "" {

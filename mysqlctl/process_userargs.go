@@ -134,6 +134,9 @@ func (s *startOptions) userArgs(fl flavor.Flavor) []string {
 	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
 		args = append(args, "--report-host="+s.cfg.ReportHost) // for SHOW REPLICAS
 	}
+	if startsPaused(fl, all) {
+		args = append(args, "--event-scheduler=OFF")
+	}
 	return slices.Concat(args, s.certificateArgs(fl, all), fl.PluginOptions(all))
 }
 

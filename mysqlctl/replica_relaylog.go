@@ -81,6 +81,11 @@ func (s *dataFiles) forgetRelayScan() {
 
 // startThread starts the receiver or the applier, and loses no received transaction.
 func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) error {
+	if thread == flavor.ReceiverThread {
+		if started, err := s.receiveToRefill(ctx); started || err != nil {
+			return err
+		}
+	}
 	if err := s.protectRelayLog(ctx, thread); err != nil {
 		return err
 	}

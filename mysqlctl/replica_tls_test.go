@@ -107,11 +107,11 @@ func TestSourceIsVerified(t *testing.T) {
 	must(t, err)
 	wrong, err := own.Trust(donor.Source().Host, time.Now())
 	must(t, err)
-	if right.CA == "" || right.CA == wrong.CA || right.Named {
+	if right.CA == "" || right.CA == wrong.CA || right.Named != mysqltest.OnMariaDB(t) { // only ha's own certificates name the address
 		t.Fatalf("certificates: %+v, %+v", right, wrong)
 	}
 
-	right.Source, wrong.Source = "donor", "donor"
+	right.Source, wrong.Source, wrong.Named = "donor", "donor", right.Named
 	trusted := func(trust mysqlctl.Trust) mysqlctl.Source {
 		src := donor.Source()
 		src.Trust = &trust
@@ -140,6 +140,9 @@ func TestSourceIsVerified(t *testing.T) {
 		t.Errorf("a source that cannot be verified any more: %+v, %v", c, err)
 	}
 
+	if mysqltest.OnMariaDB(t) { // its copies travel between the agents
+		return
+	}
 	parent := t.TempDir()
 	must(t, os.Chmod(parent, 0o755))
 	must(t, r.SetDonorCA(ctx, wrong))

@@ -113,7 +113,8 @@ type sourceRole struct {
 	cfg  Config
 	conn *connections
 
-	barriers barriers
+	barriers  barriers
+	scheduler pausedScheduler
 }
 
 // statusMonitor reads the server's status, and checks and corrects its variables.

@@ -27,6 +27,9 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	if err := s.conn.exec(ctx, fl.Fence()); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
+	if err := s.pauseScheduler(ctx); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotFenced, err)
+	}
 	// Count a session as a waiting commit only if every poll shows it waiting. Reads, and commits that are
 	// already acknowledged, can briefly show the same thread state.
 	var waiting []uint64
@@ -68,7 +71,10 @@ func (s *sourceRole) Poison(ctx context.Context) error {
 // OpenWrites makes the server writable for clients. It is the last step of a promotion, and does not
 // check whether that is safe.
 func (s *sourceRole) OpenWrites(ctx context.Context) error {
-	return s.conn.exec(ctx, s.conn.flavor().OpenWrites())
+	if err := s.conn.exec(ctx, s.conn.flavor().OpenWrites()); err != nil {
+		return err
+	}
+	return s.resumeScheduler(ctx)
 }
 
 // ConfigureSource sets how many acknowledgements a commit waits for, and verifies the result. k > 0

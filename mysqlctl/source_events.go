@@ -76,11 +76,6 @@ func (e scheduledEvent) replicaSide() bool {
 	return strings.Contains(replicaSideStatuses, "'"+e.status+"'")
 }
 
-func (e scheduledEvent) definerClause() string {
-	at := max(strings.LastIndexByte(e.definer, '@'), 0) // use the last @, because a user name may contain an @ but a host name may not
-	return compare.QuoteName(e.definer[:at]) + "@" + compare.QuoteName(strings.TrimPrefix(e.definer[at:], "@"))
-}
-
 // state returns the EventState that follows from the event's STATUS column alone.
 func (e scheduledEvent) state() EventState {
 	on := e.status == "ENABLED"
@@ -120,7 +115,7 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 	if err != nil || !slices.ContainsFunc(now, unchanged) {
 		return err
 	}
-	statement := "ALTER DEFINER = " + e.definerClause() + " EVENT " + e.quoted()
+	statement := "ALTER DEFINER = " + flavor.Definer(e.definer) + " EVENT " + e.quoted()
 	if enable {
 		statement += " ENABLE"
 	} else {

@@ -116,6 +116,9 @@ func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
 	if !create && !l.accept("ALTER") {
 		return st, false
 	}
+	if create && l.accept("OR") {
+		l.accept("REPLACE")
+	}
 	if l.accept("DEFINER") && l.accept("=") {
 		l.next() // skip the definer's user name
 		if l.accept("(") {

@@ -17,7 +17,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	p.Exec("CREATE USER `quo``ted@user`@localhost", "CREATE DATABASE `d``b`",
 		"CREATE DEFINER = `quo``ted@user`@localhost EVENT app.runs ON SCHEDULE EVERY 1 HOUR ON COMPLETION PRESERVE COMMENT 'as it was' DO INSERT INTO app.t (v) VALUES ('x')",
-		"CREATE DEFINER = nobody EVENT `d``b`.`an ``event` ON SCHEDULE EVERY 1 DAY STARTS '2999-01-01' DO SELECT 1",
+		"CREATE DEFINER = nobody EVENT `d``b`.`an ``event` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO SELECT 1",
 		"CREATE EVENT app.never ON SCHEDULE EVERY 1 HOUR DISABLE DO SELECT 1",
 		"CREATE EVENT app.stopped ON SCHEDULE EVERY 1 HOUR DO SELECT 1",
 		"ALTER EVENT app.stopped DISABLE")
@@ -134,10 +134,19 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	must(t, p.RecordEvents(ctx))
 	p.Exec("ALTER EVENT app.off_and_purged DISABLE")
 	mysqltest.CaughtUp(t, p, r)
-	r.Exec("FLUSH LOCAL BINARY LOGS", "SET GLOBAL binlog_transaction_compression = ON", "STOP REPLICA", "START REPLICA")
+	r.Exec("FLUSH LOCAL BINARY LOGS")
+	if mysqltest.OnMariaDB(t) {
+		r.Exec("SET GLOBAL log_bin_compress = ON, GLOBAL log_bin_compress_min_len = 10")
+	} else {
+		r.Exec("SET GLOBAL binlog_transaction_compression = ON", "STOP REPLICA", "START REPLICA")
+	}
 	logs, err := r.Binlogs()
 	must(t, err)
-	must(t, r.PurgeTo(ctx, logs[len(logs)-1].Name))
+	mysqltest.Eventually(t, enough, "the old logs are purged", func() bool { // MariaDB keeps a log until its next checkpoint
+		err := r.PurgeTo(ctx, logs[len(logs)-1].Name)
+		left, _ := r.Binlogs()
+		return err == nil && len(left) == 1
+	})
 	p.Exec("ALTER EVENT app.off_after_note DISABLE", "CREATE EVENT app.replica_side ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
 	create("fresh")
 	mysqltest.CaughtUp(t, p, r)
@@ -157,4 +166,36 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	if n, err := r.DisabledEvents(ctx); n != 0 || err != nil {
 		t.Errorf("%d events still wait, %v", n, err)
 	}
+}
+
+// An administrator's event writes nothing on a server that is fenced or has restarted, and runs again once it accepts writes.
+func TestEventsDoNotWriteWhileReadOnly(t *testing.T) {
+	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--event-scheduler=ON") })[0]
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	must(t, n.OpenWrites(ctx))
+	n.Exec("CREATE TABLE app.ticks (id INT AUTO_INCREMENT PRIMARY KEY)", "CREATE EVENT app.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO app.ticks VALUES ()")
+	ticks := func() string { return n.Value("SELECT COUNT(*) FROM app.ticks") }
+	runs := func() {
+		t.Helper()
+		before := ticks()
+		mysqltest.Eventually(t, enough, "the event runs", func() bool { return ticks() != before })
+	}
+	rests := func(when string) {
+		t.Helper()
+		before := ticks()
+		time.Sleep(2500 * time.Millisecond)
+		if now := ticks(); now != before {
+			t.Errorf("%s: %s rows became %s", when, before, now)
+		}
+	}
+	runs()
+	must(t, n.Fence(ctx))
+	rests("fenced")
+	must(t, n.OpenWrites(ctx))
+	runs()
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	rests("restarted")
+	must(t, n.OpenWrites(ctx))
+	runs()
 }

@@ -12,6 +12,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
 )
 
 // Inspect logs in to any mysqld at the configured socket to inspect it. It uses one session and changes
@@ -49,6 +50,9 @@ func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
 	s.readFilters(p)
 	return s.Status(ctx)
 }
+
+// Flavor returns the flavor of the connected server.
+func (s *statusMonitor) Flavor() flavor.Flavor { return s.conn.flavor() }
 
 // settable lists the required variables that ha can correct with SET GLOBAL without affecting clients or replicas.
 var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog_error_action"}

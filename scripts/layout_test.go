@@ -72,7 +72,7 @@ var rules = map[string]rule{
 	// Features that the client uses too.
 	"status":           {layer: 3},
 	"status/explain":   {layer: 3, also: "status"},
-	"doctor":           {layer: 3},
+	"doctor":           {layer: 3, also: "backup/engine"},
 	"verify":           {layer: 3},
 	"backup/engine":    {layer: 3},
 	"backup/objects":   {layer: 3},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +29,54 @@ const everyType = `CREATE TABLE app.types (id VARCHAR(40) COLLATE utf8mb4_0900_a
  j JSON, l LONGBLOB, c CHAR(9) CHARACTER SET latin1, u VARCHAR(3000) CHARACTER SET utf16, ts TIMESTAMP(3) NULL, t TIME(2), y YEAR, g GEOMETRY, v VECTOR(3), half INT AS (b / 2) VIRTUAL, kept INT AS (b + 1) STORED, hidden INT INVISIBLE,
  PRIMARY KEY (id, sub, at))`
 
+// serve makes a node answer the requests of a comparison.
+func serve(t *testing.T, n *mysqltest.Node) Remote {
+	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return n.Server, func() {}, nil }))
+	served.StartTLS()
+	t.Cleanup(served.Close)
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server
+	return Remote{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}
+}
+
+func run(ctx context.Context, t *testing.T, own Reference, other Remote, tables ...string) api.VerifyResult {
+	t.Helper()
+	c := Comparer{Primary: "p", Own: own, Others: []Remote{other}, Tables: tables, Share: 1, Progress: func(api.VerifyNote) {}}
+	result, err := c.Run(ctx)
+	must(t, err)
+	return result
+}
+
+// write repeats each statement in a session of its own, until stop is called.
+func write(ctx context.Context, t *testing.T, n *mysqltest.Node, statements ...string) (stop func()) {
+	writing, cancel := context.WithCancel(ctx)
+	var writers sync.WaitGroup
+	for _, statement := range statements {
+		writers.Go(func() {
+			for writing.Err() == nil {
+				if _, err := n.App.ExecContext(ctx, statement); err != nil && mysqltest.ErrorNumber(err) != 1213 {
+					t.Errorf("%s: %v", statement, err)
+					return
+				}
+				time.Sleep(time.Millisecond)
+			}
+		})
+	}
+	return func() { cancel(); writers.Wait() }
+}
+
+// session runs statements in one session of root's.
+func session(ctx context.Context, t *testing.T, n *mysqltest.Node, statements ...string) {
+	t.Helper()
+	conn, err := n.Root.Conn(ctx)
+	must(t, err)
+	defer conn.Close()
+	for _, statement := range statements {
+		if _, err := conn.ExecContext(ctx, statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
 // Equal data compares as equal for all types, engines and keys while clients write, and every
 // difference is reported. All cases share one pair of servers.
 func TestCompare(t *testing.T) {
@@ -49,37 +98,17 @@ func TestCompare(t *testing.T) {
 		p.Exec(fmt.Sprintf("INSERT INTO app.t (v) SELECT CONCAT(%d, UUID()) FROM information_schema.COLLATIONS LIMIT 100", i))
 	}
 
-	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return r.Server, func() {}, nil }))
-	served.StartTLS()
-	t.Cleanup(served.Close)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server
 	var reference Reference = p.Server
+	other := serve(t, r)
 	compare := func(tables ...string) api.VerifyResult {
 		t.Helper()
-		c := Comparer{Primary: "p", Own: reference, Others: []Remote{{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}},
-			Tables: tables, Share: 1, Progress: func(api.VerifyNote) {}}
-		result, err := c.Run(ctx)
-		must(t, err)
-		return result
+		return run(ctx, t, reference, other, tables...)
 	}
 
 	// Writers on one row, on a table without a key, and on many rows.
-	writing, stop := context.WithCancel(ctx)
-	var writers sync.WaitGroup
-	for _, statement := range []string{"UPDATE app.hot SET n = n + 1 WHERE id = 1", "UPDATE app.hotter SET n = n + 1", "INSERT INTO app.t (v) VALUES (UUID())", "UPDATE app.t SET v = UUID() ORDER BY RAND() LIMIT 1"} {
-		writers.Go(func() {
-			for writing.Err() == nil {
-				if _, err := p.App.ExecContext(ctx, statement); err != nil && mysqltest.ErrorNumber(err) != 1213 {
-					t.Errorf("%s: %v", statement, err)
-					return
-				}
-				time.Sleep(time.Millisecond)
-			}
-		})
-	}
+	stop := write(ctx, t, p, "UPDATE app.hot SET n = n + 1 WHERE id = 1", "UPDATE app.hotter SET n = n + 1", "INSERT INTO app.t (v) VALUES (UUID())", "UPDATE app.t SET v = UUID() ORDER BY RAND() LIMIT 1")
 	got := compare()
 	stop()
-	writers.Wait()
 	if len(got.Differences) > 0 || got.Tables != 6 || got.Rows < 3000 {
 		t.Errorf("while clients write: %+v", got)
 	}
@@ -121,27 +150,27 @@ func TestCompare(t *testing.T) {
 	}
 
 	// An external source as the reference, with settings that hide differences.
+	defaultRole := "SET DEFAULT ROLE ALL TO admin"
+	if mysqltest.OnMariaDB(t) {
+		defaultRole = "SET DEFAULT ROLE comparer FOR admin"
+	}
 	p.Exec("CREATE DATABASE hid", "CREATE USER admin IDENTIFIED BY 'admin'", "CREATE ROLE comparer", "CREATE USER job@localhost",
-		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", "SET DEFAULT ROLE ALL TO admin",
+		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", defaultRole,
 		"CREATE TABLE hid.dumped (id INT PRIMARY KEY, v CHAR(3)) COLLATE utf8mb4_bin")
-	session := func(n *mysqltest.Node, statements ...string) {
-		t.Helper()
-		conn, err := n.Root.Conn(ctx)
-		must(t, err)
-		defer conn.Close()
-		for _, statement := range statements {
-			_, err := conn.ExecContext(ctx, statement)
-			must(t, err)
-		}
+	hidden := []string{"SET sql_log_bin = 1, sql_generate_invisible_primary_key = 1", "CREATE TABLE hid.gipk (v INT)"}
+	hiding := "SET GLOBAL show_gipk_in_create_table_and_information_schema = OFF, GLOBAL sql_select_limit = 1, GLOBAL max_execution_time = 1"
+	if mysqltest.OnMariaDB(t) {
+		hidden = []string{"SET sql_log_bin = 1", "CREATE TABLE hid.gipk (my_row_id SERIAL INVISIBLE, v INT)"}
+		hiding = "SET GLOBAL sql_select_limit = 1, GLOBAL max_statement_time = 0.001"
 	}
-	session(p, "SET sql_log_bin = 1, sql_generate_invisible_primary_key = 1", "CREATE TABLE hid.gipk (v INT)", "INSERT INTO hid.gipk VALUES (1), (2)")
+	session(ctx, t, p, append(hidden, "INSERT INTO hid.gipk VALUES (1), (2)")...)
 	mysqltest.CaughtUp(t, p, r)
-	session(r, "SET sql_log_bin = 0", "UPDATE hid.gipk SET my_row_id = 9 WHERE v = 2", "GRANT DELETE ON hid.* TO job@localhost", "CREATE USER monitor@localhost",
+	session(ctx, t, r, "SET sql_log_bin = 0", "UPDATE hid.gipk SET my_row_id = 9 WHERE v = 2", "GRANT DELETE ON hid.* TO job@localhost", "CREATE USER monitor@localhost",
 		"ALTER TABLE hid.dumped MODIFY v CHAR(3) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin")
-	for _, n := range nodes {
-		n.Exec("SET GLOBAL show_gipk_in_create_table_and_information_schema = OFF, GLOBAL sql_select_limit = 1, GLOBAL max_execution_time = 1")
-	}
 	p.Exec("SET GLOBAL time_zone = '+05:00', GLOBAL sql_quote_show_create = OFF")
+	for _, n := range nodes {
+		n.Exec(hiding)
+	}
 	source := p.Source()
 	source.User, source.Password = "admin", "admin"
 	outside, err := mysqlctl.ConnectForeign(ctx, source)
@@ -161,5 +190,57 @@ func TestCompare(t *testing.T) {
 	}
 	if got := strings.Join(more, "; "); got != "local account 'job'@'localhost'; table gipk" {
 		t.Errorf("hidden differences: %s", got)
+	}
+}
+
+// The current rows and the history of system-versioned tables, sequences, Aria tables and roles are compared.
+func TestCompareHistoryAndSequences(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("only MariaDB has these kinds of tables")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 8*time.Minute)
+	periods := map[string]string{
+		"current": "", "history": "", "moment": "", "hot": "",
+		"named": ", s TIMESTAMP(6) AS ROW START INVISIBLE, e TIMESTAMP(6) AS ROW END INVISIBLE, PERIOD FOR SYSTEM_TIME (s, e)",
+		"by_id": ", s BIGINT UNSIGNED AS ROW START INVISIBLE, e BIGINT UNSIGNED AS ROW END INVISIBLE, PERIOD FOR SYSTEM_TIME (s, e)",
+	}
+	for name, period := range periods {
+		p.Exec("CREATE TABLE app."+name+" (id INT PRIMARY KEY, v INT"+period+") WITH SYSTEM VERSIONING",
+			"INSERT INTO app."+name+" SELECT seq, 0 FROM app.seq_1_to_100", "UPDATE app."+name+" SET v = 1 WHERE id % 2", "DELETE FROM app."+name+" WHERE id > 90")
+	}
+	p.Exec("CREATE SEQUENCE app.cached", "DO NEXTVAL(app.cached)", "CREATE SEQUENCE app.busy CACHE 2", "CREATE SEQUENCE app.step",
+		"CREATE TABLE app.aria (id INT PRIMARY KEY, u UUID, a INET6) ENGINE=Aria", "INSERT INTO app.aria VALUES (1, UUID(), '::1')",
+		"CREATE ROLE reader", "CREATE USER member IDENTIFIED BY 'a'", "CREATE USER locked", "CREATE USER writer", "CREATE USER secret IDENTIFIED BY 'a'")
+	other := serve(t, r)
+	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 WHERE id = 1", "DO NEXTVAL(app.busy)")
+	got := run(ctx, t, p.Server, other)
+	stop()
+	if len(got.Differences) > 0 || got.Tables != 11 || got.Rows < 6*150 {
+		t.Errorf("while clients write: %+v", got)
+	}
+
+	mysqltest.CaughtUp(t, p, r)
+	session(ctx, t, r, "SET sql_log_bin = 0, system_versioning_insert_history = ON",
+		"INSERT INTO app.current VALUES (200, 0)", "DELETE HISTORY FROM app.history", "DELETE HISTORY FROM app.named", "DELETE HISTORY FROM app.by_id",
+		"CREATE TEMPORARY TABLE app.later SELECT id, v, row_start + INTERVAL -(id = 95) SECOND AS s, row_end AS e FROM app.moment FOR SYSTEM_TIME ALL",
+		"CREATE OR REPLACE TABLE app.moment (id INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING",
+		"INSERT INTO app.moment (id, v, row_start, row_end) SELECT * FROM app.later",
+		"DO SETVAL(app.cached, 5000)", "ALTER SEQUENCE app.step INCREMENT BY 2", "UPDATE app.aria SET a = '::2'",
+		"GRANT SELECT ON app.* TO reader", "GRANT reader TO member", "ALTER USER locked ACCOUNT LOCK", "GRANT READ_ONLY ADMIN ON *.* TO writer", "ALTER USER secret IDENTIFIED BY 'b'")
+	got = run(ctx, t, p.Server, other)
+	var objects []string
+	for _, d := range got.Differences {
+		objects = append(objects, d.Object)
+		if strings.HasPrefix(d.Object, "table ") && strings.Contains(d.Text, "definition") {
+			t.Errorf("the rows were not compared: %s", d)
+		}
+	}
+	slices.Sort(objects)
+	want := []string{"account 'locked'@'%'", "account 'member'@'%'", "account 'reader'@''", "account 'secret'@'%'", "dynamic privileges of 'writer'@'%'",
+		"table aria", "table by_id", "table cached", "table current", "table history", "table moment", "table named", "table step"}
+	if objects = slices.Compact(objects); !slices.Equal(objects, want) || len(got.Open) > 0 {
+		t.Errorf("differences: %q\nwant %q\nnot compared: %+v", objects, want, got.Open)
 	}
 }

@@ -154,6 +154,11 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		if err := e.catchUp(all, o.Await); err != nil {
 			return err
 		}
+		if e.md.UnfilledReason() != "" {
+			if err := e.md.LogEmptiedTables(all); err != nil { // runRefill tries again
+				e.log.Warn("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)
+			}
+		}
 		return e.md.ConfigureSource(all, o.K)
 	})
 	if err := group.Wait(); err != nil {

@@ -71,10 +71,10 @@ func TestDoctor(t *testing.T) {
 	})
 
 	e.kill(replica, sandbox.KillAgent)
-	if _, err := e.root(replica).Exec("SET GLOBAL binlog_error_action = IGNORE_ERROR"); err != nil {
+	if _, err := e.root(replica).Exec("SET GLOBAL replica_exec_mode = IDEMPOTENT"); err != nil {
 		t.Fatal(err)
 	}
-	if _, is := e.doctor(replica)["HA-BINLOG-ERROR"]; !is {
+	if _, is := e.doctor(replica)["HA-EXEC-MODE"]; !is {
 		t.Error("without its agent, nothing is found in mysqld")
 	}
 }

@@ -336,8 +336,12 @@ func TestImportEndsWithCompleteReplicas(t *testing.T) {
 			}
 		}
 	}
-	load("SET sql_log_bin = 0", "SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-500'",
-		"CREATE DATABASE shop", "CREATE TABLE shop.orders (id INT PRIMARY KEY)", "INSERT INTO shop.orders VALUES (1)")
+	code, header := "HA-UNLOGGED", []string{"SET sql_log_bin = 0", "SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-500'"}
+	if mysqltest.OnMariaDB(t) { // it can replace its GTIDs, but not add any
+		code, header = "HA-GTID-RESET", []string{"SET sql_log_bin = 0", "SET @OLD_UNIQUE_CHECKS=@@UNIQUE_CHECKS, UNIQUE_CHECKS=0", "RESET MASTER"}
+	}
+	load(header...)
+	load("CREATE DATABASE shop", "CREATE TABLE shop.orders (id INT PRIMARY KEY)", "INSERT INTO shop.orders VALUES (1)")
 	e.issue("HA-LOADING", "has sql_log_bin=0", true)
 	e.endDumps(e.root(st.Primary)) // the source rejects the replicas when they reconnect
 	time.Sleep(15 * time.Second)   // longer than the pause that ends a load
@@ -355,7 +359,7 @@ func TestImportEndsWithCompleteReplicas(t *testing.T) {
 			return now.Health == api.HealthOK && !slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == code }), fmt.Sprint(now.Issues)
 		})
 	}
-	cured("HA-UNLOGGED")
+	cured(code)
 	for _, node := range c.replicas(st) {
 		if got := c.value(node, "SELECT COUNT(*) FROM shop.orders"); got != "2" {
 			t.Errorf("%s has %s of 2 rows", node, got)

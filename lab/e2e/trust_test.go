@@ -17,6 +17,7 @@ import (
 
 	"ha/api"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // companyCertificate replaces mysqld's self-generated certificates with ones from a new CA that name
@@ -42,20 +43,25 @@ func (e *e2e) companyCertificate(node string, until time.Time) {
 			leaf.IPAddresses = []net.IP{net.ParseIP(host)}
 		}
 	}
-	write := func(name, kind string, der []byte, err error) {
-		if err == nil { // into the same file: it belongs to mysqld's user
-			err = os.WriteFile(filepath.Join(e.NodeDir(node), "data", name), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
-		}
+	files := map[string][]byte{}
+	add := func(variable, kind string, der []byte, err error) {
 		if err != nil {
 			e.Fatal(err)
 		}
+		name := filepath.Base(copies{e}.value(node, "SELECT COALESCE(@@"+variable+", @@ssl_cert)")) // ha's own file holds all three
+		files[name] = append(files[name], pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
-	write("ca.pem", "CERTIFICATE", der, err)
-	der, err = x509.CreateCertificate(rand.Reader, leaf, ca, leafKey.Public(), caKey)
-	write("server-cert.pem", "CERTIFICATE", der, err)
+	der, err := x509.CreateCertificate(rand.Reader, leaf, ca, leafKey.Public(), caKey)
+	add("ssl_cert", "CERTIFICATE", der, err)
+	der, err = x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
+	add("ssl_ca", "CERTIFICATE", der, err)
 	der, err = x509.MarshalPKCS8PrivateKey(leafKey)
-	write("server-key.pem", "PRIVATE KEY", der, err)
+	add("ssl_key", "PRIVATE KEY", der, err)
+	for name, text := range files { // into the same file: it belongs to mysqld's user
+		if err := os.WriteFile(filepath.Join(e.NodeDir(node), "data", name), text, 0o600); err != nil {
+			e.Fatal(err)
+		}
+	}
 	e.asRoot(node, "ALTER INSTANCE RELOAD TLS")
 }
 
@@ -73,9 +79,13 @@ func (e *e2e) knows(replica string) (ca, named string) {
 func (e *e2e) reconnect(primary, replica string) {
 	e.Helper()
 	var id int64
-	err := e.root(primary).QueryRowContext(e.Context(), `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
- WHERE u.VARIABLE_NAME = 'replica_uuid' AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND LIKE 'Binlog Dump%'`, e.uuid(replica)).Scan(&id)
-	if err != nil {
+	query, who := `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
+ WHERE u.VARIABLE_NAME = 'replica_uuid' AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND LIKE 'Binlog Dump%'`, e.uuid(replica)
+	if mysqltest.OnMariaDB(e) {
+		query = "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = ? AND COMMAND = 'Binlog Dump'"
+		who = copies{e}.value(replica, "SELECT USER FROM performance_schema.replication_connection_configuration")
+	}
+	if err := e.root(primary).QueryRowContext(e.Context(), query, who).Scan(&id); err != nil {
 		e.Fatal(err)
 	}
 	if _, err := e.root(primary).ExecContext(e.Context(), fmt.Sprint("KILL ", id)); err != nil {
@@ -121,10 +131,14 @@ func TestSourcesVerified(t *testing.T) {
 			}
 		}
 	}
-	verified(st, "NO")
+	named := "NO"
+	if mysqltest.OnMariaDB(t) { // ha has made the certificates
+		named = "YES"
+	}
+	verified(st, named)
 	e.kill(st.Primary, sandbox.KillMysqld)
 	st = e.healthy()
-	verified(st, "NO")
+	verified(st, named)
 
 	replica := replicasOf(st)[0]
 	e.companyCertificate(st.Primary, time.Now().Add(time.Hour))

@@ -76,7 +76,7 @@ type Comparison struct {
 	Accounts []string
 	// DynamicPrivileges is the query for each account's dynamic privileges, or "" if the server has none.
 	DynamicPrivileges string
-	// OwnAccounts are the local accounts that the server's installation creates, besides root.
+	// OwnAccounts are the local accounts and roles that each server creates for itself, besides root and the agent's account.
 	OwnAccounts []string
 }
 

@@ -37,6 +37,7 @@ type Flavor interface {
 	Copies
 	Binlog
 	Diagnostics
+	Memory
 	External
 }
 

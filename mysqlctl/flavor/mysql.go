@@ -21,12 +21,13 @@ type mysqlFlavor struct {
 	mysqlBinlog
 	mysqlDiagnostics
 	mysqlExternal
+	mysqlMemory
 }
 
 func newMySQL(d dialect) Flavor {
 	return &mysqlFlavor{
 		mysqlServer{d}, mysqlMonitor{d}, mysqlGTIDs{}, mysqlReplication{d}, mysqlApplier{d}, mysqlSemiSync{d}, mysqlReadOnly{},
-		mysqlSessions{}, mysqlAccounts{d}, mysqlCloning{}, mysqlBinlog{d}, mysqlDiagnostics{d}, mysqlExternal{d},
+		mysqlSessions{}, mysqlAccounts{d}, mysqlCloning{}, mysqlBinlog{d}, mysqlDiagnostics{d}, mysqlExternal{d}, mysqlMemory{},
 	}
 }
 

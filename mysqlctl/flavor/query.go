@@ -161,3 +161,15 @@ func Quote(s string) string {
 	r := strings.NewReplacer(`\`, `\\`, `'`, `''`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`)
 	return "'" + r.Replace(s) + "'"
 }
+
+// Definer converts a DEFINER column to the value of a DEFINER clause. In MariaDB, a definer without a host is a
+// role. MariaDB skips the version comment, and would otherwise take the role for an account at any host.
+func Definer(column string) string {
+	quote := func(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+	at := max(strings.LastIndexByte(column, '@'), 0) // use the last @, because a user name may contain an @ but a host name may not
+	user, host := column[:at], strings.TrimPrefix(column[at:], "@")
+	if host == "" {
+		return quote(user) + " /*!50700 @`` */"
+	}
+	return quote(user) + "@" + quote(host)
+}

@@ -57,6 +57,7 @@ var mariaDBWords = strings.NewReplacer(
 	"performance_schema.global_status", "information_schema.global_status",
 	"IDENTIFIED WITH caching_sha2_password BY", "IDENTIFIED BY",
 	"BACKUP_ADMIN", "RELOAD",
+	"ALTER INSTANCE RELOAD TLS", "FLUSH LOCAL SSL", "utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci",
 	"VECTOR(3)", "BLOB", "STRING_TO_VECTOR(", "(",
 )
 

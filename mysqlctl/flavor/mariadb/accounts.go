@@ -54,7 +54,7 @@ func (accounts) AgentAccount(l flavor.Login, extra []string) []string {
 			"ON *.* TO "+who+" WITH GRANT OPTION",
 		"GRANT ALL ON ha.* TO "+who,
 		"CREATE ROLE IF NOT EXISTS "+adminRole+" WITH ADMIN "+who,
-		"GRANT READ_ONLY ADMIN ON *.* TO "+adminRole)
+		"GRANT READ_ONLY ADMIN, DROP ON *.* TO "+adminRole)
 	for _, grant := range extra {
 		statements = append(statements, "GRANT "+grant+" TO "+who+" WITH GRANT OPTION")
 	}

@@ -3,6 +3,7 @@ package mariadb
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -59,7 +60,13 @@ func (applier) SetDelay(delay time.Duration) string {
 	return fmt.Sprintf("CHANGE MASTER TO MASTER_DELAY=%d", int(delay.Seconds()))
 }
 
-// IgnoreTables needs both threads to be stopped.
+// quotedPart matches the quoted name of a schema or a table.
+var quotedPart = regexp.MustCompile("`(?:[^`]|``)*`")
+
+// IgnoreTables needs both threads to be stopped. The variable has no quotes, so a name must not contain a comma.
 func (applier) IgnoreTables(tables []string) string {
-	return "SET GLOBAL replicate_ignore_table = " + flavor.Quote(strings.NewReplacer("`", "", `"`, "").Replace(strings.Join(tables, ",")))
+	names := quotedPart.ReplaceAllStringFunc(strings.Join(tables, ","), func(name string) string {
+		return strings.ReplaceAll(name[1:len(name)-1], "``", "`")
+	})
+	return "SET GLOBAL replicate_ignore_table = " + flavor.Quote(names)
 }

@@ -2,7 +2,11 @@ package mariadb
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -34,10 +38,10 @@ const noDefiner = `NOT EXISTS (SELECT 1 FROM mysql.global_priv u WHERE BINARY u.
  AND (BINARY LOWER(SUBSTRING_INDEX(DEFINER, '@', -1)) LIKE BINARY RTRIM(u.Host) OR u.Host LIKE '%/%'))`
 
 // writingAccounts selects the accounts and roles that have READ_ONLY ADMIN, which is bit 33 of their privileges. It omits
-// the local administrators that every installation has.
+// the local administrators that every installation has, and the agent's role.
 const writingAccounts = `SELECT IF(JSON_CONTAINS(Priv, '{"is_role": true}'), CONCAT('role ', User), CONCAT(User, '@', Host)) FROM mysql.global_priv
  WHERE CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & (1 << 33) AND NOT JSON_CONTAINS(Priv, '{"account_locked": true}')
- AND NOT (User IN ('root', 'mysql', 'debian-sys-maint', 'ha_agent') AND Host IN ` + flavor.LocalHosts + ") ORDER BY User, Host"
+ AND NOT (User IN ('root', 'mysql', 'debian-sys-maint', 'ha_agent') AND Host IN ` + flavor.LocalHosts + ") AND User <> '" + adminRole + "' ORDER BY User, Host"
 
 var hazards = map[flavor.Hazard]struct{ query, explanation string }{
 	// COLUMN_KEY is also PRI for a unique key without NULL. A subquery would be run again for each table.
@@ -105,14 +109,23 @@ func (diagnostics) ExternalReaders(ctx context.Context, q flavor.Querier) ([]str
  WHERE COMMAND LIKE 'Binlog Dump%' AND INSTR(USER, '`+flavor.ReplicationUserPrefix+`') <> 1`)
 }
 
-// unloadedTables selects the tables whose tablespace InnoDB has not loaded.
-const unloadedTables = `SELECT MIN(NAME) FROM (SELECT SPACE, NAME, 0 AS loaded FROM information_schema.INNODB_SYS_TABLES
- UNION ALL SELECT SPACE, NAME, 1 FROM information_schema.INNODB_SYS_TABLESPACES) t GROUP BY SPACE HAVING MAX(loaded) = 0 ORDER BY 1`
-
-// UnreadableTablespaces finds missing files. It also lists a tablespace that was discarded. It cannot find
-// a missing key, which InnoDB notices only when the table is read.
+// UnreadableTablespaces looks for the tables' files, because InnoDB loads a tablespace only when it is used. So it
+// also lists a tablespace that was discarded, and does not notice damage or a missing key.
 func (diagnostics) UnreadableTablespaces(ctx context.Context, q flavor.Querier) ([]string, error) {
-	return firstNames(ctx, q, unloadedTables)
+	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
+	defer cancel()
+	tables, err := q.Text(ctx, "SELECT NAME, @@global.datadir FROM information_schema.INNODB_SYS_TABLES WHERE SPACE <> 0 ORDER BY NAME")
+	var lost []string
+	for _, t := range tables {
+		missing := func(ending string) bool {
+			_, err := os.Stat(filepath.Join(t[1], t[0]+ending))
+			return errors.Is(err, fs.ErrNotExist)
+		}
+		if len(lost) <= flavor.MaxNames && missing(".ibd") && missing(".isl") { // an .isl file points to a DATA DIRECTORY
+			lost = append(lost, t[0])
+		}
+	}
+	return lost, err
 }
 
 func (diagnostics) CertificateExpiry(ctx context.Context, q flavor.Querier) (time.Time, error) {
@@ -192,6 +205,6 @@ func (d diagnostics) Comparison() flavor.Comparison {
  ORDER BY INDEX_NAME <> 'PRIMARY', NON_UNIQUE, INDEX_NAME, SEQ_IN_INDEX`,
 		Accounts:          accountQueries,
 		DynamicPrivileges: splitPrivileges,
-		OwnAccounts:       []string{"mysql", "mariadb.sys"},
+		OwnAccounts:       []string{"mysql", "mariadb.sys", adminRole},
 	}
 }

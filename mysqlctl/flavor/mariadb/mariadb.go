@@ -30,6 +30,7 @@ type mariaDB struct {
 	sessions
 	accounts
 	cloning
+	memory
 	flavor.Binlog
 	flavor.Diagnostics
 	flavor.External

@@ -71,9 +71,9 @@ func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user stri
  AND `+isClient+` AND p.USER <> ?`, user)
 }
 
-// WriteLocally leaves read_only on.
+// WriteLocally leaves read_only on. It says LOCAL rather than SESSION, so that DumpLoads can tell it from a client.
 func (readOnly) WriteLocally(statements []string) string {
-	return asAdmin(slices.Concat([]string{"SET SESSION sql_log_bin = 0"}, statements, []string{"SET SESSION sql_log_bin = 1"})...)
+	return asAdmin(slices.Concat([]string{"SET LOCAL sql_log_bin = 0"}, statements, []string{"SET LOCAL sql_log_bin = 1"})...)
 }
 
 func (r readOnly) WriteOffline(statements []string) string { return r.WriteLocally(statements) }

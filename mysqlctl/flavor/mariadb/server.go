@@ -27,6 +27,7 @@ var variableNames = map[flavor.Variable]string{
 	flavor.ReplicaNetTimeout:      "slave_net_timeout",
 	flavor.ReplicaMaxPacket:       "slave_max_allowed_packet",
 	flavor.SemiSyncReplicaEnabled: "rpl_semi_sync_slave_enabled",
+	flavor.BinlogEncryption:       "encrypt_binlog",
 	flavor.TransactionReadOnly:    "tx_read_only",
 }
 
