@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"time"
 
@@ -74,10 +73,8 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	numbers := make(map[string]uint64)
 	for _, e := range entries {
 		plain := strings.TrimSuffix(e.Name(), binlog.CompressedSuffix)
-		ext := filepath.Ext(plain)
-		stem := strings.TrimSuffix(plain, ext)
-		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
-		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // a hidden file holds bytes that were cut off the end of a log
+		stem, number, ok := binlog.SplitName(e.Name())
+		if !ok {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(dir, e.Name())) // follows links

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -196,10 +195,8 @@ func OpenDir(dir string, keys crypt.IdentityFile) (archive.Logs, error) {
 	d, base := &serverDir{Dir: archive.Dir(filepath.Clean(dir))}, ""
 	for _, e := range entries {
 		plain := strings.TrimSuffix(e.Name(), binlog.CompressedSuffix)
-		ext := filepath.Ext(plain)
-		stem := strings.TrimSuffix(plain, ext)
-		if _, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64); err != nil || e.IsDir() ||
-			strings.Contains(stem, "relay-bin") || strings.HasPrefix(stem, ".") || len(d.names) > 0 && d.names[len(d.names)-1] == plain {
+		stem, _, ok := binlog.SplitName(e.Name())
+		if !ok || e.IsDir() || len(d.names) > 0 && d.names[len(d.names)-1] == plain {
 			continue
 		}
 		if base != "" && stem != base {

@@ -15,6 +15,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/gtid"
@@ -90,7 +91,7 @@ func (s server) find(t *testing.T, q Query) Result {
 }
 
 func TestSearch(t *testing.T) {
-	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=64M") })...)
 	session, err := n.Root.Conn(t.Context())
 	must(t, err)
 	defer session.Close()

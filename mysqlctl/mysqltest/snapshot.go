@@ -1,10 +1,6 @@
 package mysqltest
 
-import (
-	"context"
-	"os"
-	"path/filepath"
-)
+import "context"
 
 // Snapshot copies the data of a running server into dir, which must not exist. MariaDB has no CLONE, so it
 // is frozen while its files are copied.
@@ -17,5 +13,4 @@ func (n *Node) Snapshot(ctx context.Context, dir string) {
 	n.Freeze()
 	defer n.Thaw()
 	must(n.t, copyDir(n.Config.DataDir, dir))
-	must(n.t, os.Remove(filepath.Join(dir, "auto.cnf")))
 }
