@@ -143,6 +143,7 @@ func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs 
 	// The log of a server that began with a dump does not list the earlier transactions.
 	format, err := binlog.ReadFormat(last)
 	must(t, err)
+	format[17] = 0 // the flag that marks an open log
 	w, err := binlog.Create(changed, format, gtid.Set{})
 	must(t, err)
 	must(t, w.Close())

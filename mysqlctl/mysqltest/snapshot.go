@@ -1,8 +1,12 @@
 package mysqltest
 
-import "context"
+import (
+	"context"
 
-// Snapshot copies the data of a running server into dir, which must not exist. MariaDB has no CLONE, so it
+	"ha/mysqlctl"
+)
+
+// Snapshot copies the data of an idle server into dir, which must not exist. MariaDB has no CLONE, so it
 // is frozen while its files are copied.
 func (n *Node) Snapshot(ctx context.Context, dir string) {
 	n.t.Helper()
@@ -10,7 +14,10 @@ func (n *Node) Snapshot(ctx context.Context, dir string) {
 		must(n.t, n.CloneLocal(ctx, dir, nil))
 		return
 	}
+	executed := n.MustStatus().Executed
+	n.Exec("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS")
 	n.Freeze()
 	defer n.Thaw()
 	must(n.t, copyDir(n.Config.DataDir, dir))
+	must(n.t, mysqlctl.SetCopiedGTIDs(dir, executed))
 }
