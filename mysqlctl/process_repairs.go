@@ -24,12 +24,12 @@ func runRepairs(steps []repair) {
 
 // repairsBeforeStart returns, in order, the cleanup steps that run before mysqld's command line is built.
 func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
-	mayEdit := !s.cfg.InspectOnly
+	mayEdit, persists := !s.cfg.InspectOnly, fl.Has(flavor.Persist)
 	return []repair{
 		{true, s.removeStaleLock},
 		{mayEdit, s.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
-		{mayEdit, s.resetGuardedPersisted},
-		{mayEdit, func() { s.persistReadOnly(s.cfg.DataDir) }},
+		{mayEdit && persists, s.resetGuardedPersisted},
+		{mayEdit && persists, func() { s.persistReadOnly(s.cfg.DataDir) }},
 		{mayEdit && !fl.Has(flavor.OwnCertificate), func() { s.ensureCertificate(fl) }},
 		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.repairRelayLog(w.Relay.Index) }},
 	}

@@ -42,7 +42,7 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 
 	p.eventMu.Lock()
 	defer p.eventMu.Unlock()
-	p.event.observe(r, seen.Writing, now, received)
+	p.event.observe(r, seen, now, received)
 }
 
 // age returns the time since anything arrived from the source: the smaller of the server's value and the
@@ -61,22 +61,21 @@ func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Dura
 // largeEvent tracks a binary log event that is still arriving. mysqld reports no progress until it has received
 // and synced the whole event, and a compressed transaction of any size is one event.
 type largeEvent struct {
-	gtid   string
+	event  string
 	bytes  uint64    // the connection's byte count at the last check
 	growth uint64    // how much the byte count has grown since the first check
 	at     time.Time // when the byte count last grew
 }
 
-// observe lowers r.HeartbeatAge while the bytes of a large event are still arriving. The parameter
-// writing means that the receiver has the whole event and is writing it to the relay log.
-func (a *largeEvent) observe(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
-	if r.QueueingGTID == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
-		a.gtid = ""
+// observe lowers r.HeartbeatAge while the bytes of a large event are still arriving.
+func (a *largeEvent) observe(r *ReplicaStatus, seen flavor.Progress, now time.Time, received func(host string, port int) uint64) {
+	if seen.Event == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
+		a.event = ""
 		return
 	}
 	bytes := received(r.SourceHost, r.SourcePort)
-	if a.gtid != r.QueueingGTID {
-		a.gtid, a.bytes, a.growth, a.at = r.QueueingGTID, bytes, 0, now.Add(-r.HeartbeatAge)
+	if a.event != seen.Event {
+		a.event, a.bytes, a.growth, a.at = seen.Event, bytes, 0, now.Add(-r.HeartbeatAge)
 		return
 	}
 	if bytes > a.bytes {
@@ -85,7 +84,7 @@ func (a *largeEvent) observe(r *ReplicaStatus, writing bool, now time.Time, rece
 	}
 	a.bytes = bytes
 	age := now.Sub(a.at)
-	if writing && age < time.Duration(float64(a.growth)/slowestDisk*float64(time.Second)) {
+	if seen.Writing && age < time.Duration(float64(a.growth)/slowestDisk*float64(time.Second)) {
 		age = 0
 	}
 	r.HeartbeatAge = min(r.HeartbeatAge, age)

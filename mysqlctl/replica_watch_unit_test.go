@@ -3,6 +3,8 @@ package mysqlctl
 import (
 	"testing"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 // A connected but silent source gets a longer timeout at the next connection, until it sends again.
@@ -56,7 +58,7 @@ func TestBytesOfALargeEvent(t *testing.T) {
 	look := func(gtid string, more uint64) time.Duration {
 		now, bytes, silence = now.Add(200*time.Millisecond), bytes+more, silence+200*time.Millisecond
 		r := &ReplicaStatus{IOState: "Yes", QueueingGTID: gtid, HeartbeatAge: silence}
-		a.observe(r, writing, now, func(string, int) uint64 { return bytes })
+		a.observe(r, flavor.Progress{Event: r.QueueingGTID, Writing: writing}, now, func(string, int) uint64 { return bytes })
 		return r.HeartbeatAge
 	}
 	for range 3 {

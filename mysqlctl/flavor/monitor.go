@@ -72,6 +72,7 @@ type ReplicaStatus struct {
 type Progress struct {
 	Arrival
 	Position string // changes whenever the receiver advances
+	Event    string // identifies an event that may be partly received; empty if none is
 	Writing  bool   // the receiver has a whole event and is writing it to the relay log
 }
 

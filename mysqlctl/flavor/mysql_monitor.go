@@ -93,6 +93,7 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	st.Progress = Progress{
 		Arrival:  arrivalOf(arrival),
 		Position: strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
+		Event:    r.QueueingGTID,
 		Writing:  strings.HasPrefix(c["Replica_IO_State"], "Queueing"),
 	}
 }

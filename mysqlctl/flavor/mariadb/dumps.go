@@ -107,7 +107,7 @@ func countSemiSync(threads []dumpThread) (n int) {
 // identify lists and identifies the dump threads. settled are those whose description is certain. threads is nil
 // if the list changed while it was read.
 func identify(ctx context.Context, q flavor.Querier, known map[uint64]dumpThread) (threads, settled []dumpThread, err error) {
-	sets, err := q.Sets(ctx, selectDumps+"; SHOW SLAVE HOSTS; "+selectStatus+`;
+	sets, err := readSets(ctx, q, selectDumps+"; SHOW SLAVE HOSTS; "+showStatus+`;
 SELECT 'session' AS kind, t.PROCESSLIST_ID AS id, MAX(u.VARIABLE_NAME = 'rpl_semi_sync_slave' AND u.VARIABLE_VALUE <> '0') AS acks
  FROM performance_schema.threads t LEFT JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
  WHERE t.PROCESSLIST_COMMAND = '`+dumpCommand+`' GROUP BY t.PROCESSLIST_ID;

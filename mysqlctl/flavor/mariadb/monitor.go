@@ -23,7 +23,7 @@ const selectThreads = "SELECT 'thread' AS kind, ID AS id, USER AS \"user\", HOST
 
 // Status avoids SHOW MASTER STATUS and SHOW BINARY LOGS, which can block while commits wait.
 func (m monitor) Status(ctx context.Context, q flavor.Querier) (flavor.Status, error) {
-	sets, err := q.Sets(ctx, strings.Join([]string{showChannels, selectThreads, selectStatus, m.selectVariables(), selectPosition}, ";\n"))
+	sets, err := readSets(ctx, q, strings.Join([]string{showChannels, selectThreads, showStatus, m.selectVariables(), selectPosition}, ";\n"))
 	if err != nil {
 		return flavor.Status{}, err
 	}
@@ -82,6 +82,7 @@ func addChannel(st *flavor.Status, p position) {
 		Position: c["Source_Log_File"] + " " + c["Read_Source_Log_Pos"],
 		Writing:  isQueueing(c),
 	}
+	st.Progress.Event = st.Progress.Position // MariaDB does not show whether an event is arriving
 }
 
 // ioState returns Yes, No or Connecting. A receiver says Yes before the source has accepted its position. It

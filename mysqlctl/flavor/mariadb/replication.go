@@ -150,11 +150,12 @@ func (replication) Channel(ctx context.Context, q flavor.Querier) (flavor.Channe
 var receiverStates = map[string]string{"Yes": "ON", "No": "OFF", "Connecting": "CONNECTING"}
 
 func (replication) Receiver(ctx context.Context, q flavor.Querier) (flavor.Receiver, error) {
-	sets, err := q.Sets(ctx, showChannels+"; SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_slave_status'")
-	rows := sets["replica"] // the channels, and then the status variable
-	if len(rows) < 2 {
+	sets, err := readSets(ctx, q, showChannels+"; "+showStatus)
+	if len(sets["replica"]) == 0 {
 		return flavor.Receiver{}, err
 	}
-	state := receiverStates[ioState(rows[0])]
-	return flavor.Receiver{State: state, Acks: state == "ON" && flavor.IsOn(rows[len(rows)-1]["Value"]), Error: flavor.ReplicaStatusOf(rows[0]).IOError}, err
+	c := sets["replica"][0]
+	state := receiverStates[ioState(c)]
+	acks := state == "ON" && flavor.IsOn(flavor.Globals(sets, nil)["rpl_semi_sync_slave_status"])
+	return flavor.Receiver{State: state, Acks: acks, Error: flavor.ReplicaStatusOf(c).IOError}, nil
 }

@@ -3,6 +3,7 @@ package mariadb
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -23,10 +24,26 @@ const (
 	switchPause = 300 * time.Millisecond
 
 	sourcePrefix = "rpl_semi_sync_master_"
-	// selectStatus reads status variables. LIKE lets the server skip the others.
-	selectStatus = "SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM information_schema.GLOBAL_STATUS" +
-		" WHERE VARIABLE_NAME LIKE 'Rpl_semi_sync%' OR VARIABLE_NAME = 'Uptime'"
+	// showStatus reads status variables. Any other form reads them all, and then blocks while a CREATE USER waits
+	// for its acknowledgement.
+	showStatus = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'; SHOW GLOBAL STATUS LIKE 'Uptime'"
 )
+
+// readSets is [flavor.Querier.Sets] for a query that includes showStatus. It prepares the result for [flavor.Globals].
+func readSets(ctx context.Context, q flavor.Querier, query string) (map[string][]flavor.Row, error) {
+	sets, err := q.Sets(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	sets["replica"] = slices.DeleteFunc(sets["replica"], func(r flavor.Row) bool {
+		name, isStatus := r["Variable_name"]
+		if isStatus {
+			sets["global"] = append(sets["global"], flavor.Row{"name": name, "value": r["Value"]})
+		}
+		return isStatus
+	})
+	return sets, nil
+}
 
 type semiSync struct {
 	release
@@ -61,7 +78,7 @@ func lenient(globals map[string]string) (assignments []string) {
 }
 
 func (s semiSync) globals(ctx context.Context, q flavor.Querier) (map[string]string, error) {
-	sets, err := q.Sets(ctx, s.selectVariables()+"; "+selectStatus)
+	sets, err := readSets(ctx, q, s.selectVariables()+"; "+showStatus)
 	return flavor.Globals(sets, s.variables), err
 }
 
@@ -107,7 +124,7 @@ func (semiSync) TrackingSetup() string {
 // CommitEvidence also counts a commit that finished without an acknowledgement as a fallback, because KILL QUERY
 // makes a waiting commit return successfully.
 func (s semiSync) CommitEvidence(ctx context.Context, q flavor.Querier, committed string) (flavor.CommitEvidence, error) {
-	sets, err := q.Sets(ctx, s.selectVariables()+"; "+selectStatus+"; "+selectPosition)
+	sets, err := readSets(ctx, q, s.selectVariables()+"; "+showStatus+"; "+selectPosition)
 	if err != nil {
 		return flavor.CommitEvidence{}, err
 	}
