@@ -139,6 +139,7 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 
 // The clone's threads use CPU time while they create and sync files, but not while the donor is silent.
 func TestCloneReportsCPUTime(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it has no CLONE")
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	donor.Exec("CREATE TABLE app.many (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 400")

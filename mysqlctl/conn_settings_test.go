@@ -4,9 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -28,14 +30,35 @@ var hostile = []string{
 	"--init-connect=INSERT INTO audit.logins VALUES (1)",
 }
 
+// hostileMariaDB are MariaDB's own such settings. It ignores those of hostile that it does not know.
+var hostileMariaDB = []string{
+	"--max-statement-time=0.001", "--idle-transaction-timeout=1", "--old-mode=", "--max-session-mem-used=1000000",
+	"--sql-mode=ORACLE,NO_BACKSLASH_ESCAPES,EMPTY_STRING_IS_NULL", "--default-regex-flags=EXTENDED", "--system-versioning-alter-history=KEEP",
+}
+
+func hostileOptions(t *testing.T) (options []string) {
+	t.Helper()
+	if !mysqltest.OnMariaDB(t) {
+		return hostile
+	}
+	for _, o := range hostile {
+		if !strings.Contains(o, "old-alter-table") && !strings.Contains(o, "validate_password.so") && !strings.HasPrefix(o, "--loose-") {
+			options = append(options, "--loose-"+o[len("--"):])
+		}
+	}
+	return append(options, hostileMariaDB...)
+}
+
 // globals are like hostile, but cannot be given as options of mysqld.
 var globals = []string{"sql_safe_updates = 1", "sql_select_limit = 1", "sql_big_selects = 0", "parser_max_mem_size = 10000000", "transaction_read_only = 1"}
 
 // The server's settings neither affect the agent's sessions nor lock out its accounts.
 func TestHostileSettings(t *testing.T) {
 	theirs := filepath.Join(t.TempDir(), "init.sql")
-	must(t, os.WriteFile(theirs, []byte("-- A comment.\nSET SESSION transaction_read_only = 0, autocommit = 1;\nCREATE TABLE IF NOT EXISTS app.starts (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB;\nINSERT INTO app.starts VALUES ();\nSET GLOBAL max_connections = 99"), 0o600))
-	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(append(c.Options, hostile...), "--init-file="+theirs) })
+	must(t, os.WriteFile(theirs, []byte("-- A comment.\nSET SESSION "+mysqltest.ByFlavor(t, "transaction_read_only", "max_statement_time")+" = 0, autocommit = 1;\nCREATE TABLE IF NOT EXISTS app.starts (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB;\nINSERT INTO app.starts VALUES ();\nSET GLOBAL max_connections = 99"), 0o600))
+	n := mysqltest.New(t, func(c *mysqlctl.Config) {
+		c.Options = append(append(c.Options, hostileOptions(t)...), "--init-file="+theirs)
+	})
 	ctx := mysqltest.Ctx(t, 2*enough)
 	must(t, n.Start(ctx))
 	for range 2 { // the same password again: password_history
@@ -43,7 +66,9 @@ func TestHostileSettings(t *testing.T) {
 		must(t, n.Start(ctx))
 	}
 	for _, g := range globals {
-		must(t, n.SetGlobal(ctx, g))
+		if err := n.SetGlobal(ctx, mysqltest.ForVersion(n.Version(), g)); !mysqltest.OnMariaDB(t) || !flavor.Is(err, flavor.UnknownVariable) {
+			must(t, err)
+		}
 	}
 	if got := n.MustStatus().Executed; !got.IsEmpty() {
 		t.Errorf("starts made GTIDs: %s", got)

@@ -32,7 +32,9 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 			t.Errorf("blockers %v, %v", bs, err)
 		}
 	})
-	within(t, unblocked, "poison", func() { must(t, p.Poison(bounded())) })
+	if !mysqltest.OnMariaDB(t) {
+		within(t, unblocked, "poison", func() { must(t, p.Poison(bounded())) })
+	}
 	within(t, unblocked, "configure", func() { must(t, p.ConfigureSource(bounded(), 1)) })
 	within(t, unblocked, "seal", func() { _, err = p.SealReplica(bounded()); must(t, err) })
 	within(t, unblocked, "kill clients", func() { must(t, p.KillClients(bounded())) })

@@ -28,7 +28,7 @@ innodb_fast_shutdown = 2
 	if st := n.MustStatus(); !st.Source.Plugin || st.Source.Enabled || len(st.Problems) > 0 {
 		t.Errorf("started with %+v", st)
 	}
-	if got := n.Value("SELECT COUNT(*) FROM information_schema.plugins WHERE plugin_status = 'ACTIVE' AND plugin_name IN ('clone', 'rpl_semi_sync_source', 'rpl_semi_sync_replica')"); got != "3" {
+	if got := n.Value("SELECT COUNT(*) FROM information_schema.plugins WHERE plugin_status = 'ACTIVE' AND plugin_name IN ('clone', 'rpl_semi_sync_source', 'rpl_semi_sync_replica')"); got != mysqltest.ByFlavor(t, "3", "0") {
 		t.Errorf("%s of 3 plugins are loaded", got)
 	}
 	must(t, n.StopFast(mysqltest.Ctx(t, 3*time.Minute)))
@@ -67,7 +67,7 @@ func TestRelayLogsOfAHostThatWasRenamed(t *testing.T) {
 
 // Started reports the command line and why it overrides my.cnf.
 func TestStarted(t *testing.T) {
-	n, _, _ := withCnf(t, "sync-binlog = 0\nskip-log-bin\nloose_rpl_semi_sync_source_timeout = 10\nmax_connections = 90\nserver_id = 0\nlog_bin = binlog.x")
+	n, _, _ := withCnf(t, "sync-binlog = 0\nskip-log-bin\nloose_rpl_semi_sync_"+mysqltest.ByFlavor(t, "source", "master")+"_timeout = 10\nmax_connections = 90\nserver_id = 0\nlog_bin = binlog.x")
 	for _, running := range []bool{false, true} {
 		if running {
 			must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
@@ -80,7 +80,7 @@ func TestStarted(t *testing.T) {
 				t.Errorf("no reason for %s", o.Option)
 			}
 		}
-		if got := strings.Join(names, ", "); err != nil || got != "log_bin OFF, rpl_semi_sync_source_timeout 10, sync_binlog 0" {
+		if got := strings.Join(names, ", "); err != nil || got != mysqltest.ForVersion(n.Version(), "log_bin OFF, rpl_semi_sync_source_timeout 10, sync_binlog 0") {
 			t.Errorf("otherwise are %s, %v", got, err)
 		}
 		if st.Running != running || st.Args[0] != "--defaults-file="+n.Config.DefaultsFile {

@@ -12,6 +12,7 @@ import (
 // A shutdown and the unacknowledged commits that it releases are detected on a server that was
 // configured to log only errors, and only as JSON.
 func TestKeepErrorLog(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it has no error log components")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	mysqltest.Primary(t, 1, n)

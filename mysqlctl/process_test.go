@@ -120,8 +120,9 @@ func TestStartIsReadOnly(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"rpl_semi_sync_source_timeout": "4294967295000", "sync_relay_log": "1", "relay_log_recovery": "0", "log_replica_updates": "1",
-		"sync_binlog": "1", "innodb_flush_log_at_trx_commit": "1", "gtid_executed": "", "skip_replica_start": "1",
-		"max_connections": "77",
+		"sync_binlog": "1", "innodb_flush_log_at_trx_commit": "1", "gtid_executed": "",
+		mysqltest.ByFlavor(t, "skip_replica_start", "gtid_strict_mode"): "1",
+		"max_connections": mysqltest.ByFlavor(t, "77", "200"), // MariaDB has no persisted variables
 	} {
 		if got := n.Value("SELECT @@global." + name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
@@ -259,6 +260,7 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 // An unmanaged mysqld starts a moment later but gets some locks first. Ours exits, and the error names
 // the other process rather than quoting InnoDB.
 func TestStartFailsOnLocksOfAnotherMysqld(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it has no doublewrite file to lock")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts
 	must(t, n.Kill(ctx))
@@ -358,11 +360,11 @@ func TestStopEndsCleanly(t *testing.T) {
 func TestStopFastFlushesNothing(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
-	n.Exec("SET GLOBAL super_read_only = OFF", "SET GLOBAL log_error_verbosity = 3")
+	n.Exec("SET GLOBAL super_read_only = OFF", mysqltest.ByFlavor(t, "SET GLOBAL log_error_verbosity = 3", "SET GLOBAL log_warnings = 3"))
 	n.Exec("CREATE TABLE app.fast (i INT PRIMARY KEY)", "INSERT INTO app.fast VALUES (1), (2)")
 	held := n.MustStatus().Executed
 	must(t, n.StopFast(ctx))
-	if log := n.Log(); n.Alive() || !strings.Contains(log, "very fast shutdown") || !strings.Contains(log, "Shutdown complete") {
+	if log := n.Log(); n.Alive() || !strings.Contains(log, mysqltest.ByFlavor(t, "very fast shutdown", "innodb_fast_shutdown=2")) || !strings.Contains(log, "Shutdown complete") {
 		t.Errorf("flushed, or no clean end:\n%s", log)
 	}
 	must(t, n.StopFast(ctx)) // nothing to do

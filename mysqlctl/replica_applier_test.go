@@ -46,7 +46,7 @@ func TestApplierErrorComesFromTheWorker(t *testing.T) {
 	mysqltest.CaughtUp(t, p, r)
 	quietly("DELETE FROM app.t", "ALTER TABLE app.t MODIFY v INT")
 	must(t, p.Insert(ctx, "no number"))
-	stands(13146, "Column v of table 'app.t'", "int")
+	stands(mysqltest.ByFlavor(t, 13146, 1677), mysqltest.ByFlavor(t, "Column v", "Column 1")+" of table 'app.t'", "int")
 
 	quietly("DROP TABLE app.t", "START REPLICA SQL_THREAD")
 	stands(1146, "app.t")

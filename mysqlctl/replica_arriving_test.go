@@ -48,7 +48,7 @@ func TestLargeEventIsNotSilence(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	mysqltest.Primary(t, 0, a)
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=BLACKHOLE")
+	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=" + mysqltest.ByFlavor(t, "BLACKHOLE", "MyISAM"))
 	const tick, rate = 20 * time.Millisecond, 20 << 20
 	slow := linkTo(t, a.Source(), copyAll, func(client, server net.Conn) {
 		for {
@@ -66,10 +66,10 @@ func TestLargeEventIsNotSilence(t *testing.T) {
 	seen := 0
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(100 * time.Millisecond) {
 		st := b.MustStatus()
-		if st.Received.Contains(end) {
+		if st.Received.Union(st.Executed).Contains(end) {
 			break
 		}
-		if st.Replica.QueueingGTID != "" {
+		if st.Replica.QueueingGTID != "" || mysqltest.OnMariaDB(t) { // MariaDB does not show a partial transaction
 			seen++
 			if st.Replica.HeartbeatAge > silence {
 				silence = st.Replica.HeartbeatAge
@@ -96,7 +96,7 @@ func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 	link := linkTo(t, src, func(server, client net.Conn) {
 		for b := make([]byte, 64<<10); ; {
 			n, err := client.Read(b)
-			if n > 4 && b[4] == 0x1e { // COM_BINLOG_DUMP_GTID
+			if n > 4 && (b[4] == 0x1e || b[4] == 0x12) { // COM_BINLOG_DUMP_GTID, or MariaDB's COM_BINLOG_DUMP
 				time.Sleep(looking)
 			}
 			if _, bad := server.Write(b[:n]); bad != nil || err != nil {

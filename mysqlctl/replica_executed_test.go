@@ -11,6 +11,7 @@ import (
 // Transactions added to a replica's executed set stay there after a restart, although they are not
 // in its binary log. The replica logs none of its own.
 func TestAddExecuted(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it has no gtid_purged")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	before := n.MustStatus().Executed

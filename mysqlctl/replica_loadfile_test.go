@@ -10,6 +10,7 @@ import (
 
 // An applier that was killed while it started can be started again.
 func TestStaleLoadFileIsRemoved(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "its applier removes that file itself")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough*3)

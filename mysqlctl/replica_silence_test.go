@@ -11,6 +11,7 @@ import (
 
 // An event that arrives after the status query began does not count as silence.
 func TestEventDuringPollIsNotSilence(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it does not show when an event arrived")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "heard"))
@@ -24,6 +25,7 @@ func TestEventDuringPollIsNotSilence(t *testing.T) {
 
 // The silence of a source that stops under load begins at its last event, not at the next poll.
 func TestSilenceBeginsWithTheLastRow(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it does not show when an event arrived")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

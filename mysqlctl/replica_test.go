@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -127,7 +128,7 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 	}
 	// What has been put right meanwhile is tried again.
 	for _, s := range []string{"SET GLOBAL super_read_only = OFF", "DELETE FROM app.t WHERE v = 'in the way'"} {
-		_, err = c.ExecContext(ctx, s)
+		_, err = c.ExecContext(ctx, mysqltest.ForVersion(r.Version(), s))
 		must(t, err)
 	}
 	executed, err := r.Drain(ctx)
@@ -148,22 +149,28 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set) {
 		p.Exec("INSERT INTO app.big (v) SELECT v FROM app.big")
 	}
 	mysqltest.CaughtUp(t, p, r)
-	before = p.MustStatus().Executed
+	relaySize := func() (size int64) {
+		files, _ := filepath.Glob(filepath.Join(r.Config.DataDir, "relay-bin.0*"))
+		for _, name := range files {
+			if st, err := os.Stat(name); err == nil {
+				size += st.Size()
+			}
+		}
+		return size
+	}
 	stopped := false
 	for try := 0; try < 20 && !stopped; try++ {
-		done := make(chan error, 1)
+		before = p.MustStatus().Executed
+		size, done := relaySize(), make(chan error, 1)
 		go func() { _, err := p.Root.ExecContext(ctx, "UPDATE app.big SET v = CONCAT('y', v)"); done <- err }()
-		mysqltest.Eventually(t, enough, "transaction arrives", func() bool {
-			return r.Value("SELECT QUEUEING_TRANSACTION FROM performance_schema.replication_connection_status") != "" || p.Value("SELECT @@global.gtid_executed") != before.String()
-		})
-		_, err := r.SealReplica(ctx)
+		mysqltest.Eventually(t, enough, "transaction arrives", func() bool { return relaySize() != size })
+		pos, err := r.SealReplica(ctx)
 		must(t, err)
 		must(t, <-done)
-		stopped = r.Value("SELECT QUEUEING_TRANSACTION FROM performance_schema.replication_connection_status") != ""
+		stopped = relaySize() > size+10_000 && !pos.All().Contains(p.MustStatus().Executed)
 		if !stopped {
 			must(t, r.Follow(ctx, p.Source(), true))
 			mysqltest.CaughtUp(t, p, r)
-			before = p.MustStatus().Executed
 		}
 	}
 	if !stopped {
@@ -198,7 +205,7 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	must(t, r.Start(ctx))
 	r.Exec("START REPLICA SQL_THREAD")
 	mysqltest.Eventually(t, enough, "applier at the end", func() bool {
-		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE NAME = 'thread/sql/replica_sql' AND PROCESSLIST_STATE LIKE 'Replica has read all%'") == "1"
+		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE '% has read all%'") == "1"
 	})
 	within(t, 5*time.Second, "stop the applier", func() { must(t, r.StopApplier(ctx)) })
 	if st := r.MustStatus(); st.Replica.SQLState != "No" {
@@ -237,6 +244,7 @@ func TestFollowRepointsUnderLoadAndLosesNothing(t *testing.T) {
 // A server that lost its last rows, as with a disk that failed under it, gets them back
 // from those that received them, though it wrote them itself.
 func TestFollowRecoversTheServersOwnTransactions(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "a server that loses transactions gets a new server_id instead")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -282,7 +290,7 @@ func TestFollowWithTransactionReadOnly(t *testing.T) {
 	_, err := r.SealReplica(ctx)
 	must(t, err)
 	must(t, r.StopApplier(ctx))
-	must(t, r.SetGlobal(ctx, "transaction_read_only = 1"))
+	must(t, r.SetGlobal(ctx, mysqltest.ForVersion(r.Version(), "transaction_read_only = 1")))
 	must(t, r.Follow(ctx, p.Source(), true))
 	must(t, p.Insert(ctx, "row"))
 	sameRows(t, p, r)
@@ -350,7 +358,7 @@ func TestFollowWithoutItsRelayLogs(t *testing.T) {
 		must(t, os.Remove(l))
 	}
 	must(t, r.Server.Start(ctx))
-	if err := r.Follow(ctx, p.Source(), true); mysqltest.ErrorNumber(err) != 1872 {
+	if err := r.Follow(ctx, p.Source(), true); !flavor.Is(err, flavor.ChannelUnreadable) {
 		t.Fatalf("an acker follows without its relay logs: %v", err)
 	}
 	must(t, r.Follow(ctx, p.Source(), false))
@@ -462,7 +470,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	answer := p.InsertWaiting("nobody acknowledges")
 	mysqltest.Eventually(t, enough, "the replica is refused", func() bool {
 		e := r.MustStatus().Replica.IOError
-		return e.Number == 3118
+		return e.Class() == flavor.AccountLocked
 	})
 	before := p.MustStatus().Executed
 	must(t, p.EnsureReplicationAccount(ctx, user, password)) // locked, and right
@@ -476,7 +484,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
 	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
 	// Half made: the coordinator has to see that it is not there yet.
-	if _, err := p.App.ExecContext(ctx, "REVOKE BACKUP_ADMIN ON *.* FROM '"+user+"'@'%'"); err != nil {
+	if _, err := p.App.ExecContext(ctx, "REVOKE "+mysqltest.ByFlavor(t, "BACKUP_ADMIN", "CONNECTION ADMIN")+" ON *.* FROM '"+user+"'@'%'"); err != nil {
 		t.Fatal(err)
 	}
 	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 0 {

@@ -19,7 +19,10 @@ func TestBarrierReceivedBeforeAcknowledging(t *testing.T) {
 	before := p.MustStatus().Executed
 	done := make(chan error, 1)
 	go func() { done <- p.Barrier(mysqltest.Ctx(t, 15*time.Second), 1, 1) }()
-	mysqltest.Eventually(t, 10*time.Second, "the replica has the barrier", func() bool { return !before.Contains(r.MustStatus().Received) })
+	mysqltest.Eventually(t, 10*time.Second, "the replica has the barrier", func() bool {
+		pos, err := r.Position(ctx)
+		return err == nil && !before.Contains(pos.All())
+	})
 	must(t, r.SetReplicaAck(ctx, true))
 	must(t, <-done)
 }

@@ -52,6 +52,7 @@ func TestWaitReceived(t *testing.T) {
 
 // Reading sessions briefly show the same state as waiting commits, and must delay nothing.
 func TestReadersAreNotWaitingCommits(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "the state that the test waits for is MySQL's")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

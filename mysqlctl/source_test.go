@@ -71,11 +71,12 @@ func TestChecksReportUnsafeSettings(t *testing.T) {
 	n.Exec("SET GLOBAL sync_binlog = 0", "SET GLOBAL innodb_flush_log_at_trx_commit = 2", "SET GLOBAL sync_relay_log = 10000", "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.1', SOURCE_DELAY=10, SOURCE_AUTO_POSITION=1",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.2' FOR CHANNEL 'two'",
-		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", "SET GLOBAL offline_mode = ON")
+		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", mysqltest.ByFlavor(t, "SET GLOBAL offline_mode = ON", "SET GLOBAL gtid_strict_mode = OFF"))
 	problems, err := n.Checks(mysqltest.Ctx(t, enough))
 	must(t, err)
 	found := fmt.Sprint(problems)
-	for _, code := range []string{"HA-SYNC-BINLOG", "HA-FLUSH-LOG", "HA-SYNC-RELAY", "HA-WAIT-NO-REPLICA", "HA-CHANNELS", "HA-DELAY", "HA-FILTER", "HA-OFFLINE-MODE"} {
+	for _, code := range []string{"HA-SYNC-BINLOG", "HA-FLUSH-LOG", "HA-SYNC-RELAY", "HA-WAIT-NO-REPLICA", "HA-CHANNELS", "HA-DELAY", "HA-FILTER",
+		mysqltest.ByFlavor(t, "HA-OFFLINE-MODE", "HA-GTID-OFF")} {
 		if !strings.Contains(found, code) {
 			t.Errorf("%s is not in %s", code, found)
 		}
@@ -114,10 +115,13 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		defer endFirst()
 		first := make(chan error, 1)
 		go func() { first <- p.Fence(longer) }()
-		mysqltest.Eventually(t, enough, "the variable is on", func() bool { return p.MustStatus().SuperReadOnly })
+		mysqltest.Eventually(t, enough, "the first fence waits", func() bool {
+			queued, err := p.FenceQueued(ctx)
+			return err == nil && queued
+		})
 		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
-		mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced) // though the variable was on
+		mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced) // though MySQL already shows the variable as on
 		endFirst()
 		mustBe(t, <-first, mysqlctl.ErrNotFenced)
 	})
@@ -128,6 +132,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		mustBe(t, p.Follow(short, r.Source(), true), mysqlctl.ErrNotFenced)
 	})
 	t.Run("poison", func(t *testing.T) {
+		mysqltest.SkipOnMariaDB(t, "it waits for one acknowledgement only")
 		within(t, unblocked, "poison", func() { must(t, p.Poison(ctx)) })
 		must(t, r.SetReplicaAck(ctx, true))
 		if st := p.MustStatus(); st.Source.WaitForCount != 100 || st.Waiting != 2 {
@@ -136,7 +141,10 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	})
 	t.Run("kill clients", func(t *testing.T) {
 		mysqltest.Eventually(t, enough, "the restarted receiver has its dump thread", func() bool {
-			return slices.ContainsFunc(p.MustStatus().DumpThreads, func(d mysqlctl.DumpThread) bool { return d.SemiSync })
+			want := mysqlctl.DumpThread{ReplicaUUID: r.MustStatus().ServerUUID, SemiSync: r.MustStatus().ReplicaAck}
+			return slices.ContainsFunc(p.MustStatus().DumpThreads, func(d mysqlctl.DumpThread) bool {
+				return d.SemiSync == want.SemiSync && d.ReplicaUUID == want.ReplicaUUID
+			})
 		})
 		must(t, p.KillClients(ctx))
 		for _, a := range []<-chan error{answer, behind} {
@@ -156,6 +164,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	})
 	// Back to k=1. The row that waits was received while the replica did not
 	// acknowledge: only a barrier lets it go.
+	must(t, r.SetReplicaAck(ctx, true))
 	must(t, p.ConfigureSource(ctx, 1))
 	must(t, p.Barrier(ctx, 7, 8))
 	mysqltest.Eventually(t, enough, "all acknowledged", func() bool { return p.MustStatus().Waiting == 0 })
@@ -260,7 +269,7 @@ func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 	must(t, err)
 	early := make(chan error, 1)
 	go func() { early <- p.Fence(context.WithoutCancel(ctx)) }()
-	pending := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super%'"
+	pending := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super%' AND PROCESSLIST_USER = 'ha_agent'"
 	mysqltest.Eventually(t, enough, "the SET waits", func() bool { return p.Value(pending) == "1" })
 	next := mysqlctl.New(p.Config, mysqltest.Logger(t))
 	defer next.Close()
@@ -308,18 +317,22 @@ func TestLostConnectionsAreReopened(t *testing.T) {
 
 func TestConfigureSourceEnablesAndDisables(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
-	p := mysqltest.Primary(t, 2, nodes...)
+	p := mysqltest.Primary(t, mysqltest.ByFlavor(t, 2, 1), nodes...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "both"))
-	_, err := nodes[2].SealReplica(ctx)
-	must(t, err)
-	answer := p.InsertWaiting("one of two")
-	must(t, p.ConfigureSource(ctx, 2)) // again: changes nothing
-	if st := p.MustStatus(); st.Waiting != 1 {
-		t.Fatalf("%d wait", st.Waiting)
+	if mysqltest.OnMariaDB(t) {
+		mustBe(t, p.ConfigureSource(ctx, 2), mysqlctl.ErrUnsupported)
+	} else {
+		_, err := nodes[2].SealReplica(ctx)
+		must(t, err)
+		answer := p.InsertWaiting("one of two")
+		must(t, p.ConfigureSource(ctx, 2)) // again: changes nothing
+		if st := p.MustStatus(); st.Waiting != 1 {
+			t.Fatalf("%d wait", st.Waiting)
+		}
+		must(t, p.ConfigureSource(ctx, 1))
+		must(t, <-answer)
 	}
-	must(t, p.ConfigureSource(ctx, 1))
-	must(t, <-answer)
 	for _, setting := range []string{"wait_no_replica = OFF", "timeout = 1000", "wait_point = AFTER_COMMIT"} {
 		if p.Exec("SET GLOBAL rpl_semi_sync_source_" + setting); p.MustStatus().Source.Enforced() {
 			t.Errorf("with %s commits count as waiting", setting)

@@ -48,6 +48,8 @@ var mariaDBWords = strings.NewReplacer(
 	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
 	"_sync_source", "_sync_master", "_sync_replica", "_sync_slave",
 	"replica_exec_mode", "slave_exec_mode", "replica_net_timeout", "slave_net_timeout",
+	"log_replica_updates", "log_slave_updates", "transaction_read_only", "tx_read_only",
+	"SET GLOBAL super%", "%SET GLOBAL read_only = ON%",
 	"replica_parallel_workers", "slave_parallel_threads",
 	"CHANGE REPLICATION SOURCE", "CHANGE MASTER",
 	"SOURCE_AUTO_POSITION=1", "MASTER_USE_GTID=slave_pos", "SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos",
@@ -93,6 +95,15 @@ func IsMariaDB(version string) bool { return mariadb.Matches(version) }
 func OnMariaDB(t testing.TB) bool {
 	t.Helper()
 	return IsMariaDB(Version(t, Mysqld(t)))
+}
+
+// ByFlavor returns the first value if HA_MYSQLD is MySQL, and the second if it is MariaDB.
+func ByFlavor[T any](t testing.TB, mysql, mariaDB T) T {
+	t.Helper()
+	if OnMariaDB(t) {
+		return mariaDB
+	}
+	return mysql
 }
 
 // SkipOnMariaDB skips a test of something that only MySQL has.

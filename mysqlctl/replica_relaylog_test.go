@@ -1,0 +1,105 @@
+package mysqlctl_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// An acker is the only holder of acknowledged rows that it has not applied, and restarts. Whichever operation
+// starts a replication thread first, the rows must survive it.
+func TestRestartedAckerKeepsItsRelayLog(t *testing.T) {
+	nodes := mysqltest.Start(t, 3, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-relay-log-size=8192") })
+	p, empty, r := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	_, err := empty.SealReplica(ctx)
+	must(t, err)
+	nowhere := p.Source()
+	nowhere.Port = 1
+	for _, first := range []struct {
+		name string
+		do   func()
+	}{
+		{"drain", func() {}},
+		{"follow another source", func() { mustBe(t, r.Follow(ctx, nowhere, true), mysqlctl.ErrNotConnected) }},
+		{"follow the same source, which is frozen", func() {
+			p.Freeze()
+			defer p.Thaw()
+			_ = r.Follow(mysqltest.Ctx(t, 2*time.Second), p.Source(), true)
+			_, err := r.Drain(ctx)
+			must(t, err)
+		}},
+	} {
+		must(t, r.Follow(ctx, p.Source(), true))
+		must(t, r.StopApplier(ctx))
+		for i := range 40 {
+			must(t, p.Insert(ctx, fmt.Sprint(first.name, i)))
+		}
+		want := p.MustStatus().Executed
+		must(t, r.Kill(ctx))
+		must(t, r.Start(ctx))
+		if st := r.MustStatus(); st.Executed.Contains(want) || !st.Executed.Union(st.Received).Contains(want) {
+			t.Errorf("%s: after the restart it has executed %s and received %s, want %s received", first.name, st.Executed, st.Received, want)
+		}
+		first.do()
+		executed, err := r.Drain(ctx)
+		must(t, err)
+		if !executed.Contains(want) || r.Rows(allRows) != p.Rows(allRows) {
+			t.Fatalf("%s: acknowledged transactions are gone: %s", first.name, want.Beyond(executed))
+		}
+	}
+}
+
+// The primary must tell its replicas apart, because only those in the ack set may acknowledge.
+func TestDumpThreadsNameTheirReplicas(t *testing.T) {
+	nodes := mysqltest.Start(t, 3)
+	p := mysqltest.Primary(t, 0, nodes...)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	for round := range 4 {
+		acker, other := nodes[1+round%2], nodes[2-round%2]
+		must(t, acker.SetReplicaAck(ctx, true))
+		must(t, other.SetReplicaAck(ctx, false))
+		want := []string{acker.MustStatus().ServerUUID + " true", other.MustStatus().ServerUUID + " false"}
+		slices.Sort(want)
+		mysqltest.Eventually(t, enough, strings.Join(want, ", "), func() bool {
+			var got []string
+			for _, d := range p.MustStatus().DumpThreads {
+				got = append(got, fmt.Sprint(d.ReplicaUUID, " ", d.SemiSync))
+			}
+			slices.Sort(got)
+			return slices.Equal(got, want)
+		})
+	}
+	gone := nodes[1].MustStatus().ServerUUID
+	must(t, p.LockAccount(ctx, mysqltest.ReplUser, true))
+	must(t, p.KillDump(ctx, gone, ""))
+	if left := p.MustStatus().DumpThreads; len(left) != 1 || left[0].ReplicaUUID == gone {
+		t.Errorf("after killing the thread of %s: %+v", gone, left)
+	}
+}
+
+// A server keeps its identity across restarts, and gets a new one when auto.cnf is removed.
+func TestIdentityIsKeptAndRenewed(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	first := n.MustStatus().ServerUUID
+	must(t, n.Kill(ctx))
+	must(t, n.Start(ctx))
+	if now := n.MustStatus().ServerUUID; now != first {
+		t.Errorf("a restart changed the identity from %s to %s", first, now)
+	}
+	must(t, n.Kill(ctx))
+	must(t, os.Remove(filepath.Join(n.Config.DataDir, "auto.cnf")))
+	must(t, n.Start(ctx))
+	onDisk, err := n.ServerUUIDOnDisk()
+	if now := n.MustStatus().ServerUUID; now == first || now != onDisk || err != nil {
+		t.Errorf("the identity was %s, and is %s with %s on disk: %v", first, now, onDisk, err)
+	}
+}
