@@ -22,7 +22,8 @@ const maxEntryBacklog = 1000
 func (d ackPlanner) changeAcks(p *NodeView) bool {
 	// After a client has killed a waiting commit, the primary still waits for all others. A barrier then restores
 	// the recorded count, so the primary need not stop waiting in between.
-	if d.s.Flavor.KillReleases && d.s.Intent == nil && p.Report.Unacked > 0 && EnforcedAcks(p.Report) > d.s.K && d.raiseK() {
+	if d.s.Flavor.KillReleases && d.s.Intent == nil && p.Report.Unacked > 0 && EnforcedAcks(p.Report) > d.s.K && min(len(d.attached()), d.s.KPolicy()) > d.s.K {
+		d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRaise, K: d.s.K + 1}})
 		return true
 	}
 	raising := d.s.Intent != nil && d.s.Intent.Kind == IntentRaise

@@ -89,6 +89,7 @@ func TestErrantDomainGTIDsAreCounted(t *testing.T) {
 func TestKilledCommitKeepsThePrimaryWaiting(t *testing.T) {
 	p := mariaCluster(t, "   ")
 	p.v.Node("a").Report.Unacked = 1
+	p.v.Node("b").Detached, p.v.Node("c").Detached = time.Millisecond, time.Millisecond // a pause made the commit wait
 	p.apply(Decide(p.m.State, p.v).Commit[0])
 	if d := Decide(p.m.State, p.v); p.m.State.K != 0 || len(d.Commit) != 1 || d.Commit[0].Intent == nil || d.Commit[0].Intent.K != 1 {
 		t.Errorf("k is %d; next: %+v", p.m.State.K, d)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"ha/coded"
 )
@@ -36,6 +37,14 @@ type Flavor struct {
 
 // Name returns the name of the server for messages.
 func (f Flavor) Name() string { return cmp.Or(f.Product, "MySQL") }
+
+// SealDelay returns how much longer than usual it takes to seal an acker whose primary does not answer.
+func (f Flavor) SealDelay() time.Duration {
+	if f.SlowSeal {
+		return 1100 * time.Millisecond
+	}
+	return 0
+}
 
 // CheckPolicy returns an error for each setting that the flavor does not support.
 func (f Flavor) CheckPolicy(p Policy) error {

@@ -459,3 +459,21 @@ func TestReplicaThatConnects(t *testing.T) {
 		t.Errorf("%s: %+v", st.Health, st.Issues)
 	}
 }
+
+// A replica outside a full ack set is no issue.
+func TestStatusOfASpare(t *testing.T) {
+	for _, limited := range []bool{true, false} {
+		st := statusOf(func(in *Input) {
+			const uuid = "44444444-4444-4444-4444-444444444444"
+			in.State.Flavor.OneAck, in.State.Policy.Acks = limited, 1
+			in.State.Members = append(in.State.Members, raftfsm.Member{ID: "a4", Name: "n4", ServerUUID: uuid})
+			spare, channel := *in.Reports["a3"].Report, *in.Reports["a3"].Report.Replica
+			channel.Ack, channel.AckWanted = false, false
+			spare.ServerUUID, spare.Replica = uuid, &channel
+			in.Reports["a4"] = Seen{Report: &spare}
+		})
+		if (len(st.Issues) == 0) != limited || st.Health != api.HealthOK {
+			t.Errorf("limited %v: %s, %+v", limited, st.Health, st.Issues)
+		}
+	}
+}

@@ -154,7 +154,7 @@ func (f forecast) hostDies() api.Outlook {
 			return no
 		}
 	}
-	next.After += f.s.Policy.DeadAfter.Seconds()
+	next.After += (f.s.Policy.DeadAfter + f.s.Flavor.SealDelay()).Seconds()
 	return next
 }
 

@@ -231,6 +231,10 @@ func TestCoordinatorTakesOverNames(t *testing.T) {
 			if r := c.Join(t.Context(), api.JoinRequest{Cluster: "c2", Member: raftfsm.Member{ID: "x", Name: "x"}}); !r.Refused || r.Code != "HA-OTHER-CLUSTER" {
 				t.Errorf("of another cluster: %+v", r)
 			}
+			other := api.JoinRequest{Member: raftfsm.Member{ID: "x", Name: "x", Address: "x:8801"}, Flavor: &raftfsm.Flavor{Product: "MariaDB"}}
+			if r := c.Join(t.Context(), other); !r.Refused || r.Code != "HA-OTHER-FLAVOR" {
+				t.Errorf("of another flavor: %+v", r)
+			}
 		})
 		if s := c.FSM.State(); len(s.Members) != 2 {
 			t.Errorf("members %+v", s.Members)

@@ -102,7 +102,7 @@ func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	stop := e.killBlockers(ctx)
+	stop := e.killBlockers(ctx, blockersAfter)
 	executed, err := e.md.Drain(ctx)
 	stop()
 	if err != nil {
@@ -121,12 +121,12 @@ func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 
 // killBlockers repeatedly disconnects clients until stop is called. A forgotten LOCK TABLES or open
 // transaction could block replication forever, while the cluster has no primary.
-func (e *executor) killBlockers(ctx context.Context) (stop func()) {
+func (e *executor) killBlockers(ctx context.Context, after time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for pause := blockersAfter; wait.Sleep(ctx, pause); pause = blockersEvery {
+		for pause := after; wait.Sleep(ctx, pause); pause = blockersEvery {
 			e.log.Warn("a change of primary is waiting for this replica: killing client sessions that may be blocking replication")
 			e.fence.DisconnectClients(ctx)
 		}

@@ -44,7 +44,7 @@ func TestSlowSealIsNotRetried(t *testing.T) {
 		b.within(time.Second, "a report of the flavor", func() bool { return b.co.last().Flavor.SlowSeal })
 		began := time.Now()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took > takes+10*time.Millisecond {
+		if took := time.Since(began); took > takes+10*time.Millisecond || b.md.did("KillClients") {
 			b.t.Errorf("the seal took %s: %s", took, b.md.effects())
 		}
 	})

@@ -21,8 +21,6 @@ import (
 const (
 	// sealTimeout is the time limit for one attempt to stop the replication I/O thread and read the GTID set.
 	sealTimeout = time.Second
-	// slowSealTimeout replaces sealTimeout for a server that first tries for a second to reach its source.
-	slowSealTimeout = 2500 * time.Millisecond
 	// sealKillAfter is how long a failover retries sealing a server that still answers, before mysqld is killed.
 	sealKillAfter = 5 * time.Second
 	sealRetry     = 50 * time.Millisecond // between two attempts
@@ -105,20 +103,15 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 	}
 }
 
-// sealLimit returns the time limit for one attempt to seal the server.
-func (e *executor) sealLimit() time.Duration {
-	if e.obs.LastReport().Flavor.SlowSeal {
-		return slowSealTimeout
-	}
-	return sealTimeout
-}
+// sealDelay returns how long a seal may take although nothing is wrong with this server.
+func (e *executor) sealDelay() time.Duration { return e.obs.LastReport().Flavor.SealDelay() }
 
 // sealReplica stops the replication I/O thread. If that keeps failing on a member of the ack set, mysqld is
 // killed and restarted without replication. Other replicas are not killed, because no failover waits for them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
-		limited, cancel := context.WithTimeout(ctx, e.sealLimit())
+		limited, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
 		defer cancel()
 		pos, err = e.md.SealReplica(limited)
 		return err
@@ -128,7 +121,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	if o.Former && e.tokens.Now().Role != lease.RolePrimary {
 		err = attempt()
 	} else {
-		stop := e.killBlockers(ctx)
+		stop := e.killBlockers(ctx, blockersAfter+e.sealDelay())
 		kill, err = e.retrySeal(ctx, o, attempt)
 		stop()
 	}
@@ -287,7 +280,7 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 
 // sealFenced reads the position of a read-only server, and seals its replication channel if it has one.
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
-	ctx, cancel := context.WithTimeout(ctx, e.sealLimit())
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
 	defer cancel()
 	pos, err := e.md.SealReplica(ctx)
 	if err != nil {
