@@ -141,6 +141,14 @@ func TestFlavorRefusals(t *testing.T) {
 	}
 }
 
+func TestOtherFlavorIsNotRebuilt(t *testing.T) {
+	p := mariaCluster(t, "    ")
+	p.v.Node("d").Report.Problems = []Problem{{Code: coded.CodeOtherFlavor}}
+	if _, _, no := PlanRebuild(&p.m.State, &p.v, RebuildRequest{Recipient: "d"}); no.Code != coded.CodeOtherFlavor {
+		t.Errorf("refusal: %+v", no)
+	}
+}
+
 // A witness has bootstrapped the cluster, so the first data member determines its flavor.
 func TestFirstDataMemberSetsTheFlavor(t *testing.T) {
 	for _, tt := range []struct {

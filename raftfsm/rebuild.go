@@ -121,6 +121,8 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return Refusal{Code: coded.CodeSilent, Text: "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
 		return refuse(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
+	case d.otherFlavor(m.ID):
+		return d.fitness(m.ID, UseReplace)
 	case n.Report.Mysqld == MysqldHung:
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):
