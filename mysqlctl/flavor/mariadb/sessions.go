@@ -13,9 +13,11 @@ const (
 	// ackState is the state of the first commit that waits for an acknowledgement. Those behind it show commitState.
 	ackState    = "Waiting for semi-sync ACK from slave"
 	commitState = "Commit"
+	// logState is shown instead of commitState by a change that is not transactional.
+	logState = "Writing to binlog"
 	// isClient is a condition on the process list that selects client connections and running scheduled events.
 	isClient  = "USER NOT IN ('system user', 'event_scheduler') AND COMMAND <> 'Daemon'"
-	isWaiting = "STATE IN ('" + ackState + "', '" + commitState + "') AND " + isClient
+	isWaiting = "STATE IN ('" + ackState + "', '" + commitState + "', '" + logState + "') AND " + isClient
 )
 
 // process is a row of SHOW PROCESSLIST.
@@ -38,7 +40,9 @@ func processes(ctx context.Context, q flavor.Querier) ([]process, error) {
 	return all, err
 }
 
-func (p process) waits() bool { return p.state == ackState || p.state == commitState }
+func (p process) waits() bool {
+	return p.state == ackState || p.state == commitState || p.state == logState
+}
 
 type sessions struct{}
 
