@@ -142,7 +142,7 @@ func TestOfflinePositionOmitsPartialTransaction(t *testing.T) {
 
 func lastBinlog(t *testing.T, n *mysqltest.Node) string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(n.Config.DataDir, "binlog.0*"))
+	names, err := filepath.Glob(filepath.Join(n.Config.DataDir, "binlog.0*[0-9]")) // MariaDB 11 adds .idx files
 	if err != nil || len(names) == 0 {
 		t.Fatal("no binary log", err)
 	}
