@@ -3,7 +3,6 @@ package xtra
 import (
 	"io/fs"
 	"path/filepath"
-	"strings"
 )
 
 // Space returns the free and reserved space of the file system on which a new clone would be stored.
@@ -19,19 +18,25 @@ func (p Place) spaceDir() string {
 	return filepath.Dir(p.RealPath())
 }
 
-// DataSize returns the disk usage of the tablespaces. It walks the directory, so call it rarely.
+// DataSize returns the disk usage of the files that a copy contains: the tablespaces, and on MariaDB the tables of other
+// engines too. It walks the directory, so call it rarely.
 func (p Place) DataSize() int64 {
-	return diskUsage(p.RealPath(), func(name string) bool {
-		return strings.HasSuffix(name, ".ibd") || strings.HasPrefix(name, "ibdata") || strings.HasPrefix(name, "undo_") || strings.HasSuffix(name, ".ibu")
-	})
+	copied := []string{"*.ibd", "ibdata*", "undo_*", "*.ibu"}
+	if mariadb, _ := exists(filepath.Join(p.RealPath(), mariadbAccounts)); mariadb {
+		copied = append(copied, "undo[0-9]*", "*.MA[DI]", "*.MY[DI]", "*.ARZ", "*.CSV", "*.frm")
+	}
+	return diskUsage(p.RealPath(), func(name string) bool { return matches(name, copied) })
 }
+
+// DiskUsage returns the disk space used by all files below dir.
+func DiskUsage(dir string) int64 { return diskUsage(dir, func(string) bool { return true }) }
 
 // OldSize returns the disk usage of all old data directories, including those kept for an operator.
 func (p Place) OldSize() int64 {
 	dirs, _ := filepath.Glob(p.WorkDir(".kept-*"))
 	var n int64
 	for _, dir := range append(dirs, p.Old()) {
-		n += diskUsage(dir, func(string) bool { return true })
+		n += DiskUsage(dir)
 	}
 	return n
 }

@@ -35,7 +35,7 @@ func (s Source) Copy(ctx context.Context, e Engine, dir string, progress func(do
 	for {
 		select {
 		case <-tick.C:
-			progress(xtra.Place{DataDir: dir}.DataSize(), activity.progressed())
+			progress(xtra.DiskUsage(dir), activity.progressed())
 		case end := <-done:
 			if end.err != nil {
 				return end.err

@@ -187,7 +187,7 @@ func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	case r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning:
 		return ""
 	}
-	lacks := position.Minus(r.Position())
+	lacks := position.Beyond(r.Position())
 	if lacks = lacks.Minus(lacks.Only(r.Replica.SourceUUID)); lacks.IsEmpty() {
 		return ""
 	}

@@ -210,7 +210,7 @@ func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
 	if err != nil {
 		return fmt.Errorf("read the GTID set of the copied data: %w", err)
 	}
-	if lacks := floor.Minus(position.Executed); !lacks.IsEmpty() {
+	if lacks := floor.Beyond(position.Executed); !lacks.IsEmpty() {
 		return fmt.Errorf("the copy lacks transactions %s, which the donor had when the rebuild began", lacks)
 	}
 	return nil
