@@ -20,8 +20,8 @@ const patience = 3 * time.Minute
 //go:embed systemctl.sh
 var systemctl string
 
-// boot makes a host of a root directory that nobody writes to, and has its mysql.service run
-// where the package has enabled it. What is mounted and started ends with the process.
+// boot makes a host of a root directory that nobody writes to, and prepares it as a boot would.
+// What is mounted and started ends with the process.
 const boot = `set -e
 root=$1 dir=$2 name=$3
 mount --make-rprivate /
@@ -32,7 +32,7 @@ mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
 mount -t tmpfs tmpfs sys/kernel/security # AppArmor, as Debian's kernel has it
 mkdir sys/kernel/security/apparmor
-echo '/usr/sbin/mysqld (enforce)' >sys/kernel/security/apparmor/profiles
+[ ! -e etc/apparmor.d/usr.sbin.mysqld ] || echo '/usr/sbin/mysqld (enforce)' >sys/kernel/security/apparmor/profiles # MariaDB's profile is empty
 printf '#!/bin/sh\nexec test "$*" = "-r /etc/apparmor.d/usr.sbin.mysqld"\n' >usr/local/sbin/apparmor_parser
 chmod 755 usr/local/sbin/apparmor_parser
 mount --rbind /dev dev
@@ -50,9 +50,10 @@ exec chroot . /bin/bash -c 'umount -l /mnt && echo up && while read -r; do :; do
 // network is the switch: the hosts have the addresses that the pages use, and reach nothing else.
 type network struct {
 	*testing.T
-	dir   string
-	sw    int // process in the switch's namespace
-	hosts []*host
+	dir     string
+	sw      int // process in the switch's namespace
+	hosts   []*host
+	mariaDB bool // the hosts have MariaDB's package, and not MySQL's
 }
 
 type host struct {
@@ -109,7 +110,7 @@ func (n *network) host(root, name, addr, change string) *host {
 	n.must(os.WriteFile(filepath.Join(dir, "root-systemctl"), []byte(systemctl), 0o755)) //nolint:gosec // a program
 	h.copyIn(filepath.Join(dir, "root-systemctl"), "/usr/local/sbin/systemctl")
 	h.run("ip addr add " + addr + "/24 dev eth0 && ip link set eth0 up; " + change)
-	h.run("if [ -e /etc/systemd/system/multi-user.target.wants/mysql.service ]; then systemctl start mysql; fi")
+	h.run("systemctl default")
 	n.hosts = append(n.hosts, h)
 	return h
 }

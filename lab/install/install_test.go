@@ -1,5 +1,5 @@
 // Package install_test runs the commands of the installation pages, as a new user would,
-// on three fresh hosts with Debian's package of MySQL.
+// on three fresh hosts with Debian's package of MySQL or MariaDB.
 package install_test
 
 import (
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/lab"
 	"ha/lab/stage"
 )
@@ -22,7 +23,7 @@ import (
 // enough is how long a newcomer may need, from the first command to a healthy cluster.
 const enough = 5 * time.Minute
 
-var root = flag.String("root", "", "a root `directory` with mysql-server, as scripts/deps.sh debian makes it")
+var root = flag.String("root", "", "a root `directory` with mysql-server or mariadb-server, as scripts/deps.sh debian makes it")
 
 func build(t *testing.T) string {
 	if *root == "" {
@@ -42,6 +43,10 @@ func (n *network) follow(all []order) {
 		for i, h := range n.hosts {
 			switch o.where {
 			case onEvery:
+			case withMySQL, withMariaDB:
+				if n.mariaDB != (o.where == withMariaDB) {
+					continue
+				}
 			case onFirst, once:
 				if i > 0 {
 					continue
@@ -89,7 +94,7 @@ func (h *host) healthy(doctor string) {
 			h.Errorf("%s: a fresh host has %s", h.name, f)
 		}
 	}
-	if !strings.Contains(out, "HA-APPARMOR ") {
+	if !h.mariaDB && !strings.Contains(out, "HA-APPARMOR ") {
 		h.Errorf("%s: nothing is said of AppArmor", h.name)
 	}
 }
@@ -112,6 +117,7 @@ func (n *network) spread(path string) {
 func start(t *testing.T, net, change string) *network {
 	ha := build(t)
 	n := newNetwork(t)
+	n.mariaDB = fsutil.Exists(filepath.Join(*root, "usr/sbin/mariadbd"))
 	units, err := filepath.Glob("../../deploy/systemd/*")
 	n.must(err)
 	for i := 1; i <= 3; i++ {
@@ -125,7 +131,7 @@ func start(t *testing.T, net, change string) *network {
 	t.Cleanup(func() {
 		for _, h := range n.hosts {
 			if t.Failed() {
-				out, _ := h.try("ha status; tail -n 40 /var/log/ha.log /var/log/mysql/error.log; ls -la /run/mysqld /var/lib /var/lib/ha")
+				out, _ := h.try("ha status; tail -n 40 /var/log/ha.log /var/log/mysql/error.log /var/lib/*.log /var/lib/ha/*.log; ls -la /run/mysqld /var/lib /var/lib/ha")
 				t.Logf("%s:\n%s", h.name, out)
 			}
 		}
@@ -175,6 +181,9 @@ func (n *network) well(since string, began time.Time) {
 		}
 		h.mysqld()
 	}
+	if name := n.hosts[primary[1][0]-'1'].run("ha connect -- -Ne 'SELECT @@hostname'"); strings.TrimSpace(name) != "db"+primary[1] {
+		n.Errorf("ha connect reaches %s", name)
+	}
 }
 
 // mysqld checks that mysqld runs as the user mysql, and that AppArmor allows the files it uses.
@@ -183,6 +192,9 @@ func (h *host) mysqld() {
 	out := h.run(`for p in /proc/[0-9]*; do [ "$(cat $p/comm)" = mysqld ] && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
 	if users := regexp.MustCompile(`(?m)^user .*`).FindAllString(out, -1); !slices.Equal(users, []string{"user mysql"}) {
 		h.Errorf("%s: mysqld runs as %q", h.name, users)
+	}
+	if h.mariaDB { // its package has no rules for AppArmor
+		return
 	}
 	var may []*regexp.Regexp
 	for _, rule := range regexp.MustCompile(`(/\S+) +([a-z]+),`).FindAllStringSubmatch(h.run("cat /etc/apparmor.d/usr.sbin.mysqld /etc/apparmor.d/local/usr.sbin.mysqld"), -1) {
@@ -205,7 +217,7 @@ func (h *host) mysqld() {
 func (h *host) boots() {
 	h.Helper()
 	h.run(`for p in /proc/[0-9]*; do case $(cat $p/comm) in ha | mysqld) kill -9 ${p#/proc/} ;; esac; done; sleep 1
-		rm -r /run/*; for unit in /etc/systemd/system/multi-user.target.wants/{ha,mysql}.service; do [ ! -e $unit ] || systemctl start $(basename $unit); done`)
+		rm -r /run/*; systemctl default`)
 }
 
 // never is for a host whose server has not been started yet.
@@ -219,6 +231,9 @@ func TestReadme(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, "192.0.2.", change)
 			began := time.Now()
+			if n.mariaDB { // the README refers to the guide for this unit
+				n.follow([]order{{"systemctl disable --now mariadb.socket", onEvery}})
+			}
 			n.follow(orders(n.section("README.md", "Install")))
 			n.well("the first command", began)
 		})

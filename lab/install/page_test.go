@@ -11,10 +11,12 @@ type order struct{ text, where string }
 
 // What pages write behind a command, or above it.
 const (
-	onEvery  = "on every host" // also where nothing is said
-	onFirst  = "on the first host"
-	onOthers = "on all others"
-	once     = "once; copy it to every host"
+	onEvery     = "on every host" // also where nothing is said
+	onFirst     = "on the first host"
+	onOthers    = "on all others"
+	once        = "once; copy it to every host"
+	withMySQL   = "with MySQL" // on every host
+	withMariaDB = "with MariaDB"
 )
 
 var (

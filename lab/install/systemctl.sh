@@ -5,9 +5,9 @@ set -e
 
 file() { # of a unit; the administrator's comes first
 	for dir in /etc/systemd/system /usr/lib/systemd/system; do
-		[[ ! -f $dir/$1.service ]] || { echo "$dir/$1.service"; return; }
+		[[ ! -f $dir/$1 ]] || { realpath "$dir/$1"; return; }
 	done
-	echo "Unit $1.service does not exist" >&2
+	echo "Unit $1 does not exist" >&2
 	return 1
 }
 get() { sed -n "s/^$2=//p" "$(file "$1")"; } # unit, key
@@ -16,19 +16,37 @@ running() { [[ -e /run/unit-$1 ]] && kill -0 "$(cat "/run/unit-$1")" 2>/dev/null
 start() {
 	local user dir command as=()
 	! running "$1" || return 0
+	if [[ $1 == *.socket ]]; then # systemd holds the port
+		setsid perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(LocalPort => 3306, Listen => 1, ReuseAddr => 1); sleep' &>/dev/null </dev/null &
+		echo $! >"/run/unit-$1"
+		return
+	fi
 	user=$(get "$1" User)
 	dir=$(get "$1" RuntimeDirectory)
 	[[ -z $dir ]] || install -d -m "$(get "$1" RuntimeDirectoryMode)" -o "${user:-root}" "/run/$dir"
 	local clean=(env -i "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin")
-	get "$1" ExecStartPre | while read -r command; do "${clean[@]}" $command; done
+	get "$1" ExecStartPre | sed /galera_recovery/d | while read -r command; do "${clean[@]}" $command; done
 	[[ -z $user ]] || as=(setpriv "--reuid=$user" "--regid=$user" --init-groups)
-	command=$(get "$1" ExecStart)
+	command=$(get "$1" ExecStart | sed 's/ \$[A-Z_]*//g') # no variable is set
 	if [[ $(get "$1" Type) == oneshot ]]; then
 		"${clean[@]}" $command
 		return
 	fi
-	setsid "${as[@]}" "${clean[@]}" $command >>"/var/log/$1.log" 2>&1 </dev/null &
+	setsid "${as[@]}" "${clean[@]}" $command >>"/var/log/${1%.service}.log" 2>&1 </dev/null &
 	echo $! >"/run/unit-$1"
+	[[ $1 != mariadb.service ]] || until mariadb-admin ping &>/dev/null || ! running "$1"; do sleep 0.1; done
+}
+
+# Boots: creates the package's directories in /run, and starts the enabled units of the server and of ha.
+default() {
+	local path mode user unit
+	[[ ! -e /usr/lib/tmpfiles.d/mariadb.conf ]] ||
+		sed -n 's/^d //p' /usr/lib/tmpfiles.d/mariadb.conf | while read -r path mode user _; do install -d -m "$mode" -o "$user" "$path"; done
+	# The stand-in cannot hand a socket to its service, so the socket only counts if the service is disabled.
+	[[ -e $wants/mariadb.service || ! -e ${wants%/*}/sockets.target.wants/mariadb.socket ]] || start mariadb.socket
+	for unit in ha.service mysql.service mariadb.service; do
+		[[ ! -e $wants/$unit ]] || start "$unit"
+	done
 }
 
 stop() {
@@ -45,17 +63,20 @@ shift
 [[ $verb != daemon-reload ]] || exit 0
 [[ ${1:-} != --now ]] || { now=1; shift; }
 wants=/etc/systemd/system/multi-user.target.wants
+[[ $verb != default ]] || default
 for unit; do
-	unit=${unit%.service}
-	file "$unit" >/dev/null
+	[[ $unit == *.* ]] || unit+=.service
+	unit=$(file "$unit") # resolves an alias
+	unit=${unit##*/}
+	wants=/etc/systemd/system/$(get "$unit" WantedBy).wants
 	case $verb in
 	enable)
 		mkdir -p "$wants"
-		ln -sf "$(file "$unit")" "$wants/$unit.service"
+		ln -sf "$(file "$unit")" "$wants/$unit"
 		[[ -z $now ]] || start "$unit"
 		;;
 	disable)
-		rm -f "$wants/$unit.service"
+		rm -f "$wants/$unit"
 		[[ -z $now ]] || stop "$unit"
 		;;
 	start | stop) "$verb" "$unit" ;;

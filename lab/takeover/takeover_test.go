@@ -18,6 +18,7 @@ import (
 	halab "ha/lab"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 // The hosts are mount namespaces: each has its own /etc/ha, /etc/mysql, /var/lib and /run.
@@ -32,66 +33,6 @@ const (
 
 var megabytes = flag.Int("data", 30, "how many MB of data the servers begin with")
 
-// myCnf is a typical my.cnf.
-const myCnf = `# db%[1]d, since 2019
-[client]
-user = root
-socket = /run/mysqld/mysqld.sock
-
-[mysqld]
-user = root
-datadir = /var/lib/mysql
-socket = /run/mysqld/mysqld.sock
-pid-file = /run/mysqld/mysqld.pid
-log-error = /var/log/mysql/error.log
-bind-address = %[2]s
-port = 3306
-server-id = %[1]d
-report-host = %[2]s
-skip-name-resolve
-mysqlx = OFF
-
-# replication
-log-bin = mysql-bin
-binlog-format = ROW
-binlog-row-image = FULL
-binlog-expire-logs-seconds = 864000
-max-binlog-size = 100M
-gtid-mode = ON
-enforce-gtid-consistency = ON
-log-replica-updates = ON
-relay-log = db%[1]d-relay
-relay-log-recovery = ON
-replica-parallel-workers = 4
-replica-preserve-commit-order = ON
-plugin-load-add = semisync_source.so
-plugin-load-add = semisync_replica.so
-loose-rpl-semi-sync-source-enabled = ON
-loose-rpl-semi-sync-source-timeout = 10000
-loose-rpl-semi-sync-replica-enabled = ON
-
-# memory
-innodb-buffer-pool-size = 64M
-loose-innodb-redo-log-capacity = 64M
-innodb-flush-log-at-trx-commit = 1
-sync-binlog = 1
-max-connections = 80
-table-open-cache = 400
-thread-cache-size = 16
-sort-buffer-size = 512K
-tmp-table-size = 16M
-max-heap-table-size = 16M
-
-# habits
-character-set-server = utf8mb4
-sql-mode = STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION
-event-scheduler = OFF
-long-query-time = 2
-slow-query-log = OFF
-max-allowed-packet = 32M
-wait-timeout = 3600
-`
-
 // systemctl is the stand-in: it knows the unit ha, and no other runs here.
 const systemctl = `#!/bin/sh
 case "$1 $2 $3" in
@@ -103,10 +44,12 @@ esac
 
 type lab struct {
 	*testing.T
-	dir  string
-	base string
-	bin  string // directories of ha, mysqld and the stand-in
-	pids [4]int // of the processes that keep the namespaces alive
+	product
+	version string
+	dir     string
+	base    string
+	bin     string // directories of ha, mysqld and the stand-in
+	pids    [4]int // of the processes that keep the namespaces alive
 }
 
 func newLab(t *testing.T) *lab {
@@ -116,11 +59,15 @@ func newLab(t *testing.T) *lab {
 	if out, err := exec.Command("unshare", "-m", "true").CombinedOutput(); err != nil {
 		t.Skipf("needs mount namespaces (root): %s", out)
 	}
-	l := &lab{T: t, dir: t.TempDir(), base: "127.0.187."}
+	l := &lab{T: t, dir: t.TempDir(), base: "127.0.187.", product: mysql, version: mysqltest.Version(t, mysqltest.Mysqld(t))}
+	if mysqltest.IsMariaDB(l.version) {
+		l.product = mariaDB
+	}
 	tools := filepath.Join(l.dir, "bin")
 	l.must(os.MkdirAll(tools, 0o755))
 	l.must(stage.Build(t.Context(), filepath.Join(tools, "ha"), "ha"))
-	l.must(os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755)) //nolint:gosec // a program
+	l.must(os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755))                                                          //nolint:gosec // a program
+	l.must(os.WriteFile(filepath.Join(tools, "client"), []byte("#!/bin/sh\nexec "+l.client+` --defaults-file=/etc/mysql/my.cnf "$@"`), 0o755)) //nolint:gosec // a program
 	l.bin = tools + ":" + filepath.Dir(os.Getenv("HA_MYSQLD"))
 	secret, err := exec.Command(filepath.Join(tools, "ha"), "keygen").Output()
 	l.must(err)
@@ -157,7 +104,7 @@ func (l *lab) host(i int, secret string) {
 		toml += fmt.Sprintf("join = [\"%s2\"]\n", l.base)
 	}
 	toml += "\n[mysql]\ndata_dir = \"/var/lib/mysql\"\ndefaults_file = \"/etc/mysql/my.cnf\"\n"
-	for name, text := range map[string]string{"etc-ha/ha.toml": toml, "etc-ha/secret": secret, "etc-ha/db1.password": "admin\n", "etc-mysql/my.cnf": fmt.Sprintf(myCnf, i, addr)} {
+	for name, text := range map[string]string{"etc-ha/ha.toml": toml, "etc-ha/secret": secret, "etc-ha/db1.password": "admin\n", "etc-mysql/my.cnf": fmt.Sprintf(l.myCnf, i, addr) + l.moreCnf[i]} {
 		l.must(os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))
 	}
 	keep := exec.Command("unshare", "-m", "sh", "-c", script+"mkdir -p /run/mysqld /var/log/mysql; echo ready; exec sleep 3600")
@@ -241,33 +188,65 @@ func (l *lab) steps() map[string]string {
 	return out
 }
 
+// startBy runs a command that starts a server, and waits until the server answers.
+func (l *lab) startBy(i int, command string) {
+	l.Helper()
+	l.on(i, "setsid -f "+command+" >/dev/null 2>&1; until client -e 'DO 1' 2>/dev/null; do sleep 0.1; done")
+}
+
+// undo rolls a host's takeover back, and starts the server as it is told to.
+func (l *lab) undo(i int) {
+	l.Helper()
+	l.on(i, "set -o pipefail; ha takeover --back | tee /dev/stderr | sed -n 's/^start mysqld as before: //p' >/run/again")
+	l.startBy(i, "sh /run/again")
+}
+
+// sql runs statements that are written for MySQL.
+func (l *lab) sql(i int, statements string) string {
+	l.Helper()
+	return strings.TrimSpace(l.on(i, `client -Ne "`+mysqltest.ForVersion(l.version, statements)+`"`))
+}
+
+// refused runs a command that must fail with all these words.
+func (l *lab) refused(i int, command string, words ...string) {
+	l.Helper()
+	out, err := l.try(i, command)
+	l.Logf("db%d$ %s\n%s", i, command, out)
+	for _, word := range words {
+		if err == nil || !strings.Contains(strings.Join(strings.Fields(out), " "), word) {
+			l.Fatalf("not refused with %q: %v", word, err)
+		}
+	}
+}
+
 // servers sets up replication by hand, with data that take a while to copy.
 func (l *lab) servers() {
-	start := "mysqld --defaults-file=/etc/mysql/my.cnf --daemonize"
-	l.on(1, "mysqld --defaults-file=/etc/mysql/my.cnf --initialize-insecure && "+start+` && mysql --defaults-file=/etc/mysql/my.cnf -e "
-		SET GLOBAL rpl_semi_sync_source_enabled = OFF; -- until there are replicas
+	l.on(1, l.initialize)
+	l.startBy(1, l.start+l.begin)
+	l.sql(1, `SET GLOBAL rpl_semi_sync_source_enabled = OFF; -- until there are replicas
 		CREATE USER repl@'%' IDENTIFIED BY 'repl'; GRANT REPLICATION SLAVE ON *.* TO repl@'%';
 		CREATE USER admin@'%' IDENTIFIED BY 'admin'; GRANT ALL ON *.* TO admin@'%' WITH GRANT OPTION;
 		CREATE DATABASE app; CREATE USER app@'%' IDENTIFIED BY 'app'; GRANT ALL ON app.* TO app@'%';
 		CREATE TABLE app.big (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(4000));
 		CREATE EVENT app.runs ON SCHEDULE EVERY 1 DAY DO DO 1; CREATE EVENT app.retired ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1;
-		USE app; INSERT INTO app.big (v) SELECT REPEAT(UUID(), 90) FROM information_schema.COLLATIONS LIMIT 250"`)
+		USE app; INSERT INTO app.big (v) SELECT REPEAT(UUID(), 90) FROM information_schema.COLLATIONS LIMIT 250`)
 	more := ""
 	for rows := 250; rows*3200 < *megabytes<<20; rows *= 2 {
 		more += "INSERT INTO app.big (v) SELECT v FROM app.big; "
 	}
-	l.on(1, `mysql --defaults-file=/etc/mysql/my.cnf -e "`+more+`"`)
-	l.on(1, "mysqladmin --defaults-file=/etc/mysql/my.cnf shutdown; while [ -e /run/mysqld/mysqld.pid ]; do sleep 0.1; done")
+	l.sql(1, more+"SHUTDOWN")
+	l.on(1, "while [ -e /run/mysqld/mysqld.pid ]; do sleep 0.1; done")
 	for i := 2; i <= 3; i++ {
 		from, to := filepath.Join(l.dir, "db1/lib/mysql"), filepath.Join(l.dir, fmt.Sprintf("db%d/lib/", i))
 		if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
 			l.Fatalf("%v: %s", err, out)
 		}
-		l.must(os.Remove(filepath.Join(to, "mysql/auto.cnf")))
+		l.on(i, "cd /var/lib/mysql && "+l.asCopy)
 	}
-	l.on(1, start)
+	l.startBy(1, l.start)
 	for i := 2; i <= 3; i++ {
-		l.on(i, start+fmt.Sprintf(` && mysql --defaults-file=/etc/mysql/my.cnf -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s1', SOURCE_USER='repl', SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1; START REPLICA; SET PERSIST super_read_only=ON"`, l.base))
+		l.startBy(i, l.start)
+		l.on(i, "source="+l.base+`1; client -e "`+l.follow[i]+`"`)
 	}
 }
 
@@ -293,10 +272,7 @@ func TestTakeover(t *testing.T) {
 		}
 	}
 
-	sql := func(i int, statements string) string {
-		t.Helper()
-		return strings.TrimSpace(l.on(i, `mysql --defaults-file=/etc/mysql/my.cnf -Ne "`+statements+`"`))
-	}
+	sql := l.sql
 	eventsRunOn := func(i int) {
 		t.Helper()
 		l.until("the events have their states", func() bool {
@@ -309,12 +285,25 @@ func TestTakeover(t *testing.T) {
 	}
 	sql(3, "DO 'it still runs'")
 
+	// This session acts as MaxScale's monitor does with cooperative_monitoring_locks.
+	l.on(2, `setsid -f client -e "DO GET_LOCK('maxscale_mariadbmonitor', 0); DO SLEEP(120)" >/dev/null 2>&1`)
+	const monitor = "SELECT IS_USED_LOCK('maxscale_mariadbmonitor')"
+	l.until("the monitor has its lock", func() bool { return sql(2, monitor) != "NULL" })
+	l.refused(2, "ha takeover", "HA-OTHER-MANAGER", "auto_failover", "enforce_writable_master", "--discard maxscale")
+	l.on(2, "ha takeover --dry-run --discard maxscale")
+	sql(2, "KILL "+sql(2, monitor))
+
 	sql(2, "SET GLOBAL max_connections = 77")
 	l.on(2, steps["On db2"])
 	if got := sql(2, "SELECT @@max_connections"); got != "77" {
 		t.Errorf("max_connections is %s after the takeover", got)
 	}
-	l.on(3, steps["Then the same on db3"])
+	onMariaDB, onDB3 := mysqltest.IsMariaDB(l.version), steps["Then the same on db3"]
+	if onMariaDB {
+		l.refused(3, "ha takeover", "HA-SETTINGS-LOST", "--discard binary_logs")
+		onDB3 = strings.Replace(onDB3, "ha takeover", "ha takeover --discard binary_logs", 1)
+	}
+	l.on(3, onDB3)
 	l.until("both follow", l.well(3, "follows "+l.base+"1:3306", "db3   replica"))
 	waited("the replicas", began)
 
@@ -326,19 +315,25 @@ func TestTakeover(t *testing.T) {
 	}
 	sql(1, "SET sql_log_bin = 0; DROP TABLE app.forgotten")
 
-	sql(1, "SET GLOBAL table_encryption_privilege_check = ON")
 	quick := "ha cutover --dry-run --skip-verify" + account
-	if out, err := l.try(3, quick); err == nil || !strings.Contains(out, "--discard table_encryption_privilege_check") {
-		t.Fatalf("a cutover that loses a setting: %v: %s", err, out)
+	if l.protection != "" {
+		sql(1, "SET GLOBAL "+l.protection+" = ON")
+		l.refused(3, quick, "--discard "+l.protection)
+		l.on(3, quick+" --discard "+strings.ReplaceAll(l.protection, "_", "-")+" | grep "+l.protection)
+		sql(1, "SET GLOBAL "+l.protection+" = OFF")
 	}
-	l.on(3, quick+" --discard table-encryption-privilege-check | grep table_encryption_privilege_check")
-	sql(1, "SET GLOBAL table_encryption_privilege_check = OFF")
+	if onMariaDB {
+		sql(1, "CREATE USER shop@'%' IDENTIFIED BY 'shop'; GRANT ALL ON *.* TO shop@'%'")
+		l.refused(3, quick, "REVOKE READ_ONLY ADMIN ON *.* FROM 'shop'@'%'")
+		sql(1, "REVOKE READ_ONLY ADMIN ON *.* FROM 'shop'@'%'")
+	}
 
 	// A lock holds the comparison up, and meanwhile the source gets a channel to a server that is no member.
-	const comparing = `mysql --defaults-file=/etc/mysql/my.cnf -Ne "SHOW PROCESSLIST" | grep -q '^[0-9]*.admin.*metadata lock'`
+	const comparing = `client -Ne "SHOW PROCESSLIST" | grep -q '^[0-9]*.admin.*metadata lock'`
 	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; for _ in $(seq 600); do %s && break; sleep 0.1; done
-		mysql --defaults-file=/etc/mysql/my.cnf -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"
-		} | mysql --defaults-file=/etc/mysql/my.cnf & ha cutover%s`, comparing, l.base, account))
+		client -e "%s"
+		} | client & ha cutover%s`, comparing,
+		mysqltest.ForVersion(l.version, "CHANGE REPLICATION SOURCE TO SOURCE_HOST='"+l.base+"1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"), account))
 	if err == nil || !strings.Contains(meanwhile, "the source is itself a replica of") {
 		t.Fatalf("a cutover from a source that has changed since the first check: %v: %s", err, meanwhile)
 	}
@@ -361,7 +356,8 @@ func TestTakeover(t *testing.T) {
 	eventsRunOn(1)
 
 	at = time.Now()
-	l.on(3, "systemctl disable --now ha && ha takeover --back | tee /dev/stderr | sed -n 's/^start mysqld as before: //p' >/run/again && sh /run/again")
+	l.on(3, "systemctl disable --now ha")
+	l.undo(3)
 	var out string
 	defer func() {
 		if t.Failed() {
@@ -369,8 +365,8 @@ func TestTakeover(t *testing.T) {
 		}
 	}()
 	l.until("db3 replicates as before", func() bool {
-		out, _ = l.try(3, `mysql --defaults-file=/etc/mysql/my.cnf --vertical -e "SHOW REPLICA STATUS; SELECT @@super_read_only AS closed"`)
-		return strings.Contains(out, "Source_Host: "+l.base+"1\n") && strings.Count(out, "_Running: Yes") == 2 && strings.Contains(out, "closed: 1")
+		out, _ = l.try(3, mysqltest.ForVersion(l.version, `client --vertical -e "SHOW REPLICA STATUS; SELECT @@super_read_only AS closed"`))
+		return strings.Contains(out, "_Host: "+l.base+"1\n") && strings.Count(out, "_Running: Yes") == 2 && strings.Contains(out, "closed: 1")
 	})
 	l.on(3, steps["Then the same on db3"])
 	l.until("it follows again", l.well(3, "db3   replica"))
@@ -392,12 +388,14 @@ func TestTakeover(t *testing.T) {
 	t.Log(verdict)
 
 	persisted := "/var/lib/mysql/mysqld-auto.cnf.before-ha"
-	out, err = l.try(1, "systemctl disable --now ha; mv "+persisted+" /run/kept; ha takeover --back")
-	if err == nil || !strings.Contains(out, "would take writes as a second primary") {
-		t.Errorf("a second server that takes writes was let go: %v: %s", err, out)
+	writable, readOnly := "mv "+persisted+" /run/kept", "mv /run/kept "+persisted
+	if onMariaDB { // it cannot persist a variable
+		writable, readOnly = "true", "echo read_only=ON >>/etc/mysql/my.cnf"
 	}
-	l.on(1, "mv /run/kept "+persisted+"; ha takeover --back | sed -n 's/^start mysqld as before: //p' >/run/again && sh /run/again")
-	if out = l.on(1, `mysql --defaults-file=/etc/mysql/my.cnf -Ne "SELECT @@super_read_only"`); strings.TrimSpace(out) != "1" {
+	l.refused(1, "systemctl disable --now ha; "+writable+"; ha takeover --back", "would take writes as a second primary")
+	l.on(1, readOnly)
+	l.undo(1)
+	if out = sql(1, "SELECT @@super_read_only"); out != "1" {
 		t.Errorf("the old primary takes writes beside the new one: %s", out)
 	}
 }
