@@ -397,9 +397,9 @@ get_mariadb() {
 	[[ $(cat "$deps/$name/.layout" 2>/dev/null) != "$mariadb_layout" ]] || return 0
 
 	local triple loader tool version work=$deps/work root=$deps/work/root
-	# The last two packages have the plugins and the remaining clients. They depend on Perl and Galera.
+	# The last three packages have the plugins, the remaining clients and Galera. They come without their dependencies.
 	unpack_suite "$name" "$suite" 45 "install MariaDB $series and set HA_MYSQLD to its mariadbd" \
-		"mariadb-server-core mariadb-client-core mariadb-backup" "mariadb-server mariadb-client" || return 0
+		"mariadb-server-core mariadb-client-core mariadb-backup" "mariadb-server mariadb-client galera-4" || return 0
 	# mariadb-install-db would make the PAM helper setuid root.
 	rm -rf "$root"/usr/lib/mysql/plugin/auth_pam*
 
