@@ -90,10 +90,5 @@ func (s *replicaRole) RepairGTIDs(ctx context.Context, source *Foreign) error {
 	if err != nil {
 		return err
 	}
-	for _, statement := range r.statements {
-		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.changeChannel(ctx, r.statements...)
 }

@@ -18,19 +18,30 @@ func TestInheritedSettings(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	n.Exec("SET GLOBAL max_connections = 77, GLOBAL time_zone = '+02:00', GLOBAL sql_safe_updates = ON, GLOBAL init_connect = 'SET @a = 1', GLOBAL lock_wait_timeout = 9",
-		"SET PERSIST long_query_time = 3", "SET PERSIST net_retry_count = 5", "SET GLOBAL net_retry_count = 6", "SET SESSION sort_buffer_size = 99999",
-		"SET GLOBAL replica_transaction_retries = 7", "SET GLOBAL init_replica = CONCAT('DO ', REPEAT('1 + ', 300), '1')")
-	args := []string{"ld.so", "--library-path", "/lib", n.Config.Mysqld, "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0", "--ngram-token-size=3"}
+		"SET SESSION sort_buffer_size = 99999")
+	wantKept, wantLost := "replica_transaction_retries sql_safe_updates default_time_zone", "init_replica net_retry_count"
+	if mysqltest.OnMariaDB(t) {
+		n.Exec("SET GLOBAL tx_isolation = 'READ-COMMITTED', GLOBAL gtid_slave_pos = '', GLOBAL replicate_ignore_db = 'a,b', GLOBAL tx_read_only = ON")
+		wantKept, wantLost = "sql_safe_updates default_time_zone transaction_isolation", "replication_filters"
+	} else {
+		n.Exec("SET PERSIST long_query_time = 3", "SET PERSIST net_retry_count = 5", "SET GLOBAL net_retry_count = 6",
+			"SET GLOBAL replica_transaction_retries = 7", "SET GLOBAL init_replica = CONCAT('DO ', REPEAT('1 + ', 300), '1')")
+	}
+	args := []string{"ld.so", "--library-path", "/lib", n.Config.Mysqld, "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0", "--ft-min-word-len=3"}
 	in, err := n.Inheritance(ctx, args, nil, []string{"lock-wait-timeout", "init_slave"})
 	must(t, err)
 	var names []string
 	for _, i := range in.Options {
 		names = append(names, i.Name())
 	}
-	if got := strings.Join(names, " "); got != "back_log ngram_token_size init_connect max_connections replica_transaction_retries sql_safe_updates default_time_zone" {
+	if got := strings.Join(names, " "); got != "back_log ft_min_word_len init_connect max_connections "+wantKept {
 		t.Errorf("inherited: %s", got)
 	}
-	if len(in.Lost) != 2 || in.Lost[0].Name != "init_replica" || in.Lost[1].Name != "net_retry_count" {
+	names = nil
+	for _, l := range in.Lost {
+		names = append(names, l.Name)
+	}
+	if strings.Join(names, " ") != wantLost {
 		t.Errorf("lost: %v", in.Lost)
 	}
 
@@ -61,7 +72,7 @@ func TestInitializeWithSemiSyncOptions(t *testing.T) {
 	t.Cleanup(func() { _ = s.Close(); mysqltest.KillServer(c) })
 	must(t, s.Initialize(ctx))
 	must(t, s.Start(ctx))
-	if got, err := s.ReadVariable(ctx, "rpl_semi_sync_replica_enabled"); got != "0" || err != nil {
+	if got, err := s.ReadVariable(ctx, mysqltest.ForVersion(mysqltest.Version(t, c.Mysqld), "rpl_semi_sync_replica_enabled")); got != "0" || err != nil {
 		t.Errorf("rpl_semi_sync_replica_enabled is %q, %v", got, err)
 	}
 }

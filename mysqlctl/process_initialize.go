@@ -48,6 +48,15 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 	return exec.CommandContext(ctx, program, args...), func() { _ = os.Remove(file) }, nil
 }
 
+// RootBySocket returns statements for Config.BootstrapFile, after which only osUser can log in as root.
+func RootBySocket(ctx context.Context, mysqld, osUser string) (string, error) {
+	fl, err := New(Config{Mysqld: mysqld}, nil).installed(ctx)
+	if err != nil {
+		return "", err
+	}
+	return fl.RootBySocket(osUser)
+}
+
 // ProgramBeside returns the path of a program that is installed with the server mysqld.
 func ProgramBeside(mysqld, name string) (string, error) {
 	dir := filepath.Dir(mysqld)

@@ -44,8 +44,8 @@ func TestInsideOptions(t *testing.T) {
 	elsewhere := t.TempDir()
 	c := mysqltest.Config(t, t.TempDir())
 	c.DefaultsFile = filepath.Join(t.TempDir(), "my.cnf")
-	must(t, os.WriteFile(c.DefaultsFile, []byte("[mysqld]\ninnodb_undo_directory="+elsewhere+"\ninnodb_log_group_home_dir="+elsewhere+
-		"\ninnodb_data_home_dir="+elsewhere+"\ninnodb_doublewrite_dir="+elsewhere+"\ninnodb_temp_tablespaces_dir="+elsewhere+"\n"), 0o600))
+	must(t, os.WriteFile(c.DefaultsFile, []byte("[mysqld]\nloose-innodb_undo_tablespaces=2\ninnodb_undo_directory="+elsewhere+"\ninnodb_log_group_home_dir="+elsewhere+
+		"\ninnodb_data_home_dir="+elsewhere+"\nloose-innodb_doublewrite_dir="+elsewhere+"\nloose-innodb_temp_tablespaces_dir="+elsewhere+"\n"), 0o600))
 	c.Options = append(c.Options, mysqlctl.InsideOptions(c.DataDir)...)
 	n := mysqltest.Wrap(t, c)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -57,7 +57,7 @@ func TestInsideOptions(t *testing.T) {
 	for _, e := range found {
 		t.Errorf("%s was written", e.Name())
 	}
-	if found, _ := filepath.Glob(filepath.Join(n.Config.DataDir, "undo_00*")); len(found) != 2 || strings.Contains(found[0], elsewhere) {
+	if found, _ := filepath.Glob(filepath.Join(n.Config.DataDir, "undo*00[0-9]")); len(found) != 2 || strings.Contains(found[0], elsewhere) {
 		t.Errorf("%v", found)
 	}
 }

@@ -14,20 +14,26 @@ func TestChecksBeforeRestart(t *testing.T) {
 	n, _, rewrite := withCnf(t, "")
 	ctx := mysqltest.Ctx(t, enough*6)
 	must(t, n.Start(ctx))
-	n.Exec("SET GLOBAL read_only = OFF", "INSTALL PLUGIN mysql_no_login SONAME 'mysql_no_login.so'",
-		"CREATE USER shop IDENTIFIED WITH mysql_no_login", "CREATE USER old IDENTIFIED WITH mysql_no_login ACCOUNT LOCK",
-		"INSTALL COMPONENT 'file://component_validate_password'")
+	plugin, library, extension := "mysql_no_login", "mysql_no_login.so", "COMPONENT 'file://component_validate_password'"
+	setting, logs := "validate_password.policy=LOW", "SELECT CONCAT(@@log_bin_index, LOCAL->>'$.binary_log_file') FROM performance_schema.log_status"
+	if mysqltest.OnMariaDB(t) {
+		plugin, library, extension = "ed25519", "auth_ed25519.so", "SONAME 'simple_password_check'"
+		setting, logs = "simple_password_check_digits=2", "SHOW BINARY LOGS"
+	}
+	n.Exec("SET GLOBAL read_only = OFF", "INSTALL PLUGIN "+plugin+" SONAME '"+library+"'",
+		"CREATE USER shop IDENTIFIED WITH "+plugin, "CREATE USER old IDENTIFIED WITH "+plugin+" ACCOUNT LOCK", "INSTALL "+extension)
 
 	t.Run("configuration", func(t *testing.T) {
-		const logs = "SELECT CONCAT(@@log_bin_index, LOCAL->>'$.binary_log_file') FROM performance_schema.log_status"
-		before := n.Value(logs)
+		before := n.Rows(logs)
 		for text, want := range map[string]string{
-			"max_connections=200": "",
-			"max_conections=200":  "max_conections",
-			"sql_mode=FOO":        "sql_mode",
-			"validate_password.policy=LOW\nmysql-no-login=ON\ninit_connect='SET @a = 1'": "",
-			"validate_password.policy=LOW\nmax_conections=200":                           "max_conections",
-			"validate_password.polcy=LOW":                                                "polcy",
+			"max_connections=200":                      "",
+			"max_conections=200":                       "max_conections",
+			"sql_mode=FOO":                             "sql_mode",
+			"innodb_flush_method=FOO":                  "flush",
+			"wsrep_provider=/usr/lib/libgalera_smm.so": "Galera",
+			setting + "\n" + strings.ReplaceAll(plugin, "_", "-") + "=ON\ninit_connect='SET @a = 1'": "",
+			setting + "\nmax_conections=200":       "max_conections",
+			strings.Replace(setting, "=", "x=", 1): "x=",
 		} {
 			rewrite(text)
 			switch err := n.ValidateConfig(ctx); {
@@ -37,7 +43,7 @@ func TestChecksBeforeRestart(t *testing.T) {
 				t.Errorf("%q: got %v", text, err)
 			}
 		}
-		if after := n.Value(logs); after != before {
+		if after := n.Rows(logs); after != before {
 			t.Errorf("the running server's log changed from %s to %s", before, after)
 		}
 	})
@@ -45,8 +51,8 @@ func TestChecksBeforeRestart(t *testing.T) {
 		if got, err := n.LockedOutAccounts(ctx); len(got) > 0 || err != nil {
 			t.Errorf("with the plugin: %v, %v", got, err)
 		}
-		n.Exec("UNINSTALL PLUGIN mysql_no_login")
-		want := mysqlctl.LockedOut{Plugin: "mysql_no_login", Accounts: 1, Example: "shop@%"}
+		n.Exec("UNINSTALL PLUGIN " + plugin)
+		want := mysqlctl.LockedOut{Plugin: plugin, Accounts: 1, Example: "shop@%"}
 		if got, err := n.LockedOutAccounts(ctx); len(got) != 1 || got[0] != want {
 			t.Errorf("without the plugin: %v, %v", got, err)
 		}

@@ -58,7 +58,16 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err
 	}
-	statements, err := host.RootStatements()
+	err := s.initializeClosed(ctx)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", err)
+	return s.Mysqld.Initialize(ctx)
+}
+
+func (s ownServer) initializeClosed(ctx context.Context) error {
+	statements, err := host.RootStatements(ctx, s.run.Mysqld)
 	if err != nil {
 		return err
 	}
@@ -69,12 +78,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	}
 	closed := s.run
 	closed.BootstrapFile = file
-	err = s.mysqld(closed).Initialize(ctx)
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", err)
-	return s.Mysqld.Initialize(ctx)
+	return s.mysqld(closed).Initialize(ctx)
 }
 
 // Start starts mysqld, after making mysqld's user the owner of the data directory if necessary.

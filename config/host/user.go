@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ha/config"
 	"ha/mysqlctl"
@@ -74,14 +73,12 @@ func PrepareDirs(c *config.Config) error {
 	return nil
 }
 
-// RootStatements returns the SQL that switches root@localhost to auth_socket. After that, only the agent's
+// RootStatements returns the SQL that switches root@localhost to a login by socket. After that, only the agent's
 // operating system user can log in as root, and needs no password.
-func RootStatements() (string, error) {
+func RootStatements(ctx context.Context, mysqld string) (string, error) {
 	u, err := osuser.LookupID(os.Getuid())
 	if err != nil {
 		return "", err
 	}
-	name := strings.ReplaceAll(strings.ReplaceAll(u.Name, `\`, `\\`), `'`, `''`)
-	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
-		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS '" + name + "';\n", nil
+	return mysqlctl.RootBySocket(ctx, mysqld, u.Name)
 }

@@ -14,6 +14,9 @@ import (
 type Accounts interface {
 	// AuthPlugin returns the authentication plugin for which Login.Hash must be computed.
 	AuthPlugin() string
+	// RootBySocket returns the statements after which only osUser, a user of the operating system, can log in as
+	// root, and needs no password.
+	RootBySocket(osUser string) (string, error)
 	// AgentAccount returns the statements that create or repair the agent's account, one line each.
 	// extra are further grants, such as "ALL ON app.*".
 	AgentAccount(l Login, extra []string) []string

@@ -200,3 +200,8 @@ func (mysqlAccounts) HasTLS(ctx context.Context, q Querier) (bool, error) {
 	}
 	return notAfter != "", err
 }
+
+func (mysqlAccounts) RootBySocket(osUser string) (string, error) {
+	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
+		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS " + Quote(osUser) + ";\n", nil
+}

@@ -26,10 +26,8 @@ func (d mysqlServer) Has(f Feature) bool {
 		return d.sourcePlugin
 	case SemiSyncReplicaLoaded:
 		return d.replicaPlugin
-	case Persist, VariableSources, ErrorLogComponents:
+	case Persist, ErrorLogComponents:
 		return d.atLeast(8, 0, 0)
-	case ValidateConfig:
-		return d.atLeast(8, 0, 16)
 	case BinlogCompression:
 		return d.atLeast(8, 0, 20)
 	case SkipsTornRelayEvent:

@@ -16,9 +16,9 @@ type Server interface {
 	// HasVariable reports whether a global variable exists.
 	HasVariable(ctx context.Context, q Querier, name string) (bool, error)
 	// ChangedVariables returns the names of the variables that were set at run time, globally or in a
-	// session, and the values saved with SET PERSIST. It requires the feature VariableSources.
+	// session, and the values saved with SET PERSIST. See [External.ShowsChanges].
 	ChangedVariables(ctx context.Context, q Querier) (changed []string, persisted map[string]string, err error)
-	// VolatileState counts the things that a restart of mysqld would lose. It requires the feature VariableSources.
+	// VolatileState counts the things that a restart of mysqld would lose. See [External.ShowsChanges].
 	VolatileState(ctx context.Context, q Querier) (VolatileState, error)
 	// TuningOptions returns the options for a server that has no my.cnf.
 	TuningOptions() []string
@@ -40,9 +40,7 @@ const (
 	SemiSyncSourceLoaded                 // commits can wait for acknowledgements
 	SemiSyncReplicaLoaded                // the receiver can acknowledge
 	Persist                              // the version supports SET PERSIST and mysqld-auto.cnf
-	VariableSources                      // the server shows which variables were set at run time
 	OwnCertificate                       // the server creates a lasting TLS certificate if none is configured
-	ValidateConfig                       // the version supports mysqld --validate-config
 	ErrorLogComponents                   // log_error_services selects the components that write the error log
 	BinlogCompression                    // whole transactions can be compressed
 	SkipsTornRelayEvent                  // after a crash, the applier can skip a partly written event in the relay log

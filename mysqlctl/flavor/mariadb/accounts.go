@@ -34,6 +34,17 @@ type accounts struct{ release }
 
 func (accounts) AuthPlugin() string { return flavor.NativePassword }
 
+func (a accounts) RootBySocket(osUser string) (string, error) {
+	const alter = "ALTER USER 'root'@'localhost' IDENTIFIED VIA unix_socket"
+	switch {
+	case osUser == "root":
+		return alter + ";\n", nil
+	case !a.atLeast(11, 6, 0):
+		return "", fmt.Errorf("%w: before MariaDB 11.6, unix_socket cannot let %s log in as root", flavor.ErrUnsupported, osUser)
+	}
+	return alter + " AS " + flavor.Quote(osUser) + ";\n", nil
+}
+
 func identified(l flavor.Login) string {
 	return "IDENTIFIED VIA " + flavor.NativePassword + " USING " + flavor.Quote(l.Hash)
 }
