@@ -97,7 +97,7 @@ func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []str
 		return slices.ContainsFunc(discard, func(d string) bool { return optionName(d) == name })
 	}
 	if running["skip_networking"] != "ON" && !discarded("bind_address") {
-		in.BindAddress = running["bind_address"]
+		in.BindAddress = cmp.Or(running["bind_address"], "*") // MariaDB shows no value if it listens on all addresses
 	}
 	in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return discarded(i.Name()) })
 	in.Lost = slices.DeleteFunc(in.Lost, func(l Loss) bool { return discarded(l.Name) })

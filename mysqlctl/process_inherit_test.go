@@ -51,7 +51,7 @@ func TestInheritedSettings(t *testing.T) {
 	c.Options = append(c.Options, "--init-connect=DO 2")
 	n = mysqltest.Wrap(t, c)
 	must(t, n.Start(ctx))
-	got := n.Value("SELECT CONCAT_WS('|', @@back_log, @@max_connections, @@global.time_zone, @@global.sql_safe_updates, @@init_connect, @@report_host, @@bind_address)")
+	got := n.Value("SELECT CONCAT_WS('|', @@back_log, @@max_connections, @@global.time_zone, @@global.sql_safe_updates + 0, @@init_connect, @@report_host, @@bind_address)")
 	if want := "33|77|+02:00|1|DO 2|db.example.com|127.0.186.9," + c.Host; got != want {
 		t.Errorf("after the restart: %s, want %s", got, want)
 	}

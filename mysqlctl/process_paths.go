@@ -12,14 +12,14 @@ import (
 	"strings"
 )
 
-// innodbDirOptions are the options that set the directories of InnoDB's files.
-var innodbDirOptions = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir"}
+// engineDirOptions are the options that set the directories of InnoDB's files, and of Aria's log.
+var engineDirOptions = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir", "aria_log_dir_path"}
 
 // InsideOptions returns options that override my.cnf to keep all files in dataDir and skip init_file. They are
 // for a temporary mysqld that runs on a cloned data directory, and must not touch the live server's files.
 func InsideOptions(dataDir string) []string {
 	var out []string
-	for _, name := range append(slices.Clip(innodbDirOptions), "innodb_temp_tablespaces_dir") {
+	for _, name := range append(slices.Clip(engineDirOptions), "innodb_temp_tablespaces_dir") {
 		out = append(out, "--loose-"+strings.ReplaceAll(name, "_", "-")+"="+dataDir)
 	}
 	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
@@ -31,7 +31,7 @@ func ExternalDataOption(ctx context.Context, c Config) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, name := range innodbDirOptions {
+	for _, name := range engineDirOptions {
 		if dir := dirs[name]; filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
 			return name + "=" + dir, nil
 		}

@@ -177,8 +177,8 @@ func (e external) StartFollowing(ctx context.Context, q flavor.Querier, exec fla
 
 func (external) ShowsChanges(map[string]string) bool { return true }
 
-// ValidationOptions uses --help, with which mariadbd parses all options and opens no data files.
-func (external) ValidationOptions() []string { return []string{"--help"} }
+// ValidationOptions uses --help --verbose, with which mariadbd parses all options and opens no data files.
+func (external) ValidationOptions() []string { return []string{"--help", "--verbose"} }
 
 func (e external) Applied(ctx context.Context, q flavor.Querier) (*flavor.Applied, error) {
 	channels, err := e.channels(ctx, q)
@@ -217,7 +217,7 @@ func (external) PositionAt(ctx context.Context, q flavor.Querier, file string, o
 
 // RecordApplied sets the position first, because all can be computed again from it.
 func (external) RecordApplied(all gtid.Set, restartLog bool) []string {
-	statements := []string{"SET GLOBAL gtid_slave_pos = " + flavor.Quote(gtid.List(all.Latest())), "CHANGE MASTER TO MASTER_USE_GTID = slave_pos"}
+	statements := []string{asAdmin("SET GLOBAL gtid_slave_pos = " + flavor.Quote(gtid.List(all.Latest()))), "CHANGE MASTER TO MASTER_USE_GTID = slave_pos"}
 	if restartLog { // gtid_binlog_state can be set only while the log is empty.
 		statements = append(statements, "RESET MASTER", "SET GLOBAL gtid_binlog_state = "+flavor.Quote(gtid.List(all.State())))
 	}
