@@ -280,7 +280,7 @@ func TestTakeover(t *testing.T) {
 		})
 	}
 
-	if out, err := l.try(3, "ha takeover --timeout 15s"); err == nil || !strings.Contains(out, "no cluster answers") {
+	if out, err := l.try(3, "ha takeover --timeout 15s --discard binary_logs"); err == nil || !strings.Contains(out, "no cluster answers") {
 		t.Fatalf("a takeover before there is a cluster to join: %v: %s", err, out)
 	}
 	sql(3, "DO 'it still runs'")
