@@ -18,6 +18,7 @@ func TestCheckHost(t *testing.T) {
 		files map[string]string
 		check func(h *Host) []finding
 	}{
+		{"HA-MYSQL-UNIT", map[string]string{"etc/systemd/system/sockets.target.wants/mariadb.socket": ""}, (*Host).mysqlUnits},
 		{"HA-MYSQL-UNIT", map[string]string{"etc/systemd/system/multi-user.target.wants/mysql.service": ""}, (*Host).mysqlUnits},
 		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqld@replica1.service": ""}, (*Host).mysqlUnits},
 		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqlrouter.service": ""}, (*Host).mysqlUnits},

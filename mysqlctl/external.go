@@ -43,7 +43,7 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c := conn.NewConfig("tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password)
 	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server's own replicas do not verify its certificate either
 	c.AllowFallbackToPlaintext = src.NoTLS
-	c.InterpolateParams = true
+	c.InterpolateParams, c.MultiStatements = true, true // a flavor may read its GTIDs with several statements
 	connector, err := conn.NewConnector(c, false)
 	if err != nil {
 		return nil, err
@@ -88,8 +88,10 @@ func (f *Foreign) execAll(ctx context.Context, statements ...string) error {
 }
 
 // CheckProduct returns ErrOtherProduct unless the external server is the same product as own.
-func (f *Foreign) CheckProduct(own *Server) error {
-	if there, here := f.flavor.Product(), own.connections.flavor().Product(); there != here {
+func (f *Foreign) CheckProduct(own *Server) error { return f.checkProduct(own.connections.flavor()) }
+
+func (f *Foreign) checkProduct(own flavor.Flavor) error {
+	if there, here := f.flavor.Product(), own.Product(); there != here {
 		return fmt.Errorf("the source runs %s, but this host runs %s: %w", there, here, ErrOtherProduct)
 	}
 	return nil

@@ -17,6 +17,9 @@ var ErrOwnTransactions = errors.New("this replica has transactions that its sour
 // ErrNamedChannels means that a server has replication channels besides the default one.
 var ErrNamedChannels = errors.New("ha manages only the default replication connection")
 
+// ErrIncompleteGTIDs means that a replica needs a [GTIDRepair].
+var ErrIncompleteGTIDs = errors.New("this replica replicates by file position, or its gtid_binlog_state does not list all transactions that it has applied")
+
 // GTIDRepair is what a replica needs before its executed GTIDs list everything that it has applied. A MariaDB
 // replica lists only what it has logged itself: not the contents of the copy that it started from, and nothing
 // if it does not log replicated transactions. ha would take such a replica for one that lacks data.
@@ -81,6 +84,22 @@ func completeApplied(own *flavor.Applied, source gtid.Set) (gtid.Set, error) {
 		}
 	}
 	return all, nil
+}
+
+// CheckGTIDs returns ErrIncompleteGTIDs if this replica of src needs a repair. It accepts a source that does not answer.
+func (s *replicaRole) CheckGTIDs(ctx context.Context, src Source) error {
+	source, err := ConnectForeign(ctx, src)
+	if err == nil {
+		defer source.Close()
+		if err := source.checkProduct(s.conn.flavor()); err != nil {
+			return err
+		}
+	}
+	r, err := s.PlanGTIDRepair(ctx, source)
+	if err == nil && r.Needed {
+		return ErrIncompleteGTIDs
+	}
+	return err
 }
 
 // RepairGTIDs makes this replica of source list all transactions that it has applied, and continue after them

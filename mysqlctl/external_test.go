@@ -132,7 +132,12 @@ func TestRepairGTIDs(t *testing.T) {
 	if plan, err := r.PlanGTIDRepair(ctx, f); !plan.Needed || !plan.DropsLog || err != nil {
 		t.Fatalf("a copy: %+v, %v", plan, err)
 	}
+	source := mysqlctl.Source{Host: p.Config.Host, Port: p.Config.Port, User: "admin", Password: "admin", NoTLS: true}
+	if err := r.CheckGTIDs(ctx, source); !errors.Is(err, mysqlctl.ErrIncompleteGTIDs) {
+		t.Errorf("before the repair: %v", err)
+	}
 	must(t, r.RepairGTIDs(ctx, f))
+	must(t, r.CheckGTIDs(ctx, source))
 	must(t, r.Stop(ctx))
 	must(t, r.Start(ctx))
 	if got := gtid.MustParse(r.Value("SELECT @@gtid_binlog_state")); got.String() != copied.String() {

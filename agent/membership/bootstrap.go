@@ -204,12 +204,14 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	}
 	replicates := st.Replica != nil && st.Replica.SourceHost != ""
 	if err == nil && replicates && svc.Config.Follow {
-		src, err = md.Origin(ctx)
+		if src, err = md.Origin(ctx); err == nil {
+			err = md.CheckGTIDs(ctx, src)
+		}
 	}
 	err = errors.Join(err, backup.StopTemporary(md, err != nil))
 	svc.inspected = err == nil
 	switch {
-	case errors.Is(err, mysqlctl.ErrNoGTIDs):
+	case host.IsSourceRefusal(err):
 		return host.SourceError(err)
 	case err != nil:
 		return coded.Failed("start mysqld on the existing data: %w", err).WithHint("see %s", c.LogFile)
@@ -245,7 +247,7 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 // mayBeReplica reports whether the data directory might belong to a replica, even if it has no user schemas. It
 // returns true for an initialized directory that contains relay logs, or whose server ha is taking over.
 func mayBeReplica(dir string, takenOver bool) bool {
-	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {
+	if !fsutil.Exists(filepath.Join(dir, "auto.cnf")) && !fsutil.Exists(filepath.Join(dir, "master.info")) { // MariaDB has only the second
 		return false
 	}
 	relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*")

@@ -167,7 +167,7 @@ var Groups = []Group{
 	}},
 	{"What `ha doctor` finds on a host", []Code{
 		{coded.CodeMySQLUnit, "A system service other than ha starts mysqld at every boot.", "`systemctl disable --now` that service: the agent starts mysqld."},
-		{coded.CodeOtherManager, "Another program that manages MySQL or its address runs on the host.", "Stop and disable it before you start the agent."},
+		{coded.CodeOtherManager, "Another program manages MySQL or its address: one that runs on the host, MaxScale's monitor, or Galera.", "Stop and disable it before you start the agent. For MaxScale and Galera, see docs/start/migrate.md."},
 		{coded.CodeAppArmor, "AppArmor denies mysqld access to its data directory, or to the sibling directories used for rebuilds.", "`ha doctor --fix` adds the directories to the local profile."},
 		{coded.CodeOption, "ha overrides an option in my.cnf.", "Nothing, if that is acceptable. [configuration.md](../reference/configuration.md#what-ha-sets-in-mysql) explains why."},
 		{coded.CodeLimits, "The open files limit of mysqld is too low.", "Raise `LimitNOFILE`, as `ha.service` does."},

@@ -18,7 +18,7 @@ const discardLogs = "binary_logs"
 func (t *Takeover) planRepair(ctx context.Context, s *mysqlctl.Server, source *mysqlctl.Foreign, served int, discard []string) error {
 	repair, err := s.PlanGTIDRepair(ctx, source)
 	if err != nil {
-		return repairError(err)
+		return host.SourceError(err)
 	}
 	t.before.RepairGTIDs, t.dropsLog = repair.Needed, repair.DropsLog
 	const why = "this replica's gtid_binlog_state does not list all transactions that it has applied, and only an empty binary log can be corrected"
@@ -31,18 +31,6 @@ func (t *Takeover) planRepair(ctx context.Context, s *mysqlctl.Server, source *m
 			WithHint("nothing has changed: copy the binary logs if your backups need them, then let the takeover delete them: ha takeover --discard %s", discardLogs)
 	}
 	return nil
-}
-
-func repairError(err error) error {
-	switch {
-	case errors.Is(err, mysqlctl.ErrOwnTransactions):
-		return coded.Refused(coded.CodeErrant, "%w", err).
-			WithHint("inspect them with mariadb-binlog. If they changed no data that matter, run RESET MASTER on this replica and try again; the cutover compares the data. Otherwise copy the replica from its source again")
-	case errors.Is(err, mysqlctl.ErrNamedChannels):
-		return coded.Refused(coded.CodeNotReady, "%w", err).
-			WithHint("remove each with STOP SLAVE 'NAME'; RESET SLAVE 'NAME' ALL, and replicate from one source through a connection without a name")
-	}
-	return coded.Failed("compare this server's GTIDs with its source's: %w", err)
 }
 
 func (t *Takeover) repairStep() string {

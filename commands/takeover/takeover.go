@@ -123,7 +123,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 		return nil, err
 	}
 	if _, err := s.PlanGTIDRepair(ctx, nil); err != nil {
-		return nil, repairError(err)
+		return nil, host.SourceError(err)
 	}
 	if st.Replica != nil && st.Replica.SourceHost != "" {
 		src, err := s.Origin(ctx)

@@ -89,14 +89,37 @@ func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mys
 	return run
 }
 
+// sourceRefusals are the reasons why a replica cannot become a member that replicates from its present source.
+var sourceRefusals = []struct {
+	err              error
+	code, more, hint string
+}{
+	{mysqlctl.ErrNoGTIDs, coded.CodeNoGTIDs, ": failover to another replica requires GTIDs",
+		"set gtid_mode to OFF_PERMISSIVE on all servers, then to ON_PERMISSIVE, then to ON (no restart is needed), and try again"},
+	{mysqlctl.ErrIncompleteGTIDs, coded.CodeNoGTIDs, "", "start the server as before and run `ha takeover`, which corrects that"},
+	{mysqlctl.ErrOtherProduct, coded.CodeNotReady, "", "to change the product, create a new cluster and load a dump of the source into it"},
+	{mysqlctl.ErrOwnTransactions, coded.CodeErrant, "", "inspect them with mariadb-binlog. If they changed no data that matter, run RESET MASTER on this " +
+		"replica and try again; the cutover compares the data. Otherwise copy the replica from its source again"},
+	{mysqlctl.ErrNamedChannels, coded.CodeNotReady, "",
+		"remove each with STOP SLAVE 'NAME'; RESET SLAVE 'NAME' ALL, and replicate from one source through a connection without a name"},
+}
+
+func sourceRefusal(err error) error {
+	for _, r := range sourceRefusals {
+		if errors.Is(err, r.err) {
+			return coded.Refused(r.code, "%w%s", err, r.more).WithHint("%s", r.hint)
+		}
+	}
+	return nil
+}
+
+// IsSourceRefusal reports whether [SourceError] turns err into a refusal.
+func IsSourceRefusal(err error) bool { return sourceRefusal(err) != nil }
+
 // SourceError turns a failure to read a replica's replication settings into an error for the operator.
 func SourceError(err error) error {
-	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
-		return coded.Refused(coded.CodeNoGTIDs, "%w: failover to another replica requires GTIDs", err).
-			WithHint("set gtid_mode to OFF_PERMISSIVE on all servers, then to ON_PERMISSIVE, then to ON (no restart is needed), and try again")
-	}
-	if errors.Is(err, mysqlctl.ErrOtherProduct) {
-		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("to change the product, create a new cluster and load a dump of the source into it")
+	if refusal := sourceRefusal(err); refusal != nil {
+		return refusal
 	}
 	return coded.Failed("read this replica's source settings: %w", err)
 }
