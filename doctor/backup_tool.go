@@ -10,15 +10,12 @@ import (
 	"ha/mysqlctl/flavor/detect"
 )
 
-// backupTool reports a server that can be copied neither by CLONE nor by an installed tool.
-func (h *Host) backupTool(ctx context.Context) []finding {
-	version, err := mysqlctl.InstalledVersion(ctx, h.Mysqld.Mysqld)
-	if err != nil {
-		return nil // the check of mysqld's options reports this
-	}
+// copying reports what keeps this node's data from being copied: by CLONE, or by the tool of a server that has no CLONE.
+func (h *Host) copying(ctx context.Context) []finding {
+	version, _ := mysqlctl.InstalledVersion(ctx, h.Mysqld.Mysqld) // the check of mysqld's options reports an error
 	fl, err := detect.ForVersion(version)
 	if err != nil || fl.Has(flavor.Clone) {
-		return nil
+		return h.address()
 	}
 	for _, e := range engine.All {
 		if e.Server != fl.Product() {

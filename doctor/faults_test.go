@@ -171,6 +171,11 @@ var mysqlFaults = []fault{
 	statements("HA-NO-CLONE", "UNINSTALL PLUGIN clone", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"),
 	statements("HA-NO-SEMISYNC", "UNINSTALL PLUGIN rpl_semi_sync_replica", "INSTALL PLUGIN rpl_semi_sync_replica SONAME 'semisync_replica.so'"),
 	{"HA-PLAIN-LOGIN", plainLogin},
+	{"HA-IPV6-DONOR", func(p *testHost) func() {
+		was := p.cfg.MySQL.Host
+		p.cfg.MySQL.Host = "2001:db8::1"
+		return func() { p.cfg.MySQL.Host = was }
+	}},
 	statements("", "SET GLOBAL binlog_transaction_compression = ON", "SET GLOBAL binlog_transaction_compression = OFF"),
 	statements("HA-COMPRESSED", "SET GLOBAL binlog_transaction_compression = ON, GLOBAL replica_max_allowed_packet = 16777216",
 		"SET GLOBAL binlog_transaction_compression = OFF, GLOBAL replica_max_allowed_packet = DEFAULT"),
@@ -301,11 +306,6 @@ var faults = []fault{
 		was := p.cfg.Listen
 		p.cfg.Listen = "192.0.2.1:8801"
 		return func() { p.cfg.Listen = was }
-	}},
-	{"HA-IPV6-DONOR", func(p *testHost) func() {
-		was := p.cfg.MySQL.Host
-		p.cfg.MySQL.Host = "2001:db8::1"
-		return func() { p.cfg.MySQL.Host = was }
 	}},
 	{"HA-NETWORK-DISK", func(p *testHost) func() {
 		p.must(os.Remove(p.root + "/proc/thread-self"))
@@ -488,13 +488,12 @@ func TestDoctorComparesServerIDs(t *testing.T) {
 	shared := func(p *testHost) bool {
 		return slices.ContainsFunc(p.diagnose(false), func(f api.Finding) bool { return f.Code == "HA-SERVER-ID" })
 	}
-	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
-	if !shared(newTestHost(t, nodes[1])) {
-		t.Error("the replica does not see it")
-	}
-	if mysqltest.OnMariaDB(t) { // a source knows its replicas only by their server_id
+	replica := newTestHost(t, nodes[1])
+	mysqltest.Eventually(t, 10*time.Second, "the replica sees it", func() bool { return shared(replica) })
+	if mysqltest.OnMariaDB(t) { // its replica does not connect, and its source knows replicas only by their server_id
 		return
 	}
+	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
 	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[2].Value("SELECT @@server_id"), "START REPLICA")
 	mysqltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })
 }

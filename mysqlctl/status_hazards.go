@@ -76,8 +76,8 @@ func listed(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// globalGrant matches the global privileges in a GRANT statement.
-var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO `)
+// globalGrant matches the global privileges in a GRANT statement for an account, as opposed to a role.
+var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO \S+@`)
 
 // missingPrivileges returns a problem if the agent's account lacks privileges that Start grants it.
 func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {

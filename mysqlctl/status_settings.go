@@ -59,6 +59,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		value, ok := globals[c.name]
 		if !ok && c.old != "" {
 			value, ok = globals[c.old]
+			c.why, c.name = strings.ReplaceAll(c.why, c.name, c.old), c.old
 		}
 		if c.code == coded.CodeCommitOrder && (globals["replica_parallel_workers"] == "0" || globals["slave_parallel_workers"] == "0") {
 			continue // a single applier thread, the default before 8.0.27, always preserves the commit order

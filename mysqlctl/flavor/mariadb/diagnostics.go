@@ -2,6 +2,8 @@ package mariadb
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -128,12 +130,22 @@ func (diagnostics) UnreadableTablespaces(ctx context.Context, q flavor.Querier) 
 	return lost, err
 }
 
+// CertificateExpiry reads the certificate's file, because the server shows the date only to sessions with TLS.
 func (diagnostics) CertificateExpiry(ctx context.Context, q flavor.Querier) (time.Time, error) {
-	values, err := firstNames(ctx, q, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'SSL_SERVER_NOT_AFTER' AND VARIABLE_VALUE <> ''")
-	if err != nil || len(values) == 0 {
+	var name, dataDir string
+	if err := q.One(ctx, []any{&name, &dataDir}, "SELECT COALESCE(@@global.ssl_cert, ''), @@global.datadir"); err != nil || name == "" {
 		return time.Time{}, err
 	}
-	return time.Parse("Jan _2 15:04:05 2006 MST", values[0])
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(dataDir, name)
+	}
+	text, err := os.ReadFile(name)
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil { // the file may also hold the key
+			return c.NotAfter, nil
+		}
+	}
+	return time.Time{}, err
 }
 
 // ServerIDs leaves Unlisted empty, because a source knows its replicas only by their server_id.
