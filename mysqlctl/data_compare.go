@@ -7,6 +7,8 @@ import (
 
 	"ha/mysqlctl/compare"
 	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 // Reader opens a session for comparing table data between servers. The values that it reads do not
@@ -39,6 +41,13 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	return r, nil
 }
 
+// unmanaged is the flavor of an external server, whose position is read with the rights of an ordinary account.
+type unmanaged struct{ flavor.Flavor }
+
+func (u unmanaged) Executed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
+	return u.Committed(ctx, q)
+}
+
 // Reader opens a new session on the external server for comparing table data. The account needs [ComparePrivileges].
 func (f *Foreign) Reader(ctx context.Context) (*compare.Reader, error) {
 	db := f.db // OpenWrites may replace f.db
@@ -57,7 +66,7 @@ func (f *Foreign) Reader(ctx context.Context) (*compare.Reader, error) {
 		defer cancel()
 		_, _ = db.ExecContext(ctx, fmt.Sprintf("KILL %d", id)) // an error is ignored because the session may already have ended
 	})
-	return compare.NewReader(ctx, c, f.flavor, func() {
+	return compare.NewReader(ctx, c, unmanaged{f.flavor}, func() {
 		_ = c.Close()
 		if !stop() {
 			<-killed

@@ -214,7 +214,6 @@ func TestCompareHistoryAndSequences(t *testing.T) {
 		"CREATE TABLE app.aria (id INT PRIMARY KEY, u UUID, a INET6) ENGINE=Aria", "INSERT INTO app.aria VALUES (1, UUID(), '::1')",
 		"CREATE ROLE reader", "CREATE USER member IDENTIFIED BY 'a'", "CREATE USER locked", "CREATE USER writer", "CREATE USER secret IDENTIFIED BY 'a'")
 	other := serve(t, r)
-	t.Cleanup(func() { t.Logf("the applier's last error: %v", r.MustStatus().Replica.SQLError) })
 	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 WHERE id = 1", "DO NEXTVAL(app.busy)")
 	defer stop()
 	got := run(ctx, t, p.Server, other)
