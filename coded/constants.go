@@ -216,6 +216,7 @@ const (
 	CodeUnreachable      = "HA-UNREACHABLE"
 	CodeUnverified       = "HA-UNVERIFIED"
 	CodeVariable         = "HA-VARIABLE"
+	CodeVersionedByID    = "HA-VERSIONED-BY-ID"
 	CodeVersion          = "HA-VERSION"
 	CodeVIPAnswers       = "HA-VIP-ANSWERS"
 	CodeVIPCapability    = "HA-VIP-CAPABILITY"

@@ -197,6 +197,8 @@ var mariaDBFaults = []fault{
 	statements("HA-PRIVILEGES", "REVOKE BINLOG REPLAY ON *.* FROM ha_agent@localhost", "GRANT BINLOG REPLAY ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
 	statements("HA-ENGINE", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=Aria", "DROP TABLE app.a"),
 	statements("HA-NO-KEY", "CREATE TABLE app.a (id INT) WITH SYSTEM VERSIONING", "DROP TABLE app.a"),
+	statements("HA-VERSIONED-BY-ID", "CREATE TABLE app.a (id INT PRIMARY KEY, s BIGINT UNSIGNED AS ROW START, e BIGINT UNSIGNED AS ROW END, "+
+		"PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING", "DROP TABLE app.a"),
 	statements("", "CREATE SEQUENCE app.s", "DROP SEQUENCE app.s"),
 	statements("", "CREATE ROLE r; CREATE DEFINER=r VIEW app.v AS SELECT 1", "DROP VIEW app.v; DROP ROLE r"),
 	statements("HA-IGNORES-READ-ONLY", "CREATE USER boss; GRANT ALL ON *.* TO boss", "DROP USER boss"),

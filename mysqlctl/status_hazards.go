@@ -38,6 +38,7 @@ var hazards = []struct {
 	{coded.CodeOldSemisync, flavor.DeprecatedSemiSync},
 	{coded.CodeDomains, flavor.SeveralDomains},
 	{coded.CodeIgnoresReadOnly, flavor.IgnoresReadOnly},
+	{coded.CodeVersionedByID, flavor.UnloggedTables},
 	{coded.CodeEngineBinlog, flavor.BinlogInEngine},
 }
 

@@ -369,9 +369,12 @@ func mismatched(with []Remote, answers []api.DataNote, own compare.Sum) []Remote
 // compareLocked compares rows while they are locked. A difference counts only if it is found twice.
 func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare.Range, with []Remote) error {
 	var last error
-	seen := 0
+	seen, checksum := 0, c.checksumLocked
+	if t.Kind == compare.Sequence {
+		checksum = c.checksumSequence
+	}
 	for range lockTries {
-		own, answers, err := c.checksumLocked(ctx, t, g, with)
+		own, answers, err := checksum(ctx, t, g, with)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

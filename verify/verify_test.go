@@ -206,15 +206,19 @@ func TestCompareHistoryAndSequences(t *testing.T) {
 		"named": ", s TIMESTAMP(6) AS ROW START INVISIBLE, e TIMESTAMP(6) AS ROW END INVISIBLE, PERIOD FOR SYSTEM_TIME (s, e)",
 		"by_id": ", s BIGINT UNSIGNED AS ROW START INVISIBLE, e BIGINT UNSIGNED AS ROW END INVISIBLE, PERIOD FOR SYSTEM_TIME (s, e)",
 	}
+	var rows []string // MariaDB does not log an INSERT ... SELECT into the table by_id
+	for id := 1; id <= 100; id++ {
+		rows = append(rows, fmt.Sprintf("(%d, 0)", id))
+	}
 	for name, period := range periods {
 		p.Exec("CREATE TABLE app."+name+" (id INT PRIMARY KEY, v INT"+period+") WITH SYSTEM VERSIONING",
-			"INSERT INTO app."+name+" SELECT seq, 0 FROM app.seq_1_to_100", "UPDATE app."+name+" SET v = 1 WHERE id % 2", "DELETE FROM app."+name+" WHERE id > 90")
+			"INSERT INTO app."+name+" VALUES "+strings.Join(rows, ", "), "UPDATE app."+name+" SET v = 1 WHERE id % 2", "DELETE FROM app."+name+" WHERE id > 90")
 	}
 	p.Exec("CREATE SEQUENCE app.cached", "DO NEXTVAL(app.cached)", "CREATE SEQUENCE app.busy CACHE 2", "CREATE SEQUENCE app.step",
 		"CREATE TABLE app.aria (id INT PRIMARY KEY, u UUID, a INET6) ENGINE=Aria", "INSERT INTO app.aria VALUES (1, UUID(), '::1')",
 		"CREATE ROLE reader", "CREATE USER member IDENTIFIED BY 'a'", "CREATE USER locked", "CREATE USER writer", "CREATE USER secret IDENTIFIED BY 'a'")
 	other := serve(t, r)
-	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 WHERE id = 1", "DO NEXTVAL(app.busy)")
+	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 + SLEEP(0.01) WHERE id = 1", "DO NEXTVAL(app.busy) + SLEEP(0.01)")
 	defer stop()
 	got := run(ctx, t, p.Server, other)
 	stop()

@@ -195,6 +195,7 @@ var Groups = []Group{
 		{coded.CodeOldSemisync, "Semi-sync plugins are installed under their former names.", "`UNINSTALL PLUGIN` them. In MySQL 9: delete their rows in `mysql.plugin`. Then `ha mysqld restart NODE`."},
 		{coded.CodeDomains, "MariaDB's binary log has GTIDs of several domains. Replicas keep no order between domains, so after a crash each may have transactions that the others lack.", "Give all servers and sessions the same `gtid_domain_id`. A domain that is no longer written does no harm."},
 		{coded.CodeIgnoresReadOnly, "Accounts can write to a read-only MariaDB server, because they have `READ_ONLY ADMIN` or `ALL PRIVILEGES` on `*.*`. One such write on a replica stops its replication.", "On the primary: `REVOKE READ_ONLY ADMIN ON *.* FROM ...`, for each account or role that applications use."},
+		{coded.CodeVersionedByID, "MariaDB tables are system-versioned by transaction IDs. Some changes to them are not logged, so a failover can lose those rows.", "Version the tables by `TIMESTAMP(6)` columns instead, then run `ha verify --data`."},
 		{coded.CodeEngineBinlog, "MariaDB keeps its binary log in a storage engine, which has no semi-sync.", "Remove `binlog_storage_engine` from my.cnf, and restart mysqld."},
 		{coded.CodeNoBackupTool, "The program that copies this server is missing or does not fit it, so the node can take no backup and cannot be a donor.", "Install `mariadb-backup`, in the same version as the server."},
 		{coded.CodeNoClone, "The clone plugin is not active.", "`ha mysqld restart NODE`"},

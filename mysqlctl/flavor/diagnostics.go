@@ -45,6 +45,7 @@ const (
 	DeprecatedSemiSync
 	SeveralDomains  // the binary log has GTIDs of more than one domain
 	IgnoresReadOnly // accounts that can write to a read-only server
+	UnloggedTables  // tables whose changes may be missing from the binary log
 	BinlogInEngine  // the binary log is kept by a storage engine, without semi-sync
 )
 

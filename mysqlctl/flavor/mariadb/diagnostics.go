@@ -68,6 +68,9 @@ var hazards = map[flavor.Hazard]struct{ query, explanation string }{
 		"defined by accounts that do not exist: these objects fail whenever they are used"},
 	flavor.OtherManager: {"SELECT 'wsrep_on' FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'WSREP_ON' AND VARIABLE_VALUE = 'ON'",
 		"this server is a node of a Galera cluster, in which other nodes accept writes too: take it out of that cluster, and remove the wsrep options from the configuration"},
+	flavor.UnloggedTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.COLUMNS
+ WHERE GENERATION_EXPRESSION = 'ROW START' AND DATA_TYPE = 'bigint' AND TABLE_SCHEMA NOT IN ` + flavor.SystemSchemas,
+		"versioned by transaction IDs: MariaDB logs changes to these tables as statements, and may not log INSERT ... SELECT at all, so replicas can lack acknowledged rows"},
 	flavor.IgnoresReadOnly: {writingAccounts, "can write to a replica or a former primary, because read_only does not apply to READ_ONLY ADMIN"},
 	flavor.BinlogInEngine: {"SELECT CONCAT('binlog_storage_engine=', VARIABLE_VALUE) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'BINLOG_STORAGE_ENGINE' AND VARIABLE_VALUE <> ''",
 		"commits cannot wait for acknowledgements, and ha cannot read this binary log"},
