@@ -111,8 +111,8 @@ func (f *mariadb) applyRelayLog() {
 // relay log first, and fails if that is impossible.
 func (f *mariadb) repoint(t *task, source raftfsm.NodeID, ack bool, then func()) {
 	m := f.m
-	sameSource := m.channel == source && !f.byFile && t.a.role != rolePrimary // a former primary has to set its position
-	if sameSource && m.io && m.flagAtStart == ack && !f.applying() {          // the receiver must keep running
+	sameSource := m.channel == source && !f.byFile
+	if sameSource && m.io && m.flagAtStart == ack && !f.applying() { // the receiver must keep running
 		m.flag = ack
 		f.applyRelayLog()
 		then()

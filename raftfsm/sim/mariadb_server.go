@@ -141,10 +141,11 @@ func (f *mariadb) resumeAt(src *Mysqld) (next int, ok bool) {
 	return 0, src.rows[pos.key] != nil // it came with a copy
 }
 
-// receive skips the transactions that have the replica's own server_id, unless the replica is semi-synchronous.
+// receive skips the transactions that have the replica's own server_id. A semi-synchronous replica
+// skips only those whose numbers it has passed.
 func (f *mariadb) receive(t *Txn) bool {
 	f.ioPos, t.sent = t, true
-	return t.id.ServerID != f.serverID() || f.m.flagAtStart
+	return t.id.ServerID != f.serverID() || f.m.flagAtStart && t.number() > f.last().number()
 }
 
 // applierError models gtid_strict_mode: a number that the replica has used itself stops the applier. The
