@@ -83,6 +83,8 @@ type Archive struct {
 	meter xtra.Meter
 	// current is the size so far of the last transaction that began.
 	current int64
+	// unsized is true if that transaction did not declare its length, so that no space was reserved for it.
+	unsized bool
 
 	shipper shipper
 	begin   beginning
@@ -242,7 +244,11 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	case s.Idle:
 		return failed(a.sync())
 	case s.Begins == nil:
-		if err := a.meter.Take(len(s.Raw)); err != nil {
+		need := len(s.Raw)
+		if s.Ends && a.unsized { // the disk does not show the events that are still buffered
+			need += int(a.current)
+		}
+		if err := a.meter.Take(need); err != nil {
 			return a.diskFull(a.meter.Dir, err)
 		}
 		if err := a.store.Append(s.Raw); err != nil {
@@ -259,7 +265,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
 		}
-		a.current = int64(len(s.Raw))
+		a.current, a.unsized = int64(len(s.Raw)), s.Begins.Length == 0
 	}
 	if time.Since(a.store.SyncedAt()) > syncEvery {
 		return failed(a.sync())

@@ -24,6 +24,7 @@ import (
 	"ha/backup/s3/s3test"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 // customer is a value in a table. It must not be readable in the bucket.
@@ -224,8 +225,12 @@ func (g *guide) openWithoutHa(full backup.Stored) {
 	}
 	me, err := user.Current()
 	g.must(err)
-	server := g.background("bash", "-e", "-c", g.block("backup.md", "mysqld --no-defaults", "/backup/NAME", download, "/srv/rescue", rescue,
-		"mysql:", me.Username+":", "--user=mysql", "--user="+me.Username, "mysqld --no-defaults", "exec "+os.Getenv("HA_MYSQLD")+" --no-defaults"))
+	start := "mysqld --no-defaults"
+	if mysqltest.OnMariaDB(g) {
+		start = "mariadbd --no-defaults"
+	}
+	server := g.background("bash", "-e", "-c", g.block("backup.md", start, "/backup/NAME", download, "/srv/rescue", rescue,
+		"mysql:", me.Username+":", "--user=mysql", "--user="+me.Username, start, "exec "+os.Getenv("HA_MYSQLD")+" --no-defaults"))
 	defer server.kill()
 	if n := g.numberAt(server, filepath.Join(rescue, "mysqld.sock"), countOrders); n != 100 {
 		g.Errorf("the full backup has %d orders, not 100", n)
