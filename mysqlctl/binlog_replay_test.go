@@ -61,7 +61,7 @@ func TestReplay(t *testing.T) {
 	p.Exec("DROP TABLE app.t")
 	drop := p.MustStatus().Executed.Minus(before)
 	p.Exec("INSERT INTO app.other VALUES (1)")
-	logs, err := filepath.Glob(filepath.Join(p.Config.DataDir, "binlog.0*"))
+	logs, err := filepath.Glob(filepath.Join(p.Config.DataDir, "binlog.0?????"))
 	if err != nil || len(logs) < 3 {
 		t.Fatal(logs, err)
 	}

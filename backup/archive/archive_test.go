@@ -89,7 +89,7 @@ func (r *rig) files(dir string) []string {
 	var out []string
 	found, _ := filepath.Glob(filepath.Join(dir, "binlog.0*"))
 	for _, name := range found {
-		if !strings.HasSuffix(name, ".part") {
+		if _, _, isLog := binlog.SplitName(filepath.Base(name)); isLog {
 			out = append(out, name)
 		}
 	}
