@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/raftfsm"
 )
 
 // wantHostLoss is the most that clients may usually wait when the primary's host is lost.
@@ -58,7 +60,8 @@ func loseHosts(ctx context.Context, binary, base string, rounds int, pace time.D
 
 // loseHost returns the clients' gap, after the host has come back.
 func loseHost(ctx context.Context, st *stage.Stage, l *load.Load) (time.Duration, error) {
-	if err := load.Settle(ctx, l); err != nil {
+	// For cool_down after a promotion, a silent host is given twice as long.
+	if err := errors.Join(wait.For(ctx, raftfsm.DefaultPolicy().CoolDown), load.Settle(ctx, l)); err != nil {
 		return 0, err
 	}
 	old, err := st.Primary(ctx)

@@ -247,7 +247,7 @@ func TestLife(t *testing.T) {
 	if err := r.exec(st.Primary, "CREATE TABLE t (i INT PRIMARY KEY)"); err != nil {
 		t.Errorf("app cannot write: %v", err)
 	}
-	if err := r.exec(st.Primary, "SET GLOBAL super_read_only=ON"); err == nil {
+	if err := r.exec(st.Primary, "SET GLOBAL read_only=ON"); err == nil {
 		t.Error("app may set global variables")
 	}
 	if err := r.exec(other(st), "INSERT INTO t VALUES (1)"); err == nil {
