@@ -251,6 +251,9 @@ func logRange(ctx context.Context, db *sql.DB) (oldest, newest string, err error
 	return logs[0]["Log_name"], logs[len(logs)-1]["Log_name"], nil
 }
 
+// truncated matches the agent's message after it has truncated the binary log, or has let the server do so.
+var truncated = regexp.MustCompile(`unacknowledged transactions cut off|binary log truncated`)
+
 // A primary that dies with any number of unacknowledged commits rejoins as an acker within
 // seconds, without a rebuild.
 func TestOldPrimaryComesBackWithATail(t *testing.T) {
@@ -312,7 +315,7 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(string(log), "unacknowledged transactions cut off") {
+		if !truncated.Match(log) {
 			t.Errorf("nothing was cut off %s", st.Primary)
 		}
 		if strings.Contains(string(log), "rebuild") {
