@@ -64,7 +64,10 @@ func (server) PluginOptions(map[string]string) []string { return nil }
 func (server) Initializer() flavor.Initializer {
 	return flavor.Initializer{
 		Program: "mariadb-install-db",
-		Options: []string{"--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve", "--skip-log-bin", "--innodb-fast-shutdown=1"},
+		Options: []string{"--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve", "--skip-log-bin", "--innodb-fast-shutdown=1",
+			// The script's statements run with the session defaults of my.cnf, and these would make them fail.
+			"--max-statement-time=0", "--sql-safe-updates=OFF", "--transaction-read-only=OFF", "--autocommit=ON",
+			"--max-join-size=18446744073709551615", "--innodb-force-primary-key=OFF"},
 		Statements: "DELETE FROM mysql.global_priv WHERE User = 'root' AND Host <> 'localhost';\n" +
 			"DELETE FROM mysql.proxies_priv WHERE Host <> 'localhost';\nFLUSH PRIVILEGES;\n",
 		StatementsOption: "--extra-file",
