@@ -52,7 +52,7 @@ type schemaSums struct{ own, other string }
 // outline returns the schemas whose table names differ between the primary and a replica. It skips schemas that
 // changed on the primary during the comparison.
 func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
-	before, ask, err := ownSchemas(ctx, own)
+	before, changing, ask, err := ownSchemas(ctx, own)
 	if err != nil {
 		return nil, err
 	}
@@ -65,14 +65,14 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	if err != nil || maps.Equal(before, theirs.Definitions) {
 		return nil, err
 	}
-	after, _, err := ownSchemas(ctx, own)
+	after, _, _, err := ownSchemas(ctx, own)
 	if err != nil {
 		return nil, err
 	}
 	found := map[string]schemaSums{}
 	for _, schemas := range []map[string]string{before, theirs.Definitions} {
 		for schema := range schemas {
-			if sums := (schemaSums{before[schema], theirs.Definitions[schema]}); sums.own != sums.other && sums.own == after[schema] {
+			if sums := (schemaSums{before[schema], theirs.Definitions[schema]}); sums.own != sums.other && sums.own == after[schema] && !slices.Contains(changing, schema) {
 				found[schema] = sums
 			}
 		}
@@ -80,18 +80,22 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	return found, nil
 }
 
-// ownSchemas lists the primary's schemas, and builds the request that makes a replica catch up and list its schemas.
-func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, ask api.AskData, err error) {
+// ownSchemas lists the primary's schemas and those that are being changed. It also builds the request that makes
+// a replica catch up and list its schemas.
+func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, changing []string, ask api.AskData, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()
 	r, err := own.Reader(ctx)
 	if err != nil {
-		return nil, ask, err
+		return nil, nil, ask, err
 	}
 	defer r.Close()
 	if schemas, err = r.Schemas(ctx); err == nil {
+		changing, err = r.Changing(ctx)
+	}
+	if err == nil {
 		ask.Schema = "*"
 		ask.Await, err = r.Executed(ctx)
 	}
-	return schemas, ask, err
+	return schemas, changing, ask, err
 }

@@ -24,6 +24,14 @@ func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
 	return all, err
 }
 
+// Changing returns the schemas for which [Reader.Schemas] may list a table that is not in the binary log yet.
+func (r *Reader) Changing(ctx context.Context) (schemas []string, err error) {
+	if r.sql.Changing != "" {
+		err = r.Rows(ctx, func(v []string) { schemas = append(schemas, v[0]) }, r.sql.Changing)
+	}
+	return schemas, err
+}
+
 // definitions are the queries for objects other than tables and routines. Each returns a kind, a name
 // and the defining columns. They omit creation times and whatever differs between a primary and a
 // replica by design, such as whether an event is enabled.

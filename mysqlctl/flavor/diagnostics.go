@@ -66,6 +66,9 @@ type Comparison struct {
 
 	Tables  string // the query for the name, engine and TABLE_TYPE of each comparable table in a schema
 	Objects string // the query for the kind and name of each table and routine; it takes the schema name twice
+	// Changing is the query for the schemas in which a table is being created or altered. It is empty if the
+	// server lists a table only after its CREATE has been committed.
+	Changing string
 	// Period is the query for a system-versioned table's columns ROW START and ROW END. Each row has the column and
 	// which of the two it is. It returns no rows if the table has the implicit columns row_start and row_end.
 	Period string
