@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,7 +17,7 @@ import (
 	"ha/raftfsm"
 )
 
-// inSession runs statements in one session of root's, which has the binary log on again afterwards.
+// inSession runs statements in one session of root's, and then ends that session.
 func (e *e2e) inSession(node string, statements ...string) {
 	e.Helper()
 	inSession(e.T, e.root(node), copies{e}.value(node, "SELECT VERSION()"), statements)
@@ -28,7 +29,8 @@ func inSession(t *testing.T, db *sql.DB, version string, statements []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer one.Close()
+	// The session must not return to the pool: on MariaDB, a load counts as running until its client has left.
+	defer func() { _ = one.Raw(func(any) error { return driver.ErrBadConn }) }()
 	for _, s := range append(statements, "SET sql_log_bin = 1") {
 		if _, err := one.ExecContext(t.Context(), mysqltest.ForVersion(version, s)); err != nil {
 			t.Fatalf("%s: %v", s, err)
