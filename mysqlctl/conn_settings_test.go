@@ -55,7 +55,7 @@ var globals = []string{"sql_safe_updates = 1", "sql_select_limit = 1", "sql_big_
 // The server's settings neither affect the agent's sessions nor lock out its accounts.
 func TestHostileSettings(t *testing.T) {
 	theirs := filepath.Join(t.TempDir(), "init.sql")
-	must(t, os.WriteFile(theirs, []byte("-- A comment.\nSET SESSION "+mysqltest.ByFlavor(t, "transaction_read_only", "max_statement_time")+" = 0, autocommit = 1;\nCREATE TABLE IF NOT EXISTS app.starts (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB;\nINSERT INTO app.starts VALUES ();\nSET GLOBAL max_connections = 99"), 0o600))
+	must(t, os.WriteFile(theirs, []byte("-- A comment.\nSET SESSION "+mysqltest.ByFlavor(t, "transaction_read_only", "max_statement_time")+" = 0, autocommit = 1;\nCREATE TABLE IF NOT EXISTS app.starts (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB;\nINSERT INTO app.starts VALUES ();\nALTER USER root@localhost PASSWORD EXPIRE NEVER;\nSET GLOBAL max_connections = 99"), 0o600))
 	n := mysqltest.New(t, func(c *mysqlctl.Config) {
 		c.Options = append(append(c.Options, hostileOptions(t)...), "--init-file="+theirs)
 	})

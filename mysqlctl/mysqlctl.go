@@ -9,7 +9,7 @@
 //   - Commits (Barrier, EnsureSchema, accounts) are the exception. Only SIGKILL ends one that waits for
 //     an acknowledgement, and its late effect is harmless. They return at their deadline with an
 //     unknown outcome.
-//   - Only ConfigureSource may release a commit that waits for an acknowledgement.
+//   - Only ConfigureSource may release a commit that no semi-sync replica has received.
 //
 // Whatever depends on the server's flavor or version is in package flavor. The tests run on
 // MySQL 9.7, 8.4 and 8.0; 5.7 has unit tests only.

@@ -104,6 +104,7 @@ func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 			}
 		}
 	}, copyAll)
+	defer watch(t, b)()
 	must(t, b.Follow(ctx, link, false))
 	end := a.MustStatus().Executed
 	mysqltest.Eventually(t, 30*time.Second, "the replica attaches", func() bool {

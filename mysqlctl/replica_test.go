@@ -272,7 +272,11 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 	_, err = r.SealReplica(ctx)
 	must(t, err)
 	// b has none of the rows: what r loses now is lost.
-	must(t, r.Follow(ctx, b.Source(), true))
+	if err := r.Follow(ctx, b.Source(), true); !mysqltest.OnMariaDB(t) {
+		must(t, err)
+	} else {
+		mustBe(t, err, mysqlctl.ErrNotConnected) // it refuses a replica that is ahead
+	}
 	if all := (mysqlctl.Position{Executed: r.MustStatus().Executed, Received: r.MustStatus().Received}).All(); !all.Contains(want) {
 		t.Fatalf("acknowledged transactions are gone: %s", want.Minus(all))
 	}
@@ -484,7 +488,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
 	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
 	// Half made: the coordinator has to see that it is not there yet.
-	if _, err := p.App.ExecContext(ctx, "REVOKE "+mysqltest.ByFlavor(t, "BACKUP_ADMIN", "CONNECTION ADMIN")+" ON *.* FROM '"+user+"'@'%'"); err != nil {
+	if _, err := p.Root.ExecContext(ctx, "REVOKE "+mysqltest.ByFlavor(t, "BACKUP_ADMIN", "CONNECTION ADMIN")+" ON *.* FROM '"+user+"'@'%'"); err != nil {
 		t.Fatal(err)
 	}
 	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 0 {
@@ -522,7 +526,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	// Without its account the replica cannot connect; that it is not to acknowledge
 	// holds nevertheless.
 	must(t, p.ConfigureSource(ctx, 0))
-	_, err := p.App.ExecContext(ctx, "DROP USER '"+user+"'@'%'")
+	_, err := p.Root.ExecContext(ctx, "DROP USER '"+user+"'@'%'")
 	must(t, err)
 	must(t, p.KillDump(ctx, uuid, ""))
 	within(t, 5*time.Second, "the flag is off", func() { must(t, r.SetReplicaAck(ctx, false)) })

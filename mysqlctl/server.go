@@ -129,6 +129,7 @@ type statusMonitor struct {
 
 	progress  progress
 	attaching attaching
+	lostAcks  lostAcks
 	filters   filters
 	disk      diskProbe
 }

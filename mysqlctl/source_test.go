@@ -84,6 +84,19 @@ func TestChecksReportUnsafeSettings(t *testing.T) {
 	mustBe(t, n.Follow(mysqltest.Ctx(t, enough), n.Source(), true), mysqlctl.ErrChannels)
 }
 
+// watch reads a server's status regularly until stop is called, as its agent does.
+func watch(t *testing.T, n *mysqltest.Node) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			_, _ = n.Status(ctx)
+		}
+	})
+	return func() { cancel(); polling.Wait() }
+}
+
 // A commit waits indefinitely without an acker and completes once there is one. Nothing else releases it.
 func TestACommitWaitsForItsAck(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
@@ -166,6 +179,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	// acknowledge: only a barrier lets it go.
 	must(t, r.SetReplicaAck(ctx, true))
 	must(t, p.ConfigureSource(ctx, 1))
+	defer watch(t, p)()
 	must(t, p.Barrier(ctx, 7, 8))
 	mysqltest.Eventually(t, enough, "all acknowledged", func() bool { return p.MustStatus().Waiting == 0 })
 	if got := p.Value("SELECT CONCAT(epoch, ' ', token) FROM ha.barrier"); got != "7 8" {

@@ -86,6 +86,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
 	// A Binlog Dump thread under the agent's own account serves the agent (see Dump), not a replica.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
+	s.repeatLostAck(fl, &st)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
 	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))

@@ -13,6 +13,7 @@ func reportsProblem(st mysqlctl.Status, code string) bool {
 }
 
 func TestStatusFollowsSemiSyncPlugins(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "semi-sync is built into the server")
 	n := mysqltest.Start(t, 1)[0]
 	n.Exec("SET GLOBAL super_read_only = OFF")
 	for _, side := range []string{"source", "replica"} {

@@ -10,7 +10,7 @@ import (
 func TestReadOnlyTransactionsAreReported(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	for _, value := range []string{"ON", "OFF"} {
-		must(t, n.SetGlobal(mysqltest.Ctx(t, enough), "transaction_read_only = "+value))
+		must(t, n.SetGlobal(mysqltest.Ctx(t, enough), mysqltest.ForVersion(n.Version(), "transaction_read_only = "+value)))
 		if st := n.MustStatus(); reportsProblem(st, "HA-REFUSES-WRITES") != (value == "ON") {
 			t.Errorf("transaction_read_only=%s: %v", value, st.Problems)
 		}

@@ -105,6 +105,10 @@ func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid strin
 	return e, err
 }
 
+func (mysqlSemiSync) HeldByReplica(context.Context, Querier) (setup string, held bool, err error) {
+	return "", false, nil
+}
+
 func (mysqlSemiSync) NewestDump(ctx context.Context, q Querier, within time.Duration) (id uint64, err error) {
 	err = q.One(ctx, []any{&id}, `SELECT COALESCE(MAX(PROCESSLIST_ID), 0) FROM performance_schema.threads
  WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_TIME <= ?`, int(within.Seconds())+1)

@@ -16,7 +16,7 @@ func (d mysqlServer) Has(f Feature) bool {
 		return true
 	case OwnCertificate, ReportsPurged:
 		return true
-	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce, AckListenerLingers:
+	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce, AckListenerLingers, LogsBehindWaiters:
 		return true
 	case Clone:
 		return d.hasClone()

@@ -19,6 +19,9 @@ type SemiSync interface {
 	TrackingSetup() string
 	// CommitEvidence returns the server's semi-sync state, and whether the server has executed the given GTID.
 	CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error)
+	// HeldByReplica reports whether a semi-sync replica had the server's whole binary log when it connected. setup is
+	// the statement that makes a session a semi-sync replica. A server with the feature LogsBehindWaiters reports false.
+	HeldByReplica(ctx context.Context, q Querier) (setup string, held bool, err error)
 	// NewestDump returns the connection ID of the newest binlog dump thread that started within the given time, or 0.
 	NewestDump(ctx context.Context, q Querier, within time.Duration) (uint64, error)
 	// DumpSessions returns the sessions through which the replica with this UUID reads the binary log. If

@@ -58,6 +58,7 @@ const (
 	WaitSurvivesKill                     // KILL QUERY does not end a commit's wait for an acknowledgement
 	StopsReceiverAtOnce                  // a semi-sync receiver stops without contacting its source
 	AckListenerLingers                   // turning the semi-sync source off blocks logins for a second after its last replica has left
+	LogsBehindWaiters                    // any number of commits reach the binary log while an earlier one waits for an acknowledgement
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

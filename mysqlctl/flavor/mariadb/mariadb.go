@@ -34,13 +34,7 @@ type mariaDB struct {
 	flavor.Binlog
 	flavor.Diagnostics
 	flavor.External
-	inherited
 }
-
-// inherited supplies MySQL's version of the methods that no part implements.
-type inherited struct{ deeper }
-
-type deeper struct{ flavor.Flavor }
 
 // release describes one version of MariaDB.
 type release struct {
@@ -82,7 +76,6 @@ func (r release) flavor() flavor.Flavor {
 	return &mariaDB{
 		server: server{r}, monitor: monitor{r, dumps}, applier: applier{r}, semiSync: semiSync{r, dumps, new(atomic.Pointer[time.Time])},
 		accounts: accounts{r}, Binlog: newBinlog(r), Diagnostics: newDiagnostics(r), External: newExternal(r),
-		inherited: inherited{deeper{flavor.Default()}},
 	}
 }
 

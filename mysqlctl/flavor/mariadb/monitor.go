@@ -2,9 +2,6 @@ package mariadb
 
 import (
 	"context"
-	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -70,7 +67,10 @@ func addChannel(st *flavor.Status, p position) {
 	}
 	c := p.channels[0]
 	r := flavor.ReplicaStatusOf(c)
-	r.Channels, r.IOState = len(p.channels), ioState(c)
+	r.Channels = len(p.channels)
+	if r.IOState == "Preparing" {
+		r.IOState = "Connecting"
+	}
 	if id := uint32(flavor.Number(c["Source_Server_Id"])); id != 0 {
 		r.SourceUUID = gtid.ServerIDUUID(id)
 	}
@@ -85,8 +85,8 @@ func addChannel(st *flavor.Status, p position) {
 	st.Progress.Event = st.Progress.Position // MariaDB does not show whether an event is arriving
 }
 
-// ioState returns Yes, No or Connecting. A receiver says Yes before the source has accepted its position. It
-// learns the name of the source's log only afterwards.
+// ioState returns Yes, No or Connecting. It does not count a receiver as connected before the source has accepted
+// its position, which is when it learns the name of the source's log.
 func ioState(channel flavor.Row) string {
 	state := channel["Replica_IO_Running"]
 	if state == "No" || state == "Yes" && channel["Source_Log_File"] != "" {
@@ -99,15 +99,11 @@ func isQueueing(channel flavor.Row) bool {
 	return strings.HasPrefix(channel["Replica_IO_State"], "Queueing")
 }
 
-// Stalls counts a receiver as silent while it writes to the relay log, because MariaDB does not show when it last
+// Stalls counts a receiver as silent only if it waits for disk space, because MariaDB does not show when it last
 // received an event.
 func (monitor) Stalls(ctx context.Context, q flavor.Querier) (s flavor.Stalls, err error) {
-	sets, err := q.Sets(ctx, showChannels+"; "+selectThreads)
-	for _, c := range sets["replica"] {
-		if isQueueing(c) {
-			s.SilentReceivers++
-		}
-	}
+	sets, err := q.Sets(ctx, selectThreads+"; SELECT 'receiver' AS kind FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO' AND STATE = '"+diskState+"'")
+	s.SilentReceivers = len(sets["receiver"])
 	for _, t := range sets["thread"] {
 		if t["command"] == dumpCommand {
 			continue
@@ -121,33 +117,9 @@ func (monitor) Stalls(ctx context.Context, q flavor.Querier) (s flavor.Stalls, e
 	return s, err
 }
 
-// errorLogTail is how many bytes at the end of the error log DiskWasFull searches.
-const errorLogTail = 64 << 10
-
-// DiskWasFull reads the error log's file, because MariaDB has no table for it.
-func (monitor) DiskWasFull(ctx context.Context, q flavor.Querier, within time.Duration) (bool, error) {
-	var name, dataDir string
-	if err := q.One(ctx, []any{&name, &dataDir}, "SELECT @@global.log_error, @@global.datadir"); err != nil {
-		return false, err
-	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(dataDir, name)
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	_, _ = f.Seek(-errorLogTail, io.SeekEnd) // a shorter file is read from its start
-	tail, err := io.ReadAll(f)
-	for line := range strings.Lines(string(tail)) {
-		fields := strings.Fields(line)
-		if len(fields) < 2 || !strings.Contains(line, "Disk is full") {
-			continue
-		}
-		if at, err := time.ParseInLocation(time.DateTime, fields[0]+" "+fields[1], time.Local); err == nil && time.Since(at) <= within+time.Second {
-			return true, nil
-		}
-	}
-	return false, err
+// DiskWasFull looks for a thread that waits for disk space, which it does for a minute at a time.
+func (monitor) DiskWasFull(ctx context.Context, q flavor.Querier, _ time.Duration) (bool, error) {
+	var n int
+	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = ?", diskState)
+	return n > 0, err
 }

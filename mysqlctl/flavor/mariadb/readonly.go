@@ -65,9 +65,11 @@ func (readOnly) Blockers(ctx context.Context, q flavor.Querier, user string) ([]
  AND `+isClient+` AND p.USER <> ? GROUP BY p.ID ORDER BY p.TIME_MS DESC, p.ID`, flavor.MaxStatement, user)
 }
 
+// ReadLockHolders recognizes LOCK TABLES ... READ by its table lock, because its metadata lock is that of any reader.
 func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user string) ([]uint64, error) {
 	return q.IDs(ctx, `SELECT p.ID`+selectLocks+` WHERE m.LOCK_STATUS = 'GRANTED'
- AND (m.OBJECT_TYPE = 'BACKUP' AND m.LOCK_TYPE RLIKE 'FTWRL|WAIT_' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
+ AND (m.OBJECT_TYPE = 'BACKUP' AND m.LOCK_TYPE RLIKE 'FTWRL|WAIT_' OR m.OWNER_THREAD_ID IN (SELECT OWNER_THREAD_ID FROM performance_schema.table_handles
+  WHERE INTERNAL_LOCK = 'READ NO INSERTS' OR EXTERNAL_LOCK IS NOT NULL AND p.COMMAND = 'Sleep'))
  AND `+isClient+` AND p.USER <> ?`, user)
 }
 

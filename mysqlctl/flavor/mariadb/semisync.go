@@ -141,6 +141,23 @@ func (s semiSync) CommitEvidence(ctx context.Context, q flavor.Querier, committe
 	}, err
 }
 
+func (semiSync) HeldByReplica(ctx context.Context, q flavor.Querier) (setup string, held bool, err error) {
+	sets, err := q.Sets(ctx, `SELECT 'asked' AS kind, s.VARIABLE_VALUE AS position FROM performance_schema.threads t
+ JOIN performance_schema.user_variables_by_thread s ON s.THREAD_ID = t.THREAD_ID AND s.VARIABLE_NAME = 'slave_connect_state'
+ JOIN performance_schema.user_variables_by_thread a ON a.THREAD_ID = t.THREAD_ID AND a.VARIABLE_NAME = 'rpl_semi_sync_slave' AND a.VARIABLE_VALUE = '1'
+ WHERE t.PROCESSLIST_COMMAND = '`+dumpCommand+`'; `+selectPosition)
+	if err != nil {
+		return "", false, err
+	}
+	p, err := positionOf(sets)
+	end := gtid.List(p.logged.Latest())
+	held = slices.ContainsFunc(sets["asked"], func(r flavor.Row) bool {
+		asked, err := gtid.Parse(r["position"])
+		return err == nil && end != "" && gtid.List(asked.Latest()) == end
+	})
+	return "SET @rpl_semi_sync_slave = 1, @mariadb_slave_capability = 4, @master_binlog_checksum = @@global.binlog_checksum", held, err
+}
+
 func (semiSync) NewestDump(ctx context.Context, q flavor.Querier, within time.Duration) (id uint64, err error) {
 	err = q.One(ctx, []any{&id}, "SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE "+isDump+" AND TIME <= ?", int(within.Seconds())+1)
 	return id, err

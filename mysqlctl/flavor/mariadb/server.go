@@ -89,7 +89,7 @@ func (server) RequiredOptions(s flavor.Startup) []string {
 		"--log-slave-updates=ON", "--binlog-format=ROW",
 		"--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1",
 		"--relay-log-recovery=OFF", "--sync-relay-log=1",
-		"--slave-net-timeout=4", "--master-retry-count=0",
+		"--slave-net-timeout=4", "--master-retry-count=2147483647",
 		"--performance-schema=ON",
 		// These two show which sessions block a switchover. MySQL has them on by default.
 		"--performance-schema-instrument=wait/lock/metadata/sql/mdl=ON", "--performance-schema-consumer-events-statements-current=ON",

@@ -15,9 +15,11 @@ const (
 	commitState = "Commit"
 	// logState is shown instead of commitState by a change that is not transactional.
 	logState = "Writing to binlog"
+	// diskState is the state of a thread whose write has found the disk full.
+	diskState = "Waiting for someone to free space"
 	// isClient is a condition on the process list that selects client connections and running scheduled events.
 	isClient  = "USER NOT IN ('system user', 'event_scheduler') AND COMMAND <> 'Daemon'"
-	isWaiting = "STATE IN ('" + ackState + "', '" + commitState + "', '" + logState + "') AND " + isClient
+	isWaiting = "STATE IN ('" + ackState + "', '" + commitState + "', '" + logState + "', '" + diskState + "') AND " + isClient
 )
 
 // process is a row of SHOW PROCESSLIST.
@@ -41,7 +43,7 @@ func processes(ctx context.Context, q flavor.Querier) ([]process, error) {
 }
 
 func (p process) waits() bool {
-	return p.state == ackState || p.state == commitState || p.state == logState
+	return slices.Contains([]string{ackState, commitState, logState, diskState}, p.state)
 }
 
 type sessions struct{}
