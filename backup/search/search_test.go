@@ -115,7 +115,7 @@ const allTypes = `CREATE TABLE o (id INT PRIMARY KEY, a TINYINT DEFAULT 1, b SMA
  r VARCHAR(10) DEFAULT 'secret', s VARCHAR(500) DEFAULT 's', u ENUM('x','y') DEFAULT 'y', v SET('x','y') DEFAULT 'x,y', w TINYBLOB DEFAULT ('w'),
  x MEDIUMTEXT DEFAULT ('x'), y POINT DEFAULT (POINT(1,2)), z INT, j JSON DEFAULT (JSON_OBJECT('a', REPEAT('a', 200), 'n', 1, 'l', JSON_ARRAY(1, 2))),
  j2 JSON, virt INT AS (id + 1) /*!80000 , KEY ((CAST(j->'$.l' AS UNSIGNED ARRAY))) */
- /*M! , uu UUID DEFAULT UUID(), ip INET6 DEFAULT '::1', zt TEXT COMPRESSED DEFAULT (REPEAT('z', 500)), zv VARCHAR(255) CHARSET latin1 COMPRESSED DEFAULT 'z' */)`
+ /*M! , uu UUID DEFAULT UUID(), ip INET6 DEFAULT '::1', zt TEXT COMPRESSED DEFAULT (REPEAT('z', 500)), zv VARCHAR(255) COMPRESSED CHARSET latin1 DEFAULT 'z' */)`
 
 // compress turns the compression of the log on or off.
 func compress(value string) string {
@@ -143,7 +143,8 @@ func (s server) testEvents(t *testing.T) {
 		{[]string{"SET NAMES latin1", "CREATE TABLE caf\xe9 (i INT PRIMARY KEY)", "SET NAMES utf8mb4"}, "create shop.café"},
 		{[]string{"SET sql_mode = ANSI_QUOTES", `TRUNCATE "o"`, "SET sql_mode = DEFAULT"}, "truncate shop.o"},
 		{[]string{"CREATE USER u IDENTIFIED BY 'secret'"}, "account ."},
-		{[]string{"CREATE TABLE plain (i INT PRIMARY KEY) ENGINE = MyISAM", "INSERT INTO plain VALUES (1), (2)"}, "create shop.plain; insert shop.plain 2"},
+		{[]string{"CREATE TABLE plain (i INT PRIMARY KEY) ENGINE = MyISAM", "INSERT INTO plain VALUES (1), (2)", "DROP TABLE plain"},
+			"create shop.plain; insert shop.plain 2; drop shop.plain"},
 		{[]string{"DROP TABLE café, app.g", "DROP DATABASE shop"}, "drop shop.café, drop app.g; drop shop."},
 	}
 	tags := mysqltest.AtLeast(s.Version(), 8, 3, 0)
