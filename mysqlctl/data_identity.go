@@ -69,18 +69,23 @@ func (s *dataFiles) prepareIdentity(fl flavor.Flavor) error {
 	case fl.Has(flavor.OwnUUID), byServerID:
 		return nil
 	}
-	return s.writeIdentity(gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID))) //nolint:gosec // the ID is not a secret
+	return s.drawIdentity()
 }
 
-// recordIdentity stores the identity of a running server that ha did not start, so that a restart keeps it.
-func (s *dataFiles) recordIdentity(info flavor.Info) error {
-	if uuid, _ := s.ServerUUIDOnDisk(); info.Flavor.Has(flavor.OwnUUID) || s.cfg.InspectOnly || uuid == info.UUID {
+// distrustUnmanaged gives a replica a new identity for its next start, if it is identified by a server_id and now
+// runs without ha's options. Such a server starts to replicate at once, and so discards a relay log that may have held
+// acknowledged transactions. A primary keeps its identity. Neither keeps the server_id that it runs with, because
+// that comes from my.cnf, and other hosts may have it too.
+func (s *dataFiles) distrustUnmanaged() error {
+	if _, byServerID := s.identityServerID(); !byServerID || s.cfg.InspectOnly || s.proc.StartedByAgent() || !fsutil.Exists(s.inDir("master.info")) {
 		return nil
 	}
-	return s.writeIdentity(info.UUID)
+	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start")
+	return s.drawIdentity()
 }
 
-func (s *dataFiles) writeIdentity(uuid string) error {
+func (s *dataFiles) drawIdentity() error {
+	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID)) //nolint:gosec // the ID is not a secret
 	name := filepath.Join(s.cfg.DataDir, identityFile)
 	if err := datadir.WriteDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n")); err != nil {
 		return fmt.Errorf("record the server_id: %w", err)

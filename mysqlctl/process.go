@@ -37,11 +37,14 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		}
 		s.activeSettings.Store(nil) // this mysqld may have been started without ha, with other settings
 		s.setProcess(proc)
+		if err := s.distrustUnmanaged(); err != nil {
+			s.log.Error("a failover may rely on transactions that this replica has discarded", "err", err)
+		}
 	}
 	if err := s.connect(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
-	return true, errors.Join(s.recordIdentity(s.lastInfo()), s.saveAdoptedBase(ctx))
+	return true, s.saveAdoptedBase(ctx)
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.
@@ -192,7 +195,7 @@ func (s *serverProcess) ProcessID() string {
 // system, which may have used other settings.
 func (s *serverProcess) StartedByAgent() bool {
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
-	return err != nil || StartedFor(string(args), s.cfg.Socket)
+	return err != nil || len(args) == 0 || StartedFor(string(args), s.cfg.Socket) // an exiting process has no command line
 }
 
 // StartedFor reports whether a command line from /proc is that of a mysqld that ha started for socket.
