@@ -81,6 +81,10 @@ func (s *dataFiles) forgetRelayScan() {
 
 // startThread starts the receiver or the applier, and loses no received transaction.
 func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) error {
+	// A thread that is being stopped still shows as running, but would be gone when the other one starts.
+	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
+		return err
+	}
 	if thread == flavor.ReceiverThread {
 		if started, err := s.receiveToRefill(ctx); started || err != nil {
 			return err
@@ -104,8 +108,8 @@ func (s *replicaRole) protectRelayLog(ctx context.Context, thread flavor.Threads
 	switch {
 	case err != nil:
 		return err
-	case a.Receivers > 0, a.Running > 0 && (thread == flavor.ApplierThread || !a.ByPosition):
-		return nil // the running thread keeps the relay log
+	case a.Receivers > 0, a.Running > 0 && (thread == flavor.ApplierThread || !a.ByPosition && a.Error.Number == 0):
+		return nil // the running thread keeps the relay log, but an applier with an error is about to stop
 	case thread == flavor.ReceiverThread:
 		if err := s.finishRelayLog(ctx); err != nil {
 			return err

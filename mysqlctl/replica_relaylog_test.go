@@ -103,3 +103,19 @@ func TestIdentityIsKeptAndRenewed(t *testing.T) {
 		t.Errorf("the identity was %s, and is %s with %s on disk: %v", first, now, onDisk, err)
 	}
 }
+
+// A receiver whose source is frozen may take a second to stop, and a seal may be cancelled meanwhile. The receiver
+// still shows as running, but it no longer keeps the relay log when the applier starts.
+func TestStoppingReceiverDoesNotKeepTheRelayLog(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, r.StopApplier(ctx))
+	must(t, p.Insert(ctx, "acknowledged"))
+	want := p.MustStatus().Executed
+	p.Freeze()
+	_, _ = r.SealReplica(mysqltest.Ctx(t, 100*time.Millisecond))
+	if executed, err := r.Drain(mysqltest.Ctx(t, 10*time.Second)); err != nil {
+		t.Fatalf("acknowledged transactions are gone: %s: %v", want.Beyond(executed), err)
+	}
+}
