@@ -191,6 +191,10 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
 func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
+	// Set the position first, because with a channel the server would count a stale one as executed.
+	if err := s.resumeByGTID(ctx); err != nil {
+		return err
+	}
 	if err := s.changeSource(ctx, s.conn.flavor().CreateChannel, src); err != nil {
 		return err
 	}

@@ -119,3 +119,29 @@ func TestStoppingReceiverDoesNotKeepTheRelayLog(t *testing.T) {
 		t.Fatalf("acknowledged transactions are gone: %s: %v", want.Beyond(executed), err)
 	}
 }
+
+// A dump of a MariaDB server may set gtid_slave_pos, to GTIDs that no replica of the importing primary will ever get.
+func TestImportedPositionIsNotExecuted(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no gtid_slave_pos")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	p.Exec("SET GLOBAL gtid_slave_pos = '0-7-5000,3-7-20'")
+	must(t, p.Insert(ctx, "imported"))
+	mysqltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
+	if lacks := p.MustStatus().Executed.Beyond(r.MustStatus().Executed); !lacks.IsEmpty() {
+		t.Fatalf("a replica that has every row lacks %s", lacks)
+	}
+
+	must(t, p.Fence(ctx))
+	must(t, r.ResetReplica(ctx))
+	must(t, r.OpenWrites(ctx))
+	must(t, p.Follow(ctx, r.Source(), false))
+	must(t, r.Insert(ctx, "after the switchover"))
+	mysqltest.CaughtUp(t, r, p)
+	if errant := p.MustStatus().Executed.Beyond(r.MustStatus().Executed); !errant.IsEmpty() {
+		t.Errorf("the former primary has the errant transactions %s", errant)
+	}
+}

@@ -49,8 +49,21 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 	return p, nil
 }
 
-// executed includes gtid_slave_pos, because a filtered transaction leaves no GTID in the binary log.
-func (p position) executed() gtid.Set { return p.logged.Union(p.applied) }
+// executed includes gtid_slave_pos, because a filtered transaction leaves no GTID in the binary log. But on a
+// primary that variable may also have been set by a dump, or be left from a former source, and no replica ever
+// gets those GTIDs. So a server without a channel omits the servers of which its log has no transaction.
+func (p position) executed() gtid.Set {
+	if len(p.channels) > 0 || p.logged.IsEmpty() {
+		return p.logged.Union(p.applied)
+	}
+	all := p.logged
+	for _, g := range p.applied.State() {
+		if !p.logged.Intersect(g.Through()).IsEmpty() {
+			all = all.Union(g.Through())
+		}
+	}
+	return all
+}
 
 func (p position) count(column string) (running int) {
 	for _, c := range p.channels {
