@@ -227,6 +227,10 @@ func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, w
 	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() {
 		limit = sealGraceLong
 	}
+	// Starting the old primary takes longer than a slow seal, and commits the transactions that nobody acknowledged.
+	if len(cands) > 0 && !cands[0].a.Running {
+		limit = max(limit, d.s.Flavor.SealDelay())
+	}
 	return limit - d.closedFor(f)
 }
 

@@ -111,6 +111,23 @@ func TestLimitedAckSet(t *testing.T) {
 	}
 }
 
+// The dead primary's binary log is read before the second acker is sealed. Starting that primary would commit its
+// unacknowledged transactions, and it would have to be rebuilt after the acker's promotion.
+func TestDeadPrimaryIsNotStartedBeforeSlowSeal(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.failOver(map[NodeID]string{"a": "0-9-100,0-1-5002", "b": "0-9-100,0-1-5000", "c": "0-9-100,0-1-5000"})
+	a, b, c := p.v.Node("a"), p.v.Node("b"), p.v.Node("c")
+	a.Report.Mysqld, a.Orders[0].Answer.Running = MysqldDown, false
+	c.Orders[0].Answer, c.Orders[0].InFlight = nil, true
+	for age, want := range map[time.Duration]bool{500 * time.Millisecond: false, 2 * time.Second: true} {
+		a.Orders[0].Age, b.Orders[0].Age = age, age
+		d := Decide(p.m.State, p.v)
+		if got := slices.ContainsFunc(d.Do, func(o Order) bool { return o.To == "a" && o.Op == OpPrepare }); got != want {
+			t.Errorf("after %s the old primary is started: %t, want %t: %s", age, got, want, d.Why)
+		}
+	}
+}
+
 func TestPromotionLimitsTheAckSet(t *testing.T) {
 	p := mariaCluster(t, "xyyzz")
 	const has = "0-9-100,0-1-5000"
