@@ -61,6 +61,7 @@ func (server) TuningOptions() []string {
 func (server) PluginOptions(map[string]string) []string { return nil }
 
 // Initializer removes the root accounts for other hosts than localhost, which would have no password either.
+// It also dates root's password, which would otherwise have expired under any default_password_lifetime.
 func (server) Initializer() flavor.Initializer {
 	return flavor.Initializer{
 		Program: "mariadb-install-db",
@@ -69,6 +70,7 @@ func (server) Initializer() flavor.Initializer {
 			"--max-statement-time=0", "--sql-safe-updates=OFF", "--transaction-read-only=OFF", "--autocommit=ON",
 			"--max-join-size=18446744073709551615", "--innodb-force-primary-key=OFF"},
 		Statements: "DELETE FROM mysql.global_priv WHERE User = 'root' AND Host <> 'localhost';\n" +
+			"UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.password_last_changed', UNIX_TIMESTAMP()) WHERE User = 'root';\n" +
 			"DELETE FROM mysql.proxies_priv WHERE Host <> 'localhost';\nFLUSH PRIVILEGES;\n",
 		StatementsOption: "--extra-file",
 	}
