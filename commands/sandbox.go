@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -72,7 +73,7 @@ func sandboxCommand() *cli.Command {
 			{
 				Name:        "add",
 				Usage:       "add an empty node",
-				Description: "The node joins and copies another node's data. Returns when the node acknowledges commits.",
+				Description: "The node joins and copies another node's data. Returns when the node acknowledges commits, or replicates as a spare.",
 				Flags:       with(deadline(10 * time.Minute)),
 				Action:      inSandbox(sandboxAdd),
 			},
@@ -194,12 +195,17 @@ func sandboxAdd(c *cli.Context, s *sandbox.Sandbox) error {
 		return err
 	}
 	p := newProgress(c.App.ErrWriter)
-	err = s.AwaitAdded(ctx, n, p.update)
+	st, err := s.AwaitAdded(ctx, n, p.update)
 	p.done()
-	if err == nil {
-		fmt.Fprintf(c.App.ErrWriter, "%s has joined and acknowledges commits after %.1f s\n", n.Name, time.Since(began).Seconds())
+	if err != nil {
+		return err
 	}
-	return err
+	does := "acknowledges commits"
+	if !slices.Contains(st.AckSet, n.Name) {
+		does = "replicates as a spare"
+	}
+	fmt.Fprintf(c.App.ErrWriter, "%s has joined and %s after %.1f s\n", n.Name, does, time.Since(began).Seconds())
+	return nil
 }
 
 func sandboxDown(c *cli.Context) error {

@@ -50,11 +50,10 @@ func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 
 // AwaitAdded is like [Sandbox.AwaitHealthy] after [Sandbox.Add], but does not wait for nodes that
 // were removed from the cluster. Such nodes keep their files, and so remain part of the sandbox.
-func (s *Sandbox) AwaitAdded(ctx context.Context, added Node, progress func(string)) error {
+func (s *Sandbox) AwaitAdded(ctx context.Context, added Node, progress func(string)) (api.Status, error) {
 	joining := []Node{added}
 	st, _ := s.Status(ctx) // empty if no agent answers
-	_, err := s.await(ctx, withoutRemoved(s.Nodes, joining, st), joining, progress)
-	return err
+	return s.await(ctx, withoutRemoved(s.Nodes, joining, st), joining, progress)
 }
 
 // withoutRemoved returns the nodes that are members of the cluster according to st, or are listed in joining.

@@ -98,7 +98,7 @@ func TestAwaitAddedIgnoresRemovedNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var messages []string
-	err := s.AwaitAdded(ctx, s.Nodes[3], func(message string) {
+	_, err := s.AwaitAdded(ctx, s.Nodes[3], func(message string) {
 		messages = append(messages, message)
 		join()
 	})
