@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/process"
 )
 
@@ -28,7 +29,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	}
 	userOpts, err := configured(ctx, s.cfg)
 	if err == nil {
-		err = refuseGalera(userOpts)
+		err = refuseUnmanageable(userOpts)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
@@ -71,6 +72,15 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 		args, piped = withoutOption(args, name), withoutOption(piped, name)
 	}
 	return errors.New("cannot validate the configuration: mysqld still fails after the plugin options that it rejected were left out")
+}
+
+// refuseUnmanageable returns an error for options with which mysqld would start, but ha could not keep its promises.
+func refuseUnmanageable(userOpts map[string]string) error {
+	if on, named := userOpts["encrypt_binlog"]; named && datadir.SameValue(on, "ON") {
+		return errors.New("encrypt_binlog is not supported, because ha must read MariaDB's relay logs to keep acknowledged rows; " +
+			"remove it from the configuration, and put the logs on an encrypted disk instead")
+	}
+	return refuseGalera(userOpts)
 }
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the

@@ -30,6 +30,7 @@ func TestChecksBeforeRestart(t *testing.T) {
 			"max_conections=200":                       "max_conections",
 			"sql_mode=FOO":                             "sql_mode",
 			"innodb_flush_method=FOO":                  "flush",
+			"encrypt_binlog":                           "encrypt_binlog is not supported",
 			"wsrep_provider=/usr/lib/libgalera_smm.so": "Galera",
 			setting + "\n" + strings.ReplaceAll(plugin, "_", "-") + "=ON\ninit_connect='SET @a = 1'": "",
 			setting + "\nmax_conections=200":       "max_conections",

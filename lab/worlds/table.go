@@ -176,5 +176,4 @@ var Table = []Setting{
 		On: "SET GLOBAL simple_password_check_digits=2; SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2", Only: MariaDB},
 	{SQL: "CREATE TABLE app.Pages (id INT PRIMARY KEY) ENGINE=Aria; INSERT INTO app.Pages VALUES (1)", Only: MariaDB},
 	{Cnf: "plugin_load_add=file_key_management\nfile_key_management_filename=@DIR@/keys\ninnodb_encrypt_tables=ON\ninnodb_encrypt_log=ON", Only: MariaDB},
-	{Cnf: "plugin_load_add=file_key_management\nfile_key_management_filename=@DIR@/keys\nencrypt_binlog=ON", Only: MariaDB},
 }
