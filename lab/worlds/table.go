@@ -21,7 +21,7 @@ var Table = []Setting{
 	{Cnf: "innodb_lock_wait_timeout=1\ninnodb_rollback_on_timeout=ON"},
 	{Cnf: "net_read_timeout=2\nnet_write_timeout=2"},
 	{Cnf: "max_execution_time=1", App: "max_execution_time=0", Only: MySQL},
-	{Cnf: "max_join_size=1", App: "sql_big_selects=1"},
+	{Cnf: "max_join_size=1", App: "sql_big_selects=1", Only: MySQL},
 	{On: "SET PERSIST sql_select_limit=1", App: "sql_select_limit=18446744073709551615", Only: MySQL},
 	{On: "SET PERSIST sql_safe_updates=ON", App: "sql_safe_updates=0", Only: MySQL},
 	{Cnf: "group_concat_max_len=4"},
@@ -132,6 +132,8 @@ var Table = []Setting{
 	{Cnf: "transaction_read_only", App: "tx_read_only=0", Only: MariaDB},
 	{Cnf: "max_statement_time=0.001", App: "max_statement_time=0", Only: MariaDB},
 	{On: "SET GLOBAL sql_select_limit=1", App: "sql_select_limit=18446744073709551615", Only: MariaDB},
+	// With a limit of 1, MariaDB refuses the queries with which its own replicas connect.
+	{Cnf: "max_join_size=200", App: "sql_big_selects=1", Only: MariaDB},
 	{Cnf: "sql_safe_updates=ON", App: "sql_safe_updates=0", Only: MariaDB},
 	{Cnf: "sql_mode=ORACLE", App: "sql_mode=TRADITIONAL", Only: MariaDB},
 	{Cnf: "sql_mode=EMPTY_STRING_IS_NULL,SIMULTANEOUS_ASSIGNMENT", Only: MariaDB},
