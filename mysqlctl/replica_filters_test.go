@@ -32,3 +32,17 @@ func TestFiltersAreReported(t *testing.T) {
 		t.Errorf("codes = %v, want %v", codes, want)
 	}
 }
+
+// A replica that drops the events of sessions with skip_replication still acknowledges them.
+func TestSkippedEventsAreAFilter(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no skip_replication")
+	}
+	n := mysqltest.Start(t, 1)[0]
+	for _, value := range []string{"FILTER_ON_SLAVE", "FILTER_ON_MASTER", "REPLICATE"} {
+		n.Exec("SET GLOBAL replicate_events_marked_for_skip = " + value)
+		if st := n.MustStatus(); reportsProblem(st, "HA-FILTER") != (value != "REPLICATE") {
+			t.Errorf("%s: %v", value, st.Problems)
+		}
+	}
+}

@@ -36,6 +36,7 @@ var checks = []check{
 	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
 	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
 	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. Run SET GLOBAL replica_exec_mode=STRICT, make the same change in the configuration, and check for differences with ha verify --data"},
+	{coded.CodeFilter, "replicate_events_marked_for_skip", "", []string{"REPLICATE"}, "as a replica, this server acknowledges and drops the changes of sessions with skip_replication. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
 	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "if the binary log cannot be written, mysqld continues without it and replicas receive nothing. Run SET GLOBAL binlog_error_action=ABORT_SERVER, and make the same change in the configuration"},
 	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
 }

@@ -18,7 +18,8 @@ func (applier) Replay(first string) []string {
 	return []string{
 		"SET GLOBAL replicate_do_db = '', GLOBAL replicate_ignore_db = '', GLOBAL replicate_do_table = '', GLOBAL replicate_ignore_table = '', " +
 			"GLOBAL replicate_wild_do_table = '', GLOBAL replicate_wild_ignore_table = '', GLOBAL replicate_rewrite_db = ''",
-		"SET GLOBAL slave_exec_mode = STRICT, GLOBAL slave_run_triggers_for_rbr = NO, GLOBAL slave_parallel_threads = 0",
+		"SET GLOBAL slave_exec_mode = STRICT, GLOBAL slave_run_triggers_for_rbr = NO, GLOBAL slave_parallel_threads = 0, " +
+			"GLOBAL replicate_events_marked_for_skip = REPLICATE",
 		"CHANGE MASTER TO MASTER_HOST='none', MASTER_USE_GTID=no, RELAY_LOG_FILE=" + flavor.Quote(first) + ", RELAY_LOG_POS=4",
 		"START SLAVE SQL_THREAD",
 	}
