@@ -142,7 +142,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A server that is not in the cluster acknowledges commits. A failover would lose the rows that only that server has received. (HA-STRAY-ACKER)'
-          description: 'On that server, set `rpl_semi_sync_replica_enabled=OFF` and restart its IO thread. Run `ha status` for details.'
+          description: 'On that server, set `rpl_semi_sync_replica_enabled=OFF` (MariaDB: `rpl_semi_sync_slave_enabled`) and restart its IO thread. Run `ha status` for details.'
   - name: "ha: Nodes"
     rules:
       - alert: HaNodeDown
@@ -228,7 +228,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A server that is not the primary is writable. (HA-WRITABLE)'
-          description: 'Run `SET GLOBAL super_read_only=ON` on {{ $labels.node }}, and keep clients away from it. Run `ha status` for details.'
+          description: 'Run `SET GLOBAL super_read_only=ON` (MariaDB: `read_only`) on {{ $labels.node }}, and keep clients away from it. Run `ha status` for details.'
   - name: "ha: Replication"
     rules:
       - alert: HaNotReplicating
@@ -265,13 +265,13 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The replica has more than one replication channel. (HA-CHANNELS)'
-          description: 'Remove the others: `RESET REPLICA ALL FOR CHANNEL ''...''`. Run `ha status` for details.'
+          description: 'Remove the others: `RESET REPLICA ALL FOR CHANNEL ''...''` (MariaDB: `RESET REPLICA ''...'' ALL`). Run `ha status` for details.'
       - alert: HaDelay
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-DELAY",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The replica is delayed on purpose (`SOURCE_DELAY`). (HA-DELAY)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The replica is delayed on purpose (`SOURCE_DELAY`; MariaDB: `MASTER_DELAY`). (HA-DELAY)'
           description: 'Set the delay to 0 if the node should acknowledge commits or take over quickly. Run `ha status` for details.'
       - alert: HaAutoPosition
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-AUTO-POSITION",severity!="info"})
@@ -279,7 +279,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The channel does not use GTID auto-positioning. (HA-AUTO-POSITION)'
-          description: '`CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION=1` Run `ha status` for details.'
+          description: '`CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION=1` (MariaDB: `CHANGE MASTER TO MASTER_USE_GTID=slave_pos`) Run `ha status` for details.'
       - alert: HaSourceRefused
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-SOURCE-REFUSED",severity!="info"})
         for: 5m
@@ -300,7 +300,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The external source is read-only, so no server accepts writes. (HA-SOURCE-CLOSED)'
-          description: 'Switch to the cluster (`ha cutover`), or make the source writable: `RESET PERSIST super_read_only`, then `SET GLOBAL super_read_only=OFF, read_only=OFF`. Run `ha status` for details.'
+          description: 'Switch to the cluster (`ha cutover`), or make the source writable: `RESET PERSIST super_read_only`, then `SET GLOBAL super_read_only=OFF, read_only=OFF` (MariaDB: only `SET GLOBAL read_only=OFF`). Run `ha status` for details.'
       - alert: HaNotReceived
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-NOT-RECEIVED",severity!="info"})
         for: 30s
@@ -380,7 +380,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `log_bin` or `log_replica_updates` is off, so the node could not serve replicas. (HA-BINLOG-OFF)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `log_bin` or `log_replica_updates` (MariaDB: `log_slave_updates`) is off, so the node could not serve replicas. (HA-BINLOG-OFF)'
           description: 'Enable both and restart mysqld. Run `ha status` for details.'
       - alert: HaBinlogFormat
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-BINLOG-FORMAT",severity!="info"})
@@ -478,14 +478,14 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_skip_errors` skips changes that fail. (HA-SKIP-ERRORS)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_skip_errors` (MariaDB: `slave_skip_errors`) skips changes that fail. (HA-SKIP-ERRORS)'
           description: 'Remove the option, restart mysqld, then run `ha verify --data`. Run `ha status` for details.'
       - alert: HaExecMode
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-EXEC-MODE",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_exec_mode` ignores missing rows. (HA-EXEC-MODE)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_exec_mode` (MariaDB: `slave_exec_mode`) ignores missing rows. (HA-EXEC-MODE)'
           description: 'Set it to `STRICT`, then run `ha verify --data`. Run `ha status` for details.'
       - alert: HaFilter
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-FILTER",severity!="info"})

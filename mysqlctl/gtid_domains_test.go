@@ -1,4 +1,4 @@
-package gtid_test
+package mysqlctl_test
 
 import (
 	"database/sql"
