@@ -16,6 +16,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -148,10 +149,20 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		}
 		return e.fence.Lead(o.Token.Epoch)(all)
 	})
-	group.Go(func() error { return e.sealAfter(all, o.Await) })
+	sealed := make(chan gtid.Set, 1)
+	group.Go(func() error {
+		received, err := e.sealAfter(all, o.Await)
+		if err == nil {
+			sealed <- received
+		}
+		return err
+	})
 	group.Go(func() error {
 		// Apply the old primary's last transactions before enabling semi-sync, which would make the applier wait.
 		if err := e.catchUp(all, o.Await); err != nil {
+			return err
+		}
+		if err := e.applyLateWrites(all, sealed); err != nil {
 			return err
 		}
 		if e.md.UnfilledReason() != "" {

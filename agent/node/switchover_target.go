@@ -52,16 +52,32 @@ func (e *executor) reduceLag(ctx context.Context) {
 }
 
 // sealAfter waits until the switchover target has received the old primary's last transactions, and then stops
-// its replication I/O thread. It runs in parallel with catchUp, which takes about as long.
-func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
+// its replication I/O thread. It runs in parallel with catchUp, which takes about as long. It returns what the
+// thread has received, or nothing if an earlier order has stopped it.
+func (e *executor) sealAfter(ctx context.Context, last gtid.Set) (received gtid.Set, err error) {
 	if last.IsEmpty() || e.sealed {
-		return nil
+		return received, nil
 	}
 	if err := e.md.WaitReceived(ctx, last); err != nil {
-		return err
+		return received, err
 	}
-	_, err := e.md.SealReplica(ctx)
-	return err
+	pos, err := e.md.SealReplica(ctx)
+	return pos.Received, err
+}
+
+// applyLateWrites waits for the result of sealAfter and applies it, if administrators can write to a read-only
+// server. The target may then have acknowledged transactions that follow the old primary's final position. Its
+// applier would refuse them once the target has committed a transaction of its own.
+func (e *executor) applyLateWrites(ctx context.Context, sealed <-chan gtid.Set) error {
+	if !e.obs.AdminsWrite() {
+		return nil
+	}
+	select {
+	case received := <-sealed:
+		return e.catchUp(ctx, received)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // catchUp waits until the switchover target has applied the old primary's last transactions.

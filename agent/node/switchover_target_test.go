@@ -97,6 +97,24 @@ func TestTargetSealsWhileItApplies(t *testing.T) {
 	})
 }
 
+// An administrator can write to a read-only MariaDB server. The target acknowledges those rows until it stops
+// receiving, so it must apply them before its own transactions take their numbers.
+func TestTargetAppliesWhatItHasAcknowledged(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.md.set(func(f *fakeMysqld) { f.version = "10.11.18-MariaDB" })
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.executed, f.received = gtid.MustParse("0-1-12"), gtid.MustParse("0-1-13") })
+		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
+		promote := raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1, Await: gtid.MustParse("0-1-12")}
+		if a := b.order(promote); a.Code != coded.CodeBehind || b.open() || b.md.did("ConfigureSource1") {
+			t.Errorf("%+v, did %s", a, b.md.effects())
+		}
+		b.md.set(func(f *fakeMysqld) { f.executed = f.received })
+		promote.Token = tok(2, 20, 2)
+		b.mustOrder(promote)
+	})
+}
+
 // A target that never gets the last rows stays read-only, and reports that it is behind.
 func TestTargetWithoutTheLastRows(t *testing.T) {
 	inBubble(t, func(b *bench) {

@@ -25,3 +25,12 @@ func FlavorOf(version string) (raftfsm.Flavor, error) {
 		SlowSeal:      !fl.Has(flavor.StopsReceiverAtOnce),
 	}, nil
 }
+
+// AdminsWrite reports whether some accounts can write to this node's server while it is read-only.
+func (o *Observer) AdminsWrite() bool {
+	o.mu.Lock()
+	version := o.status.Version
+	o.mu.Unlock()
+	fl, err := detect.ForVersion(version)
+	return err == nil && !fl.Has(flavor.SuperReadOnly)
+}
