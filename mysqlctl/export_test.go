@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 // SetVariables are the names of all session variables that our sessions set.
@@ -49,4 +50,10 @@ func (s *accountManager) EnsureAccount(ctx context.Context, user, password strin
 func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
 	st, err := s.Status(ctx)
 	return st.Problems, err
+}
+
+// ScanRelayLog reads the relay log as Status does while the receiver is stopped.
+func (s *Server) ScanRelayLog() error {
+	_, err := s.completeReceived(gtid.Set{}, gtid.Set{})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/internal/wait"
@@ -24,6 +25,9 @@ type relayScan struct {
 	last     string // the last file, and its size
 	size     int64
 	received gtid.Set
+
+	// begun and ended count the statements that may discard the relay log.
+	begun, ended atomic.Uint64
 }
 
 // relayFiles lists the relay logs, oldest first.
@@ -54,16 +58,20 @@ func (s *dataFiles) readRelay(executed gtid.Set) (binlog.Relay, error) {
 
 // completeReceived adds to received the transactions that the relay log of a stopped receiver holds.
 func (s *dataFiles) completeReceived(received, executed gtid.Set) (gtid.Set, error) {
+	c := &s.relayScan
+	ended := c.ended.Load()
 	files, err := s.relayFiles()
 	if err != nil || len(files) == 0 {
 		return received, err
 	}
-	c := &s.relayScan
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := files[len(files)-1]
 	if size := fileSize(last); c.last != last || c.size != size {
 		relay, err := s.readRelay(executed)
+		if errors.Is(err, fs.ErrNotExist) && c.begun.Load() != ended { // mysqld deletes the files before it updates their index
+			return received, nil
+		}
 		if err != nil {
 			return received, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
 		}
@@ -72,11 +80,16 @@ func (s *dataFiles) completeReceived(received, executed gtid.Set) (gtid.Set, err
 	return received.Union(c.received.Pending(executed)), nil
 }
 
-// forgetRelayScan must be called when the relay log is discarded, because a new file may get the same name.
-func (s *dataFiles) forgetRelayScan() {
-	s.relayScan.mu.Lock()
-	defer s.relayScan.mu.Unlock()
-	s.relayScan.last = ""
+// discarding must surround a statement that may discard the relay log. end forgets the cached transactions, because
+// a new file may get the same name.
+func (c *relayScan) discarding() (end func()) {
+	c.begun.Add(1)
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.last = ""
+		c.ended.Add(1)
+	}
 }
 
 // startThread starts the receiver or the applier, and loses no received transaction.
@@ -93,6 +106,7 @@ func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) er
 	if err := s.protectRelayLog(ctx, thread); err != nil {
 		return err
 	}
+	defer s.files.relayScan.discarding()()
 	return s.conn.exec(ctx, s.conn.flavor().StartReplica(thread))
 }
 
@@ -151,7 +165,7 @@ func (s *replicaRole) resumeByGTID(ctx context.Context) error {
 
 // changeChannel runs statements that change or remove the replication channel.
 func (s *replicaRole) changeChannel(ctx context.Context, statements ...string) error {
-	defer s.files.forgetRelayScan()
+	defer s.files.relayScan.discarding()()
 	for _, statement := range statements {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err

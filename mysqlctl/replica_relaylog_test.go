@@ -1,11 +1,14 @@
 package mysqlctl_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -143,5 +146,31 @@ func TestImportedPositionIsNotExecuted(t *testing.T) {
 	mysqltest.CaughtUp(t, r, p)
 	if errant := p.MustStatus().Executed.Beyond(r.MustStatus().Executed); !errant.IsEmpty() {
 		t.Errorf("the former primary has the errant transactions %s", errant)
+	}
+}
+
+// A poll that meets the agent's own change of the channel must not report the relay log as damaged.
+func TestStatusDuringChangesOfTheChannel(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("the status of MySQL does not read the relay log")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	polling, stop := context.WithCancel(ctx)
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	defer stop()
+	polls.Go(func() {
+		for polling.Err() == nil {
+			if err := r.ScanRelayLog(); errors.Is(err, os.ErrNotExist) {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for range 8 {
+		must(t, r.DiscardReceived(ctx))
+		must(t, r.Follow(ctx, p.Source(), false))
 	}
 }
