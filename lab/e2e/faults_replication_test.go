@@ -13,6 +13,7 @@ import (
 	"ha/coded"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 // replicationFaults are those of receivers and appliers, and of commits that wait.
@@ -133,8 +134,13 @@ func (e *e2e) unacknowledged(st api.Status) (row int64, answer <-chan error, hel
 			e.asRoot(r, "STOP REPLICA IO_THREAD", "SET GLOBAL rpl_semi_sync_replica_enabled="+flag, "START REPLICA IO_THREAD")
 		}
 	}
-	receive("OFF")
 	defer receive("ON")
+	if mysqltest.OnMariaDB(e) { // its receivers restart so slowly that the agents would turn acknowledgements on first
+		for _, r := range replicasOf(st) {
+			defer e.frozen(r, "agent")()
+		}
+	}
+	receive("OFF")
 	row, began, done := -time.Now().UnixNano(), time.Now(), make(chan error, 1)
 	go func() {
 		_, err := db.ExecContext(e.Context(), fmt.Sprintf("INSERT INTO load_rows VALUES (%d, 1)", row))
