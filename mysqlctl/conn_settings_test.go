@@ -119,6 +119,12 @@ func TestHostileSettings(t *testing.T) {
 		c := n.Session(users[0], hex)
 		defer c.Close()
 		must(t, c.PingContext(ctx))
+		if mysqltest.OnMariaDB(t) { // its max_statement_time also interrupts the statements with which a replica connects
+			var limit float64
+			if err := c.QueryRowContext(ctx, "SELECT @@max_statement_time LIMIT 1").Scan(&limit); err != nil || limit < 3600 {
+				t.Errorf("a replica's max_statement_time is %v: %v", limit, err)
+			}
+		}
 	}
 	// One of an earlier release, as the server would make it then.
 	n.Exec("ALTER USER 'ha_r_0002'@'%' WITH MAX_USER_CONNECTIONS 0 PASSWORD EXPIRE")

@@ -13,9 +13,11 @@ import (
 const (
 	// userConnections is the connection limit of ha's accounts. With 0, the server's max_user_connections would apply.
 	userConnections = "100000"
+	// statementSeconds is their time limit, one year. With 0, the server's max_statement_time would apply.
+	statementSeconds = "31536000"
 	// limits exempts an account from the server's limits.
 	limits = "WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS " + userConnections +
-		" MAX_STATEMENT_TIME 0 PASSWORD EXPIRE NEVER"
+		" MAX_STATEMENT_TIME " + statementSeconds + " PASSWORD EXPIRE NEVER"
 
 	// The following are conditions on mysql.global_priv.
 	isReplicationAccount = "INSTR(User, '" + flavor.ReplicationUserPrefix + "') = 1 AND Host = '%'"
