@@ -19,6 +19,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // These tests run the real binary with real servers, as a user would.
@@ -275,6 +276,8 @@ func TestLife(t *testing.T) {
 	r.awaitSuccessor(old)
 	r.sandbox(0, "start", old)
 	r.awaitHealthy()
+
+	r.wants(0, []string{"n4 has joined and " + mysqltest.ByFlavor(t, "acknowledges commits", "replicates as a spare")}, "sandbox", "add", "--dir", r.dir)
 }
 
 func TestAllAgentsKilled(t *testing.T) {
