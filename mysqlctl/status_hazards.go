@@ -40,6 +40,8 @@ var hazards = []struct {
 	{coded.CodeIgnoresReadOnly, flavor.IgnoresReadOnly},
 	{coded.CodeVersionedByID, flavor.UnloggedTables},
 	{coded.CodeEngineBinlog, flavor.BinlogInEngine},
+	{coded.CodeUnloggedSequence, flavor.UnloggedSequences},
+	{coded.CodeNotUpgraded, flavor.NotUpgraded},
 }
 
 // Hazards returns problems in tables, accounts and plugins that break no guarantee yet but may later.
@@ -49,9 +51,32 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []Problem
+	found, err := s.findHazards(ctx, fl, func(string) bool { return true })
+	errs := []error{err}
+	for _, find := range []func(context.Context, flavor.Flavor) ([]Problem, error){
+		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.compressionHazards,
+	} {
+		more, err := find(ctx, fl)
+		found, errs = append(found, more...), append(errs, err)
+	}
+	return found, errors.Join(errs...)
+}
+
+// HazardsWithCode is like Hazards, but runs only the checks of tables, accounts and plugins that have one of the codes.
+func (s *statusMonitor) HazardsWithCode(ctx context.Context, codes ...string) ([]Problem, error) {
+	fl, err := s.conn.runningFlavor()
+	if err != nil {
+		return nil, err
+	}
+	return s.findHazards(ctx, fl, func(code string) bool { return slices.Contains(codes, code) })
+}
+
+func (s *statusMonitor) findHazards(ctx context.Context, fl flavor.Flavor, wanted func(code string) bool) (found []Problem, _ error) {
 	var errs []error
 	for _, h := range hazards {
+		if !wanted(h.code) {
+			continue
+		}
 		names, explanation, err := fl.FindHazard(ctx, s.conn.read, h.kind)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", h.code, err))
@@ -59,12 +84,6 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 		if len(names) > 0 {
 			found = append(found, Problem{h.code, listed(names) + ": " + explanation})
 		}
-	}
-	for _, find := range []func(context.Context, flavor.Flavor) ([]Problem, error){
-		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.compressionHazards,
-	} {
-		more, err := find(ctx, fl)
-		found, errs = append(found, more...), append(errs, err)
 	}
 	return found, errors.Join(errs...)
 }

@@ -40,7 +40,9 @@ var problemKinds = map[string]problemKind{
 	coded.CodeVIPNotServed:  {stopsClients: true},
 	coded.CodeVIPDuplicate:  {stopsClients: true},
 
-	coded.CodeBinlogFilter: {losesRows: true},
+	coded.CodeBinlogFilter:     {losesRows: true},
+	coded.CodeVersionedByID:    {losesRows: true},
+	coded.CodeUnloggedSequence: {losesRows: true},
 
 	coded.CodeDelay:      {allowedOnFollower: true},
 	coded.CodeFilter:     {allowedOnFollower: true},

@@ -195,6 +195,12 @@ func TestStatus(t *testing.T) {
 		{"replica not in the ack set", func(in *Input) {
 			in.State.Ackers = in.State.Ackers[:1]
 		}, api.HealthOK, []string{coded.CodeNotAcking}},
+		{"unlogged sequence", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeUnloggedSequence}}
+		}, api.HealthDegraded, []string{coded.CodeUnloggedSequence}},
+		{"table versioned by transaction IDs", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeVersionedByID}}
+		}, api.HealthDegraded, []string{coded.CodeVersionedByID}},
 		{"old data kept", func(in *Input) { in.Reports["a3"].Report.OldWhy = "what they hold could not be read" }, api.HealthOK, []string{coded.CodeOldData}},
 		{"old data on a full disk", func(in *Input) { in.Reports["a3"].Report.OldData, in.Reports["a3"].Report.DiskFree = 1<<20, 1 }, api.HealthOK, []string{coded.CodeOldData}},
 		{"replica rebuilt", func(in *Input) {

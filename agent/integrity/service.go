@@ -22,6 +22,7 @@ type service struct {
 	comparer *Comparer
 	watcher  *Watcher // nil for a simulated server
 	announce func(context.Context) (bool, error)
+	hazards  *hazardCheck // nil if watcher is nil
 }
 
 // integrityFile is the file in the agent's data_dir that stores the findings about the server's GTID history.
@@ -37,6 +38,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	if admin == nil {
 		return svc
 	}
+	svc.hazards = &hazardCheck{find: admin.HazardsWithCode, log: svc.Log}
 	peers := NewComparer(comparer.Env) // a second comparer, because the watcher closes its connections after each use
 	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: admin, Log: svc.Log,
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
@@ -51,7 +53,7 @@ func (svc *service) Run(ctx context.Context) error {
 	if svc.watcher == nil {
 		component.RunBounded(ctx, svc.verifyLoop)
 	} else {
-		component.RunBounded(ctx, svc.verifyLoop, svc.watcher.Run)
+		component.RunBounded(ctx, svc.verifyLoop, svc.watcher.Run, svc.hazardLoop)
 	}
 	return nil
 }
@@ -64,6 +66,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 		return out
 	}
 	s := svc.Cluster.State()
+	out = append(out, svc.hazards.problems()...)
 	return append(out, integrityProblems(&s, svc.ID, svc.watcher)...)
 }
 

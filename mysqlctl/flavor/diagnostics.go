@@ -43,10 +43,12 @@ const (
 	LoginsWithoutTLS
 	DeprecatedLogins
 	DeprecatedSemiSync
-	SeveralDomains  // the binary log has GTIDs of more than one domain
-	IgnoresReadOnly // accounts that can write to a read-only server
-	UnloggedTables  // tables whose changes may be missing from the binary log
-	BinlogInEngine  // the binary log is kept by a storage engine, without semi-sync
+	SeveralDomains    // the binary log has GTIDs of more than one domain
+	IgnoresReadOnly   // accounts that can write to a read-only server
+	UnloggedTables    // tables whose changes may be missing from the binary log
+	BinlogInEngine    // the binary log is kept by a storage engine, without semi-sync
+	UnloggedSequences // tables that advance a sequence without logging it
+	NotUpgraded       // the system tables are those of an older series
 )
 
 // ServerIDs is the result of comparing server IDs.

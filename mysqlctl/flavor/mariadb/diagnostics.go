@@ -45,6 +45,20 @@ const writingAccounts = `SELECT IF(JSON_CONTAINS(Priv, '{"is_role": true}'), CON
  WHERE CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & (1 << 33) AND NOT JSON_CONTAINS(Priv, '{"account_locked": true}')
  AND NOT (User IN ('root', 'mysql', 'debian-sys-maint', 'ha_agent') AND Host IN ` + flavor.LocalHosts + ") AND User <> '" + adminRole + "' ORDER BY User, Host"
 
+// unloggedSequences selects the tables that have NEXTVAL in a default, and that have a trigger, are the parent of a
+// foreign key, or get rows from a trigger or stored function. It misses an INSERT that such a program leaves to a procedure.
+// LIMIT makes the server read each view once. CHAR(92) is a backslash in any sql_mode.
+const unloggedSequences = `SELECT DISTINCT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM (
+ SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.COLUMNS
+ WHERE COLUMN_DEFAULT RLIKE '^[^'']*nextval[(]' AND TABLE_SCHEMA NOT IN ` + flavor.SystemSchemas + ` LIMIT 1000000) t JOIN (
+ SELECT EVENT_OBJECT_SCHEMA AS db, EVENT_OBJECT_TABLE AS owner, ACTION_STATEMENT AS body FROM information_schema.TRIGGERS
+ UNION ALL SELECT SUBSTRING_INDEX(parent, '/', 1), SUBSTRING_INDEX(parent, '/', -1), NULL FROM (
+ SELECT CONVERT(CONVERT(BINARY REPLACE(REF_NAME, '/', '@002f') USING filename) USING utf8mb3) AS parent FROM information_schema.INNODB_SYS_FOREIGN) f
+ UNION ALL SELECT ROUTINE_SCHEMA, NULL, ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_TYPE = 'FUNCTION' AND ROUTINE_SCHEMA <> 'sys') p
+ ON BINARY db = BINARY TABLE_SCHEMA AND BINARY owner = BINARY TABLE_NAME
+ OR REGEXP_REPLACE(body, '["` + "`" + `]', '') RLIKE REPLACE(CONCAT('(?i)~b(INSERT|REPLACE)~s+((LOW_PRIORITY|HIGH_PRIORITY|IGNORE|INTO)~s+)*(~Q',
+ TABLE_SCHEMA, '.~E)', IF(BINARY db = BINARY TABLE_SCHEMA, '?', ''), '~Q', TABLE_NAME, '~E[~s(]'), '~', CHAR(92 USING utf8mb3))`
+
 var hazards = map[flavor.Hazard]struct{ query, explanation string }{
 	// COLUMN_KEY is also PRI for a unique key without NULL. A subquery would be run again for each table.
 	flavor.TablesWithoutKey: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM (
@@ -71,12 +85,18 @@ var hazards = map[flavor.Hazard]struct{ query, explanation string }{
 	flavor.UnloggedTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.COLUMNS
  WHERE GENERATION_EXPRESSION = 'ROW START' AND DATA_TYPE = 'bigint' AND TABLE_SCHEMA NOT IN ` + flavor.SystemSchemas,
 		"versioned by transaction IDs: MariaDB logs changes to these tables as statements, and may not log INSERT ... SELECT at all, so replicas can lack acknowledged rows"},
+	flavor.UnloggedSequences: {unloggedSequences,
+		"NEXTVAL in a default, with a foreign key, trigger or stored function: MariaDB does not log that the sequence advances, so after a failover it repeats its values"},
 	flavor.IgnoresReadOnly: {writingAccounts, "can write to a replica or a former primary, because read_only does not apply to READ_ONLY ADMIN"},
 	flavor.BinlogInEngine: {"SELECT CONCAT('binlog_storage_engine=', VARIABLE_VALUE) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'BINLOG_STORAGE_ENGINE' AND VARIABLE_VALUE <> ''",
 		"commits cannot wait for acknowledgements, and ha cannot read this binary log"},
 }
 
-func (diagnostics) FindHazard(ctx context.Context, q flavor.Querier, kind flavor.Hazard) ([]string, string, error) {
+func (d diagnostics) FindHazard(ctx context.Context, q flavor.Querier, kind flavor.Hazard) ([]string, string, error) {
+	if kind == flavor.NotUpgraded {
+		names, err := d.olderSystemTables(ctx, q)
+		return names, "mariadb-upgrade has not run since the server was upgraded, and replication can stop on system-versioned tables", err
+	}
 	if kind == flavor.SeveralDomains {
 		names, err := severalDomains(ctx, q)
 		return names, "several GTID domains: if more than one is still written, there may be no replica that has all transactions after a crash", err
@@ -107,6 +127,27 @@ func severalDomains(ctx context.Context, q flavor.Querier) ([]string, error) {
 		return nil, err
 	}
 	return names, nil
+}
+
+// olderSystemTables names the series for which the data directory was last created or upgraded, if the server's is newer.
+// It names nothing if no file records that series, as in some copies that mariadb-backup has made.
+func (d diagnostics) olderSystemTables(ctx context.Context, q flavor.Querier) ([]string, error) {
+	var dataDir string
+	if err := q.One(ctx, []any{&dataDir}, "SELECT @@global.datadir"); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"mariadb_upgrade_info", "mysql_upgrade_info"} { // MariaDB 11 renamed the file
+		text, err := os.ReadFile(filepath.Join(dataDir, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		var was release
+		if n, _ := fmt.Sscanf(string(text), "%d.%d", &was.major, &was.minor); n < 2 || was.atLeast(d.major, d.minor, 0) {
+			return nil, err
+		}
+		return []string{fmt.Sprintf("data of MariaDB %d.%d (%s)", was.major, was.minor, name)}, nil
+	}
+	return nil, nil
 }
 
 func (diagnostics) ExternalReaders(ctx context.Context, q flavor.Querier) ([]string, error) {
