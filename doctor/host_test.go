@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ha/coded"
 	"ha/config"
 	"ha/mysqlctl"
 )
@@ -107,5 +108,12 @@ func TestAppArmorFixed(t *testing.T) {
 	}
 	if found := h.appArmor(); len(found) != 0 {
 		t.Errorf("again: %+v", found)
+	}
+}
+
+func TestMissingDiskIsNamed(t *testing.T) {
+	h := &Host{Missing: func() error { return coded.Coded(coded.CodeNotMounted, "%s is empty", "/data") }}
+	if found := h.missingDisk(); len(found) != 1 || found[0].text != "/data is empty" {
+		t.Errorf("%+v", found)
 	}
 }
