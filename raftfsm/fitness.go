@@ -155,6 +155,9 @@ func (d *judge) fitToLead(m Member, use Use) Refusal {
 	switch {
 	case m.Maintained():
 		return m.refusal(coded.CodeMaintenance, "is under maintenance")
+	case m.NoPromote && !m.Follower && !m.Leaving && HasProblem(d.v.Node(m.ID).Report, coded.CodeUnverified):
+		// An agent that starts with unverified data sets NoPromote itself.
+		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's")
 	case m.NoPromote || m.Leaving:
 		return m.refusal(coded.CodeNoPromote, "must not be promoted")
 	}

@@ -52,6 +52,9 @@ func TestFitness(t *testing.T) {
 		{"idempotent", "b", says("HA-EXEC-MODE"), "- - - UNVERIFIED EXEC-MODE EXEC-MODE - -"},
 		{"delayed", "b", says(coded.CodeDelay), "DELAY - DELAY - - - - -"},
 		{"unverified", "b", says(coded.CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
+		{"started unverified", "b", func(s *State, _, b *Report) {
+			s.Members[1].NoPromote, b.Problems = true, []Problem{{Code: coded.CodeUnverified}}
+		}, "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
 		{"not durable", "b", says("HA-SYNC-BINLOG"), "SYNC-BINLOG - - - - - - -"},
 		{"keeps clients out", "b", says("HA-OFFLINE-MODE"), "- OFFLINE-MODE OFFLINE-MODE - - - - -"},
 		{"refuses writes", "b", says("HA-REFUSES-WRITES"), "- REFUSES-WRITES REFUSES-WRITES - - - - -"},

@@ -49,8 +49,12 @@ func Notes[In, Out any](do func(ctx context.Context, in In, send func(Out))) htt
 }
 
 // Data serves api.PathData. open returns the server to read and a function that releases it.
-func Data(open func(ctx context.Context) (*mysqlctl.Server, func(), error)) http.HandlerFunc {
+// summed is called after each request for a checksum of rows.
+func Data(open func(ctx context.Context) (*mysqlctl.Server, func(), error), summed func()) http.HandlerFunc {
 	return Notes(func(ctx context.Context, q api.AskData, send func(api.DataNote)) {
+		if q.Table != nil {
+			defer summed()
+		}
 		own, free, err := open(ctx)
 		if err == nil {
 			defer free()

@@ -31,7 +31,7 @@ const everyType = `CREATE TABLE app.types (id VARCHAR(40) COLLATE utf8mb4_0900_a
 
 // serve makes a node answer the requests of a comparison.
 func serve(t *testing.T, n *mysqltest.Node) Remote {
-	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return n.Server, func() {}, nil }))
+	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return n.Server, func() {}, nil }, func() {}))
 	served.StartTLS()
 	t.Cleanup(served.Close)
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/agent/component"
@@ -29,6 +30,7 @@ type Comparer struct {
 	*component.Env
 	component.Defaults
 	reader *localdb.Reader
+	sums   atomic.Int64 // how many checksums of rows this node has computed for the primary
 }
 
 // NewComparer returns a Comparer. It does not connect to mysqld until a comparison starts.
@@ -39,7 +41,7 @@ func NewComparer(env *component.Env) *Comparer {
 // Routes adds two routes: one runs a comparison on the primary, and the other lets the primary read this node's data.
 func (cp *Comparer) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathVerify, cp.handler(nil))
-	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open))
+	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open, func() { cp.sums.Add(1) }))
 }
 
 // handler returns the HTTP handler that runs a data comparison. If w is not nil, the handler passes the result to w.

@@ -33,7 +33,7 @@ const backgroundShare = 0.2
 // asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
-	for was := host.Unverified(svc.Config); wait.Idle(ctx, pause) == nil; {
+	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load) == nil; {
 		if pause = verifyEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
 			pause = svc.verifyOwn(ctx)
 		}
@@ -46,6 +46,26 @@ func (svc *service) verifyLoop(ctx context.Context) {
 			was = true
 		}
 	}
+}
+
+// awaitRetry waits before the next comparison. It returns early once the primary has read this node's rows, as counted by
+// sums, because an operator who has repaired the data runs `ha verify --data`, and expects that to clear the problem.
+func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64) error {
+	if err := wait.Idle(ctx, verifyEvery); err != nil { // this also lets the node's own comparison end
+		return err
+	}
+	first := sums()
+	for last := first; pause > verifyEvery; pause -= verifyEvery {
+		if err := wait.Idle(ctx, verifyEvery); err != nil {
+			return err
+		}
+		now := sums()
+		if now != first && now == last {
+			break
+		}
+		last = now
+	}
+	return nil
 }
 
 // verifyOwn asks the primary to compare its data with this replica's, and returns the delay until the next attempt.
