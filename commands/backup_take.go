@@ -92,8 +92,8 @@ func takeBackup(c *cli.Context) error {
 	if strings.HasPrefix(job.To.String(), s3.Scheme) {
 		where = job.To.String() + "/" + m.Name
 	}
-	text := fmt.Sprintf("%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", where,
-		size.Text(m.Bytes), m.FileCount(), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
+	text := fmt.Sprintf("%s\n%s in %d files from %s (%s %s), %.1f s, GTID set %s\n", where,
+		size.Text(m.Bytes), m.FileCount(), m.Donor, m.Server(), m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
 	if p := m.Packed; p != nil {
 		text += fmt.Sprintf("%s: %s stored\n", backupKind(p.Base, p.Recipients), size.Text(p.Stored))
 	}

@@ -79,7 +79,7 @@ func (d rebuildPlanner) checkDonor(rec, m Member, req RebuildRequest) Refusal {
 		return refusal
 	}
 	if why != "" {
-		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
+		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs %s %s and %s %s: %s", m.Name, d.s.Flavor.Name(), from.Version, rec.Name, to.Version, why)}
 	}
 	free := to.DiskFree
 	if req.InPlace {

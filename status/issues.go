@@ -394,8 +394,12 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			if !b.State.Policy.RebuildDiverged {
 				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
 			}
+			cause := ""
+			if len(errant.Latest()) > 0 { // servers with GTID domains log these statements even while they are read-only
+				cause = ". The usual cause is FLUSH or ANALYZE TABLE without LOCAL on a replica"
+			}
 			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
-				"%s has %s that %s lacks: %s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant)
+				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, cause)
 		}
 	}
 	rep, log := r.Replica, "see mysqld's error log on "+m.Name

@@ -483,3 +483,15 @@ func TestStatusOfASpare(t *testing.T) {
 		}
 	}
 }
+
+func TestUsualCauseOfErrantTransactions(t *testing.T) {
+	for errant, named := range map[string]bool{uuid3 + ":1-2": false, "0-3-11": true} {
+		st := statusOf(func(in *Input) {
+			r := in.Reports["a3"].Report
+			r.Executed = r.Executed.Union(gtid.MustParse(errant))
+		})
+		if text := issueOf(st, coded.CodeErrant).Text; text == "" || strings.Contains(text, "without LOCAL") != named {
+			t.Errorf("%s: %q", errant, text)
+		}
+	}
+}
