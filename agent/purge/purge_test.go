@@ -321,12 +321,16 @@ func TestPurgeDisk(t *testing.T) {
 	// If a PURGE hangs anyway, no second one is started.
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second) // the statement must reach the server within it
 	defer cancel()
-	if err := r.PurgeTo(limited, r.files()[1].Name); !errors.Is(err, mysqlctl.ErrAbandoned) {
+	stopped, behind := mysqlctl.ErrAbandoned, mysqlctl.ErrBusy
+	if mysqltest.OnMariaDB(t) { // KILL ends the statement
+		stopped, behind = context.DeadlineExceeded, nil
+	}
+	if err := r.PurgeTo(limited, r.files()[1].Name); !errors.Is(err, stopped) {
 		t.Fatalf("a PURGE on a full disk: %v", err)
 	}
 	for range 3 {
-		if err := r.p.round(ctx); !errors.Is(err, mysqlctl.ErrBusy) {
-			t.Errorf("behind a PURGE that hangs: %v", err)
+		if err := r.p.round(ctx); !errors.Is(err, behind) {
+			t.Errorf("after a PURGE that hung: %v", err)
 		}
 	}
 
