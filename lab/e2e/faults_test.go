@@ -22,6 +22,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -177,7 +178,10 @@ func (e *e2e) writeOnReplica(node string, statements ...string) {
 	}
 	defer one.Close()
 	defer e.frozen(node, "agent")()
-	for _, s := range slices.Concat([]string{"SET GLOBAL super_read_only = OFF"}, statements, []string{"SET GLOBAL super_read_only = ON"}) {
+	if e.Flavor.Has(flavor.SuperReadOnly) { // otherwise root can write already, and turning read_only off would let the load in
+		statements = slices.Concat([]string{"SET GLOBAL super_read_only = OFF"}, statements, []string{"SET GLOBAL super_read_only = ON"})
+	}
+	for _, s := range statements {
 		if _, err := one.ExecContext(e.Context(), s); err != nil {
 			e.Fatalf("%s on %s: %v", s, node, err)
 		}

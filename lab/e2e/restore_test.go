@@ -14,6 +14,7 @@ import (
 
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // lost kills all nodes and deletes all their data.
@@ -90,7 +91,7 @@ func TestRestore(t *testing.T) {
 	acks := e.load.Stop()
 	// After the backup, a table is filled and then dropped by mistake.
 	e.exec(st.Primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")
-	moment := time.Now()
+	moment := mysqltest.Moment(t)
 	e.exec(st.Primary, "DROP TABLE app.precious")
 	all := e.number(st.Primary, "SELECT COUNT(*) FROM app.load_rows")
 	logs := t.TempDir()
