@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -112,4 +114,61 @@ func TestArchive(t *testing.T) {
 		return strings.Contains(out, "HA-ARCHIVE-DIVERGED"), out
 	})
 	t.Logf("%d rows were acknowledged before the backup, %d at the end; %d are back on each node", before, acks, all)
+}
+
+// The primary's archive omits a commit that no acker has received, although the binary log has it, because a failover
+// would lose that commit.
+func TestArchiveOmitsWaitingCommit(t *testing.T) {
+	const (
+		marker      = "nobody has acknowledged this row"
+		checkpoints = 12 * time.Second // long enough for two checkpoints
+	)
+	needsTwoReplicas(t)
+	if os.Getenv("HA_LAYOUT") != "" {
+		t.Skip("needs acknowledgements by mysqld")
+	}
+	e := newE2E(t, "127.2.104.0")
+	e.must(e.Set(t.Context(), "availability=strict", "hung_after=2m"))
+	dir := t.TempDir()
+	keeper := e.healthy().Primary
+	e.archives(keeper, dir)
+	st := e.healthy()
+	if st.Primary != keeper {
+		t.Fatalf("the restart of an agent made %s the primary", st.Primary)
+	}
+	e.load.Stop()
+	e.exec(keeper, "CREATE TABLE app.notes (v VARCHAR(100) PRIMARY KEY)")
+	holds := func(dir, text string) bool {
+		logs, _ := filepath.Glob(filepath.Join(dir, "binlog.[0-9]*"))
+		return slices.ContainsFunc(logs, func(name string) bool {
+			data, _ := os.ReadFile(name)
+			return bytes.Contains(data, []byte(text))
+		})
+	}
+	e.eventually(30*time.Second, "the table in the archive", func() (bool, string) { return holds(dir, "app.notes"), "" })
+
+	var thaw []func()
+	for _, r := range replicasOf(st) {
+		thaw = append(thaw, e.frozen(r, sandbox.KillMysqld))
+	}
+	db, answer := e.root(keeper), make(chan error, 1)
+	go func() {
+		_, err := db.ExecContext(t.Context(), "INSERT INTO app.notes VALUES ('"+marker+"')")
+		answer <- err
+	}()
+	e.eventually(10*time.Second, "the row in the binary log", func() (bool, string) {
+		return holds(filepath.Join(e.NodeDir(keeper), "data"), marker), ""
+	})
+	select {
+	case err := <-answer:
+		t.Fatalf("the commit did not wait: %v", err)
+	case <-time.After(checkpoints):
+	}
+	if holds(dir, marker) {
+		t.Error("the archive has the waiting commit")
+	}
+	for _, f := range thaw {
+		f()
+	}
+	e.eventually(time.Minute, "the acknowledged row in the archive", func() (bool, string) { return holds(dir, marker), "" })
 }
