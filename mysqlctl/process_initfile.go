@@ -15,7 +15,7 @@ func initFileOf(socket string) string { return socket + ".init" }
 // the agent's account without a GTID. The statements of the user's init_file come next, because mysqld
 // accepts only one init file. The last ones load the rows of MEMORY tables.
 func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
-	userStatements, err := s.configuredInitFile(ctx)
+	userStatements, err := s.configuredInitFile(ctx, fl)
 	if err != nil {
 		return "", err
 	}
@@ -41,7 +41,7 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 // configuredInitFile returns the statements of the user's init_file. They run as they would without
 // ha, but are not logged: a replica would otherwise gain an errant GTID at each start. An error in
 // them also skips the MEMORY table rows that follow. An unreadable file does not prevent the start.
-func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
+func (s *startOptions) configuredInitFile(ctx context.Context, fl flavor.Flavor) (string, error) {
 	options, err := configured(ctx, s.cfg)
 	name := options["init_file"]
 	if err != nil || name == "" {
@@ -52,16 +52,7 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 		s.log.Warn("cannot read the server's init_file; skipping it", "err", err)
 		return "", nil
 	}
-	return flavor.SessionDefaults() + ";\n" + terminateInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
-}
-
-// statementEnd is the only delimiter besides the semicolon that mysqld accepts in an init file.
-const statementEnd = "$$"
-
-// terminateInitFile adds a delimiter after the user's init_file, whose last statement may lack one, so that more
-// statements can follow. If the delimiter was already there, the result is a harmless empty statement.
-func terminateInitFile(text string) string {
-	return text + "\nDELIMITER " + statementEnd + "\n" + statementEnd + "\nDELIMITER ;\n"
+	return flavor.SessionDefaults() + ";\n" + fl.EndInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
 
 // accountStatements returns the statements that create or repair the agent's account.

@@ -35,7 +35,7 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 		if err != nil {
 			return nil, nil, err
 		}
-		statements = append(statements, terminateInitFile(string(text))...)
+		statements = append(statements, text...)
 	}
 	file := initFileOf(s.cfg.Socket)
 	if err := os.WriteFile(file, statements, 0o600); err != nil {

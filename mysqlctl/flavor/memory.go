@@ -8,6 +8,9 @@ package flavor
 type Memory interface {
 	// InitScript returns the text of an init file that runs statements of any length and content.
 	InitScript(statements []string) string
+	// EndInitFile completes the user's init_file, whose last statement may lack a delimiter, so that more
+	// statements can follow.
+	EndInitFile(text string) string
 	// OpenMemoryTables returns statements for the init file that open all MEMORY tables without logging anything. It
 	// returns none for a server with the feature EmptyTransactions.
 	OpenMemoryTables() []string

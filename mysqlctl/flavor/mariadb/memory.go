@@ -31,6 +31,23 @@ func (memory) InitScript(statements []string) string {
 	return b.String()
 }
 
+// EndInitFile reads the lines as the server does, because an empty statement would make it skip the rest of the file.
+func (memory) EndInitFile(text string) string {
+	delimiter, missing := ";", ""
+	for line := range strings.Lines(text) {
+		switch words := strings.Fields(line); {
+		case len(words) == 0, strings.HasPrefix(line, "#"), strings.HasPrefix(line, "--"):
+		case len(words) > 1 && strings.EqualFold(words[0], "DELIMITER"):
+			delimiter = words[len(words)-1]
+		case strings.HasSuffix(words[len(words)-1], delimiter):
+			missing = ""
+		default:
+			missing = delimiter
+		}
+	}
+	return text + "\n" + missing + "\nDELIMITER ;\n"
+}
+
 func (memory) OpenMemoryTables() []string {
 	quoted := func(column string) string { return "'`', REPLACE(t." + column + ", '`', '``'), '`'" }
 	return []string{"BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; " +

@@ -1,0 +1,48 @@
+package mysqlctl_test
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// A new server can be initialized so that root logs in only through the socket, instead of with an empty password.
+func TestInitializeWithRootBySocket(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs to run as root")
+	}
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	c := mysqltest.Config(t, t.TempDir())
+	statements, err := mysqlctl.RootBySocket(ctx, c.Mysqld, "root")
+	must(t, err)
+	c.BootstrapFile = filepath.Join(t.TempDir(), "root.sql")
+	must(t, os.WriteFile(c.BootstrapFile, []byte(statements), 0o600))
+	n := mysqltest.Wrap(t, c)
+	must(t, n.Initialize(ctx))
+	must(t, n.Start(ctx))
+	if got, want := n.Rows("SELECT plugin FROM mysql.user WHERE user = 'root'"), mysqltest.ByFlavor(t, "auth_socket\n", "unix_socket\n"); got != want {
+		t.Errorf("root logs in with %q, want %q", got, want)
+	}
+}
+
+// The statements that follow the user's init_file run, however that file ends. They fill the MEMORY tables.
+func TestStatementsFollowUsersInitFile(t *testing.T) {
+	theirs := filepath.Join(t.TempDir(), "init.sql")
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--init-file="+theirs) })...)
+	for i, end := range []string{";\n", "", ";\n-- a comment\n", ";\nDELIMITER $$\nDO 1$$\n"} {
+		ctx, id := mysqltest.Ctx(t, 2*time.Minute), strconv.Itoa(i+1)
+		must(t, os.WriteFile(theirs, []byte("INSERT INTO app.t VALUES ("+id+", 'init')"+end), 0o600))
+		must(t, n.Stop(ctx))
+		n.RefillNext(&mysqlctl.Refill{Tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m", Rows: 1,
+			Statements: []string{"CREATE TABLE app.m (v INT) ENGINE=MEMORY", "INSERT INTO app.m VALUES (" + id + ")"}}}})
+		must(t, n.Start(ctx))
+		if rows, why := n.Value("SELECT COUNT(*) FROM app.t WHERE v = 'init'"), n.UnfilledReason(); rows != id || why != "" {
+			t.Errorf("with %q at its end, the file has added %s of %s rows; the MEMORY table: %s", end, rows, id, why)
+		}
+	}
+}
