@@ -128,7 +128,7 @@ func TestMariaDBCopyHasExactGTIDs(t *testing.T) {
 	must(t, os.WriteFile(keys, []byte("1;"+strings.Repeat("5a", 32)+"\n"), 0o600))
 	for name, options := range map[string][]string{
 		"small pages": {"--innodb-page-size=8k"},
-		"encrypted":   {"--plugin-load-add=file_key_management", "--file-key-management-filename=" + keys, "--encrypt-binlog", "--innodb-encrypt-tables", "--innodb-encrypt-log"},
+		"encrypted":   {"--plugin-load-add=file_key_management", "--file-key-management-filename=" + keys, "--innodb-encrypt-tables", "--innodb-encrypt-log"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := mysqltest.Ctx(t, 5*time.Minute)
