@@ -13,6 +13,7 @@ import (
 	"ha/api"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 // Empty hosts join under load by just starting their agents with a join list. Each is cloned from
@@ -21,7 +22,7 @@ import (
 func TestEmptyHostsJoin(t *testing.T) {
 	gb, _ := strconv.ParseFloat(os.Getenv("HA_JOIN_GB"), 64)
 	c := copies{newE2E(t, "127.0.112.0")}
-	c.fill(max(fillMB, int(gb*1000)))
+	c.fill(max(mysqltest.ByFlavor(t, fillMB, fillMB+48), int(gb*1000))) // a new MariaDB is smaller, and small data are not copied
 	st := c.healthy()
 	c.sized(st.Primary)
 	if gb > 0 {
@@ -72,12 +73,13 @@ func (c copies) sized(node string) {
 		c.Fatal(err)
 	}
 	client.Addrs = []string{n.Agent}
+	enough := mysqltest.ByFlavor[int64](c, fillMB, fillMB+48) << 20
 	c.eventually(30*time.Second, "the size of the data is known", func() (bool, string) {
 		ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
 		defer cancel()
 		var self api.Self
 		_, err := client.Get(ctx, api.PathSelf, &self)
-		return err == nil && self.Report != nil && self.Report.DataSize > fillMB<<20, fmt.Sprint(self.Report, err)
+		return err == nil && self.Report != nil && self.Report.DataSize > enough, fmt.Sprint(self.Report, err)
 	})
 }
 
@@ -96,13 +98,16 @@ func (c copies) added() sandbox.Node {
 	return n
 }
 
-// joined waits until new hosts acknowledge.
+// joined waits until new hosts acknowledge, or have their data if the two ackers that MariaDB can have exist already.
 func (c copies) joined(before api.Status, nodes ...sandbox.Node) {
 	c.Helper()
 	began := time.Now()
 	for _, n := range nodes {
 		c.eventually(10*time.Minute, n.Name+" acknowledges", func() (bool, string) {
 			for _, s := range c.status().Nodes {
+				if s.Name == n.Name && mysqltest.OnMariaDB(c) {
+					return c.rebuild(n.Name).Done, fmt.Sprintf("%+v", s)
+				}
 				if s.Name == n.Name {
 					return s.Acker && s.Attached, fmt.Sprintf("%+v", s)
 				}
