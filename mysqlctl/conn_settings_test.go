@@ -34,6 +34,7 @@ var hostile = []string{
 var hostileMariaDB = []string{
 	"--max-statement-time=0.001", "--idle-transaction-timeout=1", "--old-mode=", "--max-session-mem-used=1000000",
 	"--sql-mode=ORACLE,NO_BACKSLASH_ESCAPES,EMPTY_STRING_IS_NULL", "--default-regex-flags=EXTENDED", "--system-versioning-alter-history=KEEP",
+	"--plugin-load-add=simple_password_check", "--plugin-load-add=password_reuse_check",
 }
 
 func hostileOptions(t *testing.T) (options []string) {
@@ -114,6 +115,9 @@ func TestHostileSettings(t *testing.T) {
 		}
 		must(t, n.EnsureReplicationAccount(ctx, user, "another"))
 		must(t, n.EnsureReplicationAccount(ctx, user, hex)) // as it was before
+	}
+	if mysqltest.OnMariaDB(t) && n.Value("SELECT @@global.strict_password_validation") != "1" {
+		t.Error("strict_password_validation was left off")
 	}
 	for range 3 { // more than max_user_connections, and init_connect would end each
 		c := n.Session(users[0], hex)

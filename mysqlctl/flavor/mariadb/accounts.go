@@ -51,11 +51,21 @@ func identified(l flavor.Login) string {
 	return "IDENTIFIED VIA " + flavor.NativePassword + " USING " + flavor.Quote(l.Hash)
 }
 
+// allowHash wraps a statement that sets a password by its hash. While a password validation plugin is loaded, the
+// server refuses that unless strict_password_validation is off, so the variable is off during the statement.
+func allowHash(statement string) string {
+	const restore = "IF was THEN SET GLOBAL strict_password_validation = ON; END IF;"
+	return "EXECUTE IMMEDIATE " + flavor.Quote("BEGIN NOT ATOMIC DECLARE was BOOL DEFAULT @@global.strict_password_validation AND "+
+		"EXISTS (SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'PASSWORD VALIDATION'); "+
+		"DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN "+restore+" RESIGNAL; END; "+
+		"IF was THEN SET GLOBAL strict_password_validation = OFF; END IF; "+statement+"; "+restore+" END")
+}
+
 // create returns the statements that create or repair an account.
 func create(who string, l flavor.Login, require string) []string {
 	return []string{
-		"CREATE USER IF NOT EXISTS " + who + " " + identified(l),
-		"ALTER USER " + who + " " + identified(l) + " REQUIRE " + require + " " + limits + " ACCOUNT UNLOCK",
+		allowHash("CREATE USER IF NOT EXISTS " + who + " " + identified(l)),
+		allowHash("ALTER USER " + who + " " + identified(l) + " REQUIRE " + require + " " + limits + " ACCOUNT UNLOCK"),
 	}
 }
 
@@ -102,7 +112,7 @@ func (accounts) SetPassword(l flavor.Login, o flavor.AccountOptions) string {
 	if o.Unlimited {
 		statement += " " + limits
 	}
-	return statement
+	return allowHash(statement)
 }
 
 func (accounts) SetLocked(user string, locked bool) string {
