@@ -80,8 +80,9 @@ func (s *dataFiles) distrustUnmanaged() error {
 	if _, byServerID := s.identityServerID(); !byServerID || s.cfg.InspectOnly || s.proc.StartedByAgent() || !fsutil.Exists(s.inDir("master.info")) {
 		return nil
 	}
-	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start")
-	return s.drawIdentity()
+	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
+	_, err := s.markUnverified("it replicated without ha, and may have skipped transactions")
+	return errors.Join(err, s.drawIdentity())
 }
 
 func (s *dataFiles) drawIdentity() error {

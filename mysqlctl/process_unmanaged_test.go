@@ -1,10 +1,13 @@
 package mysqlctl_test
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -59,6 +62,9 @@ func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 		must(t, n.Start(ctx))
 		if now := n.MustStatus().ServerUUID; now == gtid.ServerIDUUID(1) || (now == before) != (n == p) {
 			t.Errorf("primary=%v: the identity was %s, and is %s", n == p, before, now)
+		}
+		if _, err := os.Stat(filepath.Join(c.DataDir, datadir.UnverifiedFile)); (err == nil) == (n == p) {
+			t.Errorf("primary=%v: the mark for unverified data: %v", n == p, err)
 		}
 	}
 }
