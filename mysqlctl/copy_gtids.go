@@ -52,8 +52,14 @@ func (s *dataFiles) copiedGTIDs() (gtid.Set, error) {
 // beginCopied prepares the first start on copied data, and returns the statements that it needs in its init file.
 func (s *dataFiles) beginCopied(fl flavor.Flavor) ([]string, error) {
 	set, err := s.copiedGTIDs()
-	if err != nil || set.IsEmpty() {
+	if err != nil {
 		return nil, err
+	}
+	if set.IsEmpty() {
+		if s.cfg.InspectOnly || fsutil.Exists(s.inDir("master.info")) { // a replica's state comes from its source
+			return nil, nil
+		}
+		return fl.RecoverGTIDs(), nil
 	}
 	statements, err := fl.InitialGTIDs(set)
 	if err != nil {

@@ -7,11 +7,25 @@ import (
 
 	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 // A server that lacks flavor.KeepsRelayLog changes its filters only while both replication threads are stopped,
 // and it stops at a GTID only if both threads were started for that. This file takes such a replica to the
 // position at which its MEMORY tables were read.
+
+const passedRefill = "the server has transactions that are newer than the tables' rows"
+
+// notePassedRefill records that MEMORY tables must be read again, if the applier has gone past their position. It
+// never stops there if that position names a commit that was lost in a failover.
+func (s *dataFiles) notePassedRefill(fl flavor.Flavor, executed gtid.Set) error {
+	n, ok := s.refilled()
+	if !ok || fl.Has(flavor.KeepsRelayLog) || n.Why != "" || n.At.IsEmpty() || n.At.Contains(executed) {
+		return nil
+	}
+	n.Why = passedRefill
+	return s.writeRefill(n)
+}
 
 // ignoreEmptied makes the applier ignore the MEMORY tables in n, if both threads are stopped. If one is
 // running, this was done before it started.
@@ -51,7 +65,7 @@ func (s *replicaRole) receiveToRefill(ctx context.Context) (started bool, err er
 	switch {
 	case n.At.IsEmpty(): // see LogEmptiedTables
 	case !n.At.Contains(a.Executed):
-		n.Why = "the server has transactions that are newer than the tables' rows"
+		n.Why = passedRefill
 		if err := s.files.writeRefill(n); err != nil {
 			return true, err
 		}

@@ -174,3 +174,50 @@ func TestStatusDuringChangesOfTheChannel(t *testing.T) {
 		must(t, r.Follow(ctx, p.Source(), false))
 	}
 }
+
+// A server that was loaded from a dump, or was once a replica, has a position but no binary log.
+func TestPositionWithoutBinaryLogIsKept(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no gtid_slave_pos")
+	}
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	n.Exec("SET GLOBAL gtid_slave_pos = '0-7-500'")
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	floor := n.MustStatus().Executed
+	if now := mysqltest.Primary(t, 0, n).MustStatus().Executed; floor.IsEmpty() || !now.Contains(floor) {
+		t.Errorf("it had executed %s, and after its first commits %s", floor, now)
+	}
+}
+
+// A parallel applier commits domains out of order, so the relay log can hold executed transactions behind one
+// that is not.
+func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no domains")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	p.Exec("CREATE TABLE app.other (id INT PRIMARY KEY)")
+	mysqltest.CaughtUp(t, p, r)
+	lock, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer lock.Close()
+	_, err = lock.ExecContext(ctx, "LOCK TABLES app.t READ")
+	must(t, err)
+	for i := range 2 {
+		must(t, p.Insert(ctx, "held back"))
+		p.Exec(fmt.Sprintf("SET STATEMENT gtid_domain_id = 1 FOR INSERT INTO app.other VALUES (%d)", i))
+	}
+	must(t, p.Insert(ctx, "last"))
+	mysqltest.Eventually(t, enough, "the other domain is applied", func() bool { return r.Value("SELECT COUNT(*) FROM app.other") == "2" })
+	must(t, r.Kill(ctx))
+	must(t, r.Start(ctx))
+	_, err = r.Drain(ctx)
+	must(t, err)
+	if got, want := r.Rows(allRows), p.Rows(allRows); got != want {
+		t.Errorf("rows after the drain:\n%swant:\n%s", got, want)
+	}
+}

@@ -84,8 +84,12 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 		return first.Executed, nil
 	}
 	started, checked := false, time.Now()
+	var startedAt gtid.Set
 	for {
 		a, err := s.applier(ctx)
+		if a.ByPosition && !a.Executed.Equal(startedAt) { // it also stops at each executed transaction of another domain
+			started = false
+		}
 		switch {
 		case err != nil:
 			return gtid.Set{}, err
@@ -102,7 +106,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 			if err := s.startApplier(ctx); err != nil {
 				return a.Executed, fmt.Errorf("start applier: %w", err)
 			}
-			started = true
+			started, startedAt = true, a.Executed
 		}
 		if err := fl.WaitExecuted(ctx, s.conn.read, first.Received, drainSlice); err != nil {
 			return a.Executed, fmt.Errorf("drain: %w", err)
@@ -204,6 +208,11 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	}
 	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
+	}
+	if _, ignoring := s.files.refilled(); ignoring && !s.conn.flavor().Has(flavor.KeepsRelayLog) { // the filter outlives the channel
+		if err := s.conn.exec(ctx, s.conn.flavor().IgnoreTables(nil)); err != nil {
+			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
+		}
 	}
 	return s.files.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
 }

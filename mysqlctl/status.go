@@ -73,7 +73,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {
 			_, refilling := s.files.refilled() // the agent sets this filter itself while MEMORY tables are being reloaded
-			r.Filtered = r.Filtered || !refilling
+			r.Filtered = r.Filtered || !refilling || s.files.notePassedRefill(fl, st.Executed) != nil
 		}
 		if raw.Partial {
 			if st.Received, err = s.files.completeReceived(st.Received, st.Executed); err != nil {

@@ -9,6 +9,9 @@ import (
 // Copies supplies the GTIDs of a physical copy, which has no binary log. A server with the feature
 // GTIDsInData needs none of these methods.
 type Copies interface {
+	// RecoverGTIDs returns the statements of an init file that give a server without a binary log the GTIDs that its
+	// data record. They change nothing on any other server.
+	RecoverGTIDs() []string
 	// InitialGTIDs returns the statements of an init file that make set the executed set. They change nothing on
 	// a server that already has GTIDs, and may be repeated after a crash.
 	InitialGTIDs(set gtid.Set) ([]string, error)

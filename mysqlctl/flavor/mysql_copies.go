@@ -13,3 +13,5 @@ func (mysqlGTIDs) RollBackOption(string) string { return "" }
 func (mysqlGTIDs) ExecutedAt(context.Context, Querier, string, int64) (gtid.Set, error) {
 	return gtid.Set{}, ErrUnsupported
 }
+
+func (mysqlGTIDs) RecoverGTIDs() []string { return nil }

@@ -72,3 +72,10 @@ func rewind(now, position gtid.Set) (gtid.Set, error) {
 	}
 	return state, nil
 }
+
+// RecoverGTIDs copies gtid_slave_pos into an empty binary log. Otherwise those GTIDs would count as executed only
+// until the first commit, and no copy would have them.
+func (mariaDB) RecoverGTIDs() []string {
+	return []string{"EXECUTE IMMEDIATE IF(@@global.gtid_binlog_state = '' AND @@global.gtid_slave_pos <> '', " +
+		"CONCAT('SET GLOBAL gtid_binlog_state = ', QUOTE(@@global.gtid_slave_pos)), 'DO 0')"}
+}
