@@ -33,6 +33,19 @@ func TestFiltersAreReported(t *testing.T) {
 	}
 }
 
+// These settings make a replica store other data than its source, without an error.
+func TestSettingsThatChangeReplicatedData(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has neither variable")
+	}
+	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
+		c.Options = append(slices.Clip(c.Options), "--secure-timestamp=YES", "--enforce-storage-engine=MyISAM")
+	})[0]
+	if problems := n.MustStatus().Problems; len(problems) != 2 || problems[0].Code != "HA-EXEC-MODE" || problems[1].Code != "HA-EXEC-MODE" {
+		t.Errorf("problems: %v", problems)
+	}
+}
+
 // A replica that drops the events of sessions with skip_replication still acknowledges them.
 func TestSkippedEventsAreAFilter(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
