@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/fsutil"
 	halab "ha/lab"
 	"ha/lab/load"
 	"ha/lab/stage"
@@ -93,6 +94,10 @@ func (l *lab) must(err error) {
 func (l *lab) host(i int, secret string) {
 	root := filepath.Join(l.dir, fmt.Sprintf("db%d", i))
 	mounts := map[string]string{"etc-ha": "/etc/ha", "etc-mysql": "/etc/mysql", "lib": "/var/lib", "run": "/run", "log": "/var/log"}
+	// The agent records next to /var/lib that it is a mount point, and that is outside the host's own directories.
+	if marker := "/var/.lib.ha-mount"; !fsutil.Exists(marker) {
+		l.Cleanup(func() { _ = os.Remove(marker) })
+	}
 	script := "set -e\n"
 	for name, at := range mounts {
 		l.must(os.MkdirAll(filepath.Join(root, name), 0o755))
