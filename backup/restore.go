@@ -162,6 +162,9 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 // checkProduct refuses a backup of another kind of server than the installed one. If mysqld does not run at all,
 // its start reports that.
 func (r *Restore) checkProduct(ctx context.Context, m xtra.Manifest) error {
+	if r.Until.GTID.State() != nil && m.Product == "" { // perhaps a date, such as 27-12-2026
+		return coded.Usage("--until is neither a time nor a GTID of %s", m.Server()).WithHint("use a time with its zone, like 2026-01-31T12:00:00Z")
+	}
 	version, _ := mysqlctl.InstalledVersion(ctx, r.Server.Mysqld)
 	if fl, err := detect.ForVersion(version); err == nil && fl.Product() != m.Server() {
 		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files", r.Backup, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).

@@ -48,7 +48,7 @@ func (h *Host) listensAt(pid int) string {
 	}
 	const inode, path = 6, 7 // columns
 	for line := range strings.Lines(h.read(fmt.Sprintf("/proc/%d/net/unix", pid))) {
-		if f := strings.Fields(line); len(f) > path && filepath.IsAbs(f[path]) && open["socket:["+f[inode]+"]"] {
+		if f := strings.Fields(line); len(f) > path && filepath.IsAbs(f[path]) && !strings.Contains(f[path], "mysqlx") && open["socket:["+f[inode]+"]"] {
 			return f[path]
 		}
 	}

@@ -36,7 +36,7 @@ func findMaxScale(ctx context.Context, q flavor.Querier) (string, error) {
 	var id uint64
 	var user, host string
 	err := q.One(ctx, []any{&id, &user, &host}, "SELECT ID, USER, HOST FROM information_schema.PROCESSLIST "+
-		"WHERE ID <> CONNECTION_ID() AND COMMAND NOT LIKE 'Binlog Dump%' AND USER REGEXP 'maxscale|^maxuser|^maxmon|^mxs'")
+		"WHERE ID <> CONNECTION_ID() AND COMMAND NOT LIKE 'Binlog Dump%' AND USER REGEXP 'maxscale|^maxuser|^maxmon|^mxs(_|$)'")
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return "", nil

@@ -102,7 +102,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err != nil {
 		return err
 	}
-	if err := refuseUnmanageable(userOpts); err != nil {
+	if err := refuseUnmanageable(fl, userOpts); err != nil {
 		return err
 	}
 	w, err := s.settings(userOpts) // first, because a copy is recognized by its missing identity

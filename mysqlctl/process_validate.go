@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
 )
 
@@ -29,7 +30,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	}
 	userOpts, err := configured(ctx, s.cfg)
 	if err == nil {
-		err = refuseUnmanageable(userOpts)
+		err = refuseUnmanageable(fl, userOpts)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
@@ -75,12 +76,15 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 }
 
 // refuseUnmanageable returns an error for options with which mysqld would start, but ha could not keep its promises.
-func refuseUnmanageable(userOpts map[string]string) error {
-	if on, named := userOpts["encrypt_binlog"]; named && datadir.SameValue(on, "ON") {
+func refuseUnmanageable(fl flavor.Flavor, userOpts map[string]string) error {
+	if on, named := userOpts["encrypt_binlog"]; named && datadir.SameValue(on, "ON") && !fl.Has(flavor.KeepsRelayLog) {
 		return errors.New("encrypt_binlog is not supported, because ha must read MariaDB's relay logs to keep acknowledged rows; " +
 			"remove it from the configuration, and put the logs on an encrypted disk instead")
 	}
-	return refuseGalera(userOpts)
+	if fl.Has(flavor.GaleraBuiltIn) {
+		return refuseGalera(userOpts)
+	}
+	return nil
 }
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the

@@ -58,16 +58,10 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err
 	}
-	err := s.initializeClosed(ctx)
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", err)
-	return s.Mysqld.Initialize(ctx)
-}
-
-func (s ownServer) initializeClosed(ctx context.Context) error {
 	statements, err := host.RootStatements(ctx, s.run.Mysqld)
+	if errors.Is(err, mysqlctl.ErrUnsupported) {
+		return s.initializeOpen(ctx, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -78,7 +72,16 @@ func (s ownServer) initializeClosed(ctx context.Context) error {
 	}
 	closed := s.run
 	closed.BootstrapFile = file
-	return s.mysqld(closed).Initialize(ctx)
+	if err = s.mysqld(closed).Initialize(ctx); err == nil || ctx.Err() != nil {
+		return err
+	}
+	return s.initializeOpen(ctx, err)
+}
+
+// initializeOpen creates a server that cannot let root log in by socket, for the given cause.
+func (s ownServer) initializeOpen(ctx context.Context, cause error) error {
+	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", cause)
+	return s.Mysqld.Initialize(ctx)
 }
 
 // Start starts mysqld, after making mysqld's user the owner of the data directory if necessary.

@@ -30,7 +30,7 @@ func needsMariaDB(t *testing.T) {
 		return
 	}
 	mariadbd := filepath.Join(os.Getenv("HA_DEPS_DIR"), "mariadb", "bin", "mariadbd")
-	if _, err := os.Stat(mariadbd); err != nil {
+	if _, err := os.Stat(filepath.Join(filepath.Dir(mariadbd), "../.layout")); err != nil {
 		t.Skip("NOT TESTED: mariadb-backup against a real MariaDB; make deps-mariadb gets it")
 	}
 	t.Setenv("HA_MYSQLD", mariadbd)

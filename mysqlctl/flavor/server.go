@@ -59,6 +59,7 @@ const (
 	StopsReceiverAtOnce                  // a semi-sync receiver stops without contacting its source
 	AckListenerLingers                   // turning the semi-sync source off blocks logins for a second after its last replica has left
 	LogsBehindWaiters                    // any number of commits reach the binary log while an earlier one waits for an acknowledgement
+	GaleraBuiltIn                        // options alone can make the server a node of a Galera cluster
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

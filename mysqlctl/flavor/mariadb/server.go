@@ -15,7 +15,7 @@ func (server) Has(f flavor.Feature) bool {
 	switch f {
 	case flavor.SemiSyncSourceLoaded, flavor.SemiSyncReplicaLoaded: // semi-sync is built into the server
 		return true
-	case flavor.TruncatesOwnLog, flavor.SkipsTornRelayEvent:
+	case flavor.TruncatesOwnLog, flavor.GaleraBuiltIn, flavor.SkipsTornRelayEvent:
 		return true
 	}
 	return false
