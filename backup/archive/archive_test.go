@@ -89,7 +89,7 @@ func (r *rig) files(dir string) []string {
 	var out []string
 	found, _ := filepath.Glob(filepath.Join(dir, "binlog.0*"))
 	for _, name := range found {
-		if _, _, isLog := binlog.SplitName(filepath.Base(name)); isLog {
+		if ext := filepath.Ext(name); ext != ".part" && ext != ".idx" { // MariaDB 11 keeps an index of each log
 			out = append(out, name)
 		}
 	}
