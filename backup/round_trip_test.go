@@ -68,7 +68,8 @@ func inSession(t *testing.T, n *mysqltest.Node, statements ...string) {
 func TestRestoreReplaysEachTransactionOnce(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 5*time.Minute)
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
-	n.Exec("CREATE TABLE app.keyless (v INT)", "CREATE TABLE app.volatile (v INT) ENGINE=MEMORY", "INSERT INTO app.keyless VALUES (1)")
+	volatile := mysqltest.ByFlavor(t, "InnoDB", "MEMORY") // MySQL logs at each start that a MEMORY table is empty
+	n.Exec("CREATE TABLE app.keyless (v INT)", "CREATE TABLE app.volatile (v INT) ENGINE="+volatile, "INSERT INTO app.keyless VALUES (1)")
 	prepare := func(xid, value string) {
 		inSession(t, n, "XA START '"+xid+"'", "INSERT INTO app.keyless VALUES ("+value+")", "XA END '"+xid+"'", "XA PREPARE '"+xid+"'")
 	}
