@@ -45,6 +45,8 @@ var reserved = map[string]string{
 	"replica_exec_mode":  "a replica must not skip changes", "slave_exec_mode": "a replica must not skip changes",
 	"replica_skip_errors": "a replica must not skip changes", "slave_skip_errors": "a replica must not skip changes",
 	"sql_replica_skip_counter": "a replica must not skip changes", "sql_slave_skip_counter": "a replica must not skip changes",
+	"replicate_events_marked_for_skip": "a replica must not skip changes",
+	"secure_timestamp":                 "a replica must store the same data as the primary", "enforce_storage_engine": "a replica must store the same data as the primary",
 	"replica_preserve_commit_order": "a replica's gtid_executed must have no gaps", "slave_preserve_commit_order": "a replica's gtid_executed must have no gaps",
 }
 
