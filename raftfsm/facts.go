@@ -72,6 +72,12 @@ func (d *facts) follows(r *Report, acker bool) bool {
 		(!c.IORunning || c.SourceUUID == d.s.PrimaryUUID)
 }
 
+// replicatesFromPrimary reports whether a replica receives and applies the primary's transactions, or is about to again.
+func (d *facts) replicatesFromPrimary(n *NodeView) bool {
+	c := n.Report.Replica
+	return c != nil && c.SQLRunning && (c.IORunning && c.SourceUUID == d.s.PrimaryUUID || d.reconnecting(n))
+}
+
 // reconnecting reports whether a replica's IO thread is between two connections to the primary. The thread
 // restarts whenever the replica is told to start or stop acknowledging.
 func (d *facts) reconnecting(n *NodeView) bool {

@@ -181,7 +181,7 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
 	}
-	if c := n.Report.Replica; c == nil || !c.SQLRunning || (!c.IORunning || c.SourceUUID != d.s.PrimaryUUID) && !d.reconnecting(n) {
+	if !d.replicatesFromPrimary(n) {
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	}
 	return Refusal{}
@@ -227,7 +227,7 @@ func (d *judge) fitToDonate(m Member) Refusal {
 	}
 	lacks := d.s.Floor.Beyond(n.Report.Executed)
 	switch c := n.Report.Replica; {
-	case c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID:
+	case !d.replicatesFromPrimary(n):
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	case c.Lag > d.s.Policy.MaxAckerLag:
 		return m.refusal(coded.CodeBehind, fmt.Sprintf("is %s behind the primary", c.Lag.Round(time.Second)))

@@ -42,6 +42,7 @@ func TestFitness(t *testing.T) {
 	}{
 		{"healthy", "b", func(*State, *Report, *Report) {}, "- - - - - - - -"},
 		{"the primary", "a", func(*State, *Report, *Report) {}, "IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
+		{"its receiver restarts", "b", func(_ *State, _, b *Report) { b.Replica.IORunning = false }, "- - - - - - - -"},
 		{"filtered", "b", says(coded.CodeFilter), "FILTER FILTER FILTER UNVERIFIED FILTER FILTER - -"},
 		{"a filtered primary", "a", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: coded.CodeFilter}} },
 			"IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
