@@ -485,8 +485,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_exec_mode` (MariaDB: `slave_exec_mode`) ignores missing rows. (HA-EXEC-MODE)'
-          description: 'Set it to `STRICT`, then run `ha verify --data`. Run `ha status` for details.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A setting lets a replica differ without an error: `replica_exec_mode` (MariaDB: `slave_exec_mode`), `secure_timestamp` or `enforce_storage_engine`. (HA-EXEC-MODE)'
+          description: 'Correct it as the message says, then run `ha verify --data`. Run `ha status` for details.'
       - alert: HaFilter
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-FILTER",severity!="info"})
         for: 5m
