@@ -31,9 +31,11 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 		if got := reports(10 * time.Second); got > 12 {
 			t.Errorf("%d reports in 10 s while idle", got)
 		}
+		before, _ := b.co.all() // first, because the report may be sent before Alert returns
 		b.n.Alert()
-		if got := reports(10 * time.Millisecond); got != 1 {
-			t.Errorf("%d reports when it was asked", got)
+		time.Sleep(10 * time.Millisecond)
+		if after, _ := b.co.all(); len(after)-len(before) != 1 {
+			t.Errorf("%d reports when it was asked", len(after)-len(before))
 		}
 		if got := reports(observer.AlertFor - 10*time.Millisecond); got < int(observer.AlertFor/observer.Heartbeat)-1 {
 			t.Errorf("%d reports in the second after that", got)
