@@ -180,6 +180,9 @@ func galeraNode(t *testing.T, n *mysqltest.Node, provider, peers string) *exec.C
 }
 
 func TestGalera(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no Galera")
+	}
 	first, second := mysqltest.New(t), mysqltest.New(t)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	provider := filepath.Join(filepath.Dir(first.Config.Mysqld), "../usr/lib/galera/libgalera_smm.so")
