@@ -318,18 +318,21 @@ func TestPurgeDisk(t *testing.T) {
 			t.Errorf("on a full disk: %v, %v", err, r.files())
 		}
 	}
-	// If a PURGE hangs anyway, no second one is started.
+	// If a PURGE hangs anyway, no second one is started. KILL ends a statement that waits for disk space, but
+	// not one that waits behind it.
+	first := make(chan error, 1)
+	go func() {
+		_, err := n.Root.ExecContext(ctx, "/* by hand */ PURGE BINARY LOGS TO 'bin.000002'")
+		first <- err
+	}()
+	mysqltest.Eventually(t, time.Minute, "mysqld waits for disk space", func() bool { return strings.Contains(n.Log(), "Disk is full") })
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second) // the statement must reach the server within it
 	defer cancel()
-	stopped, behind := mysqlctl.ErrAbandoned, mysqlctl.ErrBusy
-	if mysqltest.OnMariaDB(t) { // KILL ends the statement
-		stopped, behind = context.DeadlineExceeded, nil
-	}
-	if err := r.PurgeTo(limited, r.files()[1].Name); !errors.Is(err, stopped) {
+	if err := r.PurgeTo(limited, "bin.000002"); !errors.Is(err, mysqlctl.ErrAbandoned) {
 		t.Fatalf("a PURGE on a full disk: %v", err)
 	}
 	for range 3 {
-		if err := r.p.round(ctx); !errors.Is(err, behind) {
+		if err := r.p.round(ctx); !errors.Is(err, mysqlctl.ErrBusy) {
 			t.Errorf("after a PURGE that hung: %v", err)
 		}
 	}
@@ -337,7 +340,9 @@ func TestPurgeDisk(t *testing.T) {
 	if err := os.Remove(filepath.Join(logs, "full")); err != nil {
 		t.Fatal(err)
 	}
-	mysqltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil }) // mysqld checks for space once a minute
+	n.Exec("KILL QUERY " + n.Value("SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE '/* by hand */%'"))
+	<-first // it may or may not have succeeded
+	mysqltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil })
 	had := len(r.files())
 	fill(3 << 20) // of 64
 	if err := r.p.round(ctx); err != nil || len(r.files()) != had-1 {
