@@ -122,3 +122,40 @@ func TestAdviceWhilePaused(t *testing.T) {
 		}
 	}
 }
+
+// Advice names the statements, variables and programs of the cluster's kind of server.
+func TestAdviceInTheServersTerms(t *testing.T) {
+	for product, want := range map[string][]string{
+		"": {
+			"another mysqld runs on the data or the socket of n3: stop it, and keep systemd from starting it (systemctl disable mysql)",
+			"TRUNCATE performance_schema.host_cache on n1",
+			"raise replica_max_allowed_packet on n3 and max_allowed_packet on n1",
+			"give each server a unique server_id and server_uuid (remove auto.cnf of a copied data directory)",
+			"load the plugin named in the error, or install xtrabackup on n1 and n3",
+			"install the MySQL version of n1 on n3",
+		},
+		"MariaDB": {
+			"another mysqld runs on the data or the socket of n3: stop it, and keep systemd from starting it (systemctl disable mariadb)",
+			"FLUSH LOCAL HOSTS on n1",
+			"raise slave_max_allowed_packet on n3 and max_allowed_packet on n1",
+			"give n3 a new server_id: stop its mysqld, remove auto.cnf from its data directory, and start it",
+			"install mariadb-backup on n1 and n3",
+			"install the MariaDB version of n1 on n3",
+		},
+	} {
+		b := &statusBuilder{primary: raftfsm.Member{Name: "n1"}}
+		b.State.Flavor.Product = product
+		for i, got := range []string{
+			b.adviceFor(startAdvice, raftfsm.ClassDataInUse, "n3", "").text,
+			b.adviceFor(receiveAdvice, raftfsm.ClassHostBlocked, "n3", "").text,
+			b.adviceFor(receiveAdvice, raftfsm.ClassPacketSize, "n3", "").text,
+			b.adviceFor(receiveAdvice, raftfsm.ClassDuplicateID, "n3", "").text,
+			provisionAdvice(b.serverFlavor(), coded.CodeNoEngine, "n3", "n1"),
+			provisionAdvice(b.serverFlavor(), coded.CodeVersion, "n3", "n1"),
+		} {
+			if got != want[i] {
+				t.Errorf("product %q: got %q, want %q", product, got, want[i])
+			}
+		}
+	}
+}

@@ -406,7 +406,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
-		b.issue(api.Warning, coded.CodeNotFilled, m.Name, b.inDialect(provisionAdvice(no.Code, m.Name, b.primary.Name)),
+		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(b.serverFlavor(), no.Code, m.Name, b.primary.Name),
 			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.

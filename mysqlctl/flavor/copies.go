@@ -6,9 +6,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Copies supplies the GTIDs of a physical copy, which has no binary log. A server with the feature
-// GTIDsInData needs none of these methods.
+// Copies names the tool that takes a physical copy, and supplies the GTIDs of such a copy, which has no binary log.
+// A server with the feature GTIDsInData needs only CopyTool.
 type Copies interface {
+	// CopyTool returns the name of the external tool that copies the server's data.
+	CopyTool() string
 	// RecoverGTIDs returns the statements of an init file that give a server without a binary log the GTIDs that its
 	// data record. They change nothing on any other server.
 	RecoverGTIDs() []string

@@ -6,6 +6,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
+func (mysqlGTIDs) CopyTool() string { return "xtrabackup" }
+
 func (mysqlGTIDs) InitialGTIDs(gtid.Set) ([]string, error) { return nil, ErrUnsupported }
 
 func (mysqlGTIDs) RollBackOption(string) string { return "" }

@@ -10,6 +10,8 @@ type mysqlServer struct{ dialect }
 
 func (mysqlServer) Product() string { return "MySQL" }
 
+func (mysqlServer) Service() string { return "mysql" }
+
 func (d mysqlServer) Has(f Feature) bool {
 	switch f {
 	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, GTIDsInData, EmptyTransactions, SendsAnySet, LateGTIDs:
@@ -169,3 +171,5 @@ func (d mysqlServer) RequiredOptions(s Startup) []string {
 	}
 	return args
 }
+
+func (mysqlServer) UnblockHosts() string { return "TRUNCATE performance_schema.host_cache" }

@@ -7,6 +7,8 @@ type Server interface {
 	// Product returns "MySQL" or "MariaDB". It is for messages, and for checking that two servers or a server
 	// and a backup are of one kind. To decide what to do with a server, use Has.
 	Product() string
+	// Service returns the name of the systemd service that the server's packages install.
+	Service() string
 	// Has reports whether the server has a feature.
 	Has(Feature) bool
 	// Series returns the release series, such as "8.4". Starting a later series upgrades the data.
@@ -20,6 +22,8 @@ type Server interface {
 	ChangedVariables(ctx context.Context, q Querier) (changed []string, persisted map[string]string, err error)
 	// VolatileState counts the things that a restart of mysqld would lose. See [External.ShowsChanges].
 	VolatileState(ctx context.Context, q Querier) (VolatileState, error)
+	// UnblockHosts returns the statement that admits the hosts that were blocked after too many connection errors.
+	UnblockHosts() string
 	// TuningOptions returns the options for a server that has no my.cnf.
 	TuningOptions() []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.

@@ -17,6 +17,15 @@ func ForVersion(version string) (flavor.Flavor, error) {
 	return flavor.MySQL(version)
 }
 
+// ForProduct returns the default flavor of a product, for a caller that knows no version. product is a result of
+// [flavor.Server.Product]. Any other name stands for MySQL, including the empty one that older releases record.
+func ForProduct(product string) flavor.Flavor {
+	if fl := mariadb.Default(); product == fl.Product() {
+		return fl
+	}
+	return flavor.Default()
+}
+
 // Inspect identifies a running server. watched names extra variables that every [flavor.Status] should
 // include, if the server has them.
 func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.Info, error) {

@@ -10,6 +10,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
+func (mariaDB) CopyTool() string { return "mariadb-backup" }
+
 // InitialGTIDs sets gtid_binlog_state last, because the other statement depends on it being empty.
 func (mariaDB) InitialGTIDs(set gtid.Set) ([]string, error) {
 	if set.State() == nil {

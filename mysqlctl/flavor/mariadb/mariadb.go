@@ -71,6 +71,9 @@ func ForVersion(version string) (flavor.Flavor, error) {
 	return r.flavor(), nil
 }
 
+// Default returns the flavor to assume if the version is not known: MariaDB 10.11.
+func Default() flavor.Flavor { return release{major: 10, minor: 11}.flavor() }
+
 func (r release) flavor() flavor.Flavor {
 	dumps := &dumpThreads{}
 	return &mariaDB{

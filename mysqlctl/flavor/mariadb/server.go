@@ -11,6 +11,8 @@ type server struct{ release }
 
 func (server) Product() string { return "MariaDB" }
 
+func (server) Service() string { return "mariadb" }
+
 func (server) Has(f flavor.Feature) bool {
 	switch f {
 	case flavor.SemiSyncSourceLoaded, flavor.SemiSyncReplicaLoaded: // semi-sync is built into the server
@@ -51,6 +53,8 @@ func (server) VolatileState(ctx context.Context, q flavor.Querier) (v flavor.Vol
  (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN `+flavor.SystemSchemas+")")
 	return v, err
 }
+
+func (server) UnblockHosts() string { return "FLUSH LOCAL HOSTS" }
 
 // TuningOptions enables a parallel applier, which shares the syncs of the binary log among transactions. It also sets
 // MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
