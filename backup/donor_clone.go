@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"ha/backup/engine"
 	"ha/coded"
@@ -24,11 +23,11 @@ func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") 
 
 // copyByTool copies a server that has no CLONE.
 func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress func(mysqlctl.CloneProgress)) error {
-	i := slices.IndexFunc(engine.All, func(e engine.Engine) bool { return e.Server == server.Flavor.Product() })
-	if i < 0 {
-		return fmt.Errorf("%w: there is no tool that copies %s", mysqlctl.ErrUnsupported, server.Flavor.Product())
+	e, err := engine.Find(server.Flavor.CopyTool())
+	if err != nil {
+		return err
 	}
-	e := engine.All[i].Beside(d.Server.Mysqld)
+	e = e.Beside(d.Server.Mysqld)
 	if why := e.Check(ctx, server.Version); why != "" {
 		return coded.Refused(coded.CodeNoEngine, "%s cannot be backed up: %s", d.Node, why).
 			WithHint("install the missing tool on that host, or choose another donor with --from")

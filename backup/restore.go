@@ -23,6 +23,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/osuser"
@@ -162,7 +163,7 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 // checkProduct refuses a backup of another kind of server than the installed one. If mysqld does not run at all,
 // its start reports that.
 func (r *Restore) checkProduct(ctx context.Context, m xtra.Manifest) error {
-	if r.Until.GTID.State() != nil && m.Product == "" { // perhaps a date, such as 27-12-2026
+	if r.Until.GTID.State() != nil && detect.ForProduct(m.Server()).Has(flavor.OwnUUID) { // perhaps a date, such as 27-12-2026
 		return coded.Usage("--until is neither a time nor a GTID of %s", m.Server()).WithHint("use a time with its zone, like 2026-01-31T12:00:00Z")
 	}
 	version, _ := mysqlctl.InstalledVersion(ctx, r.Server.Mysqld)

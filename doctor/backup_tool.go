@@ -18,7 +18,7 @@ func (h *Host) copying(ctx context.Context) []finding {
 		return h.address()
 	}
 	for _, e := range engine.All {
-		if e.Server != fl.Product() {
+		if e.Name != fl.CopyTool() {
 			continue
 		}
 		if why := e.Beside(h.Mysqld.Mysqld).Check(ctx, version); why != "" {

@@ -83,7 +83,7 @@ func checkEngines(ctx context.Context, mysqld, version string) (all []raftfsm.En
 		all = append(all, raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: fl.Product() + " " + fl.Series() + " has no CLONE: omit --engine", Inapplicable: true})
 	}
 	for _, e := range engine.All {
-		r := raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Inapplicable: onlyTools && e.Server != fl.Product()}
+		r := raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Inapplicable: onlyTools && e.Name != fl.CopyTool()}
 		if r.Inapplicable {
 			r.Unavailable = "it does not copy " + fl.Product() + ": omit --engine"
 		} else {
