@@ -64,7 +64,7 @@ func (s *dataFiles) wantedRelay(userOpts map[string]string) logLocation {
 	name, named := userOpts["relay_log"]
 	index, indexed := userOpts["relay_log_index"]
 	if !named && !indexed {
-		name = s.relayLogName()
+		name = relayLogName(s.cfg)
 	}
 	return s.namedLog("relay_log", cmp.Or(strings.TrimSpace(name), hostName()+"-relay-bin"), index)
 }

@@ -31,7 +31,7 @@ func (s *binaryLogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) 
 }
 
 func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	uuid, err := s.files.ServerUUIDOnDisk()
+	uuid, err := s.files.id.ServerUUIDOnDisk()
 	if err != nil {
 		return gtid.Set{}, err
 	}

@@ -63,7 +63,7 @@ func (s *binaryLogs) planRollback(ctx context.Context, files []string, keep gtid
 	if err != nil {
 		return Truncation{}, err
 	}
-	if err := s.files.forgetIdentity(); err != nil {
+	if err := s.files.id.forgetIdentity(); err != nil {
 		return Truncation{}, err
 	}
 	pruneCopies(saved)

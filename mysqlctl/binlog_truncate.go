@@ -173,7 +173,7 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	if err != nil {
 		return Truncation{}, err
 	}
-	if err := s.files.forgetIdentity(); err != nil {
+	if err := s.files.id.forgetIdentity(); err != nil {
 		return Truncation{}, err
 	}
 	if err := f.Truncate(t.Offset); err != nil {
@@ -189,14 +189,6 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	s.log.Warn("binary log truncated", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", saved)
 	pruneCopies(saved)
 	return cut, nil
-}
-
-// forgetIdentity durably deletes auto.cnf, so that the server gets a new server_uuid at its next start.
-func (s *dataFiles) forgetIdentity() error {
-	if err := removeIfExists(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil {
-		return err
-	}
-	return fsutil.SyncDir(s.cfg.DataDir)
 }
 
 // saveTail copies the bytes that will be truncated to a separate file, and returns its name. The file begins with

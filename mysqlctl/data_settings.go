@@ -56,14 +56,7 @@ const printDefaultsTimeout = 10 * time.Second
 //   - A server that is identified by its server_id always has that ID: see prepareIdentity.
 func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
 	w, err := s.chooseSettings(userOpts)
-	return s.withIdentity(w), err
-}
-
-func (s *dataFiles) withIdentity(w ownSettings) ownSettings {
-	if id, ok := s.identityServerID(); ok {
-		w.ServerID = id
-	}
-	return w
+	return s.id.withIdentity(w), err
 }
 
 func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, error) {
@@ -83,7 +76,7 @@ func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, err
 	if !known {
 		// A clone without a server_uuid has never started, so binary logs at the configured paths are not its own.
 		take := takesLog
-		if !s.hasStarted() {
+		if !s.id.hasStarted() {
 			take = beginsLog
 		}
 		wanted.Binary.Take, wanted.Relay.Take, wanted.Open = take, take, true
@@ -182,7 +175,7 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 	}
 	// Detect that mysqld ran without ha: the log at the configured location then has GTIDs with this server's UUID
 	// that the recorded log lacks. In that case the next start must recover from the configured location.
-	uuid, err := s.ServerUUIDOnDisk()
+	uuid, err := s.id.ServerUUIDOnDisk()
 	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
 		wanted.Take = takesLog

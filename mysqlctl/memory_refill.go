@@ -294,7 +294,7 @@ func (s *tableData) applicableRefill(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
 	}
-	uuid, err := s.files.ServerUUIDOnDisk()
+	uuid, err := s.files.id.ServerUUIDOnDisk()
 	if err != nil || uuid == "" { // a fresh clone lacks the directories of schemas without InnoDB tables, so keep every table
 		return r, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/process"
 )
@@ -45,6 +46,19 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
 	return true, s.saveAdoptedBase(ctx)
+}
+
+// distrustUnmanaged gives a replica a new identity for its next start, if it is identified by a server_id and now
+// runs without ha's options. Such a server starts to replicate at once, and so discards a relay log that may have held
+// acknowledged transactions. A primary keeps its identity. Neither keeps the server_id that it runs with, because
+// that comes from my.cnf, and other hosts may have it too.
+func (s *Server) distrustUnmanaged() error {
+	if _, byServerID := s.identityServerID(); !byServerID || s.cfg.InspectOnly || s.StartedByAgent() || !fsutil.Exists(s.inDir("master.info")) {
+		return nil
+	}
+	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
+	_, err := s.markUnverified("it replicated without ha, and may have skipped transactions")
+	return errors.Join(err, s.drawIdentity())
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.

@@ -4,93 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"ha/internal/wait"
-	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
-	"ha/mysqlctl/gtid"
 )
 
 // This file keeps the relay log of a server that lacks flavor.KeepsRelayLog. On an acker, that log may hold the
 // only copy of an acknowledged transaction. Every start of a replication thread goes through startThread.
-
-// relayScan caches the transactions that were found in the relay log of a stopped receiver.
-type relayScan struct {
-	mu       sync.Mutex
-	last     string // the last file, and its size
-	size     int64
-	received gtid.Set
-
-	// begun and ended count the statements that may discard the relay log.
-	begun, ended atomic.Uint64
-}
-
-// relayFiles lists the relay logs, oldest first.
-func (s *dataFiles) relayFiles() ([]string, error) {
-	w, err := s.currentSettings()
-	if err != nil {
-		return nil, err
-	}
-	files, err := s.logFiles(s.indexOf(w.Relay, w.ID))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return files, err
-}
-
-// readRelay reads the relay log. It reads it again if the applier has purged a file meanwhile.
-func (s *dataFiles) readRelay(executed gtid.Set) (binlog.Relay, error) {
-	files, err := s.relayFiles()
-	for err == nil {
-		relay, unread := binlog.ReadRelay(files, executed)
-		before := files
-		if files, err = s.relayFiles(); unread == nil || slices.Equal(files, before) {
-			return relay, unread
-		}
-	}
-	return binlog.Relay{}, err
-}
-
-// completeReceived adds to received the transactions that the relay log of a stopped receiver holds.
-func (s *dataFiles) completeReceived(received, executed gtid.Set) (gtid.Set, error) {
-	c := &s.relayScan
-	ended := c.ended.Load()
-	files, err := s.relayFiles()
-	if err != nil || len(files) == 0 {
-		return received, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	last := files[len(files)-1]
-	if size := fileSize(last); c.last != last || c.size != size {
-		relay, err := s.readRelay(executed)
-		if errors.Is(err, fs.ErrNotExist) && c.begun.Load() != ended { // mysqld deletes the files before it updates their index
-			return received, nil
-		}
-		if err != nil {
-			return received, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
-		}
-		c.last, c.size, c.received = last, size, relay.Received
-	}
-	return received.Union(c.received.Pending(executed)), nil
-}
-
-// discarding must surround a statement that may discard the relay log. end forgets the cached transactions, because
-// a new file may get the same name.
-func (c *relayScan) discarding() (end func()) {
-	c.begun.Add(1)
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.last = ""
-		c.ended.Add(1)
-	}
-}
 
 // startThread starts the receiver or the applier, and loses no received transaction.
 func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) error {
@@ -106,7 +27,7 @@ func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) er
 	if err := s.protectRelayLog(ctx, thread); err != nil {
 		return err
 	}
-	defer s.files.relayScan.discarding()()
+	defer s.relay.discarding()()
 	return s.conn.exec(ctx, s.conn.flavor().StartReplica(thread))
 }
 
@@ -132,7 +53,7 @@ func (s *replicaRole) protectRelayLog(ctx context.Context, thread flavor.Threads
 	case s.cfg.Delay > 0:
 		return s.resumeByGTID(ctx)
 	}
-	relay, err := s.files.readRelay(a.Executed)
+	relay, err := s.relay.readRelay(a.Executed)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrApplier, err)
 	}
@@ -165,7 +86,7 @@ func (s *replicaRole) resumeByGTID(ctx context.Context) error {
 
 // changeChannel runs statements that change or remove the replication channel.
 func (s *replicaRole) changeChannel(ctx context.Context, statements ...string) error {
-	defer s.files.relayScan.discarding()()
+	defer s.relay.discarding()()
 	for _, statement := range statements {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err

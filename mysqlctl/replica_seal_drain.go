@@ -35,7 +35,7 @@ func (s *replicaRole) position(ctx context.Context) (pos Position, receivers int
 	pos, receivers, err = s.conn.flavor().Position(ctx, s.conn.read)
 	if err == nil && pos.Partial {
 		pos.Partial = false
-		pos.Received, err = s.files.completeReceived(pos.Received, pos.Executed)
+		pos.Received, err = s.relay.completeReceived(pos.Received, pos.Executed)
 	}
 	return pos, receivers, err
 }
@@ -66,7 +66,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error) {
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
 	if err == nil && a.Partial {
-		a.Received, err = s.files.completeReceived(a.Received, a.Executed)
+		a.Received, err = s.relay.completeReceived(a.Received, a.Executed)
 	}
 	return a, err
 }

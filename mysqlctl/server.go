@@ -17,7 +17,9 @@ import (
 // it. Operations that need several parts, such as Start and Stop, are methods of Server itself.
 type Server struct {
 	*serverProcess
+	*identity
 	*dataFiles
+	*relayFiles
 	*connections
 	*startOptions
 	*sourceRole
@@ -41,17 +43,19 @@ func New(cfg Config, log *slog.Logger) *Server {
 	}
 	s := &Server{cfg: cfg, log: log}
 	s.serverProcess = &serverProcess{cfg: cfg}
-	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess}
+	s.identity = &identity{cfg: cfg}
+	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess, id: s.identity}
+	s.relayFiles = &relayFiles{log: log, files: s.dataFiles}
 	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: flavor.Default()}}
 	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
 	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
 	s.statusMonitor = &statusMonitor{
-		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, source: s.sourceRole,
+		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, relay: s.relayFiles, conn: s.connections, source: s.sourceRole,
 		purged: &purgedSet{files: s.dataFiles, conn: s.connections},
 	}
 	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
 	s.replicaRole = &replicaRole{
-		cfg: cfg, log: log, files: s.dataFiles, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
+		cfg: cfg, log: log, files: s.dataFiles, relay: s.relayFiles, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
 	}
 	s.binaryLogs = &binaryLogs{
 		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, monitor: s.statusMonitor, replica: s.replicaRole,
@@ -77,11 +81,11 @@ type dataFiles struct {
 	cfg  Config
 	log  *slog.Logger
 	proc *serverProcess
+	id   *identity
 
 	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
 	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
 	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
-	relayScan       relayScan
 }
 
 // connections holds the agent's sessions and runs statements on them.
@@ -123,6 +127,7 @@ type statusMonitor struct {
 	log    *slog.Logger
 	proc   *serverProcess
 	files  *dataFiles
+	relay  *relayFiles
 	conn   *connections
 	source *sourceRole
 	purged *purgedSet
@@ -145,6 +150,7 @@ type replicaRole struct {
 	cfg     Config
 	log     *slog.Logger
 	files   *dataFiles
+	relay   *relayFiles
 	conn    *connections
 	source  *sourceRole
 	monitor *statusMonitor

@@ -76,7 +76,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 			r.Filtered = r.Filtered || !refilling || s.files.notePassedRefill(fl, st.Executed) != nil
 		}
 		if raw.Partial {
-			if st.Received, err = s.files.completeReceived(st.Received, st.Executed); err != nil {
+			if st.Received, err = s.relay.completeReceived(st.Received, st.Executed); err != nil {
 				r.SQLError = flavor.UnreadableRelayLog(err)
 			}
 		}
