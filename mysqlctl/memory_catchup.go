@@ -14,22 +14,37 @@ import (
 // and it stops at a GTID only if both threads were started for that. This file takes such a replica to the
 // position at which its MEMORY tables were read.
 
-const passedRefill = "the server has transactions that are newer than the tables' rows"
-
-// notePassedRefill records that MEMORY tables must be read again, if the applier has gone past their position. It
-// never stops there if that position names a commit that was lost in a failover.
-func (s *dataFiles) notePassedRefill(fl flavor.Flavor, executed gtid.Set) error {
-	n, ok := s.refilled()
-	if !ok || fl.Has(flavor.KeepsRelayLog) || n.Why != "" || n.At.IsEmpty() || n.At.Contains(executed) {
-		return nil
+// startIgnoring only sets the filter. receiveToRefill does the rest.
+func (p discardedRelayLog) startIgnoring(ctx context.Context, s *replicaRole, n refillRecord) error {
+	if err := p.ignoreEmptied(ctx, s, n); err != nil {
+		return err
 	}
-	n.Why = passedRefill
-	return s.writeRefill(n)
+	return s.startThread(ctx, flavor.ApplierThread)
+}
+
+// missedRefill can be true because the applier never stops at a position that names a commit that was lost in a failover.
+func (discardedRelayLog) missedRefill(n refillRecord, executed gtid.Set) bool {
+	return !n.At.IsEmpty() && !n.At.Contains(executed)
+}
+
+func (discardedRelayLog) clearFilter(ctx context.Context, s *replicaRole) error {
+	if _, ignoring := s.refills.refilled(); ignoring {
+		if err := s.conn.exec(ctx, s.conn.flavor().IgnoreTables(nil)); err != nil {
+			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
+		}
+	}
+	return nil
+}
+
+// endRefill keeps a record without a position, because the filter outlives the channel. That record makes
+// receiveToRefill remove the filter.
+func (discardedRelayLog) endRefill(refills *refillState, n refillRecord) error {
+	return refills.writeRefill(refillRecord{PID: refills.proc.PID(), Tables: n.Tables})
 }
 
 // ignoreEmptied makes the applier ignore the MEMORY tables in n, if both threads are stopped. If one is
 // running, this was done before it started.
-func (s *replicaRole) ignoreEmptied(ctx context.Context, n refillRecord) error {
+func (discardedRelayLog) ignoreEmptied(ctx context.Context, s *replicaRole, n refillRecord) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Receivers > 0 {
 		return err
@@ -43,61 +58,61 @@ func (s *replicaRole) ignoreEmptied(ctx context.Context, n refillRecord) error {
 // receiveToRefill replaces the start of the receiver while MEMORY tables are ahead of the other data. It replicates
 // up to their position, and then starts both threads without the filter. If that takes too long, the threads
 // stop there later, and the next call continues. started is false if the caller has to start the receiver.
-func (s *replicaRole) receiveToRefill(ctx context.Context) (started bool, err error) {
+func (p discardedRelayLog) receiveToRefill(ctx context.Context, s *replicaRole) (started bool, err error) {
 	fl := s.conn.flavor()
-	n, ok := s.files.refilled()
-	if !ok || fl.Has(flavor.KeepsRelayLog) {
+	n, ok := s.refills.refilled()
+	if !ok {
 		return false, nil
 	}
 	if n.Why != "" {
-		return false, s.ignoreEmptied(ctx, n)
+		return false, p.ignoreEmptied(ctx, s, n)
 	}
 	a, err := s.applier(ctx)
 	if err != nil || a.Receivers > 0 {
 		return true, err
 	}
-	if err := s.stopDrained(ctx); err != nil {
+	if err := p.stopDrained(ctx, s); err != nil {
 		return true, err
 	}
 	if a, err = s.applier(ctx); err != nil {
 		return true, err
 	}
 	switch {
-	case n.At.IsEmpty(): // see LogEmptiedTables
+	case n.At.IsEmpty(): // see endRefill
 	case !n.At.Contains(a.Executed):
 		n.Why = passedRefill
-		if err := s.files.writeRefill(n); err != nil {
+		if err := s.refills.writeRefill(n); err != nil {
 			return true, err
 		}
-		return false, s.ignoreEmptied(ctx, n)
+		return false, p.ignoreEmptied(ctx, s, n)
 	case !a.Executed.Contains(n.At):
-		if reached, err := s.replicateUntil(ctx, n); err != nil || !reached {
+		if reached, err := p.replicateUntil(ctx, s, n); err != nil || !reached {
 			return true, err
 		}
 	}
 	if err := s.conn.exec(ctx, fl.IgnoreTables(nil)); err != nil {
 		return true, fmt.Errorf("resume replication of MEMORY tables: %w", err)
 	}
-	if err := s.files.forgetRefill(); err != nil {
+	if err := s.refills.forgetRefill(); err != nil {
 		return true, err
 	}
-	return true, s.conn.exec(ctx, fl.StartReplica(flavor.BothThreads)) // only starting the applier clears the position to stop at
+	return true, s.execStart(ctx, fl.StartReplica(flavor.BothThreads)) // only starting the applier clears the position to stop at
 }
 
 // stopDrained applies the relay log of a stopped receiver, and leaves the channel ready to start.
-func (s *replicaRole) stopDrained(ctx context.Context) error {
-	if err := s.finishRelayLog(ctx); err != nil {
+func (p discardedRelayLog) stopDrained(ctx context.Context, s *replicaRole) error {
+	if err := p.finishRelayLog(ctx, s); err != nil {
 		return err
 	}
 	return s.resumeByGTID(ctx)
 }
 
 // replicateUntil starts both threads, and waits briefly until they have stopped at the position of n.
-func (s *replicaRole) replicateUntil(ctx context.Context, n refillRecord) (reached bool, err error) {
-	if err := s.ignoreEmptied(ctx, n); err != nil {
+func (p discardedRelayLog) replicateUntil(ctx context.Context, s *replicaRole, n refillRecord) (reached bool, err error) {
+	if err := p.ignoreEmptied(ctx, s, n); err != nil {
 		return false, err
 	}
-	if err := s.conn.exec(ctx, s.conn.flavor().StartApplierUntil(n.At)); err != nil {
+	if err := s.execStart(ctx, s.conn.flavor().StartApplierUntil(n.At)); err != nil {
 		return false, err
 	}
 	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {

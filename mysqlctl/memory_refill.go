@@ -2,8 +2,6 @@ package mysqlctl
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
-	"ha/internal/wait"
 	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -47,33 +43,6 @@ func (t MemoryTable) quoted() string {
 	return compare.QuoteName(t.Schema) + "." + compare.QuoteName(t.Name)
 }
 
-// refillFile is the file in the data directory that lists the MEMORY tables that the applier must ignore.
-const refillFile = "ha.refill"
-
-// refillRecord is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
-type refillRecord struct {
-	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
-	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
-	Tables []MemoryTable `json:"tables"`
-	Why    string        `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
-}
-
-func (n refillRecord) names() string {
-	var names []string
-	for _, t := range n.Tables {
-		names = append(names, t.Schema+"."+t.Name)
-	}
-	return strings.Join(names, ", ")
-}
-
-func (n refillRecord) quoted() []string {
-	var names []string
-	for _, t := range n.Tables {
-		names = append(names, t.quoted())
-	}
-	return names
-}
-
 // RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.
 func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
 
@@ -99,33 +68,10 @@ func (s *dataFiles) refillScript(fl flavor.Flavor, r *Refill) string {
 // refillMode is the sql_mode for reloading MEMORY tables. It accepts rows that a stricter mode would reject.
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
-// recordRefill records which MEMORY tables the next start will load with the primary's rows.
-func (s *dataFiles) recordRefill(r *Refill) error {
-	if r == nil || len(r.Tables) == 0 {
-		return s.forgetRefill()
-	}
-	n := refillRecord{At: r.At, Why: r.Why}
-	for _, t := range r.Tables {
-		n.Tables = append(n.Tables, MemoryTable{Schema: t.Schema, Name: t.Name})
-	}
-	return s.writeRefill(n)
-}
-
-func (s *dataFiles) writeRefill(n refillRecord) error {
-	text, err := json.Marshal(n)
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(s.cfg.DataDir, refillFile)
-	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // mysqld's user may read the file, which contains no secret
-}
-
-func (s *dataFiles) forgetRefill() error { return removeIfExists(s.inDir(refillFile)) }
-
 // checkRefill verifies the row counts of the MEMORY tables that the init file loaded. If a statement
 // fails, mysqld skips the rest of the init file and starts anyway.
 func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
-	n, ok := s.files.refilled()
+	n, ok := s.refills.refilled()
 	if r == nil || !ok {
 		return nil
 	}
@@ -156,29 +102,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 			}
 		}
 	}
-	return s.files.writeRefill(n)
-}
-
-// refilled reads refillFile, and reports whether it lists MEMORY tables that the applier must ignore.
-func (s *dataFiles) refilled() (refillRecord, bool) {
-	var n refillRecord
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
-	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Tables) == 0 {
-		return n, false
-	}
-	if n.Why == "" && n.PID != s.proc.PID() {
-		n.Why = "mysqld was started without its agent"
-	}
-	return n, true
-}
-
-// UnfilledReason returns why MEMORY tables are still empty after a restart, or "" if none are.
-func (s *dataFiles) UnfilledReason() string {
-	n, ok := s.refilled()
-	if !ok || !s.proc.Alive() {
-		return ""
-	}
-	return n.Why
+	return s.refills.writeRefill(n)
 }
 
 // LogEmptiedTables logs, for each MEMORY table that a restart emptied on this primary, a statement that empties the
@@ -186,7 +110,7 @@ func (s *dataFiles) UnfilledReason() string {
 // again afterwards: a server with the feature SuperReadOnly does nothing until it is writable.
 func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	fl := s.conn.flavor()
-	n, ok := s.files.refilled()
+	n, ok := s.refills.refilled()
 	if !ok || n.Why == "" {
 		return nil
 	}
@@ -196,7 +120,7 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	}
 	for ; ; n.Tables = n.Tables[1:] {
 		// Record the progress, because clients may write to a finished table before the next attempt.
-		if err := s.files.writeRefill(n); err != nil {
+		if err := s.refills.writeRefill(n); err != nil {
 			return err
 		}
 		table := n.Tables[0].quoted()
@@ -207,86 +131,25 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 			break
 		}
 	}
-	if fl.Has(flavor.KeepsRelayLog) {
-		return s.files.forgetRefill()
-	}
-	// The filter outlives the channel. A record without a position makes receiveToRefill remove it.
-	return s.files.writeRefill(refillRecord{PID: s.proc.PID(), Tables: n.Tables})
+	return relayPolicyOf(fl).endRefill(s.refills, n)
 }
 
 // startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were
-// reloaded from the primary are ignored until the applier reaches the position at which their rows were read. The
-// applier stops at that position and must be started again.
+// reloaded from the primary are ignored until the applier reaches the position at which their rows were read.
 func (s *replicaRole) startApplier(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.removeLoadFile(ctx, fl); err != nil {
 		return err
 	}
-	n, ok := s.files.refilled()
+	n, ok := s.refills.refilled()
 	if !ok {
 		return s.startThread(ctx, flavor.ApplierThread)
 	}
-	if !fl.Has(flavor.KeepsRelayLog) { // receiveToRefill does the rest
-		if err := s.ignoreEmptied(ctx, n); err != nil {
-			return err
-		}
-		return s.startThread(ctx, flavor.ApplierThread)
-	}
-	pos, err := s.Position(ctx)
-	if err != nil {
-		return err
-	}
-	if n.Why == "" && pos.Executed.Contains(n.At) {
-		if err := s.conn.exec(ctx, fl.IgnoreTables(nil)); err != nil {
-			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
-		}
-		if err := s.files.forgetRefill(); err != nil {
-			return err
-		}
-		return s.startThread(ctx, flavor.ApplierThread)
-	}
-	if err := s.conn.exec(ctx, fl.IgnoreTables(n.quoted())); err != nil {
-		return fmt.Errorf("ignore MEMORY tables: %w", err)
-	}
-	if n.Why == "" {
-		return s.conn.exec(ctx, fl.StartApplierUntil(n.At))
-	}
-	return s.startThread(ctx, flavor.ApplierThread)
+	return relayPolicyOf(fl).startIgnoring(ctx, s, n)
 }
 
 // passRefillTimeout is how long to wait for the applier to catch up with the reloaded MEMORY tables.
 const passRefillTimeout = 2 * time.Second
-
-// passRefill waits briefly for the applier to stop at the position where the MEMORY tables were read
-// from the primary, and then restarts it. If the applier stops later than that, a later call restarts it.
-func (s *replicaRole) passRefill(ctx context.Context) error {
-	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {
-		if n, ok := s.files.refilled(); !ok || n.Why != "" || !s.conn.flavor().Has(flavor.KeepsRelayLog) {
-			return nil
-		}
-		a, err := s.applier(ctx)
-		if err != nil || a.Error.Number != 0 {
-			return err
-		}
-		if a.Running == 0 {
-			return s.startApplier(ctx)
-		}
-		if !wait.Sleep(ctx, drainSlice/10) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// refillProblems returns a problem if a replica's MEMORY tables are still empty after a restart.
-func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
-	n, ok := s.refilled()
-	if r == nil || !ok || n.Why == "" {
-		return nil
-	}
-	return []Problem{{coded.CodeNotRefilled, "a restart emptied MEMORY tables, which are not replicated until they are refilled from the primary: " +
-		n.names() + " (" + n.Why + ")"}}
-}
 
 // applicableRefill returns r without the MEMORY tables whose schema this server does not have yet.
 // Replication will create those tables with all their rows.

@@ -85,10 +85,7 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 		return nil
 	}
 	fl := s.conn.flavor()
-	stop := flavor.ApplierThread
-	if !fl.Has(flavor.KeepsRelayLog) {
-		stop = flavor.BothThreads
-	}
+	stop := relayPolicyOf(fl).stopForDelay()
 	if err := s.changeChannel(ctx, fl.StopReplica(stop), fl.SetDelay(s.cfg.Delay)); err != nil {
 		return err
 	}
@@ -160,13 +157,7 @@ func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 			return err
 		}
 	}
-	if st.Replica != nil && st.Replica.SQLState == "Yes" && s.conn.flavor().Has(flavor.KeepsRelayLog) { // otherwise it may have been stopped since
-		return nil
-	}
-	if err := s.startApplier(ctx); err != nil {
-		return err
-	}
-	return s.passRefill(ctx)
+	return s.policy().resumeApplier(ctx, s, st)
 }
 
 // follows reports whether the channel is configured for src. The password cannot be read back, so a
@@ -221,7 +212,7 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	if err != nil {
 		return err
 	}
-	if err := s.keepReceived(ctx); err != nil {
+	if err := s.policy().keepReceived(ctx, s); err != nil {
 		return err
 	}
 	if err := s.changeSource(ctx, s.conn.flavor().RepointChannel, src); err != nil {
@@ -234,32 +225,9 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	if err != nil {
 		return err
 	}
-	if lost := before.All().Minus(after.All()); !lost.IsEmpty() && (s.cfg.Delay == 0 || s.conn.flavor().Has(flavor.KeepsRelayLog)) {
+	if lost := before.All().Minus(after.All()); !lost.IsEmpty() && !s.policy().fetchesAgain(s.cfg.Delay) {
 		// The applier stopped just before the change, so mysqld discarded the relay log. This replica must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
 	return s.startReceiver(ctx, ack)
-}
-
-// keepReceived makes sure that the applier is running or has executed everything. Otherwise CHANGE
-// REPLICATION SOURCE would discard received transactions.
-func (s *replicaRole) keepReceived(ctx context.Context) error {
-	if !s.conn.flavor().Has(flavor.KeepsRelayLog) {
-		return s.finishRelayLog(ctx)
-	}
-	a, err := s.applier(ctx)
-	if err != nil || a.Running > 0 || a.Drained() {
-		return err
-	}
-	if a.Error.Number != 0 && a.Error.Class() != flavor.ApplierInterrupted { // see StopApplier and removeLoadFile
-		return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
-	}
-	if err := s.startApplier(ctx); err != nil {
-		return err
-	}
-	a, err = s.applier(ctx)
-	if err != nil || a.Running > 0 || a.Drained() {
-		return err
-	}
-	return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 }

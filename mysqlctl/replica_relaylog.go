@@ -3,15 +3,46 @@ package mysqlctl
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
-// This file keeps the relay log of a server that lacks flavor.KeepsRelayLog. On an acker, that log may hold the
-// only copy of an acknowledged transaction. Every start of a replication thread goes through startThread.
+// relayPolicy holds the steps that depend on whether the server keeps its relay log. On an acker, that log may hold
+// the only copy of an acknowledged transaction. Every start of a replication thread goes through execStart, after
+// the policy has made sure that it loses nothing.
+type relayPolicy interface {
+	// start starts the receiver or the applier, and loses no received transaction.
+	start(ctx context.Context, s *replicaRole, thread flavor.Threads) error
+	// resumeApplier makes sure that the applier runs at the end of Follow. before is the status at its beginning.
+	resumeApplier(ctx context.Context, s *replicaRole, before Status) error
+	// keepReceived prepares a sealed replica for a change of its source, so that it loses no received transaction.
+	keepReceived(ctx context.Context, s *replicaRole) error
+	// fetchesAgain reports whether a replica with this delay gives up its relay log when its source changes.
+	fetchesAgain(delay time.Duration) bool
+	// stopForDelay returns the threads that must be stopped to set the delay.
+	stopForDelay() flavor.Threads
+
+	// startIgnoring starts the applier while it must ignore the MEMORY tables in n.
+	startIgnoring(ctx context.Context, s *replicaRole, n refillRecord) error
+	// missedRefill reports whether the applier has gone past the position of n without stopping there.
+	missedRefill(n refillRecord, executed gtid.Set) bool
+	// clearFilter removes the filter for MEMORY tables, if the removal of the channel has left it behind.
+	clearFilter(ctx context.Context, s *replicaRole) error
+	// endRefill records that a primary has logged the MEMORY tables in n as empty.
+	endRefill(refills *refillState, n refillRecord) error
+}
+
+func relayPolicyOf(fl flavor.Flavor) relayPolicy {
+	if fl.Has(flavor.KeepsRelayLog) {
+		return keptRelayLog{}
+	}
+	return discardedRelayLog{}
+}
+
+func (s *replicaRole) policy() relayPolicy { return relayPolicyOf(s.conn.flavor()) }
 
 // startThread starts the receiver or the applier, and loses no received transaction.
 func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) error {
@@ -19,61 +50,13 @@ func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) er
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
-	if thread == flavor.ReceiverThread {
-		if started, err := s.receiveToRefill(ctx); started || err != nil {
-			return err
-		}
-	}
-	if err := s.protectRelayLog(ctx, thread); err != nil {
-		return err
-	}
+	return s.policy().start(ctx, s, thread)
+}
+
+// execStart runs a statement that starts replication threads. Only a relayPolicy may call it.
+func (s *replicaRole) execStart(ctx context.Context, statement string) error {
 	defer s.relay.discarding()()
-	return s.conn.exec(ctx, s.conn.flavor().StartReplica(thread))
-}
-
-// protectRelayLog prepares the start of a thread. If both threads are stopped and the relay log is not applied yet,
-// it makes the applier continue in that log, and lets the receiver start only when the applier has finished. A
-// delayed replica never acknowledges, so it fetches its relay log again instead.
-func (s *replicaRole) protectRelayLog(ctx context.Context, thread flavor.Threads) error {
-	fl := s.conn.flavor()
-	if fl.Has(flavor.KeepsRelayLog) {
-		return nil
-	}
-	a, err := fl.ApplierStatus(ctx, s.conn.read)
-	switch {
-	case err != nil:
-		return err
-	case a.Receivers > 0, a.Running > 0 && (thread == flavor.ApplierThread || !a.ByPosition && a.Error.Number == 0):
-		return nil // the running thread keeps the relay log, but an applier with an error is about to stop
-	case thread == flavor.ReceiverThread:
-		if err := s.finishRelayLog(ctx); err != nil {
-			return err
-		}
-		return s.resumeByGTID(ctx)
-	case s.cfg.Delay > 0:
-		return s.resumeByGTID(ctx)
-	}
-	relay, err := s.relay.readRelay(a.Executed)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrApplier, err)
-	}
-	if relay.File == "" {
-		return s.resumeByGTID(ctx)
-	}
-	s.log.Info("applying the relay log before replication starts", "transactions", a.Executed.Union(relay.Received).Beyond(a.Executed))
-	at := flavor.RelayPosition{File: relay.File, Offset: relay.Offset, SourceFile: relay.SourceFile, SourceOffset: relay.SourceOffset}
-	return s.changeChannel(ctx, fl.ApplyRelayLog(at)...)
-}
-
-// finishRelayLog applies the relay log of a stopped receiver, and stops the applier. After that, nothing is lost
-// if the server discards the log.
-func (s *replicaRole) finishRelayLog(ctx context.Context) error {
-	if s.cfg.Delay == 0 {
-		if _, err := s.Drain(ctx); err != nil {
-			return fmt.Errorf("apply the relay log: %w", err)
-		}
-	}
-	return s.StopApplier(ctx)
+	return s.conn.exec(ctx, statement)
 }
 
 func (s *replicaRole) resumeByGTID(ctx context.Context) error {

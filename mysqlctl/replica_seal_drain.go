@@ -209,12 +209,10 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
-	if _, ignoring := s.files.refilled(); ignoring && !s.conn.flavor().Has(flavor.KeepsRelayLog) { // the filter outlives the channel
-		if err := s.conn.exec(ctx, s.conn.flavor().IgnoreTables(nil)); err != nil {
-			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
-		}
+	if err := s.policy().clearFilter(ctx, s); err != nil {
+		return err
 	}
-	return s.files.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
+	return s.refills.forgetRefill() // a primary's MEMORY tables never need to be reloaded from another server
 }
 
 // SetReplicaAck turns the receiver's semi-sync acknowledgements on or off and verifies the result. The

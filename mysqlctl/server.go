@@ -20,6 +20,7 @@ type Server struct {
 	*identity
 	*dataFiles
 	*relayFiles
+	*refillState
 	*connections
 	*startOptions
 	*sourceRole
@@ -46,23 +47,24 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.identity = &identity{cfg: cfg}
 	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess, id: s.identity}
 	s.relayFiles = &relayFiles{log: log, files: s.dataFiles}
+	s.refillState = &refillState{cfg: cfg, proc: s.serverProcess}
 	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: flavor.Default()}}
 	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
 	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
 	s.statusMonitor = &statusMonitor{
-		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, relay: s.relayFiles, conn: s.connections, source: s.sourceRole,
-		purged: &purgedSet{files: s.dataFiles, conn: s.connections},
+		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, relay: s.relayFiles, refills: s.refillState,
+		conn: s.connections, source: s.sourceRole, purged: &purgedSet{files: s.dataFiles, conn: s.connections},
 	}
 	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
 	s.replicaRole = &replicaRole{
-		cfg: cfg, log: log, files: s.dataFiles, relay: s.relayFiles, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
+		cfg: cfg, log: log, relay: s.relayFiles, refills: s.refillState, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
 	}
 	s.binaryLogs = &binaryLogs{
 		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, monitor: s.statusMonitor, replica: s.replicaRole,
 	}
 	s.eventScheduler = &eventScheduler{cfg: cfg, log: log, files: s.dataFiles, conn: s.connections}
 	s.cloner = &cloner{proc: s.serverProcess, conn: s.connections}
-	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
+	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, refills: s.refillState, conn: s.connections}
 	return s
 }
 
@@ -123,14 +125,15 @@ type sourceRole struct {
 
 // statusMonitor reads the server's status, and checks and corrects its variables.
 type statusMonitor struct {
-	cfg    Config
-	log    *slog.Logger
-	proc   *serverProcess
-	files  *dataFiles
-	relay  *relayFiles
-	conn   *connections
-	source *sourceRole
-	purged *purgedSet
+	cfg     Config
+	log     *slog.Logger
+	proc    *serverProcess
+	files   *dataFiles
+	relay   *relayFiles
+	refills *refillState
+	conn    *connections
+	source  *sourceRole
+	purged  *purgedSet
 
 	progress  progress
 	attaching attaching
@@ -149,8 +152,8 @@ type accountManager struct {
 type replicaRole struct {
 	cfg     Config
 	log     *slog.Logger
-	files   *dataFiles
 	relay   *relayFiles
+	refills *refillState
 	conn    *connections
 	source  *sourceRole
 	monitor *statusMonitor
@@ -186,11 +189,12 @@ type cloner struct {
 
 // tableData reads table contents, and maintains the ha schema and the MEMORY tables.
 type tableData struct {
-	cfg   Config
-	log   *slog.Logger
-	proc  *serverProcess
-	files *dataFiles
-	conn  *connections
+	cfg     Config
+	log     *slog.Logger
+	proc    *serverProcess
+	files   *dataFiles
+	refills *refillState
+	conn    *connections
 
 	startedUntouched atomic.Bool            // the server had no user data or accounts when it was started
 	refill           atomic.Pointer[Refill] // the rows that the next Start loads into the MEMORY tables

@@ -72,8 +72,8 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	}
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {
-			_, refilling := s.files.refilled() // the agent sets this filter itself while MEMORY tables are being reloaded
-			r.Filtered = r.Filtered || !refilling || s.files.notePassedRefill(fl, st.Executed) != nil
+			refilling := s.refills.observeApplier(relayPolicyOf(fl), st.Executed) // the agent then sets this filter itself
+			r.Filtered = r.Filtered || !refilling
 		}
 		if raw.Partial {
 			if st.Received, err = s.relay.completeReceived(st.Received, st.Executed); err != nil {
@@ -88,7 +88,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
 	s.repeatLostAck(fl, &st)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
-	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
+	st.Problems = append(st.Problems, s.refills.refillProblems(st.Replica)...)
 	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))
 	return st, nil
 }

@@ -1,0 +1,123 @@
+package mysqlctl
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// refillFile is the file in the data directory that lists the MEMORY tables that the applier must ignore.
+const refillFile = "ha.refill"
+
+// refillRecord is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
+type refillRecord struct {
+	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
+	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
+	Tables []MemoryTable `json:"tables"`
+	Why    string        `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
+}
+
+func (n refillRecord) names() string {
+	var names []string
+	for _, t := range n.Tables {
+		names = append(names, t.Schema+"."+t.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (n refillRecord) quoted() []string {
+	var names []string
+	for _, t := range n.Tables {
+		names = append(names, t.quoted())
+	}
+	return names
+}
+
+// refillState reads and writes refillFile.
+type refillState struct {
+	cfg  Config
+	proc *serverProcess
+
+	// passed is the record whose position the applier was seen to have passed. It is not stored, because the
+	// first Status of a restarted agent sees that again.
+	passed atomic.Pointer[refillRecord]
+}
+
+// recordRefill records which MEMORY tables the next start will load with the primary's rows.
+func (s *refillState) recordRefill(r *Refill) error {
+	s.passed.Store(nil)
+	if r == nil || len(r.Tables) == 0 {
+		return s.forgetRefill()
+	}
+	n := refillRecord{At: r.At, Why: r.Why}
+	for _, t := range r.Tables {
+		n.Tables = append(n.Tables, MemoryTable{Schema: t.Schema, Name: t.Name})
+	}
+	return s.writeRefill(n)
+}
+
+func (s *refillState) writeRefill(n refillRecord) error {
+	text, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(s.cfg.DataDir, refillFile)
+	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // mysqld's user may read the file, which contains no secret
+}
+
+func (s *refillState) forgetRefill() error {
+	return removeIfExists(filepath.Join(s.cfg.DataDir, refillFile))
+}
+
+// refilled reads refillFile, and reports whether it lists MEMORY tables that the applier must ignore.
+func (s *refillState) refilled() (refillRecord, bool) {
+	var n refillRecord
+	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
+	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Tables) == 0 {
+		return n, false
+	}
+	if n.Why == "" && n.PID != s.proc.PID() {
+		n.Why = "mysqld was started without its agent"
+	}
+	if p := s.passed.Load(); n.Why == "" && p != nil && p.PID == n.PID && p.At.Equal(n.At) {
+		n.Why = passedRefill
+	}
+	return n, true
+}
+
+const passedRefill = "the server has transactions that are newer than the tables' rows"
+
+// observeApplier reports whether the applier must ignore MEMORY tables. If it has gone past their position, they
+// count as empty from now on, so that they are read again.
+func (s *refillState) observeApplier(policy relayPolicy, executed gtid.Set) (ignoring bool) {
+	n, ok := s.refilled()
+	if ok && n.Why == "" && policy.missedRefill(n, executed) {
+		s.passed.Store(&n)
+	}
+	return ok
+}
+
+// UnfilledReason returns why MEMORY tables are still empty after a restart, or "" if none are.
+func (s *refillState) UnfilledReason() string {
+	n, ok := s.refilled()
+	if !ok || !s.proc.Alive() {
+		return ""
+	}
+	return n.Why
+}
+
+// refillProblems returns a problem if a replica's MEMORY tables are still empty after a restart.
+func (s *refillState) refillProblems(r *ReplicaStatus) []Problem {
+	n, ok := s.refilled()
+	if r == nil || !ok || n.Why == "" {
+		return nil
+	}
+	return []Problem{{coded.CodeNotRefilled, "a restart emptied MEMORY tables, which are not replicated until they are refilled from the primary: " +
+		n.names() + " (" + n.Why + ")"}}
+}
