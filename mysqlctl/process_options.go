@@ -64,7 +64,8 @@ func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 		args = append(args, fl.TuningOptions()...)
 	}
 	args = append(args, "--max-relay-log-size="+strconv.Itoa(relayLogSize))
-	args = append(args, s.userArgs(fl)...)
+	own, inherited := s.userOptions()
+	args = append(args, s.userArgs(fl, own, inherited)...)
 	args = append(args,
 		"--socket="+c.Socket, "--pid-file="+c.PidFile, "--log-error="+c.LogFile,
 		"--server-id="+strconv.FormatUint(uint64(w.ServerID), 10),
@@ -75,7 +76,7 @@ func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 		InitFile:      initFile,
 		SkipPersisted: len(s.files.persisted(false)) > 0,
 	}
-	if own, _ := s.userOptions(); options(own)["tmpdir"] == "" {
+	if options(own)["tmpdir"] == "" {
 		start.TmpDir = c.DataDir
 	}
 	if c.Host != "" {

@@ -126,9 +126,8 @@ func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
 	return own, inherited
 }
 
-// userArgs returns the mysqld arguments that come from the user's configuration.
-func (s *startOptions) userArgs(fl flavor.Flavor) []string {
-	own, inherited := s.userOptions()
+// userArgs returns the mysqld arguments that come from the user's configuration, as userOptions returns it.
+func (s *startOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inherited) []string {
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
 	all := options(slices.Concat(own, args))
 	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
