@@ -59,7 +59,10 @@ func RootBySocket(ctx context.Context, mysqld, osUser string) (string, error) {
 
 // ProgramBeside returns the path of a program that is installed with the server mysqld.
 func ProgramBeside(mysqld, name string) (string, error) {
-	dir := filepath.Dir(mysqld)
+	if path, err := exec.LookPath(mysqld); err == nil {
+		mysqld = path
+	}
+	dir := filepath.Dir(mysqld) // often sbin
 	for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, "../bin", name), filepath.Join(dir, "../scripts", name), name} {
 		if found, err := exec.LookPath(path); err == nil {
 			return found, nil

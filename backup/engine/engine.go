@@ -11,13 +11,13 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"ha/coded"
+	"ha/mysqlctl"
 )
 
 // Engine describes a copy tool: xtrabackup or its fork mariadb-backup. The two take the same command-line options.
@@ -39,8 +39,8 @@ type Engine struct {
 	settings string
 	// packages, if set, names the packages of a tool that is released together with the server.
 	packages string
-	// dirs are searched for the programs before PATH.
-	dirs []string
+	// mysqld, if set, is the server binary whose installation is searched for the programs before PATH.
+	mysqld string
 }
 
 // XtraBackup is Percona's tool for MySQL. It is untested: its output format comes from its documentation.
@@ -78,17 +78,16 @@ func Find(name string) (Engine, error) {
 
 // Beside returns the engine with the programs that were installed together with the server binary mysqld, if there are any.
 func (e Engine) Beside(mysqld string) Engine {
-	if path, err := exec.LookPath(mysqld); err == nil && e.packages != "" {
-		dir := filepath.Dir(path)
-		e.dirs = []string{dir, filepath.Join(dir, "..", "bin")} // the server is often in sbin
+	if e.packages != "" {
+		e.mysqld = mysqld
 	}
 	return e
 }
 
-// path returns the path of one of the tool's programs, or its name if it is left to PATH.
+// path returns the path of one of the tool's programs, or its name for a search of PATH.
 func (e Engine) path(program string) string {
-	for _, dir := range e.dirs {
-		if path, err := exec.LookPath(filepath.Join(dir, program)); err == nil {
+	if e.mysqld != "" {
+		if path, err := mysqlctl.ProgramBeside(e.mysqld, program); err == nil {
 			return path
 		}
 	}
