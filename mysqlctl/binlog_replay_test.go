@@ -47,7 +47,7 @@ func TestReplay(t *testing.T) {
 		insert(10)
 		p.Exec("FLUSH BINARY LOGS", "SET gtid_seq_no = 500", "CREATE TABLE app.skipped (id INT PRIMARY KEY)")
 	} else {
-		// What a replica has logged for itself alone, and a row before it that nobody has.
+		// What a replica has logged for itself alone, and a row before it that no server has.
 		must(t, p.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:2")))
 		p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'",
 			"SET GLOBAL binlog_transaction_compression = ON", "CREATE TABLE app.other (id INT PRIMARY KEY)")
@@ -122,7 +122,7 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// refusesBrokenSequence checks the faults that MariaDB's sets hide, because a GTID stands for the earlier ones too.
+// refusesBrokenSequence checks the faults that MariaDB's sets hide, because a GTID includes the earlier ones too.
 func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs []string) {
 	prepare := func(have gtid.Set, logs ...string) error {
 		c.DataDir = t.TempDir()

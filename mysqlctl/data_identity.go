@@ -16,7 +16,7 @@ import (
 )
 
 // identityFile holds the server's UUID. MySQL writes it. For a server that lacks flavor.OwnUUID, ha writes it,
-// with the UUID that stands for the server_id. Either way, removing the file gives the server a new identity.
+// with the UUID that represents the server_id. Either way, removing the file gives the server a new identity.
 const identityFile = "auto.cnf"
 
 // minServerID keeps the server_ids that ha draws apart from those that people choose.

@@ -25,7 +25,7 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 		})
 		return mysqldCommand(ctx, s.cfg.Mysqld, args, piped), func() {}, nil
 	}
-	program, err := ProgramBeside(s.cfg.Mysqld, init.Program)
+	program, err := FindProgram(s.cfg.Mysqld, init.Program)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -57,8 +57,8 @@ func RootBySocket(ctx context.Context, mysqld, osUser string) (string, error) {
 	return fl.RootBySocket(osUser)
 }
 
-// ProgramBeside returns the path of a program that is installed with the server mysqld.
-func ProgramBeside(mysqld, name string) (string, error) {
+// FindProgram returns the path of a program that is installed with the server mysqld.
+func FindProgram(mysqld, name string) (string, error) {
 	if path, err := exec.LookPath(mysqld); err == nil {
 		mysqld = path
 	}

@@ -308,7 +308,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	if raftfsm.HasProblem(r, coded.CodeOtherFlavor) && r.Mysqld != raftfsm.MysqldRunning {
-		return // that problem says why mysqld is not started
+		return // that problem explains why mysqld is not started
 	}
 	log := "see mysqld's error log on " + m.Name
 	if e := r.DecodedStartError(); e != nil {

@@ -87,7 +87,7 @@ func (e Engine) Beside(mysqld string) Engine {
 // path returns the path of one of the tool's programs, or its name for a search of PATH.
 func (e Engine) path(program string) string {
 	if e.mysqld != "" {
-		if path, err := mysqlctl.ProgramBeside(e.mysqld, program); err == nil {
+		if path, err := mysqlctl.FindProgram(e.mysqld, program); err == nil {
 			return path
 		}
 	}

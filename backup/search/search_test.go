@@ -269,7 +269,7 @@ func (s server) testDamage(t *testing.T) {
 	must(t, err)
 	format, err := binlog.ReadFormat(filepath.Join(s.dir, files[last-1].Name))
 	must(t, err)
-	for i := 4 + len(format); i < len(data); i++ { // the Format_description event says whether there are checksums at all
+	for i := 4 + len(format); i < len(data); i++ { // the Format_description event records whether there are checksums at all
 		changed := slices.Clone(data)
 		changed[i] ^= 1 << (i % 8)
 		if _, err := newSearcher(filter(t, Query{}), func(Progress) {}).scan(t.Context(), strings.NewReader(string(changed)), nil); err == nil {

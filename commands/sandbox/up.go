@@ -207,7 +207,7 @@ func findBinary(path string) (string, error) {
 
 // FindMysqld returns the path of mysqld. It tries the given path, $HA_MYSQLD, $PATH, and last the .deps
 // directory that `make deps` creates next to the ha executable, whose path is binary. If the last two
-// have no mysqld, it looks for mariadbd there.
+// have no mysqld, it searches there for mariadbd.
 func FindMysqld(path, binary string) (string, error) {
 	hint := "Download mysqld with `make deps`, or give its path with --mysqld or HA_MYSQLD."
 	for _, source := range [][2]string{{"--mysqld", path}, {"HA_MYSQLD", os.Getenv("HA_MYSQLD")}} {

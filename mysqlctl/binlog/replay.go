@@ -92,7 +92,7 @@ func (o domainOrder) add(g gtid.DomainGTID, has bool, previous gtid.Set) error {
 }
 
 // checkNoStray fails if an event was outside any transaction. In MariaDB's logs that is the only sign of a
-// transaction whose GTID event is damaged, because a later GTID of its server stands for it too.
+// transaction whose GTID event is damaged, because a later GTID of its server includes it too.
 func (r *binlogReader) checkNoStray() error {
 	if r.stray.size > 0 {
 		return fmt.Errorf("%w: the event at %d belongs to no complete transaction", ErrUnreadable, r.stray.off)

@@ -52,7 +52,7 @@ const (
 	AgentAcks                            // an agent or a witness can receive the binary log and acknowledge commits
 	SuperReadOnly                        // a read-only server also refuses the writes of administrators
 	KeepsRelayLog                        // the relay log survives when both replication threads stop and start again
-	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which stands for the UUID
+	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which replaces the UUID
 	EmptyTransactions                    // any missing GTID can be committed as an empty transaction
 	ReportsPurged                        // the server lists the transactions that are no longer in its binary logs
 	SendsAnySet                          // a replica can ask for all transactions outside a GTID set; otherwise for those after one GTID per domain

@@ -20,7 +20,7 @@ import (
 // serverIDPrefix is "mariadb" in hexadecimal. MySQL never generates a UUID of this form.
 const serverIDPrefix = "6d617269-6164-6200-0000-"
 
-// ServerIDUUID returns the UUID that stands for a server_id in a set of domain GTIDs.
+// ServerIDUUID returns the UUID that represents a server_id in a set of domain GTIDs.
 func ServerIDUUID(serverID uint32) string { return fmt.Sprintf("%s%012d", serverIDPrefix, serverID) }
 
 // ServerIDOf is the inverse of ServerIDUUID. ok is false for any other UUID.
@@ -41,12 +41,12 @@ type DomainGTID struct {
 
 func (g DomainGTID) String() string { return fmt.Sprintf("%d-%d-%d", g.Domain, g.ServerID, g.Number) }
 
-// Parts returns the arguments with which [Set.Has] looks for g.
+// Parts returns the arguments with which [Set.Has] checks for g.
 func (g DomainGTID) Parts() (uuid, tag string, number uint64) {
 	return ServerIDUUID(g.ServerID), "d" + strconv.FormatUint(uint64(g.Domain), 10), g.Number
 }
 
-// Through returns the set that g stands for in a state: g and all earlier transactions of its server.
+// Through returns the set that g represents in a state: g and all earlier transactions of its server.
 func (g DomainGTID) Through() Set { return g.from(1) }
 
 // Alone returns the set that holds only g.

@@ -27,7 +27,7 @@ var words = []struct {
 	{8, 0, 22, strings.NewReplacer("REPLICATION", "REPLICATION", "REPLICA", "SLAVE")},
 }
 
-// mariaDBUUID is an expression for the UUID that stands for a MariaDB server's server_id.
+// mariaDBUUID is an expression for the UUID that represents a MariaDB server's server_id.
 var mariaDBUUID = fmt.Sprintf("CONCAT('%s', LPAD(@@global.server_id, 12, '0'))", strings.TrimSuffix(gtid.ServerIDUUID(0), "000000000000"))
 
 // mariaDBWords maps MySQL's current SQL terms to MariaDB's. Of two terms that begin at the same place, the
@@ -39,7 +39,7 @@ var mariaDBWords = strings.NewReplacer(
 	"@@GLOBAL.gtid_executed", "@@global.gtid_binlog_state",
 	"RESET BINARY LOGS AND GTIDS", "RESET MASTER",
 	"SHOW BINARY LOG STATUS", "SHOW MASTER STATUS",
-	// A domain stands in for a tag, and compressed events for a compressed transaction.
+	// A domain replaces a tag, and compressed events replace a compressed transaction.
 	"gtid_next = 'AUTOMATIC:tagged'", "gtid_domain_id = 7", "gtid_next = 'AUTOMATIC'", "gtid_domain_id = 0",
 	"gtid_next = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:only_tags:7'", "gtid_domain_id = 8",
 	"SESSION binlog_transaction_compression", "GLOBAL log_bin_compress", "SET binlog_transaction_compression", "SET GLOBAL log_bin_compress",

@@ -17,7 +17,7 @@ func (r *gtidRuns) add(h *binlog.TxHeader) {
 	}
 	key := [2]string{h.UUID, h.Tag}
 	runs := (*r)[key]
-	if _, inDomain := h.Domain(); inDomain { // it stands for the earlier transactions of its server too
+	if _, inDomain := h.Domain(); inDomain { // it includes the earlier transactions of its server too
 		(*r)[key] = append(runs[:0], [2]uint64{1, h.Number})
 	} else if len(runs) > 0 && runs[len(runs)-1][1]+1 == h.Number {
 		runs[len(runs)-1][1] = h.Number

@@ -195,7 +195,7 @@ func (s *statement) ddl(kind Kind) {
 	s.object(kind, object)
 }
 
-// object reads what follows the word that says what a CREATE, ALTER or DROP applies to.
+// object reads what follows the word that names what a CREATE, ALTER or DROP applies to.
 func (s *statement) object(kind Kind, object string) {
 	switch object {
 	case "TABLE", "TABLES", "VIEW", "SEQUENCE":

@@ -18,7 +18,7 @@ func ForVersion(version string) (flavor.Flavor, error) {
 }
 
 // ForProduct returns the default flavor of a product, for a caller that knows no version. product is a result of
-// [flavor.Server.Product]. Any other name stands for MySQL, including the empty one that older releases record.
+// [flavor.Server.Product]. Any other name means MySQL, including the empty one that older releases record.
 func ForProduct(product string) flavor.Flavor {
 	if fl := mariadb.Default(); product == fl.Product() {
 		return fl

@@ -155,7 +155,7 @@ func (diagnostics) ExternalReaders(ctx context.Context, q flavor.Querier) ([]str
  WHERE COMMAND LIKE 'Binlog Dump%' AND INSTR(USER, '`+flavor.ReplicationUserPrefix+`') <> 1`)
 }
 
-// UnreadableTablespaces looks for the tables' files, because InnoDB loads a tablespace only when it is used. So it
+// UnreadableTablespaces checks for the tables' files, because InnoDB loads a tablespace only when it is used. So it
 // also lists a tablespace that was discarded, and does not notice damage or a missing key.
 func (diagnostics) UnreadableTablespaces(ctx context.Context, q flavor.Querier) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)

@@ -156,7 +156,7 @@ func registeredThreads(ctx context.Context, q flavor.Querier, threads []dumpThre
 	return slices.DeleteFunc(all, func(id uint64) bool { return !slices.Contains(registered, id) }), err
 }
 
-// acknowledging tells for each dump thread whether its replica acknowledges. It omits a thread if that is not
+// acknowledging reports for each dump thread whether its replica acknowledges. It omits a thread if that is not
 // certain. A server that was started without performance_schema shows only how many replicas acknowledge,
 // which is enough if the new threads are all of one kind.
 func acknowledging(sets map[string][]flavor.Row, known map[uint64]dumpThread) map[uint64]bool {

@@ -117,7 +117,7 @@ func (monitor) Stalls(ctx context.Context, q flavor.Querier) (s flavor.Stalls, e
 	return s, err
 }
 
-// DiskWasFull looks for a thread that waits for disk space, which it does for a minute at a time.
+// DiskWasFull checks for a thread that waits for disk space, which it does for a minute at a time.
 func (monitor) DiskWasFull(ctx context.Context, q flavor.Querier, _ time.Duration) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = ?", diskState)

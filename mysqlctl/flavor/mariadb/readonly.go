@@ -41,7 +41,7 @@ func (readOnly) FenceQueued(ctx context.Context, q flavor.Querier, user string) 
 	}), err
 }
 
-// Blockers looks for the holders of a backup lock, which every statement that writes takes.
+// Blockers finds the holders of a backup lock, which every statement that writes takes.
 func (readOnly) Blockers(ctx context.Context, q flavor.Querier, user string) ([]flavor.Blocker, error) {
 	return flavor.Collect(ctx, q, func(rows *sql.Rows, b *flavor.Blocker) error {
 		var p process
@@ -73,7 +73,7 @@ func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user stri
  AND `+isClient+` AND p.USER <> ?`, user)
 }
 
-// WriteLocally leaves read_only on. It says LOCAL rather than SESSION, so that DumpLoads can tell it from a client.
+// WriteLocally leaves read_only on. It uses LOCAL rather than SESSION, so that DumpLoads can distinguish it from a client.
 func (readOnly) WriteLocally(statements []string) string {
 	return asAdmin(slices.Concat([]string{"SET LOCAL sql_log_bin = 0"}, statements, []string{"SET LOCAL sql_log_bin = 1"})...)
 }
