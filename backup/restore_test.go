@@ -197,3 +197,18 @@ func TestParseUntil(t *testing.T) {
 		}
 	}
 }
+
+// A date such as 27-12-2026 has the form of a MariaDB GTID, which a backup of MySQL cannot reach.
+func TestDateIsNoGTIDOfMySQL(t *testing.T) {
+	until, err := ParseUntil("27-12-2026", "logs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false"}, Until: until}
+	if err := r.checkProduct(t.Context(), xtra.Manifest{}); coded.ExitCode(err) != coded.ExitUsage {
+		t.Errorf("a backup of MySQL: %v", err)
+	}
+	if err := r.checkProduct(t.Context(), xtra.Manifest{Product: "MariaDB"}); err != nil {
+		t.Errorf("a backup of MariaDB: %v", err)
+	}
+}

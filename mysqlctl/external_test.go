@@ -50,11 +50,17 @@ func TestExternalSource(t *testing.T) {
 			_, err = monitor.ExecContext(ctx, "DO RELEASE_LOCK('"+lock+"')")
 			must(t, err)
 		}
-		n.Exec("CREATE USER maxscale_monitor")
-		db, err := mysqltest.OpenDB("maxscale_monitor@unix(" + n.Config.Socket + ")/")
-		must(t, err)
-		defer db.Close()
-		must(t, db.PingContext(ctx))
+		logIn := func(user string) {
+			t.Helper()
+			n.Exec("CREATE USER " + user)
+			db, err := mysqltest.OpenDB(user + "@unix(" + n.Config.Socket + ")/")
+			must(t, err)
+			t.Cleanup(func() { _ = db.Close() })
+			must(t, db.PingContext(ctx))
+		}
+		logIn("mxshop")
+		signIs("")
+		logIn("maxscale_monitor")
 		signIs("as maxscale_monitor")
 	})
 

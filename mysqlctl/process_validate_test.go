@@ -59,3 +59,12 @@ func TestChecksBeforeRestart(t *testing.T) {
 		}
 	})
 }
+
+// MySQL ignores MariaDB's options if they are loose, as in a my.cnf that is shared by both.
+func TestMySQLStartsWithLooseOptionsOfMariaDB(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it refuses these options")
+	n, _, _ := withCnf(t, "loose-encrypt_binlog\nloose-wsrep_provider=/usr/lib/libgalera_smm.so")
+	ctx := mysqltest.Ctx(t, enough*6)
+	must(t, n.ValidateConfig(ctx))
+	must(t, n.Start(ctx))
+}
