@@ -326,6 +326,11 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 			return "", err
 		}
 	}
+	if pid == 0 || ours {
+		if err := releaseRelayLog(ctx, c); err != nil {
+			return "", err
+		}
+	}
 	if err := datadir.RestorePersisted(c.MySQL.DataDir); err != nil {
 		return "", coded.Failed("restore the persisted variables: %w", err)
 	}
@@ -333,6 +338,14 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		return "mysqld runs as before, under the systemd unit " + b.Unit + note, b.switchUnits(ctx, "enable")
 	}
 	return "start mysqld as before: " + command + note, nil
+}
+
+// releaseRelayLog lets the stopped mysqld replicate with the relay log that its own configuration names.
+func releaseRelayLog(ctx context.Context, c *config.Config) error {
+	if err := mysqlctl.New(host.StoredMysqldConfig(c), nil).ReleaseRelayLog(ctx); err != nil {
+		return coded.Failed("remove the agent's relay log: %w", err).WithHint("mysqld is stopped: remove the cause, and run this again")
+	}
+	return nil
 }
 
 func (b before) write(c *config.Config) error {

@@ -403,4 +403,9 @@ func TestTakeover(t *testing.T) {
 	if out = sql(1, "SELECT @@super_read_only"); out != "1" {
 		t.Errorf("the old primary takes writes beside the new one: %s", out)
 	}
+	if onMariaDB { // my.cnf does not name the relay log, and db1 had none before the takeover
+		sql(1, "STOP REPLICA; START REPLICA")
+		sql(2, "CREATE TABLE app.afterwards (id INT PRIMARY KEY)")
+		l.until("db1 replicates without its agent", func() bool { return sql(1, "SHOW TABLES FROM app LIKE 'afterwards'") != "" })
+	}
 }

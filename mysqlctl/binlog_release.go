@@ -1,0 +1,60 @@
+package mysqlctl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"ha/mysqlctl/flavor"
+)
+
+// ReleaseRelayLog prepares a stopped server to run without ha. If my.cnf does not name the relay log, the server then
+// uses another name than ha did, does not find the file in its saved position, and cannot set up replication at all.
+// A server that lacks flavor.KeepsRelayLog would discard that log anyway, so the log and the position are removed.
+// The log's files stay if they hold unapplied transactions, of which they may be the last copy.
+func (s *Server) ReleaseRelayLog(ctx context.Context) error {
+	if s.Alive() || s.findRunning() != 0 {
+		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
+	}
+	fl, err := s.installed(ctx)
+	if err != nil || fl.Has(flavor.KeepsRelayLog) {
+		return err
+	}
+	channel, err := os.ReadFile(s.inDir("master.info"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if bytes.Contains(channel, []byte("\nusing_gtid=0\n")) { // without GTIDs, the server continues in its relay log
+		return nil
+	}
+	userOpts, err := configured(ctx, s.cfg)
+	if err != nil {
+		return err
+	}
+	w, err := s.settings(userOpts)
+	if err != nil {
+		return err
+	}
+	if err := removeIfExists(s.inDir(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info"))); err != nil {
+		return err
+	}
+	if w.Relay.outside() { // my.cnf names this log, and a start by ha would report it as missing
+		return nil
+	}
+	if !s.relayLogApplied() {
+		return removeIfExists(s.inDir(w.Relay.Index))
+	}
+	_, err = s.dropLog(w.Relay, w.ID, nil)
+	return err
+}
+
+// relayLogApplied reports whether a stopped server provably has executed all of its relay log.
+func (s *Server) relayLogApplied() bool {
+	executed, err := s.OfflinePosition()
+	received, unread := s.OfflineReceived()
+	return err == nil && unread == nil && executed.Contains(received)
+}

@@ -1,0 +1,60 @@
+package mysqlctl_test
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// A replica that ha has released replicates under the server's default name for the relay log, and again when ha
+// takes it back. A relay log that is not applied yet stays on disk.
+func TestReleasedReplicaReplicates(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL keeps its relay log")
+	}
+	for _, applied := range []bool{true, false} {
+		t.Run(fmt.Sprint("applied=", applied), func(t *testing.T) {
+			nodes := mysqltest.Start(t, 2)
+			p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+			ctx, c := mysqltest.Ctx(t, 3*time.Minute), r.Config
+			mysqltest.CaughtUp(t, p, r)
+			if !applied {
+				must(t, r.StopApplier(ctx))
+				must(t, p.Insert(ctx, "only received"))
+			}
+			if err := r.ReleaseRelayLog(ctx); !errors.Is(err, mysqlctl.ErrRunning) {
+				t.Errorf("while the server runs: %v", err)
+			}
+			must(t, r.Stop(ctx))
+			must(t, r.ReleaseRelayLog(ctx))
+			if left, _ := filepath.Glob(filepath.Join(c.DataDir, "relay-bin.0*")); (len(left) == 0) != applied {
+				t.Errorf("the relay logs %v are left", left)
+			}
+
+			cmd := exec.Command(c.Mysqld, "--no-defaults", "--user=root", "--datadir="+c.DataDir, "--socket="+c.Socket, "--pid-file="+c.PidFile,
+				"--skip-networking", "--innodb-buffer-pool-size=32M", "--log-bin=binlog", "--log-slave-updates", "--server-id=77", "--tmpdir="+t.TempDir(),
+				"--rpl-semi-sync-slave-enabled", "--skip-slave-start")
+			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+			must(t, cmd.Start())
+			t.Cleanup(func() { _ = cmd.Process.Kill() })
+			mysqltest.Eventually(t, time.Minute, "mysqld answers", func() bool { return r.Root.Ping() == nil })
+			r.Exec("START SLAVE")
+			must(t, p.Insert(ctx, "without ha"))
+			mysqltest.Eventually(t, enough, "the rows arrive", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
+			must(t, cmd.Process.Signal(syscall.SIGTERM))
+			must(t, cmd.Wait())
+
+			must(t, r.Start(ctx))
+			must(t, r.Follow(ctx, p.Source(), true))
+			must(t, p.Insert(ctx, "with ha again"))
+			mysqltest.CaughtUp(t, p, r)
+		})
+	}
+}
