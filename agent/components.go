@@ -67,6 +67,7 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 		archive,
 		binlogs.NewPurger(env, db.admin, archive),
 		binlogs.NewSearch(env, db.admin),
+		binlogs.NewCopy(env, db.admin),
 		db.certs,
 		db.witnessLog,
 		endpoint.NewAddresses(env),

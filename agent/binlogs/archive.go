@@ -41,7 +41,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
 		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
 		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }}
 	var store *s3.Store

@@ -44,6 +44,8 @@ type Source interface {
 type Config struct {
 	Dir    string
 	Source Source
+	// Fill, if set, streams from another server the transactions in upTo that are not in have.
+	Fill func(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error
 	// Safe returns the transactions that no failover can lose any more. settled is false during a change of
 	// primary, when the set may be incomplete. The channel changed is closed when either result may have changed.
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
@@ -189,6 +191,12 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	a.status.UpTo, a.status.Has = a.store.LastCommit(), have
 	a.status.id, a.status.end = id, a.store.End()
 	a.mu.Unlock()
+	if coded.Word(err) == coded.CodeArchiveGap && a.cfg.Fill != nil {
+		if filled, stopped := a.fill(ctx, have); !filled || stopped != nil {
+			return cmp.Or(stopped, err)
+		}
+		have, err = a.checkContinuity(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -290,6 +290,51 @@ func TestArchive(t *testing.T) {
 	}
 }
 
+// Another server supplies what the archive's own server no longer has, even if its first copy breaks off.
+func TestArchiveFillsGapFromAnotherServer(t *testing.T) {
+	r := newRig(t)
+	r.insert(5)
+	r.commit(r.executed())
+	r.run()
+	r.archived(r.executed())
+	r.stop()
+	have := r.executed()
+	r.Exec("CREATE TABLE app.large (v LONGBLOB)", "INSERT INTO app.large VALUES (REPEAT('x', 1000000))")
+	r.insert(5)
+	missing := r.executed()
+	var copied bytes.Buffer
+	if err := r.CopyTransactions(r.ctx, &copied, have, missing); err != nil {
+		t.Fatal(err)
+	}
+	r.purge()
+	r.insert(5)
+	r.commit(r.executed())
+
+	sending := func(size int) Config {
+		return Config{Fill: func(_ context.Context, has, upTo gtid.Set, each func(binlog.Event) error) error {
+			if !upTo.Equal(missing) {
+				t.Errorf("it asks for %s, not %s", upTo, missing)
+			}
+			skips := false
+			return binlog.ReadCopy(bytes.NewReader(copied.Bytes()[:size]), func(s binlog.Event) error {
+				if b := s.Begins; b != nil {
+					skips = has.Has(b.UUID, b.Tag, b.Number)
+				}
+				if skips {
+					return nil
+				}
+				return each(s)
+			})
+		}}
+	}
+	r.start(sending(copied.Len() / 2))
+	r.problem(coded.CodeArchiveGap)
+	r.stop()
+	r.start(sending(copied.Len()))
+	r.archived(r.executed())
+	r.problem("")
+}
+
 // The archive stays unchanged if the server's history does not continue it.
 func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	r := newRig(t)

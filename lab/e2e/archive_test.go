@@ -68,6 +68,11 @@ func TestArchive(t *testing.T) {
 	if _, out := e.try("status"); strings.Contains(out, "HA-ARCHIVE-GAP") {
 		t.Errorf("after a rebuild:\n%s", out)
 	}
+	// A temporary copy waits for the archive to reach --until.
+	soon := time.Now().Add(2 * time.Second).Format(time.RFC3339Nano)
+	if code, out := e.restore(keeper, path, "--rescue", "--dry-run", "--binlogs", archive, "--until", soon); code != coded.ExitOK {
+		t.Errorf("restore --rescue: exit %d\n%s", code, out)
+	}
 	e.eventually(40*time.Second, "the old data of "+keeper+" go", func() (bool, string) {
 		left, _ := filepath.Glob(filepath.Join(e.NodeDir(keeper), "data.*"))
 		return len(left) == 0, fmt.Sprint(left)
@@ -114,6 +119,47 @@ func TestArchive(t *testing.T) {
 		return strings.Contains(out, "HA-ARCHIVE-DIVERGED"), out
 	})
 	t.Logf("%d rows were acknowledged before the backup, %d at the end; %d are back on each node", before, acks, all)
+}
+
+// A replica that has stopped replicating is rebuilt from a donor that is further ahead. Its archive gets the
+// transactions in between from another member.
+func TestArchiveSpansRebuildOfStoppedReplica(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL's archive reads only its own server")
+	}
+	e := newE2E(t, "127.3.104.0")
+	keeper, archive := replicasOf(e.healthy())[0], t.TempDir()
+	e.archives(keeper, archive)
+	primary := e.healthy().Primary
+	path, _ := e.taken(filepath.Join(t.TempDir(), "backups"))
+	e.writeOnReplica(keeper, "FLUSH PRIVILEGES") // the replica becomes errant, and is rebuilt automatically
+	if end := (copies{e}).ended(keeper); !end.OK {
+		t.Fatalf("rebuild: %+v", end)
+	}
+	e.grow(100)
+	e.load.Stop()
+	moment := mysqltest.Moment(t)
+	mysqltest.Moment(t)
+	e.exec(primary, "CREATE TABLE app.later (id INT PRIMARY KEY)")
+	all := e.number(primary, "SELECT COUNT(*) FROM app.load_rows")
+	e.archived(keeper, moment)
+	if _, out := e.try("status"); strings.Contains(out, "HA-ARCHIVE") {
+		t.Errorf("after the rebuild:\n%s", out)
+	}
+	e.lost()
+	errant, _ := filepath.Glob(filepath.Join(e.NodeDir(keeper), "data.*")) // the rebuild has kept the old data
+	for _, dir := range errant {
+		e.must(os.RemoveAll(dir))
+	}
+	if code, out := e.restore("n1", path, "--binlogs", archive); code != coded.ExitOK {
+		t.Fatalf("restore: exit %d\n%s", code, out)
+	}
+	for _, n := range e.Nodes {
+		e.start(n.Name)
+	}
+	if got := e.number(e.healthy().Primary, "SELECT COUNT(*) FROM app.load_rows"); got != all {
+		t.Errorf("%d of %d rows are restored", got, all)
+	}
 }
 
 // The primary's archive omits a commit that no acker has received, although the binary log has it, because a failover

@@ -1,0 +1,29 @@
+package archive
+
+import (
+	"context"
+
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
+)
+
+// fill archives the transactions that precede the server's oldest log, from another server. The server of a rebuilt
+// node begins with the donor's position, which the old data may never have reached. filled is false if no server
+// sent them; the store may then end inside a transaction, and has to be reopened. err is an error of the archive.
+func (a *Archive) fill(ctx context.Context, have gtid.Set) (filled bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	_, purged, unsent := a.cfg.Source.History(limited)
+	if unsent == nil {
+		unsent = a.cfg.Fill(ctx, have, purged, func(s binlog.Event) error {
+			err = a.event(ctx, s)
+			return err
+		})
+	}
+	if unsent != nil {
+		a.cfg.Log.Debug("cannot fill the gap in the archive", "err", unsent)
+		return false, err
+	}
+	a.cfg.Log.Info("archived transactions from another member, because this server's binary logs lack them", "transactions", purged.Beyond(have))
+	return true, failed(a.sync())
+}
