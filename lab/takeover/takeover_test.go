@@ -404,7 +404,8 @@ func TestTakeover(t *testing.T) {
 		t.Errorf("the old primary takes writes beside the new one: %s", out)
 	}
 	if onMariaDB { // my.cnf does not name the relay log, and db1 had none before the takeover
-		sql(1, "STOP REPLICA; START REPLICA")
+		// The cluster locks the account of a member whose agent is gone.
+		sql(1, "STOP SLAVE; CHANGE MASTER TO MASTER_USER='repl', MASTER_PASSWORD='repl'; START SLAVE")
 		sql(2, "CREATE TABLE app.afterwards (id INT PRIMARY KEY)")
 		l.until("db1 replicates without its agent", func() bool { return sql(1, "SHOW TABLES FROM app LIKE 'afterwards'") != "" })
 	}
