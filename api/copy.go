@@ -12,7 +12,7 @@ type CopyRequest struct {
 // compares its size and checksum with the data received.
 type CopyEnd struct {
 	Bytes  int64  `json:"bytes"`
-	SHA256 string `json:"sha256"`
+	SHA256 string `json:"sha256"` // empty if the tool's stream has its own checksums
 	Server string `json:"server"` // version of the donor's server
 	// Executed is the copy's executed set, if the tool does not record it in the copy.
 	Executed *gtid.Set `json:"executed,omitempty"`

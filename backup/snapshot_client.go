@@ -52,7 +52,7 @@ func (s *remoteSnapshot) ask(ctx context.Context, path string, req, result any, 
 		return err
 	}
 	defer in.Close()
-	_, end, err := xtra.ReceiveBlocks(in.Context(), in, io.Discard, func(kind string, text []byte) error {
+	end, err := xtra.ReceiveBlocks(in.Context(), in, io.Discard, func(kind string, text []byte) error {
 		var at Progress
 		if kind == stream.NoteError {
 			return stream.Failure(text)

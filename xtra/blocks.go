@@ -44,18 +44,17 @@ func (d *Digest) Sum() Sum {
 func (s *Sender) Block(p []byte) error { return s.entry(blockName, p) }
 
 // ReceiveBlocks reads a stream written with Block, and writes the backup program's output to out. It returns the
-// output's checksum and the final message, and passes other messages to note. After ErrTruncated, discard the output.
-func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error) (Sum, []byte, error) {
-	var got Digest
-	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {
+// final message, and passes other messages to note. After ErrTruncated, discard the output.
+func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error) ([]byte, error) {
+	buf := make([]byte, chunk)
+	return receive(in, note, func(_ *tar.Header, r io.Reader) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		_, err := io.Copy(io.MultiWriter(&got, out), r)
+		_, err := io.CopyBuffer(out, r, buf)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = ErrTruncated
 		}
 		return err
 	})
-	return got.Sum(), end, err
 }

@@ -29,17 +29,17 @@ func TestBlocks(t *testing.T) {
 	var out bytes.Buffer
 	var notes string
 	note := func(kind string, text []byte) error { notes += kind + string(text) + " "; return nil }
-	got, end, err := ReceiveBlocks(t.Context(), bytes.NewReader(stream.Bytes()), &out, note)
+	end, err := ReceiveBlocks(t.Context(), bytes.NewReader(stream.Bytes()), &out, note)
 	if err != nil || out.String() != text || notes != "progress0 progress1 progress2 progress3 " {
 		t.Errorf("%v, %d bytes, notes %s", err, out.Len(), notes)
 	}
-	if want := sum.Sum(); got != want || got.Bytes != int64(len(text)) || !strings.Contains(string(end), want.SHA256) {
-		t.Errorf("%+v, want %+v, end %s", got, want, end)
+	if want := sum.Sum(); want.Bytes != int64(len(text)) || !strings.Contains(string(end), want.SHA256) {
+		t.Errorf("want %+v, end %s", want, end)
 	}
 	for n := range stream.Len() {
 		out.Reset()
-		got, end, err := ReceiveBlocks(t.Context(), bytes.NewReader(stream.Bytes()[:n]), &out, note)
-		if err == nil && (got != sum.Sum() || !strings.Contains(string(end), got.SHA256)) {
+		end, err := ReceiveBlocks(t.Context(), bytes.NewReader(stream.Bytes()[:n]), &out, note)
+		if err == nil && (out.String() != text || !strings.Contains(string(end), sum.Sum().SHA256)) {
 			t.Fatalf("the first %d of %d bytes are taken for the whole", n, stream.Len())
 		}
 	}
@@ -71,7 +71,7 @@ func TestBlocksEnd(t *testing.T) {
 		if c.out == nil {
 			c.out = func(p []byte) (int, error) { return len(p), nil }
 		}
-		if _, end, err := ReceiveBlocks(c.ctx, bytes.NewReader(stream.Bytes()), c.out, c.note); !errors.Is(err, c.want) || end != nil {
+		if end, err := ReceiveBlocks(c.ctx, bytes.NewReader(stream.Bytes()), c.out, c.note); !errors.Is(err, c.want) || end != nil {
 			t.Errorf("%s: %v, end %s", name, err, end)
 		}
 	}

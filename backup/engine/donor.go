@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -134,27 +133,25 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	if d.Size != nil {
 		at.Total = d.Size()
 	}
-	parallel := threads
+	parallel, size := threads, blockSize
 	if throttle > 0 {
-		parallel = 1 // parallel reads would defeat the throttle
+		parallel, size = 1, throttledBlockSize // parallel reads would defeat the throttle
 	}
-	blocks := make(chan []byte)
-	stdout := writeFunc(func(p []byte) (int, error) {
-		select {
-		case blocks <- bytes.Clone(p):
-			return len(p), nil
-		case <-ctx.Done():
-			return 0, context.Cause(ctx)
-		}
-	})
-	r, err := d.read(ctx, cancel, e, d.Dir, stdout, "--stream=xbstream", "--target-dir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
+	output, stdout, err := largePipe()
 	if err != nil {
 		return api.CopyEnd{}, err
 	}
-	done := r.result(ctx)
+	defer output.Close()
+	r, err := d.read(ctx, cancel, e, d.Dir, stdout, "--stream=xbstream", "--target-dir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
+	_ = stdout.Close()
+	if err != nil {
+		return api.CopyEnd{}, err
+	}
+	result, blocks := r.result(ctx), readBlocks(ctx, cancel, output, size)
+	var done <-chan outcome // set once all output has been sent
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
-	var sum xtra.Digest
+	sum := e.newStreamSum()
 	// Throttle the tool's uncompressed output, as CLONE does. The limit is meant to protect the donor's disk;
 	// the network may carry far fewer bytes.
 	pace := stream.Pace{Limit: throttle}
@@ -167,7 +164,11 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			cancel(fmt.Errorf("lost the connection to the recipient: %w", lost))
 		}
 		select {
-		case p := <-blocks:
+		case p, more := <-blocks:
+			if !more {
+				blocks, done = nil, result
+				continue
+			}
 			if s, _ := r.locks.now(); s != blocksCommits { // commits must not wait for the throttle
 				_ = pace.Wait(ctx, len(p)) // cancellation also kills the tool
 			}
@@ -185,11 +186,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		case end := <-done:
 			d.remove() // clean up before the recipient learns that the copy is done
 			sent := sum.Sum()
-			return api.CopyEnd{Bytes: sent.Bytes, SHA256: sent.SHA256, Executed: end.executed}, end.err
+			return api.CopyEnd{Bytes: sent.Bytes, SHA256: sent.SHA256, Executed: end.executed}, cmp.Or(end.err, context.Cause(ctx))
 		}
 	}
 }
-
-type writeFunc func(p []byte) (int, error)
-
-func (f writeFunc) Write(p []byte) (int, error) { return f(p) }

@@ -35,6 +35,8 @@ type Engine struct {
 	options []string
 	// recordsGTIDs means that the position file holds the copy's executed set. Otherwise the donor finds that set in its binary log.
 	recordsGTIDs bool
+	// checksStream means that the unpacker verifies checksums that the tool puts into its stream.
+	checksStream bool
 	// settings, if set, names the option file in the copy that --prepare must be told to read.
 	settings string
 	// packages, if set, names the packages of a tool that is released together with the server.
@@ -56,6 +58,7 @@ var MariaDBBackup = Engine{
 	Name: "mariadb-backup", Server: "MariaDB", backup: "mariadb-backup", unpack: "mbstream",
 	positions: []string{"mariadb_backup_binlog_info", "xtrabackup_binlog_info"},
 	states:    []string{"mariadb_backup_checkpoints", "xtrabackup_checkpoints"}, prepared: "log-applied",
+	checksStream: true,
 	// The tool waits for its next pass over the redo log while it blocks commits. The default interval is 1 s.
 	options:  []string{"--log-copy-interval=50"},
 	settings: "backup-my.cnf", packages: "mariadb-backup (MariaDB-backup in MariaDB's RPM repositories)",

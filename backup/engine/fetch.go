@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -117,7 +119,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	defer kill()
 	stderr := &tail{}
 	cmd := tool(unpacking, stderr, e.path(e.unpack), "-x", "-C", dir, fmt.Sprintf("--parallel=%d", threads))
-	from, to, err := os.Pipe()
+	from, to, err := largePipe()
 	if err != nil {
 		return end, err
 	}
@@ -140,7 +142,12 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 		}
 		return nil
 	}
-	got, text, err := xtra.ReceiveBlocks(in.Context(), in, to, note)
+	sum, buffered := e.newStreamSum(), bufio.NewWriterSize(to, blockSize)
+	text, err := xtra.ReceiveBlocks(in.Context(), in, io.MultiWriter(sum, buffered), note)
+	if err == nil {
+		err = buffered.Flush()
+	}
+	got := sum.Sum()
 	if errors.Is(err, xtra.ErrTruncated) {
 		err = coded.Failed("lost the connection to the donor: %w", err)
 	}

@@ -89,6 +89,13 @@ func Writeback(f *os.File, offset, n int64, wait bool) {
 	_ = unix.SyncFileRange(int(f.Fd()), offset, n, flags)
 }
 
+// GrowPipe asks for a pipe buffer of size bytes. The pipe keeps its size if the system refuses.
+func GrowPipe(f *os.File, size int) {
+	if raw, err := f.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, size) })
+	}
+}
+
 // WatchWrites returns a file that becomes readable whenever path is modified.
 func WatchWrites(path string) (*os.File, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)

@@ -30,6 +30,7 @@ func Boottime() time.Duration                             { panic("only the agen
 func ClockUnsynchronised() bool                           { return false }
 func Rename(string, string, uint) error                   { return unix.EINVAL } // callers fall back to os.Rename
 func Writeback(*os.File, int64, int64, bool)              {}
+func GrowPipe(*os.File, int)                              {}
 func WatchWrites(string) (*os.File, error)                { return nil, errors.ErrUnsupported }
 func IsMountRoot(string) (mount, known bool)              { return false, false }
 func BirthTime(*os.File) (sec int64, ok bool)             { return 0, false }
