@@ -87,7 +87,7 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 		m.LogDamage = ""
 	case m.LogDamage != "":
 	case !r.Until.GTID.IsEmpty():
-		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.Transaction()).WithHint("`mysqlbinlog` shows which transactions the binary logs contain")
+		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.Transaction()).WithHint("`ha binlog search` lists the archived transactions. If the archive has a gap, name a server's data directory with --binlogs")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
 	case r.end.complete.Before(r.Until.Limit(found.Set)):
 		return r.errNotReached(m, found.Last)
