@@ -17,8 +17,8 @@ func (r requirement) metBy(set gtid.Set) bool { return slices.ContainsFunc(r, se
 func (r requirement) stuck(a *Answer) bool { return a.ApplierError != "" && !r.metBy(a.Executed) }
 
 // required returns the GTID sets of which a candidate must contain at least one, so that no acknowledged
-// transaction is lost. One set is what the sealed ackers hold, the other what the sealed primary holds; both
-// include State.Floor. Transactions that an acker has left over from an earlier primary are not required.
+// transaction is lost. One set is what the sealed ackers hold or have discarded, the other what the sealed primary
+// holds; both include State.Floor. An acker's transactions from an earlier primary are not required.
 func (d failoverPlanner) required(f []sealed) requirement {
 	if d.s.cutsOver() {
 		return requirement{d.s.Floor}
@@ -27,7 +27,7 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	byAckers := d.s.Floor
 	for _, x := range f {
 		if d.s.IsAcker(x.m.ID) {
-			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))
+			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a))).Union(x.a.OnceReceived.Only(d.s.PrimaryUUID))
 		}
 		if x.m.ID == d.s.Primary || d.s.Primary == "" && x.m.ID == d.s.Founder {
 			out = append(out, d.s.Floor.Union(x.a.Position()))

@@ -159,6 +159,8 @@ type Answer struct {
 	// Executed and Received are the node's GTID sets after OpSeal. OpPrepare and OpPromote set only Executed.
 	Executed gtid.Set `json:"executed"`
 	Received gtid.Set `json:"received"`
+	// OnceReceived is what the node has received in this epoch. It is set only if mysqld has discarded some of that.
+	OnceReceived gtid.Set `json:"once_received,omitzero"`
 	// NoOps holds the transactions that originated on this node and changed no row.
 	NoOps gtid.Set `json:"void,omitzero"`
 	// ServerUUID is the server_uuid of the mysqld that Executed and Received were read from.

@@ -144,6 +144,10 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		return err
 	}
 	answerPosition(a, pos)
+	if a.OnceReceived = e.obs.OnceReceived(o.Token.Epoch, pos); !a.OnceReceived.IsEmpty() {
+		e.log.Warn("the relay log was discarded with transactions that may have been acknowledged: the next primary must get them from another server",
+			"gtid", a.OnceReceived.Beyond(pos.All()))
+	}
 	return nil
 }
 

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 // These tests restart servers whose logs hold more than their tables. MariaDB loses rows there unless
@@ -66,9 +68,57 @@ func TestAckersRestartWithUnappliedRows(t *testing.T) {
 	e.check()
 }
 
-// holdAppliers blocks the appliers of all replicas until their servers die, and lets the replicas acknowledge
-// rows. The rows follow some large ones, so that it would take a while to fetch them again.
-func (e *e2e) holdAppliers(st api.Status) {
+// An operator makes the ackers discard rows that they have acknowledged, while the primary is unreachable.
+// The failover must wait for the primary, which has the only copy.
+func TestAckersDiscardTheirRelayLogs(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.225.0")
+	e.ha("config", "set", "availability=strict")
+	st := e.healthy()
+	release := e.holdAppliers(st)
+	e.load.Pause()
+	e.wait(time.Second) // the agents poll their servers
+	var thaw []func()
+	for _, r := range replicasOf(st) { // so that the failover comes after the operator's statements
+		thaw = append(thaw, e.frozen(r, "agent"))
+	}
+	e.kill(st.Primary, sandbox.KillHost)
+	for i, r := range replicasOf(st) {
+		e.discardRelayLog(r, release[i])
+	}
+	for _, resume := range thaw {
+		resume()
+	}
+	e.eventually(time.Minute, "the failover is blocked", func() (bool, string) {
+		now, err := e.Status(e.Context())
+		blocked := slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == coded.CodeFailoverBlocked })
+		return err == nil && blocked, fmt.Sprintf("primary %q, %+v, %v", now.Primary, now.Issues, err)
+	})
+	e.start(st.Primary)
+	e.load.Resume()
+	e.hasEveryRow(e.healthy().Primary)
+	e.check()
+}
+
+// discardRelayLog runs the statements with which an operator would restart replication. release frees the applier.
+func (e *e2e) discardRelayLog(node string, release func()) {
+	e.Helper()
+	db, stopped := e.root(node), make(chan error, 1)
+	go func() {
+		_, err := db.ExecContext(e.Context(), "STOP REPLICA")
+		stopped <- err
+	}()
+	e.eventually(10*time.Second, "STOP REPLICA has begun", func() (bool, string) {
+		return len(stopped) > 0 || e.number(node, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO = 'STOP REPLICA' AND TIME > 0") > 0, ""
+	})
+	release()
+	e.must(<-stopped)
+	e.asRoot(node, mysqltest.ByFlavor(e.T, "RESET REPLICA", "START REPLICA"))
+}
+
+// holdAppliers blocks the appliers of all replicas until their servers die or they are released, and lets the replicas
+// acknowledge rows. The rows follow some large ones, so that it would take a while to fetch them again.
+func (e *e2e) holdAppliers(st api.Status) (release []func()) {
 	e.Helper()
 	db := e.root(st.Primary)
 	e.asRoot(st.Primary, "CREATE TABLE IF NOT EXISTS bulky (id INT PRIMARY KEY, b LONGBLOB)")
@@ -78,6 +128,7 @@ func (e *e2e) holdAppliers(st api.Status) {
 			e.Fatal(err)
 		}
 		e.Cleanup(end)
+		release = append(release, end)
 	}
 	e.grow(10)
 	for id := range 10 {
@@ -86,6 +137,7 @@ func (e *e2e) holdAppliers(st api.Status) {
 		}
 	}
 	e.grow(50)
+	return release
 }
 
 // receives reports whether a server answers and has started its receiver.

@@ -116,6 +116,7 @@ type Observer struct {
 	disk           *raftfsm.Problem
 	diskAt         time.Duration // when the disk problem was first seen
 	progress       receiving
+	received       receivedSoFar
 	run            uint64 // incremented whenever the mysqld process or its data changes
 	seq            uint64
 	last           raftfsm.Report
@@ -211,7 +212,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.mu.Lock()
 	run := o.run
 	o.mu.Unlock()
-	began, disarms := o.clock.Boottime(), o.fence.DisarmCount()
+	began, disarms, epoch := o.clock.Boottime(), o.fence.DisarmCount(), o.tokens.Now().Token.Epoch
 	st, err := o.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
@@ -230,6 +231,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
 		o.seen, o.status, o.at, o.awaited = true, st, now, false
+		o.received.add(epoch, st)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
 			o.acked, o.ackedAt = st.Source.YesTx, now
 		}
