@@ -109,7 +109,9 @@ func (e *e2e) discardRelayLog(node string, release func()) {
 		stopped <- err
 	}()
 	e.eventually(10*time.Second, "STOP REPLICA has begun", func() (bool, string) {
-		return len(stopped) > 0 || e.number(node, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO = 'STOP REPLICA' AND TIME > 0") > 0, ""
+		var waiting int
+		err := db.QueryRowContext(e.Context(), "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'STOP %' AND TIME > 0").Scan(&waiting)
+		return len(stopped) > 0 || waiting > 0, fmt.Sprint(err)
 	})
 	release()
 	e.must(<-stopped)
