@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -75,7 +76,7 @@ func newRig(t *testing.T) *rig {
 func (r *rig) run() { r.start(Config{}) }
 
 func (r *rig) start(c Config) {
-	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Server, r.Safe, 4<<10, slog.New(slog.DiscardHandler)
+	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Server, r.Safe, 4<<10, cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	r.a = New(c)
 	ctx, cancel := context.WithCancel(r.ctx)
 	done := make(chan struct{})
@@ -326,6 +327,15 @@ func TestArchiveFillsGapFromAnotherServer(t *testing.T) {
 				return each(s)
 			})
 		}}
+	}
+	var logged bytes.Buffer
+	empty := sending(len(replication.BinLogFileHeader)) // as from a member that cannot read its logs
+	empty.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	r.start(empty)
+	r.problem(coded.CodeArchiveGap)
+	r.stop()
+	if strings.Contains(logged.String(), "archived transactions") {
+		t.Errorf("an empty copy counts as complete:\n%s", &logged)
 	}
 	r.start(sending(copied.Len() / 2))
 	r.problem(coded.CodeArchiveGap)

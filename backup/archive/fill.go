@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"fmt"
 
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -20,10 +21,22 @@ func (a *Archive) fill(ctx context.Context, have gtid.Set) (filled bool, err err
 			return err
 		})
 	}
+	if unsent == nil {
+		unsent = a.lacks(purged) // a copy that breaks off between two transactions ends like a complete one
+	}
 	if unsent != nil {
 		a.cfg.Log.Debug("cannot fill the gap in the archive", "err", unsent)
 		return false, err
 	}
 	a.cfg.Log.Info("archived transactions from another member, because this server's binary logs lack them", "transactions", purged.Beyond(have))
 	return true, failed(a.sync())
+}
+
+// lacks returns an error unless the store holds all of set.
+func (a *Archive) lacks(set gtid.Set) error {
+	has, err := a.store.Set()
+	if rest := set.Beyond(has); err == nil && !rest.IsEmpty() {
+		return fmt.Errorf("the copy ended without %s", rest)
+	}
+	return err
 }
