@@ -50,10 +50,15 @@ func (svc *copyService) Routes(mux *http.ServeMux) {
 			return
 		}
 		// The receiver notices an incomplete copy by the transactions that it still lacks.
-		if err := svc.admin.CopyTransactions(r.Context(), w, ask.Have, ask.UpTo); err != nil && r.Context().Err() == nil {
+		if err := svc.send(r.Context(), w, ask); err != nil && r.Context().Err() == nil {
 			svc.Log.Warn("cannot send transactions to another node's archive", "err", err)
 		}
 	})
+}
+
+// send writes the copy. It gives up if the receiver stops reading.
+func (svc *copyService) send(ctx context.Context, w http.ResponseWriter, ask api.AskBinlogCopy) error {
+	return svc.admin.CopyTransactions(ctx, stream.NewWriter(ctx, w, 0), ask.Have, ask.UpTo)
 }
 
 // check refuses unless this server is fit for archiving, and its binary logs hold all that is asked for.
