@@ -11,6 +11,7 @@ import (
 type receivedSoFar struct {
 	epoch  uint64
 	server string
+	source string // the UUID of the source to which mysqld has been connected in this epoch
 	set    gtid.Set
 }
 
@@ -19,8 +20,11 @@ func (r *receivedSoFar) add(epoch uint64, st mysqlctl.Status) {
 	if r.epoch != epoch || r.server != st.ServerUUID {
 		*r = receivedSoFar{epoch: epoch, server: st.ServerUUID}
 	}
-	if st.ReplicaAckWanted && !st.Executed.Contains(st.Received) {
-		r.set = r.set.Union(st.Received)
+	if c := st.Replica; c != nil && c.IOState == "Yes" {
+		r.source = c.SourceUUID
+	}
+	if r.source != "" && st.ReplicaAckWanted && !st.Executed.Contains(st.Received) {
+		r.set = r.set.Union(st.Received.Only(r.source))
 	}
 }
 

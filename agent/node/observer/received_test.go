@@ -29,7 +29,10 @@ func TestReceivedSoFar(t *testing.T) {
 		"other data":       {true, 3, mysqlctl.Position{ServerUUID: "b"}, gtid.Set{}},
 	} {
 		var r receivedSoFar
-		r.add(2, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: true, Received: upTo("20")})
+		connected := &mysqlctl.ReplicaStatus{IOState: "Yes", SourceUUID: gtid.ServerIDUUID(7)}
+		r.add(2, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: true, Replica: connected, Received: upTo("20")})
+		r.add(3, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: true, Received: upTo("20")}) // still sealed
+		r.add(3, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: c.acks, Replica: connected, Executed: upTo("5"), Received: upTo("7")})
 		r.add(3, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: c.acks, Executed: upTo("5"), Received: upTo("9")})
 		r.add(3, mysqlctl.Status{ServerUUID: "a", ReplicaAckWanted: c.acks, Executed: upTo("5")})
 		if got := r.lostBy(c.epoch, c.pos); !got.Equal(c.want) {
