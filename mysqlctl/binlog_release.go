@@ -39,13 +39,19 @@ func (s *Server) ReleaseRelayLog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	applied := s.relayLogApplied()
+	if !applied { // if the agent is started again, the server must not count as the acker that has these transactions
+		if err := s.id.forgetIdentity(); err != nil {
+			return err
+		}
+	}
 	if err := removeIfExists(s.inDir(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info"))); err != nil {
 		return err
 	}
 	if w.Relay.outside() { // my.cnf names this log, and a start by ha would report it as missing
 		return nil
 	}
-	if !s.relayLogApplied() {
+	if !applied {
 		return removeIfExists(s.inDir(w.Relay.Index))
 	}
 	_, err = s.dropLog(w.Relay, w.ID, nil)

@@ -32,6 +32,7 @@ func TestReleasedReplicaReplicates(t *testing.T) {
 			if err := r.ReleaseRelayLog(ctx); !errors.Is(err, mysqlctl.ErrRunning) {
 				t.Errorf("while the server runs: %v", err)
 			}
+			before := r.MustStatus().ServerUUID
 			must(t, r.Stop(ctx))
 			must(t, r.ReleaseRelayLog(ctx))
 			if left, _ := filepath.Glob(filepath.Join(c.DataDir, "relay-bin.0*")); (len(left) == 0) != applied {
@@ -52,6 +53,9 @@ func TestReleasedReplicaReplicates(t *testing.T) {
 			must(t, cmd.Wait())
 
 			must(t, r.Start(ctx))
+			if same := r.MustStatus().ServerUUID == before; same != applied {
+				t.Errorf("the server has kept its identity: %t", same)
+			}
 			must(t, r.Follow(ctx, p.Source(), true))
 			must(t, p.Insert(ctx, "with ha again"))
 			mysqltest.CaughtUp(t, p, r)
