@@ -66,7 +66,7 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	}
 	if !ack && flavor.Is(err, flavor.ChannelUnreadable) { // no commit depends on this replica's relay log
 		st.Replica = nil
-		if err = s.DiscardReceived(ctx); err == nil {
+		if err = s.discardUnreadable(ctx); err == nil {
 			err = s.followFirst(ctx, src, ack)
 		}
 	}

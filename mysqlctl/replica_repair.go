@@ -43,6 +43,19 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 	if a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read); err != nil || a.Channels == 0 {
 		return err
 	}
+	return s.removeChannel(ctx)
+}
+
+// discardUnreadable is DiscardReceived for a channel that the server cannot open. MariaDB does not list such a channel.
+func (s *replicaRole) discardUnreadable(ctx context.Context) error {
+	if _, err := s.SealReplica(ctx); err != nil && !errors.Is(err, binlog.ErrUnreadable) {
+		return err
+	}
+	return s.removeChannel(ctx)
+}
+
+// removeChannel removes the channel of a sealed replica.
+func (s *replicaRole) removeChannel(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
