@@ -128,10 +128,10 @@ var Table = []Setting{
 	// As packages of Debian and Ubuntu, and of Oracle and Percona, ship it.
 	{Cnf: "pid-file=/var/run/mysqld/mysqld.pid\nsocket=/var/run/mysqld/mysqld.sock\ndatadir=/var/lib/mysql\nlog-error=/var/log/mysql/error.log\nkey_buffer_size=16M\nmyisam-recover-options=BACKUP"},
 
-	// MariaDB: sessions.
+	// MariaDB: sessions. A low sql_select_limit is left out: it truncates SHOW VARIABLES, which crashes
+	// mariadb-backup, and the tool has no option to raise the limit for its session.
 	{Cnf: "transaction_read_only", App: "tx_read_only=0", Only: MariaDB},
 	{Cnf: "max_statement_time=0.001", App: "max_statement_time=0", Only: MariaDB},
-	{On: "SET GLOBAL sql_select_limit=1", App: "sql_select_limit=18446744073709551615", Only: MariaDB},
 	// With a limit of 1, MariaDB refuses the queries with which its own replicas connect.
 	{Cnf: "max_join_size=200", App: "sql_big_selects=1", Only: MariaDB},
 	{Cnf: "sql_safe_updates=ON", App: "sql_safe_updates=0", Only: MariaDB},
@@ -172,7 +172,8 @@ var Table = []Setting{
 	{Cnf: "log_warnings=9", Only: MariaDB},
 	{Cnf: "userstat=ON", Only: MariaDB},
 	{Cnf: "secure_file_priv=@DIR@", Only: MariaDB},
-	{Cnf: "plugin_load_add=password_reuse_check", Only: MariaDB},
+	// With enforce_storage_engine=InnoDB, the plugin cannot create its Aria table and rejects every password.
+	{Cnf: "plugin_load_add=password_reuse_check", Alone: true, Only: MariaDB},
 	{Cnf: "plugin_load_add=server_audit\nserver_audit_logging=ON", Only: MariaDB},
 	{Cnf: "plugin_load_add=simple_password_check\nsimple_password_check_minimal_length=0\nsimple_password_check_digits=0\nsimple_password_check_letters_same_case=0\nsimple_password_check_other_characters=0",
 		On: "SET GLOBAL simple_password_check_digits=2; SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2", Only: MariaDB},
