@@ -26,14 +26,19 @@ func (p discardedRelayLog) start(ctx context.Context, s *replicaRole, thread fla
 
 // protectRelayLog prepares the start of a thread. If both threads are stopped and the relay log is not applied yet,
 // it makes the applier continue in that log, and lets the receiver start only when the applier has finished. A
-// delayed replica never acknowledges, so it fetches its relay log again instead.
+// delayed replica never acknowledges, so it fetches its relay log again instead. It also clears a skip counter,
+// which would drop the next transaction; a running applier is stopped for that before the receiver starts.
 func (p discardedRelayLog) protectRelayLog(ctx context.Context, s *replicaRole, thread flavor.Threads) error {
 	fl := s.conn.flavor()
 	a, err := fl.ApplierStatus(ctx, s.conn.read)
+	if err == nil && a.Skips && a.Running == 0 {
+		s.log.Warn("setting sql_slave_skip_counter to 0, because a replica must not skip changes")
+		err = s.changeChannel(ctx, fl.ClearSkipCounter()...)
+	}
 	switch {
 	case err != nil:
 		return err
-	case a.Receivers > 0, a.Running > 0 && (thread == flavor.ApplierThread || !a.ByPosition && a.Error.Number == 0):
+	case a.Receivers > 0, a.Running > 0 && (thread == flavor.ApplierThread || !a.ByPosition && !a.Skips && a.Error.Number == 0):
 		return nil // the running thread keeps the relay log, but an applier with an error is about to stop
 	case thread == flavor.ReceiverThread:
 		if err := p.finishRelayLog(ctx, s); err != nil {

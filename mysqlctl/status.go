@@ -88,6 +88,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
 	s.repeatLostAck(fl, &st)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
+	st.Problems = append(st.Problems, skipProblems(raw.Skips)...)
 	st.Problems = append(st.Problems, s.refills.refillProblems(st.Replica)...)
 	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))
 	return st, nil

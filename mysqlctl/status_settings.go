@@ -98,3 +98,12 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 	}
 	return found
 }
+
+// skipProblems reports an applier that runs with a skip counter.
+func skipProblems(skips bool) []Problem {
+	if !skips {
+		return nil
+	}
+	return []Problem{{coded.CodeSkipErrors, "sql_slave_skip_counter is above 0: the next transaction is skipped silently. " +
+		"Run STOP SLAVE SQL_THREAD and SET GLOBAL sql_slave_skip_counter=0, and check for differences with ha verify --data"}}
+}

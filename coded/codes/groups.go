@@ -84,7 +84,7 @@ var Groups = []Group{
 		{coded.CodeNoSemisync, "A semi-sync plugin is not loaded.", "Restart mysqld through the agent: `ha mysqld restart NODE`."},
 		{coded.CodeWaitPoint, "`rpl_semi_sync_source_wait_point` is not `AFTER_SYNC`: clients can see rows that no replica has.", "Set it to `AFTER_SYNC`."},
 		{coded.CodeWaitNoReplica, "`rpl_semi_sync_source_wait_no_replica` is off: commits stop waiting when replicas disconnect.", "Enable it."},
-		{coded.CodeSkipErrors, "`replica_skip_errors` (MariaDB: `slave_skip_errors`) skips changes that fail.", "Remove the option, restart mysqld, then run `ha verify --data`."},
+		{coded.CodeSkipErrors, "`replica_skip_errors` (MariaDB: `slave_skip_errors`) skips changes that fail, or the applier runs with `sql_slave_skip_counter` above 0.", "Remove the option and restart mysqld, or set the counter to 0. Then run `ha verify --data`."},
 		{coded.CodeExecMode, "A setting lets a replica differ without an error: `replica_exec_mode` (MariaDB: `slave_exec_mode`), `secure_timestamp` or `enforce_storage_engine`.", "Correct it as the message says, then run `ha verify --data`."},
 		{coded.CodeFilter, "The node skips data because of a replication filter, `IGNORE_SERVER_IDS` or a default engine that stores no rows. It is not promoted, cloned or backed up.", "Remove the setting and restart mysqld. The node's data is then compared with the primary's."},
 	}},

@@ -47,6 +47,7 @@ type ApplierStatus struct {
 	Partial    bool // see Position.Partial
 	Receivers  int  // the number of running receivers
 	ByPosition bool // the channel follows file positions instead of GTIDs
+	Skips      bool // sql_slave_skip_counter is above 0
 }
 
 // Drained reports whether the replica has executed every transaction that it has received.

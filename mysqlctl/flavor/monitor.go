@@ -36,6 +36,8 @@ type Status struct {
 	// IgnoresTables is true if a replicate-ignore-table filter is set, for example by [Applier.IgnoreTables].
 	// That filter does not make Replica.Filtered true.
 	IgnoresTables bool
+	// Skips is true if the applier runs with sql_slave_skip_counter above 0. MySQL refuses that with GTIDs.
+	Skips bool
 	// Variables holds the values of the global variables whose names were passed to [InspectMySQL].
 	Variables map[string]string
 	// PluginsChanged means that semi-sync plugins were loaded or unloaded since [InspectMySQL] ran. It may be set even

@@ -32,6 +32,8 @@ func (mysqlReplication) ApplyRelayLog(RelayPosition) []string { return nil }
 
 func (mysqlReplication) ResumeByGTID(context.Context, Querier) ([]string, error) { return nil, nil }
 
+func (mysqlReplication) ClearSkipCounter() []string { return nil }
+
 // receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
 func receiverOptions(src Source) []option {
 	return []option{

@@ -13,6 +13,8 @@ type RelayLog interface {
 	// ResumeByGTID returns the statements after which the receiver asks for the transactions that follow the
 	// executed ones. They discard the relay log.
 	ResumeByGTID(ctx context.Context, q Querier) ([]string, error)
+	// ClearSkipCounter returns the statements after which a started applier skips no events. The receiver may run.
+	ClearSkipCounter() []string
 }
 
 // RelayPosition is the place in the relay log at which a transaction begins.

@@ -18,7 +18,7 @@ func (applier) ApplierStatus(ctx context.Context, q flavor.Querier) (flavor.Appl
 	p, err := readPosition(ctx, q)
 	a := flavor.ApplierStatus{
 		Received: p.received, Executed: p.executed(), Partial: p.partial(),
-		Channels: len(p.channels), Running: p.appliers(), Receivers: p.receivers(), ByPosition: !p.byGTID(),
+		Channels: len(p.channels), Running: p.appliers(), Receivers: p.receivers(), ByPosition: !p.byGTID(), Skips: p.skips(),
 	}
 	for _, c := range p.channels {
 		if e := flavor.ReplicaStatusOf(c).SQLError; e.Number != 0 {

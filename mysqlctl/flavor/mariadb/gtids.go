@@ -49,7 +49,8 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 	return p, nil
 }
 
-// executed includes gtid_slave_pos, because a filtered transaction leaves no GTID in the binary log. But on a
+// executed includes gtid_slave_pos, because a transaction that is filtered or changes nothing leaves no GTID in
+// the binary log. A position that an operator has advanced on a replica looks the same, and counts too. But on a
 // primary that variable may also have been set by a dump, or be left from a former source, and no replica ever
 // gets those GTIDs. So a server without a channel omits the servers of which its log has no transaction.
 func (p position) executed() gtid.Set {
@@ -80,6 +81,11 @@ func (p position) appliers() int  { return p.count("Replica_SQL_Running") }
 // byGTID reports whether all channels are in GTID mode.
 func (p position) byGTID() bool {
 	return !slices.ContainsFunc(p.channels, func(c flavor.Row) bool { return c["Using_Gtid"] == "No" })
+}
+
+// skips reports whether the applier of the first channel is set to skip its next events.
+func (p position) skips() bool {
+	return len(p.channels) > 0 && flavor.Number(p.channels[0]["Skip_Counter"]) > 0
 }
 
 // partial reports whether the relay log of a stopped receiver may hold more than p.received shows. Gtid_IO_Pos

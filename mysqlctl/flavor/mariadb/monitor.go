@@ -77,6 +77,7 @@ func addChannel(st *flavor.Status, p position) {
 	// A stopped channel leaves GTID mode while its relay log is applied, and returns to it before it receives again.
 	r.AutoPos = p.byGTID() || p.receivers() == 0
 	st.Replica, st.IgnoresTables = r, c["Replicate_Ignore_Table"] != ""
+	st.Skips = p.skips() && p.appliers() > 0
 	st.Progress = flavor.Progress{
 		Arrival:  flavor.Arrival{Heartbeats: c["Replica_received_heartbeats"], Age: -1},
 		Position: c["Source_Log_File"] + " " + c["Read_Source_Log_Pos"],

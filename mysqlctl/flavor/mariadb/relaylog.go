@@ -20,8 +20,8 @@ func (relayLog) ApplyRelayLog(at flavor.RelayPosition) []string {
 }
 
 // ResumeByGTID also moves gtid_slave_pos up to the server's own binary log. It is behind on a former primary,
-// and after a crash during a DDL statement.
-func (relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statements []string, err error) {
+// and after a crash during a DDL statement. It clears the skip counter too.
+func (r relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statements []string, err error) {
 	p, err := readPosition(ctx, q)
 	if want := gtid.List(p.executed().Latest()); want != gtid.List(p.applied.Latest()) {
 		statements = append(statements, asAdmin("SET GLOBAL gtid_slave_pos = "+flavor.Quote(want)))
@@ -29,5 +29,11 @@ func (relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statements 
 	if len(p.channels) > 0 && p.channels[0]["Using_Gtid"] != "Slave_Pos" {
 		statements = append(statements, "CHANGE MASTER TO MASTER_USE_GTID=slave_pos")
 	}
+	if p.skips() {
+		statements = append(statements, r.ClearSkipCounter()...)
+	}
 	return statements, err
 }
+
+// ClearSkipCounter is needed because the counter outlasts STOP SLAVE and CHANGE MASTER.
+func (relayLog) ClearSkipCounter() []string { return []string{"SET GLOBAL sql_slave_skip_counter = 0"} }
