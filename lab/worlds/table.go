@@ -175,8 +175,8 @@ var Table = []Setting{
 	// With enforce_storage_engine=InnoDB, the plugin cannot create its Aria table and rejects every password.
 	{Cnf: "plugin_load_add=password_reuse_check", Alone: true, Only: MariaDB},
 	{Cnf: "plugin_load_add=server_audit\nserver_audit_logging=ON", Only: MariaDB},
-	{Cnf: "plugin_load_add=simple_password_check\nsimple_password_check_minimal_length=0\nsimple_password_check_digits=0\nsimple_password_check_letters_same_case=0\nsimple_password_check_other_characters=0",
-		On: "SET GLOBAL simple_password_check_digits=2; SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2", Only: MariaDB},
+	// The plugin is installed late, because it rejects the sandbox's password, which equals the user name.
+	{On: "INSTALL SONAME 'simple_password_check'; SET GLOBAL simple_password_check_digits=2; SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2", Only: MariaDB},
 	{SQL: "CREATE TABLE app.Pages (id INT PRIMARY KEY) ENGINE=Aria; INSERT INTO app.Pages VALUES (1)", Only: MariaDB},
 	{Cnf: "plugin_load_add=file_key_management\nfile_key_management_filename=@DIR@/keys\ninnodb_encrypt_tables=ON\ninnodb_encrypt_log=ON", Only: MariaDB},
 }
