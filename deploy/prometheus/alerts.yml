@@ -478,8 +478,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_skip_errors` (MariaDB: `slave_skip_errors`) skips changes that fail. (HA-SKIP-ERRORS)'
-          description: 'Remove the option, restart mysqld, then run `ha verify --data`. Run `ha status` for details.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `replica_skip_errors` (MariaDB: `slave_skip_errors`) skips changes that fail, or the applier runs with `sql_slave_skip_counter` above 0. (HA-SKIP-ERRORS)'
+          description: 'Remove the option and restart mysqld, or set the counter to 0. Then run `ha verify --data`. Run `ha status` for details.'
       - alert: HaExecMode
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-EXEC-MODE",severity!="info"})
         for: 5m
