@@ -82,3 +82,29 @@ func TestStoppedWhileItIsDown(t *testing.T) {
 		}
 	})
 }
+
+// An exit is handled even if it comes before the supervisor begins to wait for it.
+func TestExitRightAfterTheStart(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		tokens := b.n.tokens
+		b.end()
+		b.md.set(func(f *fakeMysqld) { f.die() })
+		ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
+		defer cancel()
+		starts, startsAtExit := 0, 0
+		sup := supervisor.New(supervisor.Config{
+			Server: b.md, Tokens: tokens, Clock: b.cfg.Clock, Log: b.cfg.Log, DataDir: b.cfg.DataDir, StartTimeout: time.Minute,
+			InMaintenance: func() bool { return false }, Trigger: func() {}, OnAdopt: func() {}, OnDead: func() {}, Start: b.md.Start,
+			AfterStart: func() {
+				if starts++; starts == 1 {
+					b.md.set(func(f *fakeMysqld) { f.die() })
+				}
+			},
+			OnExit: func(bool) { startsAtExit = starts },
+		})
+		if err := sup.Run(ctx); !errors.Is(err, context.DeadlineExceeded) || starts != 2 || startsAtExit != 1 {
+			t.Errorf("%d starts, and an exit after start %d: %v", starts, startsAtExit, err)
+		}
+	})
+}

@@ -224,7 +224,9 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 func (s *Supervisor) Run(ctx context.Context) error {
 	fails := 0
 	for ctx.Err() == nil {
-		up := s.IsUp()
+		s.mu.Lock()
+		up := s.up // unlike IsUp, this stays true until the exit has been handled
+		s.mu.Unlock()
 		switch {
 		case s.md.Alive() && !up: // the process exists, but does not answer queries yet
 			if s.Adopt(ctx); !s.IsUp() {
