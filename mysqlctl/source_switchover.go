@@ -26,17 +26,18 @@ func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
 	}
 }
 
-// WaitExecuted waits until the server has executed the set, or ctx ends, and returns
-// what it has executed.
+// WaitExecuted waits until the server has executed the set and its rows are visible, or ctx ends. It returns
+// what the server has executed.
 func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	fl := s.conn.flavor()
 	for {
-		executed, err := fl.Executed(ctx, s.conn.read)
-		if err != nil || executed.Contains(set) {
+		executed, committing, err := fl.Committing(ctx, s.conn.read)
+		missing := set.Minus(executed.Minus(committing))
+		if err != nil || missing.IsEmpty() {
 			return executed, err
 		}
 		if !wait.Sleep(ctx, positionPoll) {
-			return executed, fmt.Errorf("wait for %s: %w", set.Minus(executed), ctx.Err())
+			return executed, fmt.Errorf("wait for %s: %w", missing, ctx.Err())
 		}
 	}
 }

@@ -31,6 +31,33 @@ func TestWaitExecuted(t *testing.T) {
 	}
 }
 
+// MariaDB reports a transaction once the applier has logged it. The commit can follow much later on a slow disk, or,
+// as here, if it waits for an acknowledgement.
+func TestWaitExecutedWaitsForTheCommit(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, replica := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, enough)
+	mysqltest.CaughtUp(t, p, replica)
+	before := p.MustStatus().Executed
+	must(t, replica.ConfigureSource(ctx, 1))
+	must(t, p.Insert(ctx, "one"))
+	mysqltest.Eventually(t, enough, "the applier's commit waits", func() bool {
+		return replica.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'") != "0"
+	})
+	set := p.MustStatus().Executed
+	if _, err := replica.WaitExecuted(mysqltest.Ctx(t, time.Second), set); err == nil {
+		t.Errorf("the wait for %s ended while the replica had %s rows", set, replica.Value("SELECT COUNT(*) FROM app.t"))
+	}
+	_, err := replica.WaitExecuted(ctx, before)
+	must(t, err)
+	must(t, replica.ConfigureSource(ctx, 0))
+	_, err = replica.WaitExecuted(ctx, set)
+	must(t, err)
+	if rows := replica.Value("SELECT COUNT(*) FROM app.t"); rows != "1" {
+		t.Errorf("the replica has %s rows", rows)
+	}
+}
+
 func TestWaitReceived(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]

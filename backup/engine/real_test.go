@@ -87,6 +87,9 @@ func follows(t *testing.T, n, source *mysqltest.Node, tables string) {
 // one transaction off would stop replication or change the checksums.
 func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
 	src, d := realDonor(t)
+	// Each transaction of the load adds one to the position and one to the rest, so the result never changes.
+	const balance = "SELECT SUBSTRING_INDEX(@@gtid_binlog_pos, '-', -1) - (SELECT COUNT(*) FROM app.t) - (SELECT SUM(n) FROM app.big)"
+	want := src.Value(balance)
 	for _, throttle := range []int64{slow, 0} {
 		stop := load(t, src)
 		before := src.MustStatus().Executed
@@ -109,6 +112,9 @@ func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
 		}
 		if has := dst.MustStatus().Executed; !has.Contains(before) {
 			t.Errorf("the copy has %s, but the donor had %s before", has, before)
+		}
+		if have := dst.Value(balance); have != want {
+			t.Errorf("the copy's position is %s ahead of its rows, and the donor's %s", have, want)
 		}
 		follows(t, dst, src, "app.big, app.t, app.aria")
 	}

@@ -11,6 +11,8 @@ import (
 type GTIDs interface {
 	// Executed returns the server's gtid_executed.
 	Executed(ctx context.Context, q Querier) (gtid.Set, error)
+	// Committing returns gtid_executed, and the part of it that the applier has logged but not yet committed.
+	Committing(ctx context.Context, q Querier) (executed, committing gtid.Set, err error)
 	// History returns gtid_executed and gtid_purged, the transactions that are no longer in the binary log.
 	History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error)
 	// Position returns the received and executed GTID sets, read in that order, and the number of running receivers.

@@ -70,6 +70,12 @@ func (mysqlGTIDs) Position(ctx context.Context, q Querier) (pos Position, runnin
 	return pos, running, err
 }
 
+// Committing finds nothing, because MySQL adds a GTID to gtid_executed after the commit.
+func (g mysqlGTIDs) Committing(ctx context.Context, q Querier) (executed, committing gtid.Set, err error) {
+	executed, err = g.Executed(ctx, q)
+	return executed, committing, err
+}
+
 func (mysqlGTIDs) WaitExecuted(ctx context.Context, q Querier, set gtid.Set, timeout time.Duration) error {
 	return q.One(ctx, []any{new(int)}, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)", set.String(), timeout.Seconds())
 }

@@ -197,8 +197,9 @@ func (n *Node) Session(user, password string) *sql.Conn {
 // CaughtUp waits until to has executed what from has executed now.
 func CaughtUp(t testing.TB, from, to *Node) {
 	t.Helper()
-	want := from.MustStatus().Executed
-	Eventually(t, 30*time.Second, "replica catches up", func() bool { return to.MustStatus().Executed.Contains(want) })
+	if _, err := to.WaitExecuted(Ctx(t, 30*time.Second), from.MustStatus().Executed); err != nil {
+		t.Fatalf("the replica did not catch up: %v", err)
+	}
 }
 
 // AwaitApplierError waits until the applier has stopped with an error, and returns the error. The error is

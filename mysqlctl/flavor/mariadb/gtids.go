@@ -103,24 +103,43 @@ func (p position) partial() bool {
 	})
 }
 
+// committing returns the transactions that a running applier has logged but not yet committed.
+func (p position) committing() (set gtid.Set) {
+	if p.appliers() == 0 {
+		return set
+	}
+	applied := map[uint32]uint64{}
+	for _, g := range p.applied.Latest() {
+		applied[g.Domain] = g.Number
+	}
+	for _, g := range p.executed().Latest() {
+		if g.ServerID != p.serverID {
+			committed := gtid.DomainGTID{Domain: g.Domain, ServerID: g.ServerID, Number: applied[g.Domain]}
+			set = set.Union(g.Through().Minus(committed.Through()))
+		}
+	}
+	return set
+}
+
 // commitTimeout is how long readPosition waits for the applier to commit a transaction that it has logged.
 const commitTimeout = 200 * time.Millisecond
 
-// readPosition reads the position. The applier logs a transaction before it commits it, so readPosition then
-// waits until the rows of the logged transactions are visible.
+// readPosition reads the position, and then gives the applier a moment to commit what it has logged. A caller
+// that must see the rows asks Committing.
 func readPosition(ctx context.Context, q flavor.Querier) (position, error) {
+	p, err := queryPosition(ctx, q)
+	if err != nil {
+		return p, err
+	}
+	return p, waitApplied(ctx, q, p.committing().Latest(), commitTimeout)
+}
+
+func queryPosition(ctx context.Context, q flavor.Querier) (position, error) {
 	sets, err := q.Sets(ctx, showChannels+"; "+selectPosition)
 	if err != nil {
 		return position{}, err
 	}
-	p, err := positionOf(sets)
-	if err != nil || p.appliers() == 0 {
-		return p, err
-	}
-	committing := slices.DeleteFunc(p.executed().Latest(), func(g gtid.DomainGTID) bool {
-		return g.ServerID == p.serverID || p.applied.Has(g.Parts())
-	})
-	return p, waitApplied(ctx, q, committing, commitTimeout)
+	return positionOf(sets)
 }
 
 func waitApplied(ctx context.Context, q flavor.Querier, position []gtid.DomainGTID, timeout time.Duration) error {
@@ -135,6 +154,11 @@ type gtids struct{}
 func (gtids) Executed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
 	p, err := readPosition(ctx, q)
 	return p.executed(), err
+}
+
+func (gtids) Committing(ctx context.Context, q flavor.Querier) (executed, committing gtid.Set, err error) {
+	p, err := queryPosition(ctx, q)
+	return p.executed(), p.committing(), err
 }
 
 // History returns no purged set, because MariaDB has no variable for it.
