@@ -231,7 +231,8 @@ func receiveTree(in io.Reader, note func(kind string, text []byte) error, mkdir 
 
 // receive reads a backup stream and returns its final message. It calls entry for each file and directory.
 func receive(in io.Reader, note func(kind string, text []byte) error, entry func(h *tar.Header, r io.Reader) error) ([]byte, error) {
-	comp, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
+	// With low memory, the decoder moves its whole window for every megabyte.
+	comp, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 	if err != nil {
 		return nil, err
 	}
