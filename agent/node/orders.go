@@ -25,6 +25,8 @@ const (
 	// disconnected. blockersEvery is how often clients that have reconnected are disconnected again.
 	blockersAfter = time.Second
 	blockersEvery = 3 * time.Second
+	// lastCommitTimeout is how long a promotion waits for the applier's last commit. It is half of the order's timeout.
+	lastCommitTimeout = 5 * time.Second
 )
 
 // dispatch runs one order. The caller has stored its token and holds the order lock.
@@ -165,6 +167,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		if err := e.applyLateWrites(all, sealed); err != nil {
 			return err
 		}
+		e.awaitLastCommit(all)
 		if e.md.UnfilledReason() != "" {
 			if err := e.md.LogEmptiedTables(all); err != nil { // runRefill tries again
 				e.log.Warn("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)
@@ -193,6 +196,23 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	}
 	answerPosition(a, pos)
 	return nil
+}
+
+// awaitLastCommit waits until the rows of the executed transactions are visible, if the server reports a transaction
+// before its commit. A failure does not stop the promotion: the rows are locked until then, so only reads can miss them.
+func (e *executor) awaitLastCommit(ctx context.Context) {
+	if !e.obs.LastReport().Flavor.EarlyGTIDs {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, lastCommitTimeout)
+	defer cancel()
+	executed, err := e.md.WaitExecuted(limited, gtid.Set{}) // returns at once
+	if err == nil {
+		_, err = e.md.WaitExecuted(limited, executed)
+	}
+	if err != nil && ctx.Err() == nil {
+		e.log.Warn("the applier may not have committed its last transaction: clients cannot read its rows until it has", "err", err)
+	}
 }
 
 // requestGrant requests and applies the lease for an epoch, without waiting for a poll.

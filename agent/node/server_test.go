@@ -375,3 +375,44 @@ func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 		t.Errorf("%s has %s, not %s", b.cfg.ID, b.MustStatus().Executed, a.MustStatus().Executed)
 	}
 }
+
+// MariaDB reports a transaction once the applier has logged it, so a failover may find nothing left to apply. The commit
+// can follow much later: on a slow disk, or, as here, if it waits for an acknowledgement.
+func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL reports a transaction after its commit")
+	}
+	c := newCell(t, 2)
+	a, b := c.nodes[0], c.nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	c.promoteNext(a, 0)
+	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
+	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source()})
+	mysqltest.CaughtUp(t, a.Node, b.Node)
+	b.Exec("SET GLOBAL rpl_semi_sync_master_enabled = ON")
+	if err := a.Insert(ctx, "last"); err != nil {
+		t.Fatal(err)
+	}
+	last := a.MustStatus().Executed
+	mysqltest.Eventually(t, 10*time.Second, "the row is logged", func() bool { return b.MustStatus().Executed.Contains(last) })
+	b.must(raftfsm.Order{Op: raftfsm.OpSeal})
+
+	c.mu.Lock()
+	c.epoch, c.primary = c.epoch+1, b.cfg.ID
+	c.mu.Unlock()
+	promoted := make(chan raftfsm.Answer, 1)
+	go func() { promoted <- b.order(raftfsm.Order{Op: raftfsm.OpPromote, K: 1}) }()
+	time.Sleep(1500 * time.Millisecond)
+	if !b.MustStatus().ReadOnly {
+		t.Errorf("the new primary accepts writes, and shows %s of 1 rows", b.Value("SELECT COUNT(*) FROM app.t"))
+	}
+	if err := b.ConfigureSource(ctx, 0); err != nil {
+		t.Fatal(err)
+	}
+	if answer := <-promoted; !answer.OK {
+		t.Fatalf("%+v", answer)
+	}
+	if rows := b.Value("SELECT COUNT(*) FROM app.t"); rows != "1" {
+		t.Errorf("the new primary has %s rows", rows)
+	}
+}
