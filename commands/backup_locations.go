@@ -136,7 +136,7 @@ func (s scheduled) restorableText() string {
 		text = "only the backups themselves can be restored: the archive has no binary logs that can be replayed on top of a backup"
 	}
 	if s.shortened {
-		text += "\nafter data were imported with sql_log_bin=0, no point in time can be restored until the next backup"
+		text += "\nafter data were imported with sql_log_bin=0 or differing rows were repaired, no point in time can be restored until the next backup"
 	}
 	var last *backup.Entry
 	for i, b := range s.Backups {

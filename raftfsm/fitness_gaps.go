@@ -29,6 +29,13 @@ const (
 	GapAhead    GapKind = "ahead"    // the primary lacked rows when it was promoted
 )
 
+// Repair records the end of a difference that was only on one replica. Until then, that replica's binary log may lack
+// updates, and its backups may hold wrong rows.
+type Repair struct {
+	Node NodeID `json:"node"`
+	At   int64  `json:"at"` // in Unix milliseconds
+}
+
 // AffectsRows reports whether the gap concerns rows rather than tables. Only a full comparison or a rebuild clears it.
 func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
@@ -47,12 +54,34 @@ func (s mutation) applyGaps(c Command) {
 	newDump := func(g Gap) bool {
 		return g.Kind == GapDump && !slices.ContainsFunc(s.Gaps, func(o Gap) bool { return o.Kind == GapDump && o.Load >= g.Load })
 	}
-	// Binary logs archived from a member whose rows differed may lack updates, so its repair calls for a new backup.
-	repaired := func(g Gap) bool { return g.differs() && !rowsDiffer(c.Gaps, g.Node) }
-	if slices.ContainsFunc(c.Gaps, newDump) || slices.ContainsFunc(s.Gaps, repaired) {
+	if slices.ContainsFunc(c.Gaps, newDump) {
 		s.UnloggedAt = c.At
 	}
+	for _, g := range s.Gaps {
+		switch {
+		case !g.differs() || rowsDiffer(c.Gaps, g.Node):
+		case g.Kind == GapCompared && s.replicaAgrees():
+			s.addRepair(Repair{Node: g.Node, At: c.At})
+		default: // the change may have been on the primary, and then no binary log has it
+			s.UnloggedAt = c.At
+		}
+	}
 	s.setGaps(c.Gaps)
+}
+
+// replicaAgrees reports whether some replica is not known to differ from the primary.
+func (s mutation) replicaAgrees() bool {
+	return slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
+		return m.ID != s.Primary && !m.Follower && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
+	})
+}
+
+// addRepair replaces a member's last repair, and forgets the earlier repairs of nodes that have left the cluster.
+func (s mutation) addRepair(r Repair) {
+	s.Repairs = append(slices.DeleteFunc(s.Repairs, func(o Repair) bool {
+		_, member := s.Member(o.Node)
+		return o.Node == r.Node || !member
+	}), r)
 }
 
 func (s mutation) setGaps(gaps []Gap) {

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +91,27 @@ func TestRepairOfDifferentRowsNeedsANewBackup(t *testing.T) {
 	}
 	if (mutation{State: &s}).applyGaps(Command{At: 20}); s.RowsDiffer("b") || s.UnloggedAt != 20 {
 		t.Errorf("after the repair: %+v at %d", s.Gaps, s.UnloggedAt)
+	}
+}
+
+func TestRepairSpoilsEveryArchiveOnlyIfThePrimaryMayHaveChanged(t *testing.T) {
+	b := Gap{Node: "b", Kind: GapCompared}
+	for name, tc := range map[string]struct {
+		other Member
+		gaps  []Gap
+		alone bool
+	}{
+		"the other replica agrees":        {Member{ID: "c"}, []Gap{b}, true},
+		"it differs too":                  {Member{ID: "c"}, []Gap{b, {Node: "c", Kind: GapCompared}}, false},
+		"it is a follower":                {Member{ID: "c", Follower: true}, []Gap{b}, false},
+		"it is a witness":                 {Member{ID: "c", Witness: true}, []Gap{b}, false},
+		"the primary is what lacked rows": {Member{ID: "c"}, []Gap{{Node: "b", Kind: GapAhead}}, false},
+	} {
+		s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}, tc.other}, Gaps: tc.gaps, Repairs: []Repair{{Node: "gone", At: 4}, {Node: "b", At: 5}}}
+		mutation{State: &s}.applyGaps(Command{At: 20, Gaps: tc.gaps[1:]})
+		if (s.UnloggedAt == 0) != tc.alone || slices.Equal(s.Repairs, []Repair{{Node: "b", At: 20}}) != tc.alone {
+			t.Errorf("%s: unlogged at %d, repairs %v", name, s.UnloggedAt, s.Repairs)
+		}
 	}
 }
 

@@ -213,4 +213,6 @@ type RecoveryPoint struct {
 	Limit   time.Duration `json:"limit"`
 	Place   string        `json:"place"`
 	OffHost bool          `json:"off_host,omitempty"` // Place is a bucket
+	// NeedsBackup says why no backup in Place can be rolled forward to the present, and is empty if one can.
+	NeedsBackup string `json:"needs_backup,omitempty"`
 }

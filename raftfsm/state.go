@@ -184,9 +184,11 @@ type State struct {
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
-	// UnloggedAt is when the last dump import, GTID reset or repair of differing rows was recorded, in Unix milliseconds.
-	// Backups from before that time cannot be brought up to date from the binary log archive.
+	// UnloggedAt is when the last dump import, GTID reset or repair of a difference that may have begun on the primary
+	// was recorded, in Unix milliseconds. Backups from before that time cannot be brought up to date from any archive.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
+	// Repairs holds the last repair of each replica whose rows differed, oldest first.
+	Repairs []Repair `json:"repairs,omitempty" level:"3"`
 
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // rebuilds in progress, sorted by recipient
 	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // requested rebuilds, sorted by recipient
@@ -305,6 +307,7 @@ func (s State) Clone() State {
 	s.Events = slices.Clip(s.Events) // existing events are never modified, so they need not be copied
 	s.SharedRecords = slices.Clone(s.SharedRecords)
 	s.Gaps = slices.Clone(s.Gaps)
+	s.Repairs = slices.Clone(s.Repairs)
 	s.Request = clonePointer(s.Request)
 	s.Intent = clonePointer(s.Intent)
 	s.External = clonePointer(s.External)

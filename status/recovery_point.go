@@ -9,7 +9,8 @@ import (
 	"ha/raftfsm"
 )
 
-// recoveryPoint sets the best of the recovery points that the nodes report, and adds an issue if it is far behind.
+// recoveryPoint sets the best of the recovery points that the nodes report, and adds an issue if it is far behind
+// or cannot advance.
 func (b *statusBuilder) recoveryPoint() {
 	var best *raftfsm.RecoveryPoint
 	var node string
@@ -34,6 +35,9 @@ func (b *statusBuilder) recoveryPoint() {
 		b.st.RecoveryPoint.Time, b.st.RecoveryPoint.BehindSeconds = &best.Time, new(best.Behind.Seconds())
 	}
 	switch {
+	case best.NeedsBackup != "":
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "run `ha backup` on "+node+", unless a scheduled backup is already running",
+			"no time after %s can be restored from %s until a new backup is taken: %s", best.Time.Format(time.RFC3339), best.Place, best.NeedsBackup)
 	case best.Behind <= best.Limit:
 	case best.Time.IsZero():
 		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "", "if all hosts were lost now, %s knows of no backup in %s to restore", node, best.Place)
@@ -43,7 +47,8 @@ func (b *statusBuilder) recoveryPoint() {
 	}
 }
 
-// comparePoints orders recovery points, best first. One that certainly survives the hosts is better than a newer one.
+// comparePoints orders recovery points, best first. One that certainly survives the hosts is better than a newer one,
+// and so is one that advances.
 func comparePoints(a, b *raftfsm.RecoveryPoint) int {
 	rank := func(p *raftfsm.RecoveryPoint) int {
 		switch {
@@ -54,5 +59,6 @@ func comparePoints(a, b *raftfsm.RecoveryPoint) int {
 		}
 		return 0
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Behind, b.Behind))
+	stuck := func(p *raftfsm.RecoveryPoint) int { return min(len(p.NeedsBackup), 1) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(stuck(a), stuck(b)), cmp.Compare(a.Behind, b.Behind))
 }

@@ -241,6 +241,13 @@ func TestStatus(t *testing.T) {
 			in.Reports["a2"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Limit: time.Minute}
 			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Hour, Limit: time.Minute}
 		}, api.HealthOK, nil},
+		{"a recent recovery point that cannot advance", func(in *Input) {
+			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Second, Limit: time.Minute, NeedsBackup: "a dump"}
+		}, api.HealthOK, []string{"HA-RECOVERY-POINT"}},
+		{"an older one that can", func(in *Input) {
+			in.Reports["a2"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: 9 * time.Second, Limit: time.Minute}
+			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Second, Limit: time.Minute, NeedsBackup: "a dump"}
+		}, api.HealthOK, nil},
 		{"an archive that stands", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
 		}, api.HealthOK, []string{"HA-ARCHIVE-GAP"}},

@@ -41,9 +41,10 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
+	origins := logOrigins{dir: svc.Config.Archive.Dir, self: svc.ID}
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
 		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
-		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State(), svc.ID) }}
+		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
 	var store *s3.Store
 	if store, svc.storeErr = s3.OpenConfigured(&svc.Config.Backup); store != nil {
 		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
@@ -105,19 +106,6 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 		c.RecoveryPoint = svc.point.report
 	}
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
-}
-
-// lastUnlogged returns when data last changed without reaching this node's binary log, or the zero time. It returns
-// the current time while an unlogged load is running or this node's rows differ from the primary's. It does not use
-// raftfsm.Fitness, which for a stopped server reports only that the server is down.
-func lastUnlogged(s raftfsm.State, self raftfsm.NodeID) time.Time {
-	switch {
-	case s.Break != nil && s.Break.Loading, s.RowsDiffer(self):
-		return time.Now()
-	case s.UnloggedAt == 0:
-		return time.Time{}
-	}
-	return time.UnixMilli(s.UnloggedAt)
 }
 
 // primaryReport returns the primary's last report, or nil unless the primary answers and accepts writes.

@@ -81,8 +81,9 @@ func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error 
 
 // otherLogs reads transactions from the binary logs of the other members.
 type otherLogs struct {
-	env   *component.Env
-	admin *mysqlctl.Server
+	env     *component.Env
+	admin   *mysqlctl.Server
+	origins logOrigins
 }
 
 // fill implements archive.Config.Fill. It serves a server without empty transactions, which needs a rebuild after any
@@ -101,15 +102,18 @@ func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binl
 		}
 		in, err := stream.Open(ctx, o.env.Streams, m.Address, api.PathBinlogCopy, api.AskBinlogCopy{Have: have, UpTo: upTo})
 		if err == nil {
-			return receive(in, m, each)
+			return o.receive(in, m, each)
 		}
 		refusals = fmt.Errorf("%w; %w", refusals, err)
 	}
 	return refusals
 }
 
-func receive(in *stream.Reader, from raftfsm.Member, each func(binlog.Event) error) error {
+func (o otherLogs) receive(in *stream.Reader, from raftfsm.Member, each func(binlog.Event) error) error {
 	defer in.Close()
+	if err := o.origins.add(from.ID); err != nil {
+		return fmt.Errorf("record that the archive holds transactions from %s: %w", from.Name, err)
+	}
 	if err := binlog.ReadCopy(in, each); err != nil {
 		return fmt.Errorf("read the binary log of %s: %w", from.Name, in.Because(err))
 	}

@@ -58,6 +58,7 @@ func (p *recoveryPoint) run(ctx context.Context) {
 func (p *recoveryPoint) update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
+	justListed := false
 	if age := time.Since(p.listedAt); age >= listEvery || !p.toEnd && age >= max(listSoon, listShare*p.took) {
 		began := time.Now()
 		all, err := p.backups(ctx)
@@ -65,7 +66,7 @@ func (p *recoveryPoint) update(ctx context.Context) error {
 		if p.toEnd = false; err != nil { // the backups that were listed before are probably still there
 			p.log.Debug("cannot list the backups for the recovery point", "err", err)
 		} else {
-			p.listed = nil
+			p.listed, justListed = nil, true
 			for _, b := range all {
 				b.Files = nil // not needed, and large
 				p.listed = append(p.listed, b)
@@ -90,7 +91,22 @@ func (p *recoveryPoint) update(ctx context.Context) error {
 	} else if !p.toEnd {
 		p.level = time.Time{}
 	}
+	if p.toEnd || len(p.listed) == 0 {
+		p.point.NeedsBackup = ""
+	} else if justListed { // an older list may lack the backup that the logs follow
+		p.point.NeedsBackup = whyNotToEnd(p.listed, logs)
+	}
 	return nil
+}
+
+// whyNotToEnd says why none of the backups can be rolled forward to the end of the logs.
+func whyNotToEnd(backups []backup.Stored, logs archive.Reach) string {
+	spans := logs.Unlogged
+	logs.Unlogged = nil
+	if _, followed := backup.RecoveryPoint(backups, logs); !followed {
+		return "the archive begins after the last backup"
+	}
+	return backup.DescribeLoad(spans[len(spans)-1])
 }
 
 // report does no I/O. If the updates hang, the recovery point falls behind.

@@ -24,7 +24,7 @@ func TestRecoveryPointFollowsTheStore(t *testing.T) {
 		primary := raftfsm.Report{Executed: logs.End}
 		p := &recoveryPoint{log: slog.New(slog.DiscardHandler), began: time.Now(),
 			backups: func(context.Context) ([]backup.Stored, error) { mu.Lock(); defer mu.Unlock(); return backups, nil },
-			logs:    func(context.Context) (archive.Reach, error) { return logs, nil },
+			logs:    func(context.Context) (archive.Reach, error) { mu.Lock(); defer mu.Unlock(); return logs, nil },
 			primary: func(context.Context) *raftfsm.Report { mu.Lock(); defer mu.Unlock(); return new(primary) }}
 		go p.run(t.Context())
 		anHourAfter := func(change func()) *raftfsm.RecoveryPoint {
@@ -44,7 +44,17 @@ func TestRecoveryPointFollowsTheStore(t *testing.T) {
 		if got := anHourAfter(func() { primary.Executed = gtid.MustParse(uuid + ":1-6") }); (got.Behind - time.Hour).Abs() > pointValid {
 			t.Errorf("a transaction is not uploaded: %+v", got)
 		}
-		if got := anHourAfter(func() { backups = nil }); !got.Time.IsZero() {
+		load := []archive.Span{{From: logs.Until.Add(-time.Minute), To: logs.Until}}
+		if got := anHourAfter(func() { logs.Unlogged = load }); got.NeedsBackup != backup.DescribeLoad(load[0]) {
+			t.Errorf("data bypassed the logs: %+v", got)
+		}
+		if got := anHourAfter(func() { backups[0].Began = time.Now() }); got.NeedsBackup != "" {
+			t.Errorf("and were backed up since: %+v", got)
+		}
+		if got := anHourAfter(func() { logs.Begin = logs.End }); got.NeedsBackup != "the archive begins after the last backup" {
+			t.Errorf("the logs begin later: %+v", got)
+		}
+		if got := anHourAfter(func() { backups = nil }); !got.Time.IsZero() || got.NeedsBackup != "" {
 			t.Errorf("the backup was deleted: %+v", got)
 		}
 	})

@@ -30,9 +30,9 @@ type needs struct {
 
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
-	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
+	begin, unlogged, repaired := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged(), cfg.Repaired()
 	reasonsFor := func(all []backup.Stored) []string {
-		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
+		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged, repaired), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
 	}
 	if n.sufficient != nil && len(reasonsFor(n.sufficient)) == 0 {
 		return nil
@@ -93,7 +93,7 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 }
 
 // missingBackupReasons returns the reasons why no backup can be rolled forward to the present.
-func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
+func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged, repaired time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
 		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })
@@ -112,6 +112,9 @@ func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, 
 	}
 	if noneSince(unlogged) {
 		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
+	}
+	if noneSince(repaired) {
+		reasons = append(reasons, "the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
 	}
 	return reasons
 }

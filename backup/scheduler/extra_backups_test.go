@@ -87,3 +87,17 @@ func TestBackupAfterAnImport(t *testing.T) {
 		}
 	})
 }
+
+// The last backup may have been taken from the replica whose rows differed.
+func TestBackupAfterARepair(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		m.begin("@weekly", "")
+		m.pass(time.Minute)
+		m.repaired = time.Now()
+		if m.pass(time.Hour); m.asked != 2 {
+			t.Errorf("%d backups, want the first and one after the repair", m.asked)
+		}
+	})
+}

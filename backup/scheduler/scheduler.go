@@ -53,6 +53,8 @@ type Config struct {
 	Took func(ctx context.Context, began time.Time)
 	// Unlogged returns when data was last written without the binary log, or a time long ago if that never happened.
 	Unlogged func() time.Time
+	// Repaired returns when a replica whose rows differed was last repaired, or a time long ago if that never happened.
+	Repaired func() time.Time
 	// WithLock calls run while holding the cluster-wide backup lock.
 	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns an error if no node can be backed up now.

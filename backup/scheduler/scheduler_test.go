@@ -26,14 +26,15 @@ type month struct {
 	*Scheduler
 	dir string
 	// mu guards the following fields, which the test reads between calls of pass.
-	mu      sync.Mutex
-	asked   int // number of backup requests
-	fails   error
-	tried   []string
-	damage  error    // result of the next restore test
-	more    gtid.Set // extra GTIDs in each backup
-	loaded  time.Time
-	noDonor error
+	mu       sync.Mutex
+	asked    int // number of backup requests
+	fails    error
+	tried    []string
+	damage   error    // result of the next restore test
+	more     gtid.Set // extra GTIDs in each backup
+	loaded   time.Time
+	repaired time.Time
+	noDonor  error
 }
 
 func (m *month) take(context.Context) (xtra.Manifest, error) {
@@ -122,7 +123,8 @@ func (m *month) begin(schedules, archive string) {
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
 		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
 		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
-		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded }})
+		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded },
+		Repaired: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.repaired }})
 	go m.Scheduler.Run(m.Context())
 }
 

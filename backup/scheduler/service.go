@@ -73,8 +73,16 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 			_, _, err := svc.bestDonor(ctx, "")
 			return err
 		},
-		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) }})
+		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) },
+		Repaired: func() time.Time { return lastRepair(svc.Cluster.State().Repairs) }})
 	return svc
+}
+
+func lastRepair(repairs []raftfsm.Repair) time.Time {
+	if len(repairs) == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(repairs[len(repairs)-1].At)
 }
 
 // Run takes backups when they are due. Once ctx is done it returns within stopTimeout, even if the backup directory hangs.
