@@ -218,6 +218,14 @@ func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 	return newDecider(s, v).failover.noFitSuccessor(wanted).Text
 }
 
+// StrandsCommits reports whether a failover could not use the commits that only this member has received: its data
+// are unfit for a promotion, so no other member may fetch from it either. It ignores an outdated member, which is
+// about to be rebuilt.
+func StrandsCommits(s *State, v *View, id NodeID) bool {
+	m, _ := s.Member(id)
+	return !m.Witness && !s.Outdated(id) && newJudge(s, v).grade(id, UsePromote) == unfit
+}
+
 // CannotSeal says why a failover could not rely on an acker although its agent responds, or returns "" if it could.
 func CannotSeal(s *State, v *View, a Acker) string {
 	r := v.Node(a.Node).Report

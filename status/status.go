@@ -41,9 +41,9 @@ type Seen struct {
 //     report says that it is writable and is not older than a lease. During a change of primary, the
 //     report must also show a lease for the current epoch.
 //   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
-//     left, the epoch could not be closed, or no node could take over within seconds), fewer
-//     ackers are attached than the policy wants, a member is down, not replicating, writable or
-//     errant, clients may not reach the primary, or the epoch is not settled.
+//     left, the epoch could not be closed, the last commits could be only on unfit replicas, or no node
+//     could take over within seconds), fewer ackers are attached than the policy wants, a member is down,
+//     not replicating, writable or errant, clients may not reach the primary, or the epoch is not settled.
 //   - ok: none of the above. This includes clusters that are not set up for failover: one data node, two
 //     nodes without a witness, one voter, no replica that may be promoted, acks=0, or paused failover.
 func Build(in Input) api.Status {

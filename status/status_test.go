@@ -248,6 +248,13 @@ func TestStatus(t *testing.T) {
 			in.Reports["a2"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: 9 * time.Second, Limit: time.Minute}
 			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Second, Limit: time.Minute, NeedsBackup: "a dump"}
 		}, api.HealthOK, nil},
+		{"an acker whose rows differ", func(in *Input) {
+			in.State.Gaps = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapCompared}}
+		}, api.HealthDegraded, []string{coded.CodeUnverified, coded.CodeNoFailover}},
+		{"it has left the ack set", func(in *Input) {
+			in.State.Gaps, in.State.Ackers = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapCompared}}, in.State.Ackers[1:]
+			in.Reports["a1"].Report.Attached = []string{uuid3}
+		}, api.HealthOK, []string{coded.CodeUnverified, coded.CodeNotAcking}},
 		{"an archive that stands", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
 		}, api.HealthOK, []string{"HA-ARCHIVE-GAP"}},

@@ -66,7 +66,7 @@ func (b *statusBuilder) successorIssue() {
 }
 
 // survivalIssue degrades the cluster if no failover would be possible after the loss of the primary's host,
-// because too few voters or ackers would be left. It adds no issue if the cluster is already degraded, so that
+// because too few voters or usable ackers would be left. It adds no issue if the cluster is already degraded, so that
 // one fault raises only one alarm.
 func (b *statusBuilder) survivalIssue() {
 	s := &b.State
@@ -93,6 +93,9 @@ func (b *statusBuilder) survivalIssue() {
 	}
 	if no.Not == "" && s.K > 0 {
 		no = f.noClosing()
+	}
+	if no.Not == "" {
+		no = f.noUsableCopy()
 	}
 	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
 		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}

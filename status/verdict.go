@@ -39,12 +39,17 @@ type forecast struct {
 	cannotSeal map[string]string
 	// lastResort names the members that a failover promotes only if no other is fit.
 	lastResort []string
+	// stranding names the ackers from which a failover could not take any transactions.
+	stranding []string
 }
 
 func (b *statusBuilder) forecast() forecast {
 	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}}
 	for _, a := range b.State.Ackers {
 		f.cannotSeal[b.name(a.Node)] = raftfsm.CannotSeal(&b.State, b.View, a)
+		if raftfsm.StrandsCommits(&b.State, b.View, a.Node) {
+			f.stranding = append(f.stranding, b.name(a.Node))
+		}
 	}
 	for _, m := range b.members {
 		if m.ID != b.State.Primary && raftfsm.LastResort(&b.State, b.View, m.ID) {
@@ -149,7 +154,7 @@ func (f forecast) mysqldDies() api.Outlook {
 // its transactions.
 func (f forecast) hostDies() api.Outlook {
 	next := f.successors()
-	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next} {
+	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next, f.noUsableCopy()} {
 		if no.Not != "" {
 			return no
 		}
@@ -236,6 +241,16 @@ func (f forecast) noClosing() api.Outlook {
 	}
 	return api.Outlook{Not: fmt.Sprintf("%d of the ackers (%s) must answer, but only %d did", need, strings.Join(f.st.AckSet, ", "), answer),
 		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
+}
+
+// noUsableCopy returns an explanation if a commit can get all its acknowledgements from replicas whose data are unfit.
+func (f forecast) noUsableCopy() api.Outlook {
+	if f.s.K == 0 || len(f.stranding) < f.s.K {
+		return api.Outlook{}
+	}
+	names := strings.Join(slices.Sorted(slices.Values(f.stranding)), ", ")
+	return api.Outlook{Not: "the last acknowledged commits may be only on " + names + ", whose data a failover cannot use",
+		Do: "see the issues of " + names + ": such a replica leaves the ack set once enough healthy replicas acknowledge"}
 }
 
 // successors returns the nodes that a failover would most likely promote. There can be several, because the choice
