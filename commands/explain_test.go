@@ -55,6 +55,14 @@ func TestRenderFetchedTransactions(t *testing.T) {
 	}
 }
 
+func TestRenderForcedFailover(t *testing.T) {
+	got := renderChange(&explain.Change{Epoch: 2, Before: "n1", Primary: "n2", Loss: true, Seen: &explain.Seen{Nodes: []explain.SealedNode{
+		{Name: "n2", Answered: true}, {Name: "n3", Answered: true}}}})
+	if strings.Contains(got, "every row") || strings.Contains(got, "too few nodes") || !strings.Contains(got, "acknowledged rows may be missing") {
+		t.Error(got)
+	}
+}
+
 // The state is read from the coordinator, whichever agent was named.
 func TestExplainAsksTheCoordinator(t *testing.T) {
 	isolateEnv(t)

@@ -45,12 +45,12 @@ func renderChange(c *explain.Change) string {
 		printf("why %s: %s", c.Primary, c.Chosen)
 	}
 	if c.Loss {
-		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: the failover from epoch %d was forced although too few nodes had reported their transactions", c.Epoch-1)
+		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: the failover from epoch %d was forced although %s was not known to have them all", c.Epoch-1, c.Primary)
 	}
 	if c.Seen != nil && len(c.Seen.Nodes) > 0 {
 		var rows []table.Row
 		for _, n := range c.Seen.Nodes {
-			rows = append(rows, table.Row{n.Name, sealedNodeText(n, n.Name == c.Primary)})
+			rows = append(rows, table.Row{n.Name, sealedNodeText(n, c)})
 		}
 		printf("\n%s", plainTable(table.Row{"node", "what it had"}, rows))
 	}
@@ -108,16 +108,20 @@ func closingOf(c *explain.Change) string {
 	return text
 }
 
-func sealedNodeText(n explain.SealedNode, promoted bool) string {
+func sealedNodeText(n explain.SealedNode, c *explain.Change) string {
 	if !n.Answered {
 		return "nothing" + status.Colon(n.Error)
 	}
-	text := "every row"
+	text, promoted := "every row", n.Name == c.Primary
 	switch {
 	case n.Lacked > 0 && promoted: // Lacked counts transactions that the new primary had when it was promoted
 		text = status.Plural(int(n.Lacked), "transaction was", "transactions were") + " missing, which it fetched before it was promoted"
 	case n.Lacked > 0:
 		text = status.Plural(int(n.Lacked), "transaction is", "transactions are") + " missing"
+	case c.Loss && promoted:
+		text = "the rows that were kept; acknowledged rows may be missing"
+	case c.Loss:
+		text = "the rows that were kept"
 	}
 	if n.ToApply > 0 {
 		text += fmt.Sprintf("; %d still to apply", n.ToApply)

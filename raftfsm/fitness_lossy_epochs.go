@@ -35,6 +35,12 @@ func (d *judge) mayBeAcknowledged(errant gtid.Set) bool {
 	return slices.ContainsFunc(errant.UUIDs(), d.lossyEpoch)
 }
 
+// MayBeAcknowledged reports whether any of these errant transactions originated on a former primary whose confirmed
+// commits may have been lost.
+func MayBeAcknowledged(s *State, v *View, errant gtid.Set) bool {
+	return newJudge(s, v).mayBeAcknowledged(errant)
+}
+
 // hadLoss reports whether an earlier failover may have lost rows, which then exist only on the members it left out.
 func (d *judge) hadLoss() bool {
 	return d.s.LossForgotten || slices.ContainsFunc(d.s.History, func(r EpochRecord) bool { return r.Lossy })

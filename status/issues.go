@@ -11,6 +11,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/coded/codes"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -368,7 +369,8 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	}
 }
 
-// lastPrimary returns the primary of the previous epoch, or "" if that server is known to be read-only or stopped.
+// lastPrimary returns the primary of the previous epoch, or "" if that server is known to be read-only or stopped,
+// or has replicated from the current primary.
 func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 	h := b.State.History
 	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
@@ -376,6 +378,10 @@ func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 	}
 	id := h[len(h)-2].Primary
 	if r := b.Reports[id].Report; r != nil && (r.SuperReadOnly || r.Mysqld == raftfsm.MysqldDown) {
+		return ""
+	}
+	// A new coordinator has no report of a silent node, but it has the node's checkpoint.
+	if s := &b.State; !s.Floor.Contains(s.Checkpoint(id).Only(s.PrimaryUUID)) {
 		return ""
 	}
 	return id
@@ -394,12 +400,8 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			if !b.State.Policy.RebuildDiverged {
 				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
 			}
-			cause := ""
-			if len(errant.Latest()) > 0 { // servers with GTID domains log these statements even while they are read-only
-				cause = ". The usual cause is FLUSH or ANALYZE TABLE without LOCAL on a replica"
-			}
 			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
-				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, cause)
+				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
 		}
 	}
 	rep, log := r.Replica, "see mysqld's error log on "+m.Name
@@ -432,6 +434,20 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	default:
 		b.ackerIssues(m, rep)
 	}
+}
+
+// errantCause returns a sentence on the likely origin of a replica's errant transactions, or "". It applies only to
+// servers with GTID domains, which log some statements even while they are read-only.
+func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
+	switch {
+	case len(errant.Latest()) == 0:
+		return ""
+	case raftfsm.MayBeAcknowledged(&b.State, b.View, errant):
+		return ". They may be acknowledged commits of a former primary that were lost in a failover"
+	case errant.Equal(errant.Only(r.ServerUUID)):
+		return ". The usual cause is FLUSH or ANALYZE TABLE without LOCAL on a replica"
+	}
+	return ""
 }
 
 func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string) {

@@ -499,13 +499,44 @@ func TestStatusOfASpare(t *testing.T) {
 }
 
 func TestUsualCauseOfErrantTransactions(t *testing.T) {
-	for errant, named := range map[string]bool{uuid3 + ":1-2": false, "0-3-11": true} {
+	former := func(server uint32, lossy bool) []raftfsm.EpochRecord {
+		return []raftfsm.EpochRecord{{Epoch: 3, UUID: gtid.ServerIDUUID(server), Lossy: lossy}, {Epoch: 4, Primary: "a1", UUID: uuid1}}
+	}
+	const flush, lost = "without LOCAL on a replica", "lost in a failover"
+	for name, tc := range map[string]struct {
+		errant  string
+		history []raftfsm.EpochRecord
+		ends    string
+	}{
+		"without domains":            {uuid3 + ":1-2", nil, ":1-2"},
+		"its own":                    {"0-3-11", nil, flush},
+		"its own, after a handover":  {"0-3-11", former(3, false), flush},
+		"its own, after a loss":      {"0-3-11", former(3, true), lost},
+		"another's":                  {"0-2-11", nil, "11"},
+		"another's, after that loss": {"0-2-11", former(2, true), lost},
+	} {
 		st := statusOf(func(in *Input) {
 			r := in.Reports["a3"].Report
-			r.Executed = r.Executed.Union(gtid.MustParse(errant))
+			r.ServerUUID, r.Executed = gtid.ServerIDUUID(3), r.Executed.Union(gtid.MustParse(tc.errant))
+			in.State.History = tc.history
 		})
-		if text := issueOf(st, coded.CodeErrant).Text; text == "" || strings.Contains(text, "without LOCAL") != named {
-			t.Errorf("%s: %q", errant, text)
+		if text := issueOf(st, coded.CodeErrant).Text; !strings.HasSuffix(text, tc.ends) {
+			t.Errorf("%s: %q", name, text)
+		}
+	}
+}
+
+// The coordinator was elected after the former primary had fallen silent, so it has no report of that node.
+func TestFormerPrimaryThatHasRejoinedIsAReplica(t *testing.T) {
+	for had, warned := range map[string]bool{uuid1 + ":1-5": true, uuid1 + ":1-6": false} {
+		st := statusOf(func(in *Input) {
+			in.State.History = []raftfsm.EpochRecord{{Epoch: 3, Primary: "a3", UUID: uuid3}, {Epoch: 4, Primary: "a1", UUID: uuid1}}
+			in.State.Floor, in.State.Checkpoints = gtid.MustParse(uuid1+":1-5"), []raftfsm.Checkpoint{{Node: "a3", Set: gtid.MustParse(had)}}
+			in.Reports["a1"].Report.Dumps = []string{uuid2}
+			delete(in.Reports, "a3")
+		})
+		if text := issueOf(st, coded.CodeNodeDown).Text; text == "" || strings.Contains(text, "It was the primary") != warned {
+			t.Errorf("with %s: %q", had, text)
 		}
 	}
 }

@@ -84,7 +84,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	case target != "" && target == c.Primary:
 		c.Chosen = "it was the requested target"
 	case c.Seen != nil:
-		c.Chosen = c.Seen.choiceReason(c.Primary)
+		c.Chosen = c.Seen.choiceReason(c.Primary, c.Loss)
 	}
 	return c, nil
 }

@@ -101,8 +101,9 @@ func decodeRecord(page string) (all []Seen) {
 	return all
 }
 
-// choiceReason returns the reason why the named node was preferred to the others that answered.
-func (s *Seen) choiceReason(name string) string {
+// choiceReason returns the reason why the named node was preferred to the others that answered. loss is true if
+// that node may have lacked acknowledged rows.
+func (s *Seen) choiceReason(name string, loss bool) string {
 	i := slices.IndexFunc(s.Nodes, func(n SealedNode) bool { return n.Name == name })
 	if i < 0 || !s.Nodes[i].Answered {
 		return ""
@@ -129,6 +130,8 @@ func (s *Seen) choiceReason(name string) string {
 		return "no other node that answered could be promoted"
 	case rivals[0].ToApply > chosen.ToApply:
 		return "it had applied the most"
+	case rivals[0].Priority < chosen.Priority && loss:
+		return "among the nodes with as many rows, it has the highest priority"
 	case rivals[0].Priority < chosen.Priority:
 		return "among the nodes with every row, it has the highest priority"
 	}

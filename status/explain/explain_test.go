@@ -146,7 +146,7 @@ func TestUnfitReplicaIsNotACandidate(t *testing.T) {
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
 	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "shop.o differs"}}}
 	seen := Observe(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
-	if got := seen.choiceReason("n2"); got != "no other node that answered could be promoted" {
+	if got := seen.choiceReason("n2", false); got != "no other node that answered could be promoted" {
 		t.Errorf("why n2: %s", got)
 	}
 	if got := seen.Nodes[1].Barred; got != "it may lack rows: shop.o differs" {
@@ -272,5 +272,12 @@ func TestCoolDown(t *testing.T) {
 		if a := forecastOf(&p.State, st, time.UnixMilli(at)); a.HangWait != want {
 			t.Errorf("at %d: %v", at, a.HangWait)
 		}
+	}
+}
+
+func TestChoiceAfterALossClaimsNoCompleteNode(t *testing.T) {
+	seen := Seen{Nodes: []SealedNode{{Name: "n2", Answered: true, Priority: 1}, {Name: "n3", Answered: true}}}
+	if got := seen.choiceReason("n2", true); !strings.Contains(got, "priority") || strings.Contains(got, "every row") {
+		t.Error(got)
 	}
 }
