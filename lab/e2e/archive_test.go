@@ -52,17 +52,17 @@ func (e *e2e) archived(node string, then time.Time) {
 func TestArchive(t *testing.T) {
 	e := newE2E(t, "127.0.104.0")
 	st := e.healthy()
-	keeper := "n3"
-	if st.Primary == keeper {
-		keeper = "n2"
+	archiver := "n3"
+	if st.Primary == archiver {
+		archiver = "n2"
 	}
 	archive := t.TempDir()
-	e.archives(keeper, archive)
+	e.archives(archiver, archive)
 	path, _ := e.taken(filepath.Join(t.TempDir(), "backups"))
 	before := int64(len(e.load.Acks()))
 	e.grow(100)
 	// A rebuild discards the binary logs, so they are archived first.
-	if code, out := e.try("rebuild", "--node", keeper, "--from", "best"); code != coded.ExitOK {
+	if code, out := e.try("rebuild", "--node", archiver, "--from", "best"); code != coded.ExitOK {
 		t.Fatalf("rebuild: exit %d\n%s", code, out)
 	}
 	if _, out := e.try("status"); strings.Contains(out, "HA-ARCHIVE-GAP") {
@@ -70,19 +70,19 @@ func TestArchive(t *testing.T) {
 	}
 	// A temporary copy waits for the archive to reach --until.
 	soon := time.Now().Add(2 * time.Second).Format(time.RFC3339Nano)
-	if code, out := e.restore(keeper, path, "--rescue", "--dry-run", "--binlogs", archive, "--until", soon); code != coded.ExitOK {
+	if code, out := e.restore(archiver, path, "--rescue", "--dry-run", "--binlogs", archive, "--until", soon); code != coded.ExitOK {
 		t.Errorf("restore --rescue: exit %d\n%s", code, out)
 	}
-	e.eventually(40*time.Second, "the old data of "+keeper+" go", func() (bool, string) {
-		left, _ := filepath.Glob(filepath.Join(e.NodeDir(keeper), "data.*"))
+	e.eventually(40*time.Second, "the old data of "+archiver+" go", func() (bool, string) {
+		left, _ := filepath.Glob(filepath.Join(e.NodeDir(archiver), "data.*"))
 		return len(left) == 0, fmt.Sprint(left)
 	})
 	at := time.Now()
 	e.kill(st.Primary, sandbox.KillMysqld)
 	e.takenOver(st.Primary, at, 20*time.Second)
-	e.kill(keeper, sandbox.KillAgent)
+	e.kill(archiver, sandbox.KillAgent)
 	e.grow(200)
-	e.start(keeper)
+	e.start(archiver)
 	now := e.healthy()
 	acks := int64(len(e.load.Stop()))
 	e.exec(now.Primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")
@@ -91,7 +91,7 @@ func TestArchive(t *testing.T) {
 	mysqltest.Moment(t)
 	e.exec(now.Primary, "CREATE TABLE app.later (id INT PRIMARY KEY)") // its logged time is after the moment, even in whole seconds
 	all := e.number(now.Primary, "SELECT COUNT(*) FROM app.load_rows")
-	e.archived(keeper, moment)
+	e.archived(archiver, moment)
 	if out := e.ha("status"); !strings.Contains(out, "archived up to") {
 		t.Errorf("status says nothing of the archive:\n%s", out)
 	}
@@ -128,12 +128,12 @@ func TestArchiveSpansRebuildOfStoppedReplica(t *testing.T) {
 		t.Skip("MySQL's archive reads only its own server")
 	}
 	e := newE2E(t, "127.3.104.0")
-	keeper, archive := replicasOf(e.healthy())[0], t.TempDir()
-	e.archives(keeper, archive)
+	archiver, archive := replicasOf(e.healthy())[0], t.TempDir()
+	e.archives(archiver, archive)
 	primary := e.healthy().Primary
 	path, _ := e.taken(filepath.Join(t.TempDir(), "backups"))
-	e.writeOnReplica(keeper, "FLUSH PRIVILEGES") // the replica becomes errant, and is rebuilt automatically
-	if end := (copies{e}).ended(keeper); !end.OK {
+	e.writeOnReplica(archiver, "FLUSH PRIVILEGES") // the replica becomes errant, and is rebuilt automatically
+	if end := (copies{e}).ended(archiver); !end.OK {
 		t.Fatalf("rebuild: %+v", end)
 	}
 	e.grow(100)
@@ -142,12 +142,12 @@ func TestArchiveSpansRebuildOfStoppedReplica(t *testing.T) {
 	mysqltest.Moment(t)
 	e.exec(primary, "CREATE TABLE app.later (id INT PRIMARY KEY)")
 	all := e.number(primary, "SELECT COUNT(*) FROM app.load_rows")
-	e.archived(keeper, moment)
+	e.archived(archiver, moment)
 	if _, out := e.try("status"); strings.Contains(out, "HA-ARCHIVE") {
 		t.Errorf("after the rebuild:\n%s", out)
 	}
 	e.lost()
-	errant, _ := filepath.Glob(filepath.Join(e.NodeDir(keeper), "data.*")) // the rebuild has kept the old data
+	errant, _ := filepath.Glob(filepath.Join(e.NodeDir(archiver), "data.*")) // the rebuild has kept the old data
 	for _, dir := range errant {
 		e.must(os.RemoveAll(dir))
 	}
@@ -176,14 +176,14 @@ func TestArchiveOmitsWaitingCommit(t *testing.T) {
 	e := newE2E(t, "127.2.104.0")
 	e.must(e.Set(t.Context(), "availability=strict", "hung_after=2m"))
 	dir := t.TempDir()
-	keeper := e.healthy().Primary
-	e.archives(keeper, dir)
+	archiver := e.healthy().Primary
+	e.archives(archiver, dir)
 	st := e.healthy()
-	if st.Primary != keeper {
+	if st.Primary != archiver {
 		t.Fatalf("the restart of an agent made %s the primary", st.Primary)
 	}
 	e.load.Stop()
-	e.exec(keeper, "CREATE TABLE app.notes (v VARCHAR(100) PRIMARY KEY)")
+	e.exec(archiver, "CREATE TABLE app.notes (v VARCHAR(100) PRIMARY KEY)")
 	holds := func(dir, text string) bool {
 		logs, _ := filepath.Glob(filepath.Join(dir, "binlog.[0-9]*"))
 		return slices.ContainsFunc(logs, func(name string) bool {
@@ -197,13 +197,13 @@ func TestArchiveOmitsWaitingCommit(t *testing.T) {
 	for _, r := range replicasOf(st) {
 		thaw = append(thaw, e.frozen(r, sandbox.KillMysqld))
 	}
-	db, answer := e.root(keeper), make(chan error, 1)
+	db, answer := e.root(archiver), make(chan error, 1)
 	go func() {
 		_, err := db.ExecContext(t.Context(), "INSERT INTO app.notes VALUES ('"+marker+"')")
 		answer <- err
 	}()
 	e.eventually(10*time.Second, "the row in the binary log", func() (bool, string) {
-		return holds(filepath.Join(e.NodeDir(keeper), "data"), marker), ""
+		return holds(filepath.Join(e.NodeDir(archiver), "data"), marker), ""
 	})
 	select {
 	case err := <-answer:
