@@ -24,6 +24,9 @@ func (s *Server) ReleaseRelayLog(ctx context.Context) error {
 	if err != nil || fl.Has(flavor.KeepsRelayLog) {
 		return err
 	}
+	if err := removeIfExists(s.inDir(skipsFile)); err != nil { // the position is the operator's again
+		return err
+	}
 	channel, err := os.ReadFile(s.inDir("master.info"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

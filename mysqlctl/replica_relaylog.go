@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"ha/internal/wait"
@@ -60,11 +61,13 @@ func (s *replicaRole) execStart(ctx context.Context, statement string) error {
 }
 
 func (s *replicaRole) resumeByGTID(ctx context.Context) error {
-	statements, err := s.conn.flavor().ResumeByGTID(ctx, s.conn.read)
+	fl := s.conn.flavor()
+	statements, err := fl.ResumeByGTID(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}
-	return s.changeChannel(ctx, statements...)
+	setsPosition := flavor.EffectOf(strings.Join(statements, ";"))&flavor.SetsPosition != 0
+	return s.monitor.skips.resume(fl, s.conn.lastInfo().UUID, setsPosition, func() error { return s.changeChannel(ctx, statements...) })
 }
 
 // changeChannel runs statements that change or remove the replication channel.

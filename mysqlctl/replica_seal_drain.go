@@ -60,6 +60,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 	if err == nil && running > 0 {
 		return Position{}, fmt.Errorf("%w: %d replication I/O threads are still running", ErrNotSealed, running)
 	}
+	s.monitor.skips.check(fl, pos.ServerUUID, false)
 	return pos, err
 }
 

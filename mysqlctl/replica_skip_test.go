@@ -1,9 +1,13 @@
 package mysqlctl_test
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -58,5 +62,116 @@ func TestAppliedButUnloggedTransactionIsExecuted(t *testing.T) {
 	mysqltest.CaughtUp(t, p, r)
 	if logged, applied := r.Value("SELECT @@gtid_binlog_pos"), r.Value("SELECT @@gtid_slave_pos"); logged == applied {
 		t.Errorf("the replica has logged %s, although it changed nothing", logged)
+	}
+}
+
+// takeDoubt polls a server, and returns why its data are marked as unverified, or "". It removes the mark.
+func takeDoubt(t *testing.T, n *mysqltest.Node) string {
+	t.Helper()
+	n.MustStatus()
+	name := filepath.Join(n.Config.DataDir, datadir.UnverifiedFile)
+	why, err := os.ReadFile(name)
+	if err == nil {
+		must(t, os.Remove(name))
+	}
+	return string(why)
+}
+
+// No poll sees the operator at work, and a later transaction hides the gap in the replica's GTIDs.
+func TestSkipByHandMarksTheData(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no gtid_slave_pos, and refuses a skip counter with GTIDs")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	for _, c := range []struct {
+		name, statement, want string
+		crash                 bool
+	}{
+		{"position", "SET GLOBAL gtid_slave_pos = 'AHEAD'", "gtid_slave_pos", false},
+		{"counter", "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter", false},
+		{"position and crash", `EXECUTE IMMEDIATE "SET GLOBAL gtid_slave_pos = 'AHEAD'"`, "gtid_slave_pos", true},
+		{"counter and crash", "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter", true},
+	} {
+		r.Exec("STOP SLAVE")
+		must(t, p.Insert(ctx, c.name))
+		r.Exec(strings.ReplaceAll(c.statement, "AHEAD", p.Value("SELECT @@gtid_binlog_pos")), "START SLAVE")
+		must(t, p.Insert(ctx, "later"))
+		r.Value("SELECT MASTER_GTID_WAIT(?, 30)", p.Value("SELECT @@gtid_binlog_pos"))
+		if r.Value("SELECT COUNT(*) FROM app.t WHERE v = ?", c.name) != "0" || r.Value("SELECT @@gtid_binlog_state") != p.Value("SELECT @@gtid_binlog_state") {
+			t.Fatalf("%s: the replica should lack the row, and have the primary's GTIDs", c.name)
+		}
+		if c.crash {
+			must(t, r.Kill(ctx))
+			r = mysqltest.Wrap(t, r.Config) // as a restarted agent does
+			must(t, r.Start(ctx))
+			must(t, r.Follow(ctx, p.Source(), false))
+		}
+		if why := takeDoubt(t, r); !strings.Contains(why, c.want) {
+			t.Errorf("%s: the data are marked with %q", c.name, why)
+		}
+		if why := takeDoubt(t, r); why != "" {
+			t.Errorf("%s: the data are marked again: %s", c.name, why)
+		}
+	}
+
+	t.Log("a seal notices a position that was set after the last poll")
+	r.Exec("STOP SLAVE")
+	must(t, p.Insert(ctx, "last"))
+	r.Exec("SET GLOBAL gtid_slave_pos = '" + p.Value("SELECT @@gtid_binlog_pos") + "'")
+	_, err := r.SealReplica(ctx)
+	must(t, err)
+	_, err = os.Stat(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile))
+	must(t, err)
+}
+
+// A false alarm on all replicas would block a failover.
+func TestOrdinaryWorkIsNoSkip(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL has no gtid_slave_pos")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	trusted := func(after string) {
+		t.Helper()
+		must(t, p.Insert(ctx, after))
+		mysqltest.CaughtUp(t, p, r)
+		if why := takeDoubt(t, p) + takeDoubt(t, r); why != "" {
+			t.Errorf("after %s: %s", after, why)
+		}
+	}
+	p.Exec("CREATE TABLE IF NOT EXISTS app.t (id INT)", "DROP TABLE IF EXISTS app.none",
+		"SET STATEMENT binlog_format = STATEMENT FOR UPDATE app.t SET v = 'x' WHERE id < 0",
+		"BEGIN NOT ATOMIC CREATE TEMPORARY TABLE app.tmp (id INT); INSERT INTO app.tmp VALUES (1); DROP TEMPORARY TABLE app.tmp; END")
+	trusted("statements that change nothing")
+
+	for range 10 {
+		for _, rebuild := range []string{"OPTIMIZE TABLE mysql.gtid_slave_pos", "ALTER TABLE mysql.gtid_slave_pos FORCE, ALGORITHM = COPY"} {
+			p.Exec(rebuild)
+			for want := p.MustStatus().Executed; !r.MustStatus().Executed.Contains(want); { // poll during the rebuild
+				must(t, ctx.Err())
+			}
+			trusted(rebuild)
+		}
+	}
+
+	r.Exec("STOP SLAVE", "SET GLOBAL sql_slave_skip_counter = 0", "START SLAVE")
+	trusted("a restart of replication by hand")
+
+	for range 2 {
+		must(t, p.Fence(ctx))
+		_, err := r.SealReplica(ctx)
+		must(t, err)
+		must(t, r.ResetReplica(ctx))
+		must(t, r.OpenWrites(ctx))
+		p, r = r, p
+		p.Exec("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos") // as a dump does
+		must(t, r.Follow(ctx, p.Source(), false))
+		must(t, r.Kill(ctx)) // just after ha has set the position
+		must(t, r.Start(ctx))
+		must(t, r.Follow(ctx, p.Source(), false))
+		trusted("a switchover and a crash")
 	}
 }

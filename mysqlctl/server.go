@@ -54,6 +54,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.statusMonitor = &statusMonitor{
 		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, relay: s.relayFiles, refills: s.refillState,
 		conn: s.connections, source: s.sourceRole, purged: &purgedSet{files: s.dataFiles, conn: s.connections},
+		skips: &skipWatch{files: s.dataFiles},
 	}
 	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
 	s.replicaRole = &replicaRole{
@@ -134,6 +135,7 @@ type statusMonitor struct {
 	conn    *connections
 	source  *sourceRole
 	purged  *purgedSet
+	skips   *skipWatch
 
 	progress  progress
 	attaching attaching

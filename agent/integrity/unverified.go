@@ -12,6 +12,7 @@ import (
 	"ha/api"
 	"ha/config/host"
 	"ha/internal/wait"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/verify"
 	"ha/xtra"
@@ -81,6 +82,9 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		_ = os.Remove(path)
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
+		if why, _ := os.ReadFile(path); strings.HasPrefix(string(why), mysqlctl.SkippedByHand) {
+			_ = os.Remove(path) // as after a filter, `ha cutover` compares the data with that source
+		}
 		return verifyEvery
 	case !ok || r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
 		return verifyEvery
@@ -92,11 +96,11 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		ask.Share = backgroundShare
 	}
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
-	began := time.Now()
+	began, marked := time.Now(), markedAt(path)
 	result, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {})
 	reason, again := "", retryAfterError
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, !markedAt(path).Equal(marked): // the result does not cover a doubt that arose meanwhile
 		return verifyEvery
 	case err != nil:
 		reason = "the comparison could not run yet: " + err.Error()
@@ -126,4 +130,13 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		svc.Log.Warn("cannot record the result of the comparison", "path", path, "err", err)
 	}
 	return again
+}
+
+// markedAt returns when the file that marks the data as unverified was written, or the zero time if there is none.
+func markedAt(path string) time.Time {
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }

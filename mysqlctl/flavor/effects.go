@@ -19,6 +19,7 @@ const (
 	ChangesChannel
 	ChangesSource
 	ChangesAccount
+	SetsPosition
 )
 
 var effectsByText = []struct {
@@ -33,6 +34,7 @@ var effectsByText = []struct {
 		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log", "GLOBAL gtid_slave_pos"}, ChangesChannel},
 	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, ChangesSource},
 	{[]string{"ALTER USER"}, ChangesAccount},
+	{[]string{"GLOBAL gtid_slave_pos"}, SetsPosition},
 }
 
 // EffectOf returns how a statement changes the server. It looks only at the SQL text, because nothing else

@@ -34,6 +34,8 @@ func (mysqlReplication) ResumeByGTID(context.Context, Querier) ([]string, error)
 
 func (mysqlReplication) ClearSkipCounter() []string { return nil }
 
+func (mysqlReplication) PositionTable() string { return "" }
+
 // receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
 func receiverOptions(src Source) []option {
 	return []option{

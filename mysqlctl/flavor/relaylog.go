@@ -15,6 +15,9 @@ type RelayLog interface {
 	ResumeByGTID(ctx context.Context, q Querier) ([]string, error)
 	// ClearSkipCounter returns the statements after which a started applier skips no events. The receiver may run.
 	ClearSkipCounter() []string
+	// PositionTable returns the path in the data directory, without an extension, of the table that is truncated
+	// whenever the replication position is set. It returns "" if that position cannot be set.
+	PositionTable() string
 }
 
 // RelayPosition is the place in the relay log at which a transaction begins.

@@ -50,9 +50,10 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 }
 
 // executed includes gtid_slave_pos, because a transaction that is filtered or changes nothing leaves no GTID in
-// the binary log. A position that an operator has advanced on a replica looks the same, and counts too. But on a
-// primary that variable may also have been set by a dump, or be left from a former source, and no replica ever
-// gets those GTIDs. So a server without a channel omits the servers of which its log has no transaction.
+// the binary log. A position that an operator has advanced on a replica looks the same, and counts too; its data
+// are then marked as unverified (see PositionTable). On a primary that variable may also have been set by a
+// dump, or be left from a former source, and no replica ever gets those GTIDs. So a server without a channel omits
+// the servers of which its log has no transaction.
 func (p position) executed() gtid.Set {
 	if len(p.channels) > 0 || p.logged.IsEmpty() {
 		return p.logged.Union(p.applied)

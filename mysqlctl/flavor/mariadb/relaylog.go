@@ -37,3 +37,5 @@ func (r relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statement
 
 // ClearSkipCounter is needed because the counter outlasts STOP SLAVE and CHANGE MASTER.
 func (relayLog) ClearSkipCounter() []string { return []string{"SET GLOBAL sql_slave_skip_counter = 0"} }
+
+func (relayLog) PositionTable() string { return "mysql/gtid_slave_pos" }
