@@ -9,6 +9,7 @@ import (
 
 	"ha/api"
 	"ha/lab"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -70,6 +71,7 @@ func init() {
 	})
 	// The recipient eventually clones from the primary instead.
 	add("no way between recipient and donor's mysqld", 50, fault{two: true, direct: 3 * time.Second, vip: 3 * time.Second}, func(s *scene, to, from string) {
+		// mariadb-backup's stream goes through the agents, so on MariaDB this copy just continues.
 		s.must(s.Lose(both(to, []string{from}, mysqlPort)...))
 		s.copied(to, 8*time.Minute)
 	})
@@ -90,7 +92,8 @@ func (s *scene) duringCopy(st api.Status, percent int64, during func(s *scene, t
 	to, from := rs[0], rs[1]
 	old, err := s.ServerUUID(ctx, to)
 	s.must(err)
-	_, err = s.AskRebuild(ctx, api.AskRebuild{Node: to, By: "a test", Copying: raftfsm.Copying{Engine: raftfsm.EngineClone, Throttle: slowly}})
+	engine := mysqltest.ByFlavor(s, raftfsm.EngineClone, raftfsm.EngineMariaDBBackup)
+	_, err = s.AskRebuild(ctx, api.AskRebuild{Node: to, By: "a test", Copying: raftfsm.Copying{Engine: engine, Throttle: slowly}})
 	s.must(err)
 	s.eventually(60*time.Second, fmt.Sprintf("%d %% are copied", percent), func() (bool, string) {
 		r, err := s.Rebuild(ctx, to)

@@ -14,6 +14,7 @@ import (
 	"ha/coded"
 	"ha/lab"
 	"ha/lab/load"
+	"ha/mysqlctl/mysqltest"
 )
 
 func TestReplication(t *testing.T) { strikeAll(t, "Replication") }
@@ -23,7 +24,9 @@ func init() {
 		{name: "errant transaction on a replica", quick: true, direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			r := s.replica(st).Name
 			thaw := s.freeze(r, lab.Agent) // the agent would make the server read-only and kill the session
-			s.exec(r, "SET GLOBAL super_read_only=0", fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 7)", -time.Now().UnixNano()), "SET GLOBAL super_read_only=1")
+			insert := fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 7)", -time.Now().UnixNano())
+			// MariaDB lets root write. Without read_only, the lab's clients would write to the replica too.
+			s.exec(r, mysqltest.ByFlavor(s, []string{"SET GLOBAL super_read_only=0", insert, "SET GLOBAL super_read_only=1"}, []string{insert})...)
 			thaw()
 			s.eventually(10*time.Second, "it is flagged", func() (bool, string) {
 				said := s.status()
