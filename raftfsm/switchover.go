@@ -70,10 +70,18 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	acknowledges := func(m Member) bool { return d.s.IsAcker(m.ID) || Spare(d.s, d.v, m.ID) }
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
-			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
+			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority),
+			trueFirst(d.keepsUp(a.ID), d.keepsUp(b.ID)), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
 			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
 }
+
+// maxSwitchoverDrain is how long a replica may need to apply its relay log before a switchover avoids it.
+const maxSwitchoverDrain = time.Second
+
+// keepsUp reports whether a replica would apply its relay log in a moment. Under a light load, a blocked applier
+// lacks few transactions.
+func (d switchoverPlanner) keepsUp(id NodeID) bool { return d.v.Node(id).Drain() <= maxSwitchoverDrain }
 
 // chooseChain picks the ackers that start replicating from the target before a switchover, so that the target's
 // first commit is acknowledged at once. Enough ackers stay with the current primary to acknowledge its commits.
@@ -81,7 +89,8 @@ func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID
 	for _, a := range ackers {
-		if a.Node != target && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
+		movable := !d.s.Flavor.DropsRelayLog || d.keepsUp(a.Node) // such a server must apply its relay log before it changes its source
+		if a.Node != target && movable && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
 			out = append(out, a.Node)
 		}
 	}

@@ -42,19 +42,42 @@ func TestSwitchoverToleratesReconnectingTarget(t *testing.T) {
 	}
 }
 
+// twoAckers returns a cluster with b and c in the ack set. told says whether c has been told to acknowledge.
+func twoAckers(t *testing.T, told bool) (State, View) {
+	s, v := raised(t)
+	s.Ackers = append(s.Ackers, Acker{Node: "c", ServerUUID: uuidC})
+	c := *v.Nodes[1].Report
+	replica := *c.Replica
+	replica.Ack, replica.AckWanted = told, told
+	c.Node, c.ServerUUID, c.Replica = "c", uuidC, &replica
+	v.Nodes[2] = NodeView{ID: "c", Report: &c}
+	return s, v
+}
+
 // An acker that has just entered is told to acknowledge only after the switchover, so the only acker that
 // already does stays with the primary.
 func TestChainLeavesOneThatAcknowledges(t *testing.T) {
 	for told, want := range map[bool]int{true: 1, false: 0} {
-		s, v := raised(t)
-		s.Ackers = append(s.Ackers, Acker{Node: "c", ServerUUID: uuidC})
-		c := *v.Nodes[1].Report
-		replica := *c.Replica
-		replica.Ack, replica.AckWanted = told, told
-		c.Node, c.ServerUUID, c.Replica = "c", uuidC, &replica
-		v.Nodes[2] = NodeView{ID: "c", Report: &c}
+		s, v := twoAckers(t, told)
 		if r, no := PlanSwitchover(&s, &v, "c"); no.Code != "" || len(r.Chain) != want {
 			t.Errorf("the target acknowledges: %v; chain %v, %+v", told, r.Chain, no)
+		}
+	}
+}
+
+// Under a light load, a replica whose applier waits for a lock lacks only a few transactions.
+func TestSwitchoverAvoidsBlockedApplier(t *testing.T) {
+	blocked := Applying{Missing: 3, Backlog: 3, StalledFor: 3 * time.Second}
+	s, v := healthyThree(t)
+	v.Nodes[1].Applying = blocked
+	if r, no := PlanSwitchover(&s, &v, ""); r.Target != "c" {
+		t.Errorf("chose %q (%s), want c, whose applier works", r.Target, no.Text)
+	}
+	for drops, want := range map[bool]int{false: 1, true: 0} {
+		s, v := twoAckers(t, true)
+		s.Flavor.DropsRelayLog, v.Nodes[1].Applying = drops, blocked
+		if r, no := PlanSwitchover(&s, &v, "c"); no.Code != "" || len(r.Chain) != want {
+			t.Errorf("the server drops its relay log: %v; chain %v, %+v", drops, r.Chain, no)
 		}
 	}
 }
