@@ -34,6 +34,9 @@ func (e *executor) skipBacklog(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	e.log.Info("discarding the unapplied part of the relay log, which the new source sends again", "gtid", pos.All().Beyond(pos.Executed))
+	if o.Ack { // commits wait for this server, and its applier cannot stop while it waits for a global lock or a row lock
+		defer e.killBlockers(ctx, blockersAfter)()
+	}
 	return e.md.DiscardReceived(ctx)
 }
 

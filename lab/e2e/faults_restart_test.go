@@ -68,6 +68,38 @@ func TestAckersRestartWithUnappliedRows(t *testing.T) {
 	e.check()
 }
 
+// A report holds a lock on the only replica that can acknowledge the next primary's commits. MariaDB must stop
+// the blocked applier before it can change its source.
+func TestAckersAttachInSpiteOfLocks(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.226.0")
+	e.ha("config", "set", "availability=strict")
+	for _, tc := range []struct {
+		lock     string
+		survives bool
+	}{{"LOCK TABLES app.load_rows READ", true}, {"FLUSH LOCAL TABLES WITH READ LOCK", false}} {
+		st := e.healthy()
+		db := e.root(replicasOf(st)[0])
+		db.SetMaxIdleConns(-1) // so that Close really closes the session
+		report, err := db.Conn(t.Context())
+		e.must(err)
+		_, err = report.ExecContext(t.Context(), tc.lock)
+		e.must(err)
+		e.wait(3 * time.Second)
+		at := time.Now()
+		e.kill(st.Primary, sandbox.KillHost)
+		first := e.takenOver(st.Primary, at, 30*time.Second)
+		t.Logf("%s: %s took over after %s", tc.lock, first.Server, first.At.Sub(at).Round(10*time.Millisecond))
+		if err := report.PingContext(t.Context()); tc.survives && err != nil {
+			t.Errorf("the session that ran %s was killed: %v", tc.lock, err)
+		}
+		_ = report.Close()
+		e.start(st.Primary)
+	}
+	e.healthy()
+	e.check()
+}
+
 // An operator makes the ackers discard rows that they have acknowledged, while the primary is unreachable.
 // The failover must wait for the primary, which has the only copy.
 func TestAckersDiscardTheirRelayLogs(t *testing.T) {

@@ -18,8 +18,8 @@ type Applier interface {
 	Applying(ctx context.Context, q Querier) (bool, error)
 	// ApplyingLong reports whether a transaction has been in progress for more than a second.
 	ApplyingLong(ctx context.Context, q Querier) (bool, error)
-	// ApplierSessions returns the sessions to kill in order to stop the applier at once: its coordinator thread and
-	// its busy workers. It omits a worker whose current transaction is in the given GTID set.
+	// ApplierSessions returns the applier's threads that must be killed because they would delay STOP REPLICA for
+	// long. complete holds the transactions that were received whole.
 	ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) ([]uint64, error)
 	// LoadFile returns the path of the file that the applier creates at startup to test replica_load_tmpdir,
 	// or "" if no such file can be left behind.

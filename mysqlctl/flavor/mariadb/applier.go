@@ -47,9 +47,11 @@ func (applier) Applying(ctx context.Context, q flavor.Querier) (bool, error) {
 // turns read_only off.
 func (applier) ApplyingLong(context.Context, flavor.Querier) (bool, error) { return false, nil }
 
-// ApplierSessions returns none, because STOP SLAVE rolls a partly received transaction back by itself.
-func (applier) ApplierSessions(context.Context, flavor.Querier, gtid.Set) ([]uint64, error) {
-	return nil, nil
+// ApplierSessions returns the threads that wait for a table's lock, because STOP SLAVE would wait as long as a client
+// holds it. They have changed nothing that cannot be rolled back. STOP SLAVE rolls a partly received transaction back by itself.
+func (applier) ApplierSessions(ctx context.Context, q flavor.Querier, _ gtid.Set) ([]uint64, error) {
+	return q.IDs(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Slave_SQL', 'Slave_worker')"+
+		" AND STATE IN ('Waiting for table metadata lock', 'Waiting for table level lock')")
 }
 
 // LoadFile returns "", because MariaDB's applier removes its test file itself.
