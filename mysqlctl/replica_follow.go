@@ -215,6 +215,9 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	if err := s.policy().keepReceived(ctx, s); err != nil {
 		return err
 	}
+	if err := s.LogPassed(ctx); err != nil { // commits may be waiting for this replica
+		s.log.Warn("this replica may lack a GTID that changes no rows", "err", err)
+	}
 	if err := s.changeSource(ctx, s.conn.flavor().RepointChannel, src); err != nil {
 		return err
 	}

@@ -382,6 +382,8 @@ func (f *fakeMysqld) Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) {
 	return nil, f.reads(ctx, "blockers")
 }
 
+func (f *fakeMysqld) LogPassed(context.Context) error { return nil }
+
 func (f *fakeMysqld) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	for f.reads(ctx, "wait") == nil {
 		f.mu.Lock()

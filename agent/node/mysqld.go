@@ -69,6 +69,7 @@ type replicaSide interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	SetReplicaAck(ctx context.Context, ack bool) error
 	Drain(ctx context.Context) (gtid.Set, error)
+	LogPassed(ctx context.Context) error
 	WaitReceived(ctx context.Context, set gtid.Set) error // waits until the replica has received set
 	WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error)
 	FlushBinlog(ctx context.Context) error

@@ -168,6 +168,9 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 			return err
 		}
 		e.awaitLastCommit(all)
+		if err := e.md.LogPassed(all); err != nil && all.Err() == nil { // not a reason to stay without a primary
+			e.log.Warn("replicas and copies of this server may lack a GTID that changes no rows", "err", err)
+		}
 		if e.md.UnfilledReason() != "" {
 			if err := e.md.LogEmptiedTables(all); err != nil { // runRefill tries again
 				e.log.Warn("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)

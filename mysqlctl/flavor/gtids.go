@@ -13,6 +13,9 @@ type GTIDs interface {
 	Executed(ctx context.Context, q Querier) (gtid.Set, error)
 	// Committing returns gtid_executed, and the part of it that the applier has logged but not yet committed.
 	Committing(ctx context.Context, q Querier) (executed, committing gtid.Set, err error)
+	// LogPassed returns the statements that add to the binary log of a sealed and drained replica the GTIDs that
+	// it has executed without logging them, and would forget.
+	LogPassed(ctx context.Context, q Querier) ([]string, error)
 	// History returns gtid_executed and gtid_purged, the transactions that are no longer in the binary log.
 	History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error)
 	// Position returns the received and executed GTID sets, read in that order, and the number of running receivers.

@@ -76,6 +76,9 @@ func (g mysqlGTIDs) Committing(ctx context.Context, q Querier) (executed, commit
 	return executed, committing, err
 }
 
+// LogPassed returns nothing, because MySQL logs an empty transaction for each GTID that changes nothing.
+func (mysqlGTIDs) LogPassed(context.Context, Querier) ([]string, error) { return nil, nil }
+
 func (mysqlGTIDs) WaitExecuted(ctx context.Context, q Querier, set gtid.Set, timeout time.Duration) error {
 	return q.One(ctx, []any{new(int)}, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)", set.String(), timeout.Seconds())
 }
