@@ -234,6 +234,7 @@ const (
 	CodeWitnessFailed    = "HA-WITNESS-FAILED"
 	CodeWitnessFull      = "HA-WITNESS-FULL"
 	CodeWritable         = "HA-WRITABLE"
+	CodeWritesLocked     = "HA-WRITES-LOCKED"
 	CodeWritesWait       = "HA-WRITES-WAIT"
 	CodeWrongSecret      = "HA-WRONG-SECRET"
 )

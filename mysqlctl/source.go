@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
@@ -221,6 +222,13 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 		err = p.KillSessions(ctx, ids)
 	}
 	return ids, conn.OrDeadline(ctx, err)
+}
+
+// GlobalLockers names the client sessions whose FLUSH TABLES WITH READ LOCK or similar lock keeps other clients
+// waiting. It returns "" if there are none.
+func (s *statusMonitor) GlobalLockers(ctx context.Context) (string, error) {
+	found, err := s.conn.flavor().GlobalLockers(ctx, s.conn.read, s.cfg.Account.User)
+	return coded.List(found), err
 }
 
 // ReceivingAgents counts the agents that stream this server's binary log to keep their own, unencrypted copy.

@@ -37,6 +37,7 @@ var problemKinds = map[string]problemKind{
 
 	coded.CodeOfflineMode:   {stopsClients: true},
 	coded.CodeRefusesWrites: {stopsClients: true},
+	coded.CodeWritesLocked:  {stopsClients: true},
 	coded.CodeVIPNotServed:  {stopsClients: true},
 	coded.CodeVIPDuplicate:  {stopsClients: true},
 

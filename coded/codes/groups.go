@@ -47,7 +47,7 @@ var Groups = []Group{
 	{"Replication", []Code{
 		{coded.CodeNotReplicating, "A replica is not receiving or not applying transactions.", "Follow `next:` in the status: it depends on the error."},
 		{coded.CodeLag, "The replication lag of a replica exceeds `max_acker_lag`.", "Check the load of NODE, and look for tables without a primary key."},
-		{coded.CodeStands, "A replica has applied nothing for 10 seconds although transactions are waiting.", "Wait if it is working on one long transaction or is delayed on purpose (`SHOW PROCESSLIST`). Otherwise: `ha rebuild --node NODE --from best`."},
+		{coded.CodeStands, "A replica has applied nothing for 10 seconds although transactions are waiting.", "Wait if it is working on one long transaction or is delayed on purpose (`SHOW PROCESSLIST`). If it waits for a lock, end the session that holds the lock. Otherwise: `ha rebuild --node NODE --from best`."},
 		{coded.CodeErrant, "A node has errant transactions, which the primary does not have.", "Wait: the node is rebuilt from a healthy node, and its old data is kept. If no rebuild starts, `doing:` or `HA-REBUILD` in `ha status` shows why."},
 		{coded.CodeChannels, "The replica has more than one replication channel.", "Remove the others: `RESET REPLICA ALL FOR CHANNEL '...'` (MariaDB: `RESET REPLICA '...' ALL`)."},
 		{coded.CodeDelay, "The replica is delayed on purpose (`SOURCE_DELAY`; MariaDB: `MASTER_DELAY`).", "Set the delay to 0 if the node should acknowledge commits or take over quickly."},
@@ -69,7 +69,7 @@ var Groups = []Group{
 		{coded.CodeNotRefilled, "A restart emptied the node's MEMORY tables, and their rows have not been copied from the primary yet.", "Wait: the agent retries and restarts mysqld of NODE to load the rows. If the issue persists, convert the tables to InnoDB."},
 	}},
 	{"MySQL settings", []Code{
-		{coded.CodeGTIDOff, "`gtid_mode` or `enforce_gtid_consistency` is not `ON`.", "Set both to `ON`."},
+		{coded.CodeGTIDOff, "`gtid_mode` or `enforce_gtid_consistency` (MariaDB: `gtid_strict_mode`) is not `ON`.", "Set the variable named in the message to `ON`."},
 		{coded.CodeBinlogOff, "`log_bin` or `log_replica_updates` (MariaDB: `log_slave_updates`) is off, so the node could not serve replicas.", "Enable both and restart mysqld."},
 		{coded.CodeBinlogFormat, "`binlog_format` is not `ROW`: replicas may compute different rows.", "Set it to `ROW`."},
 		{coded.CodeBinlogFilter, "`binlog-do-db` or `binlog-ignore-db` keeps changes out of the binary log.", "Remove the option and restart mysqld, then run `ha verify --data`."},
@@ -269,6 +269,7 @@ var Groups = []Group{
 	{"Addresses and variables", []Code{
 		{coded.CodeAddressNotMoved, "The configured command that points an address at the primary failed, so clients that use the address do not reach the primary.", "Fix the cause given in the message. The agent tries again by itself ([routing.md](../guides/routing.md))."},
 		{coded.CodeVariable, "A system variable of `mysql.primary_variables` or `mysql.replica_variables` is not set.", "Correct its name or value in the agent's configuration, then restart the agent."},
+		{coded.CodeWritesLocked, "Writes on the primary have waited for several seconds for a session's `FLUSH TABLES WITH READ LOCK` or, on MariaDB, `BACKUP STAGE BLOCK_COMMIT`. This does not cause a failover.", "Wait if a backup is about to finish. Otherwise end the session named in the message with `KILL`."},
 		{coded.CodeRefusesWrites, "`transaction_read_only` or `innodb_force_recovery` is set, so clients cannot write even while the node is the primary. A switchover to it is refused.", "Run `SET GLOBAL transaction_read_only=OFF` and reconnect the clients, or remove `innodb_force_recovery` and restart mysqld."},
 		{coded.CodeScheduler, "Scheduled events are enabled, but the event scheduler is off on this server, so they do not run while it is the primary.", "Put `event_scheduler=ON` into my.cnf, `mysql.options` or `mysql.primary_variables` on every host, or disable the events."},
 	}},

@@ -251,7 +251,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replica has applied nothing for 10 seconds although transactions are waiting. (HA-STANDS)'
-          description: 'Wait if it is working on one long transaction or is delayed on purpose (`SHOW PROCESSLIST`). Otherwise: `ha rebuild --node {{ $labels.node }} --from best`. Run `ha status` for details.'
+          description: 'Wait if it is working on one long transaction or is delayed on purpose (`SHOW PROCESSLIST`). If it waits for a lock, end the session that holds the lock. Otherwise: `ha rebuild --node {{ $labels.node }} --from best`. Run `ha status` for details.'
       - alert: HaErrant
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-ERRANT",severity!="info"})
         for: 5m
@@ -373,8 +373,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `gtid_mode` or `enforce_gtid_consistency` is not `ON`. (HA-GTID-OFF)'
-          description: 'Set both to `ON`. Run `ha status` for details.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: `gtid_mode` or `enforce_gtid_consistency` (MariaDB: `gtid_strict_mode`) is not `ON`. (HA-GTID-OFF)'
+          description: 'Set the variable named in the message to `ON`. Run `ha status` for details.'
       - alert: HaBinlogOff
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-BINLOG-OFF",severity!="info"})
         for: 5m

@@ -10,7 +10,11 @@ import (
 
 type mysqlReadOnly struct{}
 
-const fenceStatement = "SET GLOBAL super_read_only = ON"
+const (
+	fenceStatement = "SET GLOBAL super_read_only = ON"
+	// lockStates are the states of a session that waits for the locks that read_only and FLUSH TABLES WITH READ LOCK take.
+	lockStates = "('Waiting for global read lock', 'Waiting for commit lock')"
+)
 
 func (mysqlReadOnly) Fence() string { return fenceStatement }
 
@@ -20,7 +24,7 @@ func (mysqlReadOnly) OpenWrites() string {
 
 func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (bool, error) {
 	ids, err := q.IDs(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
- AND PROCESSLIST_STATE IN ('Waiting for global read lock', 'Waiting for commit lock')`, user, fenceStatement)
+ AND PROCESSLIST_STATE IN `+lockStates, user, fenceStatement)
 	return len(ids) > 0, err
 }
 
@@ -59,6 +63,15 @@ func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string
  FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
  WHERE (m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
  AND `+isClient+` AND t.PROCESSLIST_USER <> ?`, user)
+}
+
+func (mysqlReadOnly) GlobalLockers(ctx context.Context, q Querier, user string) ([]Locker, error) {
+	const others = isClient + " AND t.PROCESSLIST_USER <> ?"
+	return AwaitedLockers(ctx, q,
+		"SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+lockStates+" AND "+others,
+		`SELECT DISTINCT t.PROCESSLIST_ID, CONCAT(t.PROCESSLIST_USER, '@', COALESCE(t.PROCESSLIST_HOST, ''))
+ FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
+ WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' AND `+others+" ORDER BY 1", user)
 }
 
 func (mysqlReadOnly) WriteLocally(statements []string) string {

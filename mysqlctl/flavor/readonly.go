@@ -2,7 +2,9 @@ package flavor
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -20,6 +22,9 @@ type ReadOnly interface {
 	// ReadLockHolders returns the sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
 	// except for the given user's sessions.
 	ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error)
+	// GlobalLockers returns the sessions that hold or have requested a lock that stops all commits, such as that of
+	// FLUSH TABLES WITH READ LOCK, if other clients are waiting for it. It omits the given user's sessions.
+	GlobalLockers(ctx context.Context, q Querier, user string) ([]Locker, error)
 	// WriteLocally wraps statements so that they run on a read-only server and stay out of the binary log. This
 	// turns super_read_only off, so the caller must run the Fence statement afterwards, even after a failure.
 	WriteLocally(statements []string) string
@@ -55,3 +60,28 @@ const (
 
 // MaxStatement is the longest Blocker.Statement, in characters.
 const MaxStatement = 80
+
+// Locker is a session that holds or has requested a lock.
+type Locker struct {
+	ID   uint64 // the connection ID
+	User string // user@host
+}
+
+func (l Locker) String() string { return fmt.Sprintf("session %d of %s", l.ID, l.User) }
+
+// AwaitedLockers implements [ReadOnly.GlobalLockers]. The query waiters selects the IDs of the sessions that wait for
+// the lock. Only if there are any does it run lockers, which selects an ID and a user. Both take user as their argument.
+func AwaitedLockers(ctx context.Context, q Querier, waiters, lockers, user string) ([]Locker, error) {
+	waiting, err := q.IDs(ctx, waiters, user)
+	if err != nil || len(waiting) == 0 {
+		return nil, err
+	}
+	found, err := Collect(ctx, q, func(rows *sql.Rows, l *Locker) error { return rows.Scan(&l.ID, &l.User) }, lockers, user)
+	for _, l := range found { // a session that has requested the lock waits too
+		waiting = slices.DeleteFunc(waiting, func(id uint64) bool { return id == l.ID })
+	}
+	if err != nil || len(waiting) == 0 {
+		return nil, err
+	}
+	return found, nil
+}

@@ -53,6 +53,9 @@ func (Defaults) ReleasedUnacked() bool { return false }
 // HasAbandoned returns false: no timed-out statement of the agent is still running.
 func (Defaults) HasAbandoned() bool { return false }
 
+// GlobalLockers names no session.
+func (Defaults) GlobalLockers(context.Context) (string, error) { return "", nil }
+
 // StuckStatements returns no problems.
 func (Defaults) StuckStatements(context.Context) []mysqlctl.Problem { return nil }
 

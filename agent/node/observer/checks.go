@@ -33,6 +33,7 @@ const (
 type Checkable interface {
 	PID() int
 	StuckStatements(ctx context.Context) []mysqlctl.Problem
+	GlobalLockers(ctx context.Context) (string, error)
 	HasAbandoned() bool
 	TryLogin(ctx context.Context) error
 	RepairScript(ctx context.Context) (string, error)
@@ -48,11 +49,12 @@ type checks struct {
 	problems []raftfsm.Problem
 }
 
-// RunChecks periodically checks mysqld for stuck statements, refused logins and unreadable tablespaces. It
-// runs in its own goroutine, so that it does not delay the status polls.
+// RunChecks periodically checks mysqld for stuck statements, locked writes, refused logins and unreadable
+// tablespaces. It runs in its own goroutine, so that it does not delay the status polls.
 func (o *Observer) RunChecks(ctx context.Context) error {
 	var tried time.Duration
 	var tablespaces tablespaceCheck
+	var lock lockCheck
 	offered := false
 	o.offerRepair(ctx, false)
 	for wait.Idle(ctx, checkEvery) == nil {
@@ -67,6 +69,11 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 				if err := o.md.TryLogin(limited); err == nil || conn.AccountRefused(err) {
 					login = err
 				}
+			}
+			if o.fence.IsOpen() {
+				problems = append(problems, lock.problems(limited, o.md, o.clock.Boottime())...)
+			} else {
+				lock = lockCheck{}
 			}
 			cancel()
 			o.killIfDeadlocked(ctx)

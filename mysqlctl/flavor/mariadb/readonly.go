@@ -73,6 +73,18 @@ func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user stri
  AND `+isClient+` AND p.USER <> ?`, user)
 }
 
+// GlobalLockers also finds BACKUP STAGE BLOCK_COMMIT. metadata_locks does not show which stage a backup has reached,
+// so a backup counts only while a commit waits.
+func (readOnly) GlobalLockers(ctx context.Context, q flavor.Querier, user string) ([]flavor.Locker, error) {
+	const others = isClient + " AND p.USER <> ?"
+	return flavor.AwaitedLockers(ctx, q,
+		"SELECT p.ID FROM information_schema.PROCESSLIST p WHERE p.STATE = '"+lockState+"' AND "+others,
+		"SELECT DISTINCT p.ID, CONCAT(p.USER, '@', COALESCE(t.PROCESSLIST_HOST, ''))"+selectLocks+
+			` WHERE m.OBJECT_TYPE = 'BACKUP' AND (m.LOCK_TYPE RLIKE 'FTWRL' OR m.LOCK_TYPE RLIKE 'BLOCK_DDL|WAIT_' AND m.LOCK_STATUS = 'GRANTED'
+ AND EXISTS (SELECT 1 FROM performance_schema.metadata_locks WHERE LOCK_TYPE = 'BACKUP_COMMIT' AND LOCK_STATUS = 'PENDING'))
+ AND `+others+" ORDER BY 1", user)
+}
+
 // WriteLocally leaves read_only on. It uses LOCAL rather than SESSION, so that DumpLoads can distinguish it from a client.
 func (readOnly) WriteLocally(statements []string) string {
 	return asAdmin(slices.Concat([]string{"SET LOCAL sql_log_bin = 0"}, statements, []string{"SET LOCAL sql_log_bin = 1"})...)
