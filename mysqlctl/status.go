@@ -17,6 +17,8 @@ type Status struct {
 	// writes have stopped, because they are already 1 while the SET waits behind a commit. See Fence.
 	ReadOnly      bool `json:"read_only"`
 	SuperReadOnly bool `json:"super_read_only"`
+	// OnlyReadOnly means that the server has no super_read_only, so that SuperReadOnly repeats ReadOnly.
+	OnlyReadOnly bool `json:"-"`
 
 	Executed gtid.Set       `json:"executed"` // gtid_executed, which is read after Received
 	Received gtid.Set       `json:"received"` // the complete transactions that all channels have received
@@ -69,6 +71,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 		Replica: raw.Replica, ReplicaAck: raw.ReplicaAck, ReplicaAckWanted: raw.ReplicaAckWanted,
 		Source: raw.Source, Waiting: raw.Waiting, WaitingFor: raw.WaitingFor, DumpThreads: raw.DumpThreads,
 		Uptime: raw.Uptime, NoClone: fl.Has(flavor.Clone) && !fl.Has(flavor.CloneLoaded),
+		OnlyReadOnly: !fl.Has(flavor.SuperReadOnly),
 	}
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {

@@ -38,6 +38,8 @@ type readOnlyState struct {
 	// writable (super_read_only is OFF) and readOnly (read_only is ON) are the last values that the agent read
 	// while no SET of its own was running.
 	writable, readOnly bool
+	// untouched is true if the agent has seen the server writable, and has not begun a SET of its own since.
+	untouched bool
 }
 
 // SetReadOnly turns super_read_only on. Until the statement returns, Status keeps reporting the old value.
@@ -45,6 +47,7 @@ func (f *Fence) SetReadOnly(ctx context.Context) error {
 	c := &f.readOnly
 	c.mu.Lock()
 	c.running++
+	c.untouched = false
 	c.mu.Unlock()
 	err := f.md.Fence(ctx)
 	c.mu.Lock()
@@ -56,6 +59,8 @@ func (f *Fence) SetReadOnly(ctx context.Context) error {
 }
 
 // Status returns mysqld's status. It shows super_read_only as OFF while SetReadOnly is still waiting to turn it on.
+// On a server that has only read_only, it also shows super_read_only as OFF if someone else made the serving primary
+// read-only. The cluster then leaves that setting alone, and still fences the server when it has to.
 func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 	c := &f.readOnly
 	c.mu.Lock()
@@ -70,7 +75,10 @@ func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 	switch {
 	case err != nil:
 	case c.running == 0 && c.returned == returned && !c.abandoned:
-		c.writable, c.readOnly = !st.SuperReadOnly, st.ReadOnly
+		if st.OnlyReadOnly && c.untouched && f.Served() {
+			st.SuperReadOnly = false
+		}
+		c.writable, c.readOnly, c.untouched = !st.SuperReadOnly, st.ReadOnly, !st.SuperReadOnly
 	case c.writable:
 		st.SuperReadOnly, st.ReadOnly = false, st.ReadOnly && c.readOnly
 	}
@@ -82,7 +90,7 @@ func (f *Fence) Reset() {
 	c := &f.readOnly
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writable, c.abandoned = false, false
+	c.writable, c.abandoned, c.untouched = false, false, false
 }
 
 // readOnlyAttempt is one SET GLOBAL super_read_only that is under way.
