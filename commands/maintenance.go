@@ -41,6 +41,9 @@ func maintain(c *cli.Context) error {
 			return err
 		}
 		text := "the maintenance of " + b.Name + " has ended: the node replicates from " + b.Primary + " again"
+		if b.Already {
+			text = b.Name + " is not in maintenance"
+		}
 		if ask.On {
 			if err := awaitLeftAckSet(ctx, client, b, newProgress(c.App.ErrWriter)); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -100,7 +101,8 @@ func restore(c *cli.Context) error {
 			defer stop()
 		}
 		r.Opened = func(m backup.Restored) error {
-			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
+			client := strings.ToLower(m.Server()) // each server's client is named after it
+			return report(m, "a read-only server", "log in with the backup's accounts: "+client+" -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
 		}
 	}
 	if c.Bool("dry-run") {

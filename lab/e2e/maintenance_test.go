@@ -24,6 +24,9 @@ func TestMaintenance(t *testing.T) {
 	if code, said := e.try("maintenance", st.Primary, "on"); code != coded.ExitRefused || !strings.Contains(said, "switchover") {
 		t.Errorf("the primary was given away: %d: %s", code, said)
 	}
+	if code, said := e.try("maintenance", st.Primary, "off"); code != 0 || !strings.Contains(said, "is not in maintenance") {
+		t.Errorf("off without on: exit code %d: %s", code, said)
+	}
 	e.ha("maintenance", node, "on", "--for", "1h", "--reason", "a new disk")
 	e.kill(node, sandbox.KillMysqld)
 	seen := func() (n api.NodeStatus) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -68,12 +69,14 @@ func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.
 }
 
 func promotionObstacle(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
+	// An agent that starts with unverified data sets NoPromote itself.
+	unverified := raftfsm.HasProblem(v.Node(m.ID).Report, coded.CodeUnverified)
 	switch {
 	case m.Maintained():
 		return "it is under maintenance"
 	case m.Leaving:
 		return "it is leaving the cluster"
-	case m.NoPromote:
+	case m.NoPromote && (m.Follower || !unverified):
 		return "it is configured not to be promoted"
 	}
 	if no := raftfsm.PromotionDefect(s, v, m.ID); no.Code != "" {

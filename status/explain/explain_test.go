@@ -152,6 +152,12 @@ func TestUnfitReplicaIsNotACandidate(t *testing.T) {
 	if got := seen.Nodes[1].Barred; got != "it may lack rows: shop.o differs" {
 		t.Errorf("n3: %q", got)
 	}
+	n3, _ := p.State.Member("c")
+	n3.NoPromote = true // as its agent sets it
+	view := &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "c", Report: differs}}}
+	if got := promotionObstacle(&p.State, view, n3); got != "it may lack rows: shop.o differs" {
+		t.Errorf("n3 after its agent has restarted: %q", got)
+	}
 }
 
 // The coordinator's observations are stored, and explain why the new primary was chosen.
