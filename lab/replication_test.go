@@ -43,7 +43,8 @@ func init() {
 			s.endDumps(st.Primary)
 			s.wait(5 * time.Second)
 		}},
-		{name: "replication accounts dropped, and the primary dies", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
+		// MariaDB may lose changes to accounts in a crash, so the old primary's data are compared first.
+		{name: "replication accounts dropped, and the primary dies", moves: moved, direct: 5 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, n := range st.Nodes {
 				s.exec(st.Primary, "DROP USER IF EXISTS 'ha_r_"+n.ID+"'@'%'")
 			}
