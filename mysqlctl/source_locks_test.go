@@ -10,14 +10,19 @@ func TestKillReadLocks(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, enough)
 	p.Exec("CREATE TABLE app.held (i INT PRIMARY KEY)")
-	for _, c := range []struct {
+	type holder struct {
 		statements []string
 		ended      int
-	}{
+	}
+	holders := []holder{
 		{[]string{"FLUSH TABLES WITH READ LOCK"}, 1},
 		{[]string{"LOCK TABLES app.held READ"}, 1},
 		{[]string{"START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM app.held"}, 0},
-	} {
+	}
+	if mysqltest.OnMariaDB(t) {
+		holders = append(holders, holder{[]string{"BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"}, 1})
+	}
+	for _, c := range holders {
 		dump, err := p.Root.Conn(ctx)
 		must(t, err)
 		for _, s := range c.statements {

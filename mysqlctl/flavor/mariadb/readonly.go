@@ -66,9 +66,10 @@ func (readOnly) Blockers(ctx context.Context, q flavor.Querier, user string) ([]
 }
 
 // ReadLockHolders recognizes LOCK TABLES ... READ by its table lock, because its metadata lock is that of any reader.
+// A backup that blocks commits may show only the lock of its previous stage, BLOCK_DDL.
 func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user string) ([]uint64, error) {
 	return q.IDs(ctx, `SELECT p.ID`+selectLocks+` WHERE m.LOCK_STATUS = 'GRANTED'
- AND (m.OBJECT_TYPE = 'BACKUP' AND m.LOCK_TYPE RLIKE 'FTWRL|WAIT_' OR m.OWNER_THREAD_ID IN (SELECT OWNER_THREAD_ID FROM performance_schema.table_handles
+ AND (m.OBJECT_TYPE = 'BACKUP' AND m.LOCK_TYPE RLIKE 'FTWRL|WAIT_|BLOCK_DDL' OR m.OWNER_THREAD_ID IN (SELECT OWNER_THREAD_ID FROM performance_schema.table_handles
   WHERE INTERNAL_LOCK = 'READ NO INSERTS' OR EXTERNAL_LOCK IS NOT NULL AND p.COMMAND = 'Sleep'))
  AND `+isClient+` AND p.USER <> ?`, user)
 }
