@@ -318,6 +318,8 @@ func (c fakeSQL) UnlockEverywhere(ctx context.Context, user string) error {
 func (c fakeSQL) ProbeDisk(context.Context) error                 { return nil }
 func (c fakeSQL) KillReadLocks(context.Context) ([]uint64, error) { return nil, nil }
 
+func (c fakeSQL) LogPassed(context.Context) error { return nil }
+
 func (c fakeSQL) Blockers(context.Context) ([]mysqlctl.Blocker, error) { return nil, nil }
 func (c fakeSQL) DisabledEvents(context.Context) (int, error)          { return 0, nil }
 func (c fakeSQL) EnableEvents(context.Context) error                   { return nil }
