@@ -11,21 +11,25 @@ import (
 // lockedAfter is how long clients may wait for a global lock before that is reported. Backup tools hold one briefly.
 const lockedAfter = 5 * time.Second
 
+// lockRemembered is how long a lock counts as held although no client waits for it, for example because
+// the clients have timed out.
+const lockRemembered = 30 * time.Second
+
 // lockCheck looks for sessions whose global lock keeps the primary's clients from writing.
 type lockCheck struct {
-	lockers string        // what the last check found
-	since   time.Duration // when a check first found these sessions
+	lockers     string        // the sessions that were last found
+	since, last time.Duration // when a check first and last found them
 }
 
 func (c *lockCheck) problems(ctx context.Context, md Checkable, now time.Duration) []raftfsm.Problem {
 	lockers, err := md.GlobalLockers(ctx)
-	if err != nil {
+	if err != nil || lockers == "" {
 		return nil
 	}
-	if lockers != c.lockers {
+	if lockers != c.lockers || now-c.last > lockRemembered {
 		*c = lockCheck{lockers: lockers, since: now}
 	}
-	if lockers == "" || now-c.since < lockedAfter {
+	if c.last = now; now-c.since < lockedAfter {
 		return nil
 	}
 	return []raftfsm.Problem{{Code: coded.CodeWritesLocked, Text: "writes are waiting for the global lock of " + lockers}}
