@@ -93,10 +93,13 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 		{"counter", "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter", false},
 		{"position and crash", `EXECUTE IMMEDIATE "SET GLOBAL gtid_slave_pos = 'AHEAD'"`, "gtid_slave_pos", true},
 		{"counter and crash", "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter", true},
+		{"file position", "CHANGE MASTER TO MASTER_LOG_FILE = 'END_FILE', MASTER_LOG_POS = END_OFFSET", "MASTER_LOG_POS", false},
 	} {
 		r.Exec("STOP SLAVE")
 		must(t, p.Insert(ctx, c.name))
-		r.Exec(strings.ReplaceAll(c.statement, "AHEAD", p.Value("SELECT @@gtid_binlog_pos")), "START SLAVE")
+		end := strings.Fields(p.Rows("SHOW MASTER STATUS"))
+		ahead := strings.NewReplacer("AHEAD", p.Value("SELECT @@gtid_binlog_pos"), "END_FILE", end[0], "END_OFFSET", end[1])
+		r.Exec(ahead.Replace(c.statement), "START SLAVE")
 		must(t, p.Insert(ctx, "later"))
 		r.Value("SELECT MASTER_GTID_WAIT(?, 30)", p.Value("SELECT @@gtid_binlog_pos"))
 		if r.Value("SELECT COUNT(*) FROM app.t WHERE v = ?", c.name) != "0" || r.Value("SELECT @@gtid_binlog_state") != p.Value("SELECT @@gtid_binlog_state") {
@@ -117,7 +120,7 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 	}
 
 	t.Log("a seal notices a position that was set after the last poll")
-	r.Exec("STOP SLAVE")
+	r.Exec("STOP SLAVE", "CHANGE MASTER TO MASTER_USE_GTID = slave_pos")
 	must(t, p.Insert(ctx, "last"))
 	r.Exec("SET GLOBAL gtid_slave_pos = '" + p.Value("SELECT @@gtid_binlog_pos") + "'")
 	_, err := r.SealReplica(ctx)

@@ -25,7 +25,7 @@ import (
 // skipsFile is the file in the data directory that holds the recorded skipTraces.
 const skipsFile = "ha.skips"
 
-// SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. The name of a variable follows.
+// SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. What was set follows.
 const SkippedByHand = "it may have skipped transactions, because someone has set "
 
 // skipTraces is what changes when a replica is made to skip transactions.
@@ -35,8 +35,9 @@ type skipTraces struct {
 	// truncates the table, which replaces only the first. OPTIMIZE TABLE and a copy of the data replace both.
 	Rows       string `json:"rows"`
 	Definition string `json:"definition"`
-	// Counter is the last line of the error log about a skip counter that was used up.
-	Counter string `json:"counter,omitempty"`
+	// Logged is the last line of the error log about a skip counter that was used up, or about a receiver that started
+	// at a file position. ha starts the receiver only by GTID.
+	Logged string `json:"logged,omitempty"`
 }
 
 // since describes how the replica has skipped transactions after the earlier traces were read, or returns "".
@@ -44,10 +45,12 @@ func (t skipTraces) since(earlier skipTraces) string {
 	switch {
 	case t.Rows != earlier.Rows && t.Definition == earlier.Definition:
 		return SkippedByHand + "gtid_slave_pos"
-	case t.Counter != earlier.Counter:
+	case t.Logged == earlier.Logged:
+		return ""
+	case strings.Contains(t.Logged, "SKIP_COUNTER"):
 		return SkippedByHand + "sql_slave_skip_counter"
 	}
-	return ""
+	return SkippedByHand + "a file position (MASTER_LOG_POS)"
 }
 
 // skipWatch notices that a replica was made to skip transactions. It watches a server from the time at which ha
@@ -58,7 +61,7 @@ type skipWatch struct {
 	mu      sync.Mutex
 	setting int    // how many of ha's own statements are setting the position
 	logRead int64  // how far the error log was searched
-	counter string // the last skipTraces.Counter that was found there
+	logged  string // the last skipTraces.Logged that was found there
 }
 
 // check marks the data as unverified if there is a new trace. A primary's traces are only recorded, because a dump
@@ -125,9 +128,9 @@ func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) err
 func (w *skipWatch) read(fl flavor.Flavor, last skipTraces) (now skipTraces, settled bool) {
 	var line string
 	line, w.logRead = process.LastSkip(w.files.cfg.LogFile, w.logRead)
-	w.counter = cmp.Or(line, w.counter)
+	w.logged = cmp.Or(line, w.logged)
 	now, settled = last, true
-	now.Counter = cmp.Or(w.counter, last.Counter)
+	now.Logged = cmp.Or(w.logged, last.Logged)
 
 	table := w.path(fl.PositionTable())
 	rows, rowsErr := platform.FileID(table + ".ibd")
