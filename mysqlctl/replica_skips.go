@@ -25,8 +25,8 @@ import (
 // skipsFile is the file in the data directory that holds the recorded skipTraces.
 const skipsFile = "ha.skips"
 
-// SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. What was set follows.
-const SkippedByHand = "it may have skipped transactions, because someone has set "
+// SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. What was done follows.
+const SkippedByHand = "it may have skipped transactions, because someone has "
 
 // skipTraces is what changes when a replica is made to skip transactions.
 type skipTraces struct {
@@ -44,13 +44,13 @@ type skipTraces struct {
 func (t skipTraces) since(earlier skipTraces) string {
 	switch {
 	case t.Rows != earlier.Rows && t.Definition == earlier.Definition:
-		return SkippedByHand + "gtid_slave_pos"
+		return SkippedByHand + "set gtid_slave_pos"
 	case t.Logged == earlier.Logged:
 		return ""
 	case strings.Contains(t.Logged, "SKIP_COUNTER"):
-		return SkippedByHand + "sql_slave_skip_counter"
+		return SkippedByHand + "set sql_slave_skip_counter"
 	}
-	return SkippedByHand + "a file position (MASTER_LOG_POS)"
+	return SkippedByHand + "started replication at a file position (MASTER_LOG_POS) instead of a GTID"
 }
 
 // skipWatch notices that a replica was made to skip transactions. It watches a server from the time at which ha
