@@ -50,6 +50,7 @@ type CloneProgress = flavor.CloneProgress
 // The caller must remove the files of an interrupted clone. If ctx ends, the statement is killed once
 // data has arrived or 3 s have passed. If the donor is dead, the kill takes up to 3 s more. If the donor
 // is frozen, the statement cannot be killed (ErrAbandoned) and blocks every later clone on this server.
+// A donor sometimes takes the kill for a network failure, and then waits five minutes for the clone to resume.
 func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
 	p, err := s.conn.connected()
 	if err != nil {

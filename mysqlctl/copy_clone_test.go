@@ -67,6 +67,8 @@ func TestCloneCanBeCancelled(t *testing.T) {
 	for range 8 {
 		donor.Exec("INSERT INTO app.big VALUES (REPEAT('x', 10000000))")
 	}
+	// The donor may see the closed connection before the recipient's error, and would wait for the clone to resume.
+	donor.Exec("SET GLOBAL clone_donor_timeout_after_network_failure = 0")
 	mustBe(t, r.Clone(long, wrong, target, 0, nil), mysqlctl.ErrDenied)
 	ctx, cancel := context.WithCancel(long)
 	var err error
