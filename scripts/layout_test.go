@@ -84,6 +84,15 @@ var rules = map[string]rule{
 	"backup/tables":    {layer: 3},
 	"backup/scheduler": {layer: 3, also: "backup backup/*"},
 
+	// The router. Only link knows about agents.
+	"router/protocol": {layer: 3, only: true},
+	"router/sqlscan":  {layer: 3, only: true},
+	"router/auth":     {layer: 3, only: true, also: "router/protocol"},
+	"router/state":    {layer: 3, only: true, also: "router/protocol router/sqlscan mysqlctl/flavor"},
+	"router/proxy":    {layer: 3, only: true, also: "router/protocol router/sqlscan router/auth router/state mysqlctl/flavor mysqlctl/flavor/detect"},
+	"router/link":     {layer: 3, also: "router/proxy"},
+	"router":          {layer: 3, also: "router/link router/proxy"},
+
 	// The daemon's foundations. Each part of the node imports only those before it.
 	"agent/node/internal":   {layer: 4},
 	"agent/node/nodetest":   {layer: 4},
@@ -146,7 +155,7 @@ func (r rule) allows(dir string) bool {
 // topLevel lists the directories that the repository may have.
 var topLevel = []string{
 	"agent", "api", "backup", "coded", "commands", "config", "doctor", "gossip", "internal", "mysqlctl", "raftfsm",
-	"raftnode", "status", "verify", "vip", "wire", "xtra",
+	"raftnode", "router", "status", "verify", "vip", "wire", "xtra",
 	"testdata", "docs", "deploy", "scripts", "tools", "bench", "lab", ".ci",
 }
 

@@ -32,6 +32,7 @@ type Flavor interface {
 	SemiSync
 	ReadOnly
 	Sessions
+	ClientSessions
 	Accounts
 	Cloning
 	Copies

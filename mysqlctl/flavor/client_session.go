@@ -1,0 +1,22 @@
+package flavor
+
+// ClientSessions is what a router needs in order to move a client's session to another server.
+type ClientSessions interface {
+	ClientSession() *ClientSession
+}
+
+// ClientSession holds the differences between servers that matter inside an unprivileged session. It must not be modified.
+type ClientSession struct {
+	// DefaultPlugin is the authentication plugin to greet clients with.
+	DefaultPlugin string
+	// Isolation is the name of the variable with the isolation level.
+	Isolation string
+	// Aliases maps the second name of a system variable to its first.
+	Aliases map[string]string
+	// ListUserVariables selects the names of the session's user variables. It is empty if only an administrator can.
+	ListUserVariables string
+	// KeepsWarnings is true if warnings remain until a statement uses a table, and not just until the next statement.
+	KeepsWarnings bool
+	// SetRole returns the statement that activates the roles that CURRENT_ROLE() has returned, or "" if there are none.
+	SetRole func(current string) string
+}

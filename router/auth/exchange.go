@@ -1,0 +1,167 @@
+package auth
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/router/protocol"
+)
+
+// moreData begins a message of the server's authentication plugin.
+const moreData = 0x01
+
+// Exchange is one login of a client.
+type Exchange struct {
+	credential Credential
+	client     *protocol.Conn // nil if the router logs in by itself
+	kind       clientKind
+	// asked is true once the client has sent its password. It then expects only the result.
+	asked bool
+}
+
+// Begin starts the login of a client that has answered a greeting with the given nonce.
+func (v *Vault) Begin(client *protocol.Conn, login protocol.Login, nonce []byte) *Exchange {
+	e := &Exchange{credential: Credential{vault: v, user: login.User}, client: client}
+	e.kind = clientKind{fmt.Sprintf("%.128s", login.User), fmt.Sprintf("%.64s", login.ClientName())}
+	e.setProof(proof{login.Plugin, nonce, login.Response})
+	return e
+}
+
+func (e *Exchange) setProof(p proof) {
+	c := &e.credential
+	c.proof, c.secret = p, c.vault.find(c.user, p)
+}
+
+// Credential returns what is known about the client's password so far.
+func (e *Exchange) Credential() *Credential {
+	c := e.credential
+	return &c
+}
+
+// LogIn passes the login on to the server that chose the nonce. It returns the server's OK packet for [Exchange.Confirm].
+// A [*protocol.Error] is for the client.
+func (e *Exchange) LogIn(server *protocol.Conn, login protocol.Login) ([]byte, error) {
+	server.WritePacket(login.Packet())
+	return e.runAndLearn(server)
+}
+
+// ChangeUser is like LogIn, for COM_CHANGE_USER. The client's response may be for the nonce of an earlier server, so the
+// router names a plugin that does not exist, which makes the server send a new challenge.
+func (e *Exchange) ChangeUser(server *protocol.Conn, login protocol.Login) ([]byte, error) {
+	login.Plugin, login.Response = "ha_router", nil
+	e.setProof(proof{})
+	server.WriteCommand(login.ChangeUserPacket())
+	return e.runAndLearn(server)
+}
+
+// Confirm tells the client that it is logged in.
+func (e *Exchange) Confirm(ok []byte) error {
+	if e.canAsk() {
+		e.client.WritePacket([]byte{moreData, mysql.CACHE_SHA2_FAST_AUTH})
+	}
+	return e.client.SendOK(ok)
+}
+
+func (e *Exchange) runAndLearn(server *protocol.Conn) ([]byte, error) {
+	c := &e.credential
+	ok, err := e.run(server, c.proof.plugin, c.proof.nonce)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.secret != nil:
+	case c.proof.plugin != native && c.proof.plugin != cachingSHA2:
+	case c.proof.empty():
+		c.secret = newSecret(nil)
+	case c.proof.plugin == native:
+		// MariaDB shows every account its own hash. An error here only leaves the secret unknown.
+		if replies, err := server.Do(protocol.Query("SHOW CREATE USER CURRENT_USER()")); err == nil && len(replies[0].Rows) > 0 {
+			c.secret = recoverDigest(c.proof, replies[0].Rows[0][0])
+		}
+	default:
+		if err := e.askIfWilling(); err != nil {
+			return nil, err
+		}
+		if c.secret != nil && !c.secret.produces(c.proof) { // the server has checked only the proof
+			c.secret = nil
+		}
+	}
+	if c.secret != nil {
+		c.vault.store(c.user, c.secret)
+	}
+	return ok, nil
+}
+
+// run answers the server until it accepts or refuses the login. It involves the client only if the secret is unknown.
+func (e *Exchange) run(server *protocol.Conn, plugin string, nonce []byte) ([]byte, error) {
+	for {
+		if err := server.Flush(); err != nil {
+			return nil, err
+		}
+		packet, err := server.ReadPacket(protocol.MaxLoginPacket)
+		switch {
+		case err != nil:
+		case len(packet) == 0:
+			err = protocol.ErrMalformed
+		case packet[0] == mysql.OK_HEADER:
+			return bytes.Clone(packet), nil
+		case packet[0] == mysql.ERR_HEADER:
+			err = protocol.ParseError(packet)
+		case packet[0] == mysql.EOF_HEADER:
+			plugin, nonce = protocol.ParseAuthSwitch(packet)
+			err = e.switchPlugin(server, packet, plugin, nonce)
+		case plugin != cachingSHA2:
+			var response []byte
+			if response, err = e.relay(packet); err == nil {
+				server.WritePacket(response)
+			}
+		case bytes.Equal(packet, []byte{moreData, mysql.CACHE_SHA2_FULL_AUTH}):
+			if err = e.requirePassword(); err == nil {
+				err = sendPassword(server, e.credential.secret.password, plugin, nonce)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (e *Exchange) switchPlugin(server *protocol.Conn, request []byte, plugin string, nonce []byte) error {
+	c := &e.credential
+	if plugin == native && c.secret == nil { // after the switch, the client would never send its password
+		if err := e.askIfWilling(); err != nil {
+			return err
+		}
+	}
+	if !c.secret.supports(plugin) {
+		response, err := e.relay(request)
+		if err != nil {
+			return err
+		}
+		if e.setProof(proof{plugin, nonce, response}); plugin != sha256 {
+			server.WritePacket(response)
+			return nil
+		}
+		if err := e.receivePassword(response); err != nil {
+			return err
+		}
+	}
+	if plugin == sha256 {
+		return sendPassword(server, c.secret.password, plugin, nonce)
+	}
+	server.WritePacket(c.secret.scramble(plugin, nonce))
+	return nil
+}
+
+// relay sends a packet to the client and returns its answer.
+func (e *Exchange) relay(packet []byte) ([]byte, error) {
+	if e.client == nil || e.asked {
+		return nil, ErrNotRepeatable
+	}
+	if err := e.client.Send(packet); err != nil {
+		return nil, err
+	}
+	response, err := e.client.ReadPacket(protocol.MaxLoginPacket)
+	return bytes.Clone(response), err
+}

@@ -1,0 +1,98 @@
+package protocol
+
+import (
+	"github.com/go-mysql-org/go-mysql/mysql"
+)
+
+// okPacket is an OK packet of a server that tracks sessions. Its slices refer to the packet.
+type okPacket struct {
+	insertID         uint64
+	status, warnings uint16
+	statusAt         int // offset of the status in the packet
+	untrackedSize    int // length of the packet without the trackers' reports
+	tracked          []byte
+}
+
+func parseOK(packet []byte) (ok okPacket, err error) {
+	d := decoder{rest: packet}
+	d.bytes(1)
+	d.number() // affected rows
+	ok.insertID = d.number()
+	ok.statusAt = len(packet) - len(d.rest)
+	ok.status, ok.warnings = uint16(d.fixed(2)), uint16(d.fixed(2))
+	ok.untrackedSize = len(packet) - len(d.rest)
+	if d.more() && len(d.counted()) > 0 { // the message
+		ok.untrackedSize = len(packet) - len(d.rest)
+	}
+	if ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && d.more() {
+		ok.tracked = d.counted()
+	}
+	return ok, d.err
+}
+
+func parseEOF(packet []byte) (okPacket, error) {
+	d := decoder{rest: packet}
+	d.bytes(1)
+	ok := okPacket{warnings: uint16(d.fixed(2)), status: uint16(d.fixed(2)), statusAt: 3, untrackedSize: len(packet)}
+	return ok, d.err
+}
+
+// writeOK buffers an OK or EOF packet, without the trackers' reports unless the client has asked for them.
+func (c *Conn) writeOK(packet []byte, ok okPacket) {
+	if c.Capabilities&mysql.CLIENT_SESSION_TRACK == 0 {
+		le.PutUint16(packet[ok.statusAt:], ok.status&^mysql.SERVER_SESSION_STATE_CHANGED)
+		packet = packet[:ok.untrackedSize]
+	}
+	c.WritePacket(packet)
+}
+
+// SendOK passes a server's OK packet on to a client.
+func (c *Conn) SendOK(packet []byte) error {
+	ok, err := parseOK(packet)
+	if err != nil {
+		return err
+	}
+	c.writeOK(packet, ok)
+	return c.Flush()
+}
+
+// OKPacket returns an OK packet that reports nothing but a status.
+func OKPacket(status uint16) []byte {
+	return []byte{mysql.OK_HEADER, 0, 0, byte(status), byte(status >> 8), 0, 0}
+}
+
+// Tracker identifies one of the server's session state trackers.
+type Tracker byte
+
+// The trackers, as numbered in the protocol.
+const (
+	TrackVariable Tracker = iota
+	TrackSchema
+	TrackStateChange
+	_ // GTIDs
+	TrackCharacteristics
+	TrackTransaction
+)
+
+// EachChange calls f for each report of the trackers. Only [TrackVariable] has a name.
+func (r *Reply) EachChange(f func(tracker Tracker, name, value []byte)) error {
+	all := decoder{rest: r.tracked}
+	for all.more() {
+		tracker := Tracker(all.fixed(1))
+		d := decoder{rest: all.counted()}
+		switch tracker {
+		case TrackVariable:
+			for d.more() {
+				f(tracker, d.counted(), d.counted())
+			}
+		case TrackSchema, TrackCharacteristics, TrackTransaction:
+			f(tracker, nil, d.counted())
+		case TrackStateChange:
+			f(tracker, nil, nil)
+		}
+		if d.err != nil {
+			return d.err
+		}
+	}
+	return all.err
+}

@@ -1,0 +1,298 @@
+package protocol
+
+import (
+	"bytes"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+)
+
+// ComStmtBulkExecute is MariaDB's command that executes a prepared statement for many rows.
+const ComStmtBulkExecute byte = 0xfa
+
+// Reply summarizes a server's whole answer to one command.
+type Reply struct {
+	// Err is the error that ended the answer, or nil.
+	Err *Error
+	// Status is the last status that the server sent, if HasStatus is true. An error has none.
+	Status    uint16
+	HasStatus bool
+	// Warned and InsertID report whether any result had warnings or an insert ID.
+	Warned, InsertID bool
+	// ResultSet is true if the answer had a result set.
+	ResultSet bool
+	// Unreported is true if the last result announced a change of the session's state but did not describe it.
+	Unreported bool
+	// Statement and Parameters are the server's ID and the number of parameters of a newly prepared statement.
+	Statement  uint32
+	Parameters int
+
+	// Columns and Rows are kept only for the router's own queries. A NULL value is nil.
+	Columns []Column
+	Rows    [][][]byte
+
+	tracked []byte
+}
+
+// Column is the type of a column in a result set.
+type Column struct {
+	Type     byte
+	Unsigned bool
+}
+
+// Relay copies the answer to a command from a server to a client, and summarizes it in r. The end of the answer stays in
+// the client's buffer. If the command prepares a statement, the client is given statementID.
+func (r *Reply) Relay(command byte, server, client *Conn, statementID uint32) error {
+	*r = Reply{tracked: r.tracked[:0]}
+	server.grow()
+	server.downstream = client
+	err := replyReader{r, server, client}.read(command, statementID)
+	server.downstream = nil
+	server.Shrink()
+	return err
+}
+
+// maxPipelined is how many bytes of commands are sent before their answers are read. It is less than a socket's buffer,
+// so that both ends cannot block in a write.
+const maxPipelined = 8 << 10
+
+// Do runs commands of the router's own, with as few round trips as possible. If the server rejects one, Do returns the
+// first such [*Error], and the connection remains usable.
+func (c *Conn) Do(commands ...[]byte) ([]Reply, error) {
+	replies := make([]Reply, len(commands))
+	for sent, done := 0, 0; done < len(commands); {
+		for size := 0; sent < len(commands) && (size == 0 || size+len(commands[sent]) <= maxPipelined); sent++ {
+			c.WriteCommand(commands[sent])
+			size += headerSize + len(commands[sent])
+		}
+		if err := c.Flush(); err != nil {
+			return nil, err
+		}
+		for ; done < sent; done++ {
+			if err := replies[done].Relay(commands[done][0], c, nil, 0); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, r := range replies {
+		if r.Err != nil {
+			return replies, r.Err
+		}
+	}
+	return replies, nil
+}
+
+// Command encodes a command whose only argument is a text.
+func Command(command byte, text string) []byte { return append([]byte{command}, text...) }
+
+// Query encodes COM_QUERY.
+func Query(sql string) []byte { return Command(mysql.COM_QUERY, sql) }
+
+// replyReader follows the packets of one answer. client is nil if the command was the router's own.
+type replyReader struct {
+	*Reply
+	server, client *Conn
+}
+
+func (r replyReader) read(command byte, statementID uint32) error {
+	switch command {
+	case mysql.COM_STMT_CLOSE, mysql.COM_STMT_SEND_LONG_DATA:
+		return nil
+	case mysql.COM_STATISTICS:
+		_, err := r.pass()
+		return err
+	case mysql.COM_STMT_PREPARE:
+		return r.prepared(statementID)
+	case mysql.COM_FIELD_LIST, mysql.COM_STMT_FETCH, mysql.COM_BINLOG_DUMP, mysql.COM_BINLOG_DUMP_GTID:
+		return r.rows()
+	}
+	for {
+		if err := r.result(command); err != nil || r.Err != nil || r.Status&mysql.SERVER_MORE_RESULTS_EXISTS == 0 {
+			return err
+		}
+	}
+}
+
+// pass reads a whole packet and passes it on.
+func (r replyReader) pass() ([]byte, error) {
+	packet, err := r.server.ReadPacket(maxFrame)
+	if err == nil && r.client != nil {
+		r.client.WritePacket(packet)
+	}
+	return packet, err
+}
+
+func (r replyReader) sendsEOF() bool { return r.server.Capabilities&mysql.CLIENT_DEPRECATE_EOF == 0 }
+
+func (r replyReader) result(command byte) error {
+	first, _, err := r.server.peek()
+	switch {
+	case err != nil:
+		return err
+	case first == mysql.OK_HEADER || first == mysql.EOF_HEADER || first == mysql.ERR_HEADER:
+		return r.end()
+	case first == mysql.LocalInFile_HEADER:
+		return r.localFile()
+	}
+	header, err := r.pass()
+	if err != nil {
+		return err
+	}
+	r.ResultSet = true
+	d := decoder{rest: header}
+	if err := r.columns(d.number()); err != nil || r.Err != nil {
+		return err
+	}
+	if command == mysql.COM_STMT_EXECUTE && r.sendsEOF() && r.Status&mysql.SERVER_STATUS_CURSOR_EXISTS != 0 {
+		return nil // the rows come with COM_STMT_FETCH
+	}
+	return r.rows()
+}
+
+// end reads the OK, EOF or ERR packet that ends a part of the answer.
+func (r replyReader) end() error {
+	packet, err := r.server.ReadPacket(maxFrame)
+	var ok okPacket
+	switch {
+	case err != nil:
+		return err
+	case len(packet) == 0:
+		return ErrMalformed
+	case packet[0] == mysql.ERR_HEADER:
+		if r.Err = ParseError(packet); r.client != nil {
+			r.client.WritePacket(packet)
+		}
+		return nil
+	case packet[0] == mysql.EOF_HEADER && (r.sendsEOF() || len(packet) == 5):
+		ok, err = parseEOF(packet)
+	default:
+		ok, err = parseOK(packet)
+	}
+	if err != nil {
+		return err
+	}
+	r.Status, r.HasStatus = ok.status, true
+	r.Warned, r.InsertID = r.Warned || ok.warnings > 0, r.InsertID || ok.insertID != 0
+	r.Unreported = ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && ok.tracked == nil
+	r.tracked = append(r.tracked, ok.tracked...)
+	if r.client != nil {
+		r.client.writeOK(packet, ok)
+	}
+	return nil
+}
+
+func (r replyReader) columns(count uint64) error {
+	const fixedFields = 12 // the bytes that end each definition
+	for range count {
+		packet, err := r.pass()
+		switch {
+		case err != nil:
+			return err
+		case len(packet) > 0 && packet[0] == mysql.ERR_HEADER:
+			r.Err = ParseError(packet)
+			return nil
+		case len(packet) < fixedFields:
+			return ErrMalformed
+		case r.client == nil:
+			fields := packet[len(packet)-fixedFields:]
+			r.Columns = append(r.Columns, Column{Type: fields[6], Unsigned: le.Uint16(fields[7:])&mysql.UNSIGNED_FLAG != 0})
+		}
+	}
+	if count > 0 && r.sendsEOF() {
+		return r.end()
+	}
+	return nil
+}
+
+func (r replyReader) rows() error {
+	for {
+		first, length, err := r.server.peek()
+		switch {
+		case err != nil:
+		case first == mysql.ERR_HEADER || first == mysql.EOF_HEADER && length < maxFrame: // a value of 16 MB begins like EOF
+			return r.end()
+		case r.client != nil:
+			err = r.server.copyPacket(r.client)
+		default:
+			err = r.keepRow()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (r replyReader) keepRow() error {
+	packet, err := r.pass()
+	if err != nil {
+		return err
+	}
+	d := decoder{rest: bytes.Clone(packet)}
+	row := make([][]byte, len(r.Columns))
+	for i := range row {
+		if d.more() && d.rest[0] == nullColumn {
+			d.bytes(1)
+		} else {
+			row[i] = d.counted()
+		}
+	}
+	r.Rows = append(r.Rows, row)
+	return d.err
+}
+
+// localFile passes on the request of LOAD DATA LOCAL, and the file that the client sends.
+func (r replyReader) localFile() error {
+	if r.client == nil {
+		return ErrMalformed
+	}
+	if _, err := r.pass(); err != nil {
+		return err
+	}
+	if err := r.client.Flush(); err != nil {
+		return err
+	}
+	r.client.downstream = r.server
+	defer func() { r.client.downstream = nil }()
+	for length := 1; length > 0; { // an empty packet ends the file
+		var err error
+		if _, length, err = r.client.peek(); err != nil {
+			return err
+		}
+		if err := r.client.copyPacket(r.server); err != nil {
+			return err
+		}
+	}
+	if err := r.server.Flush(); err != nil {
+		return err
+	}
+	return r.end()
+}
+
+func (r replyReader) prepared(statementID uint32) error {
+	first, _, err := r.server.peek()
+	if err != nil {
+		return err
+	}
+	if first == mysql.ERR_HEADER {
+		return r.end()
+	}
+	packet, err := r.server.ReadPacket(maxFrame)
+	if err != nil {
+		return err
+	}
+	d := decoder{rest: packet}
+	d.bytes(1)
+	r.Statement = uint32(d.fixed(4))
+	columns, parameters := d.fixed(2), d.fixed(2)
+	d.bytes(1)
+	if r.Parameters, r.Warned = int(parameters), d.fixed(2) > 0; d.err != nil {
+		return d.err
+	}
+	if r.client != nil {
+		le.PutUint32(packet[1:], statementID)
+		r.client.WritePacket(packet)
+	}
+	if err := r.columns(parameters); err != nil || r.Err != nil {
+		return err
+	}
+	return r.columns(columns)
+}

@@ -1,0 +1,164 @@
+package proxy
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/internal/wait"
+	"ha/router/auth"
+	"ha/router/protocol"
+	"ha/router/state"
+)
+
+const (
+	dialTimeout = 3 * time.Second
+	// loginTimeout limits a login, like MySQL's connect_timeout, and the statements that the router runs itself.
+	loginTimeout = 10 * time.Second
+)
+
+// backend is a session's connection to a server.
+type backend struct {
+	target
+	socket   *socket
+	conn     *protocol.Conn
+	greeting protocol.Greeting
+	// term is the view's term in which the server was the primary, or 0 for a replica.
+	term atomic.Uint64
+	// lostAt is when the session first found the connection closed.
+	lostAt time.Time
+}
+
+// account is what a session needs to log in again. It is immutable.
+type account struct {
+	login      protocol.Login
+	credential *auth.Credential
+}
+
+// dial connects to a server and reads its greeting.
+func (p *Proxy) dial(v *view, t target) (*backend, error) {
+	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	conn, err := dialer.DialContext(t.listed, "tcp", t.Address)
+	if err != nil {
+		return nil, err
+	}
+	b := &backend{target: t}
+	if b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) }); err != nil {
+		return nil, err
+	}
+	if b.conn = protocol.NewConn(b.socket); t.Address == v.primaryAddress {
+		b.term.Store(v.term)
+	} else {
+		b.socket.limitSilence(30 * time.Second) // no promotion ends the wait for a replica whose host is gone
+	}
+	return b, b.setUp(func() error {
+		packet, err := b.conn.ReadPacket(protocol.MaxLoginPacket)
+		if err == nil {
+			b.greeting, err = protocol.ParseGreeting(packet)
+		}
+		return err
+	})
+}
+
+// timed runs an exchange of the router's own with a deadline.
+func (b *backend) timed(exchange func() error) error {
+	b.socket.SetDeadline(time.Now().Add(loginTimeout))
+	defer b.socket.SetDeadline(time.Time{})
+	return exchange()
+}
+
+// setUp runs a step on a connection that no session uses yet. It closes the connection if the step fails or the server
+// leaves the routes.
+func (b *backend) setUp(step func() error) error {
+	stop := context.AfterFunc(b.listed, func() { b.socket.Close() })
+	err := b.timed(step)
+	if !stop() {
+		err = net.ErrClosed
+	}
+	if err != nil {
+		b.socket.Close()
+	}
+	return err
+}
+
+// negotiate starts TLS if the server is to be verified, and returns a client's login as this server needs it.
+func (b *backend) negotiate(login protocol.Login) (protocol.Login, error) {
+	login.Capabilities = login.Capabilities&^mysql.CLIENT_SSL | protocol.LoginCapabilities | mysql.CLIENT_SESSION_TRACK
+	const layout = mysql.CLIENT_DEPRECATE_EOF | mysql.CLIENT_SESSION_TRACK
+	if login.Capabilities&layout&^b.greeting.Capabilities != 0 || login.Extended&^b.greeting.Extended != 0 {
+		return login, fmt.Errorf("%w: %s lacks protocol features that the session uses", state.NotRestored, b.Name)
+	}
+	if b.conn.Capabilities = login.Capabilities; b.TLS == nil {
+		return login, nil
+	}
+	if b.greeting.Capabilities&mysql.CLIENT_SSL == 0 {
+		return login, fmt.Errorf("%s does not offer TLS: enable it there, or start the router with --server-tls off", b.Name)
+	}
+	login.Capabilities |= mysql.CLIENT_SSL
+	b.conn.WritePacket(login.SSLRequest())
+	if err := b.conn.StartTLS(tls.Client, b.TLS); err != nil {
+		return login, fmt.Errorf("TLS to %s: %w", b.Name, err)
+	}
+	return login, nil
+}
+
+// connect logs an account in without its client. It returns the server's OK packet too.
+func (p *Proxy) connect(v *view, t target, a *account, schema string) (b *backend, ok []byte, err error) {
+	if b, err = p.dial(v, t); err != nil {
+		return nil, nil, err
+	}
+	err = b.setUp(func() error {
+		login, err := b.negotiate(a.login)
+		if login.Schema = schema; err == nil {
+			ok, err = a.credential.LogIn(b.conn, login, b.greeting.Nonce)
+		}
+		return err
+	})
+	return b, ok, err
+}
+
+// quit ends a connection that is between commands, so that the server does not log it as aborted.
+func (b *backend) quit() {
+	if !b.socket.gone.Load() {
+		b.conn.WriteCommand([]byte{mysql.COM_QUIT})
+		b.timed(b.conn.Flush)
+	}
+	b.socket.Close()
+}
+
+// fromEarlierTerm reports whether the server was the primary before the last promotion.
+func (b *backend) fromEarlierTerm(v *view) bool {
+	term := b.term.Load()
+	return term != 0 && term < v.term
+}
+
+// replaced reports whether the server was the primary, and another one has been promoted since.
+func (b *backend) replaced(v *view) bool {
+	return b.fromEarlierTerm(v) && b.Address != v.primaryAddress
+}
+
+// Error numbers that the library lacks.
+const (
+	errConnectionKilled = 1927 // MariaDB
+	errOfflineMode      = 3032
+	errSessionKilled    = 3169
+)
+
+// refusal returns the error that a server has sent, unless it only says that the server is unavailable for now.
+func refusal(err error) *protocol.Error {
+	e, sent := errors.AsType[*protocol.Error](err)
+	if !sent {
+		return nil
+	}
+	switch e.Code {
+	case mysql.ER_SERVER_SHUTDOWN, mysql.ER_QUERY_INTERRUPTED, errConnectionKilled, errOfflineMode, errSessionKilled:
+		return nil
+	}
+	return e
+}

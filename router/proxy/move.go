@@ -1,0 +1,129 @@
+package proxy
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"ha/router/auth"
+	"ha/router/protocol"
+	"ha/router/state"
+)
+
+// obstacle returns why the session cannot be moved, or "".
+func (s *session) obstacle() state.Reason {
+	why := s.state.Obstacle()
+	if why == "" && !s.account.Load().credential.Repeatable() {
+		return noPassword
+	}
+	return why
+}
+
+// relocate moves a session whose connection is lost or whose server was replaced. After any error but [notYet], the session
+// must be closed.
+func (s *session) relocate(v *view) error {
+	old := s.backend.Load()
+	t, stillListed := findTarget(v.targets(s.port), old.Address)
+	unexplained := stillListed && !old.fromEarlierTerm(v)
+	if why := s.obstacle(); why != "" {
+		return why
+	}
+	if unexplained {
+		if v.gate != gateOpen && old.Address == v.primaryAddress {
+			return heldBack
+		}
+		if err := s.checkFailed(v, t); err != nil {
+			return err
+		}
+	}
+	t, found := s.proxy.routing.pick(v, s.port)
+	switch {
+	case !found && v.gate != gateOpen:
+		return heldBack
+	case !found:
+		return unavailable(v, s.port)
+	case unexplained && t.Address == old.Address:
+		return notYet(old.Name + " has closed the connection, and no agent has named another server")
+	}
+	return s.moveTo(v, t)
+}
+
+// checkFailed finds out why a server that is still in the routes has closed the session's connection. If the server works,
+// that was KILL or a timeout, and the session must not come back to life.
+func (s *session) checkFailed(v *view, t target) error {
+	old := s.backend.Load()
+	if old.lostAt.IsZero() {
+		old.lostAt = time.Now()
+	}
+	b, _, err := s.proxy.connect(v, t, s.account.Load(), "")
+	if refusal(err) != nil {
+		return net.ErrClosed
+	}
+	if err != nil {
+		return nil
+	}
+	defer b.quit()
+	var replies []protocol.Reply
+	if b.setUp(func() (err error) {
+		replies, err = b.conn.Do(protocol.Query("SELECT 1 FROM DUAL WHERE CONCAT(@@global.read_only) IN ('0','OFF') LIMIT 1"))
+		return err
+	}) != nil {
+		return nil
+	}
+	if demoted := old.term.Load() != 0 && len(replies[0].Rows) == 0; demoted && time.Since(old.lostAt) < newsDelay {
+		return nil
+	}
+	return net.ErrClosed
+}
+
+// leaveUnlisted moves a session of the read port away from a server that still works but should not be read from. A
+// session that cannot be moved stays.
+func (s *session) leaveUnlisted(v *view) {
+	b := s.backend.Load()
+	if _, listed := findTarget(v.readers, b.Address); listed || clock() < s.stayUntil || s.obstacle() != "" {
+		return
+	}
+	if t, found := s.proxy.routing.pick(v, Read); found && s.moveTo(v, t) != nil {
+		s.stayUntil = clock() + loginTimeout
+	}
+}
+
+// moveTo logs the session in on another server and restores its state. If that fails, the session is unchanged.
+func (s *session) moveTo(v *view, t target) error {
+	b, _, err := s.proxy.connect(v, t, s.account.Load(), s.state.LoginSchema())
+	why := loginRefused
+	if err == nil {
+		why = state.NotRestored
+		restored := false
+		err = b.setUp(func() error {
+			err := s.state.Restore(b.conn)
+			restored = err == nil
+			return err
+		})
+		if restored { // the state now describes this server, even if it has just left the routes
+			err = nil
+		}
+	}
+	switch {
+	case errors.Is(err, state.NotRestored):
+		return err
+	case errors.Is(err, auth.ErrNotRepeatable):
+		return noPassword
+	case refusal(err) != nil && why == loginRefused:
+		return fmt.Errorf("%w by %s: %s", why, t.Name, refusal(err).Message)
+	case refusal(err) != nil: // the message may quote the application's data
+		return fmt.Errorf("%w: error %d from %s", why, refusal(err).Code, t.Name)
+	case err != nil:
+		return unreachable(t, err)
+	}
+	old := s.backend.Load()
+	var term uint64
+	if old.fromEarlierTerm(v) {
+		term = old.term.Load()
+	}
+	s.proxy.counters.count(term, "")
+	s.backend.Store(b)
+	old.quit()
+	return nil
+}

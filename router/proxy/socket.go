@@ -1,0 +1,46 @@
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"sync/atomic"
+	"syscall"
+)
+
+// socket is a connection that notices when the other end closes it, even while nobody reads from it.
+type socket struct {
+	net.Conn
+	raw syscall.RawConn
+	io  socketIO
+	// gone is true once either end has closed the connection, or it has failed. Received data may still be read.
+	gone    atomic.Bool
+	unwatch func()
+}
+
+// newSocket takes over a connection. onHangup must not block.
+func newSocket(conn net.Conn, h *hangups, onHangup func()) (s *socket, err error) {
+	defer func() {
+		if err != nil {
+			conn.Close()
+		}
+	}()
+	file, ok := conn.(syscall.Conn)
+	if !ok {
+		return nil, fmt.Errorf("%T is not a socket", conn)
+	}
+	s = &socket{Conn: conn}
+	if s.raw, err = file.SyscallConn(); err != nil {
+		return nil, err
+	}
+	s.unwatch, err = h.watch(s.raw, func() {
+		s.gone.Store(true)
+		onHangup()
+	})
+	return s, err
+}
+
+func (s *socket) Close() error {
+	s.gone.Store(true)
+	s.unwatch()
+	return s.Conn.Close()
+}

@@ -1,0 +1,158 @@
+package state
+
+import (
+	"cmp"
+	"errors"
+	"strconv"
+	"strings"
+
+	"ha/router/protocol"
+)
+
+// Survey is what an administrator has seen of a session.
+type Survey struct {
+	Locks     bool
+	Variables []string
+}
+
+// Executed counts the statements that the session has run on its server. A survey is valid while the count stays the same.
+func (s *Session) Executed() uint64 { return s.executed }
+
+// NeedsSurvey reports whether an inspection is incomplete without a [Survey].
+func (s *Session) NeedsSurvey() bool { return s.dialect.ListUserVariables == "" }
+
+// NeedsInspection reports whether an inspection could change how the session is moved.
+func (s *Session) NeedsInspection() bool {
+	why := cmp.Or(s.pinned, s.variables.obstacle(), s.Unfinished())
+	return (s.executed != s.inspectedAt || s.unclean) && (why == "" || why == NamedLock && s.NeedsSurvey())
+}
+
+// Inspect reads from the server what the trackers do not report. survey is nil if there is none; a session that needs
+// one then remains as clean as it was. After an error, the connection must not be used any more.
+func (s *Session) Inspect(server *protocol.Conn, survey *Survey) error {
+	s.leftovers.overwritten()
+	err := s.inspect(server, survey)
+	if _, refused := errors.AsType[*protocol.Error](err); refused {
+		s.unclean = true
+		return nil
+	}
+	return err
+}
+
+func (s *Session) inspect(server *protocol.Conn, survey *Survey) (err error) {
+	if err := s.readSettings(server); err != nil {
+		return err
+	}
+	if !s.NeedsSurvey() && s.Unfinished() == "" {
+		if survey, err = s.surveySelf(server); err != nil {
+			return err
+		}
+	}
+	if survey == nil {
+		return nil
+	}
+	var found Reason
+	if survey.Locks {
+		found = NamedLock
+	} else if s.namedLocks = 0; s.suspect {
+		found, err = s.findObjects(server)
+	}
+	if err == nil && found == "" {
+		s.userVariables, found, err = readUserVariables(server, survey.Variables)
+	}
+	if err == nil {
+		s.found, s.unclean, s.inspectedAt = found, false, s.executed
+	}
+	return err
+}
+
+func (s *Session) readSettings(server *protocol.Conn) error {
+	replies, err := doQuietly(server,
+		protocol.Query("DO 0"), // its OK packet has the reports for which an error or an EOF packet had no room
+		selectBinary("LAST_INSERT_ID()", "CURRENT_ROLE()", "@@session_track_system_variables",
+			"@@session_track_schema AND @@session_track_state_change", "@@session_track_transaction_info"),
+		protocol.Query("SET @@SESSION.collation_connection=@@SESSION.collation_connection"))
+	for i := range replies {
+		if changed, _ := s.track(&replies[i], ""); changed && i == 0 {
+			s.suspect, s.unclean = true, true
+		}
+	}
+	row, err := onlyRow(replies, 1, err)
+	if err != nil {
+		return err
+	}
+	s.leftovers.setInsertID(string(row[0]))
+	if s.setRole = s.dialect.SetRole(string(row[1])); s.setRole == "" && s.roleChanged {
+		s.setRole = "SET ROLE NONE"
+	}
+	if string(row[2]) != "*" || string(row[3]) != "1" || string(row[4]) != trackerSettings["session_track_transaction_info"] {
+		s.Pin(Untracked)
+	}
+	return nil
+}
+
+// surveySelf replaces the administrator on a server that shows no one the named locks. The only way to count them is to
+// release them, so it returns [NamedLock] as an error if there were any.
+func (s *Session) surveySelf(server *protocol.Conn) (*Survey, error) {
+	replies, err := server.Do(selectBinary("RELEASE_ALL_LOCKS()"), protocol.Query(s.dialect.ListUserVariables))
+	if len(replies) > 0 && len(replies[0].Rows) > 0 && string(replies[0].Rows[0][0]) != "0" {
+		return nil, NamedLock
+	}
+	if err != nil {
+		return nil, err
+	}
+	var survey Survey
+	for _, row := range replies[1].Rows {
+		survey.Variables = append(survey.Variables, string(row[0]))
+	}
+	return &survey, nil
+}
+
+const showCounters = "SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_create_table','Com_create_temporary_table'," +
+	"'Com_create_sequence','Com_prepare_sql','Com_dealloc_sql','Com_ha_open','Com_flush','Com_lock_instance','Com_backup'," +
+	"'Com_backup_lock','Com_set_resource_group')"
+
+// findObjects looks for objects that stored programs have created. No server lists them all, but the session's statement
+// counters include the statements of stored programs.
+func (s *Session) findObjects(server *protocol.Conn) (Reason, error) {
+	replies, err := server.Do(protocol.Query(showCounters))
+	if err != nil {
+		return "", err
+	}
+	n := make(map[string]uint64)
+	for _, row := range replies[0].Rows {
+		n[strings.TrimPrefix(string(row[0]), "Com_")], _ = strconv.ParseUint(string(row[len(row)-1]), 10, 64)
+	}
+	switch {
+	case n["Questions"] <= s.executed: // FLUSH STATUS has reset the counters
+		return NotClean, nil
+	case n["create_table"]+n["create_temporary_table"]+n["create_sequence"] > s.tablesCreated:
+		return TemporaryTable, nil
+	case n["prepare_sql"] > n["dealloc_sql"]:
+		return SQLPrepare, nil
+	case n["ha_open"]+n["flush"]+n["lock_instance"]+n["backup"]+n["backup_lock"]+n["set_resource_group"] > 0:
+		return ServerBound, nil
+	}
+	return "", nil
+}
+
+// selectBinary returns a query whose result depends neither on the session's character sets nor on sql_select_limit.
+func selectBinary(expressions ...string) []byte {
+	return protocol.Query("SELECT " + asBinary(expressions...) + " LIMIT 1")
+}
+
+func asBinary(expressions ...string) string {
+	const before, after = "CAST(CONVERT(", " USING utf8mb4) AS BINARY)"
+	return before + strings.Join(expressions, after+","+before) + after
+}
+
+// onlyRow returns the row of the ith reply of a call that has returned err.
+func onlyRow(replies []protocol.Reply, i int, err error) ([][]byte, error) {
+	switch {
+	case err != nil:
+		return nil, err
+	case len(replies[i].Rows) != 1:
+		return nil, protocol.ErrMalformed
+	}
+	return replies[i].Rows[0], nil
+}

@@ -1,0 +1,148 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/router/protocol"
+)
+
+// clearWarnings uses a table, because only then does MariaDB discard the warnings.
+const clearWarnings = "DO (SELECT 1 FROM (SELECT 1) t)"
+
+// Start turns the trackers on in a new session.
+func (s *Session) Start(server *protocol.Conn) error {
+	replies, err := doQuietly(server, protocol.Query(enableTrackers+s.assignments()))
+	if err != nil {
+		return err
+	}
+	if s.track(&replies[0], ""); s.variables.get("sql_mode").name == "" {
+		s.Pin(Untracked)
+	}
+	return nil
+}
+
+// assignments returns the session's system variables as the rest of a SET statement. In a new session it assigns to
+// themselves those that drivers read only once. The trackers then report them, so that they survive a move to a server
+// with other defaults.
+func (s *Session) assignments() string {
+	var b strings.Builder
+	if len(s.variables.list) == 0 {
+		for _, name := range []string{"autocommit", "sql_mode", "time_zone", s.dialect.Isolation, "character_set_client", "character_set_results", "collation_connection"} {
+			b.WriteString(",@@SESSION." + name + "=@@SESSION." + name)
+		}
+	}
+	for _, v := range s.variables.list {
+		b.WriteString("," + v.assignment())
+	}
+	return b.String()
+}
+
+// doQuietly runs commands and removes their warnings, which are not the client's.
+func doQuietly(server *protocol.Conn, commands ...[]byte) ([]protocol.Reply, error) {
+	replies, err := server.Do(commands...)
+	if err == nil && slices.ContainsFunc(replies, func(r protocol.Reply) bool { return r.Warned }) {
+		_, err = server.Do(protocol.Query(clearWarnings))
+	}
+	return replies, err
+}
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })
+}
+
+// LoginSchema returns the schema to log in with before [Session.Restore]. It is "" if the schema can only be chosen later.
+func (s *Session) LoginSchema() string {
+	if s.setRole != "" || !isASCII(s.schema) || len(s.Statements.byID) > 0 {
+		return ""
+	}
+	return s.schema
+}
+
+// Restore recreates the session on a server that it has just logged in to. If it fails, the state is unchanged.
+func (s *Session) Restore(server *protocol.Conn) error {
+	plan := s.planRestore()
+	replies, err := doQuietly(server, plan.commands...)
+	if err != nil {
+		return err
+	}
+	restored := New(s.dialect, s.LoginSchema())
+	for i := range replies {
+		restored.track(&replies[i], "")
+	}
+	if err := s.compare(restored); err != nil {
+		return err
+	}
+	for i, st := range plan.prepares {
+		st.serverID, st.needsTypes = replies[i].Statement, len(st.types) > 0
+	}
+	if len(s.variables.list) == 0 { // the old server failed before Start
+		s.variables = restored.variables
+	}
+	s.status, s.suspect, s.executed, s.inspectedAt, s.tablesCreated = restored.status, false, 0, 0, 0
+	s.leftovers.moved()
+	return nil
+}
+
+// compare checks that the new server reports the settings that the session had. A server adjusts a value that is out of
+// its range instead of refusing it.
+func (s *Session) compare(restored *Session) error {
+	if restored.schema != s.schema || restored.Unfinished() != "" {
+		return fmt.Errorf("%w: the schema or the transaction differs", NotRestored)
+	}
+	for _, want := range s.variables.list {
+		got := restored.variables.get(want.name, counterpart(want.name))
+		// A collation has several names, and is never adjusted.
+		if got.name == "" || got.value != want.value && !isCollation(got.name) {
+			return fmt.Errorf("%w: the new server has another value for %s", NotRestored, want.name)
+		}
+	}
+	return nil
+}
+
+// restorePlan is a list of commands, and the settings that they leave.
+type restorePlan struct {
+	commands [][]byte
+	prepares map[int]*Statement // by the index of their command
+	context  parseContext
+}
+
+func (s *Session) planRestore() *restorePlan {
+	p := &restorePlan{prepares: map[int]*Statement{}, context: s.parseContext()}
+	p.context.schema = s.LoginSchema()
+	if s.setRole != "" { // the rest may need the roles' privileges
+		p.add(s.setRole)
+	}
+	set := append([]string{enableTrackers + s.assignments()}, s.userVariables...)
+	if l := s.leftovers; l.insertID != "" && !l.insertIDChanged {
+		set = append(set, variable{"last_insert_id", l.insertID}.assignment())
+	}
+	p.add(strings.Join(set, ","))
+	for _, id := range slices.Sorted(maps.Keys(s.Statements.byID)) {
+		st := s.Statements.byID[id]
+		p.enter(st.context)
+		p.prepares[len(p.commands)] = st
+		p.commands = append(p.commands, st.command)
+	}
+	p.enter(s.parseContext())
+	return p
+}
+
+func (p *restorePlan) add(sql string) { p.commands = append(p.commands, protocol.Query(sql)) }
+
+func (p *restorePlan) enter(c parseContext) {
+	for i, v := range c.settings {
+		if v != p.context.settings[i] {
+			p.add("SET " + v.assignment())
+		}
+	}
+	if c.schema != p.context.schema {
+		p.commands = append(p.commands, protocol.Command(mysql.COM_INIT_DB, c.schema))
+	}
+	p.context = c
+}
