@@ -28,6 +28,8 @@ type Stage struct {
 	Dir     string
 	Flavor  flavor.Flavor
 	Servers []load.Server
+
+	settingsFile string // written by [UpWithSettings]
 }
 
 // Up builds ha (unless binary names one) and brings up three nodes at base.
@@ -91,6 +93,7 @@ func (st *Stage) Down() {
 		}
 	}
 	os.RemoveAll(st.Dir)
+	os.RemoveAll(st.settingsFile)
 }
 
 func (st *Stage) client() (*api.Client, error) {

@@ -1,0 +1,102 @@
+package stage
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"ha/commands/sandbox"
+	"ha/internal/wait"
+)
+
+// Await calls try until it succeeds. After limit, it returns the last error.
+func Await(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return nil
+		}
+		if ended := wait.For(ctx, 20*time.Millisecond); ended != nil {
+			return errors.Join(err, ended)
+		}
+	}
+}
+
+// UpWithSettings is like [Up], with lines for the [mysqld] section of every server's my.cnf.
+func UpWithSettings(ctx context.Context, binary, base, settings string) (*Stage, error) {
+	file, err := os.CreateTemp("", "ha-bench-*.cnf")
+	if err != nil {
+		return nil, err
+	}
+	_, err = fmt.Fprintf(file, "[mysqld]\n%s\n", settings)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return nil, errors.Join(err, os.Remove(file.Name()))
+	}
+	st, err := UpWith(ctx, binary, sandbox.Options{Base: base, Witnesses: -1, DefaultsFile: file.Name()})
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(file.Name()))
+	}
+	st.settingsFile = file.Name()
+	return st, nil
+}
+
+// HealthyPrimary waits until the cluster is healthy, and returns its primary.
+func (st *Stage) HealthyPrimary(ctx context.Context) (sandbox.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	status, err := st.AwaitHealthy(ctx, nil)
+	if err != nil {
+		return sandbox.Node{}, err
+	}
+	return st.Node(status.Primary)
+}
+
+// Switchover runs `ha switchover` and returns its output.
+func (st *Stage) Switchover(ctx context.Context, args ...string) (string, error) {
+	return Output(Command(ctx, st.Binary, append([]string{"switchover", "--config", st.ClientConfig(), "--addr", st.Nodes[0].Agent, "--timeout", "1m"}, args...)...))
+}
+
+// OnPrimary calls f with a connection to the primary as root, and gives it a minute.
+func (st *Stage) OnPrimary(ctx context.Context, f func(context.Context, *sql.DB) error) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	name, err := st.Primary(ctx)
+	if err != nil {
+		return err
+	}
+	db, err := st.Root(name)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	return f(ctx, db)
+}
+
+// Exec executes statements on the primary as root.
+func (st *Stage) Exec(ctx context.Context, statements ...string) error {
+	return st.OnPrimary(ctx, func(ctx context.Context, db *sql.DB) error {
+		for _, statement := range statements {
+			if _, err := db.ExecContext(ctx, statement); err != nil {
+				return fmt.Errorf("%s: %w", statement, err)
+			}
+		}
+		return nil
+	})
+}
+
+// PrintVersion prints the version of the servers.
+func (st *Stage) PrintVersion(ctx context.Context) error {
+	return st.OnPrimary(ctx, func(ctx context.Context, db *sql.DB) error {
+		var version string
+		if err := db.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
+			return err
+		}
+		fmt.Println("server version:", version)
+		return nil
+	})
+}
