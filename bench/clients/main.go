@@ -1,0 +1,113 @@
+// Command clients measures what six client stacks see of switchovers and crashes, through `ha router` and through
+// HAProxy at the same time.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"ha/lab/stage"
+	"ha/lab/stage/relay"
+)
+
+var (
+	switchovers = flag.Int("switchovers", 100, "number of switchovers")
+	crashes     = flag.Int("crashes", 5, "how often the primary's mysqld is killed")
+	period      = flag.Duration("period", 100*time.Millisecond, "time between the transactions of an active session")
+	base        = flag.String("base-address", "127.0.62.0", "of the sandbox")
+	binary      = flag.String("ha", "", "path of ha; built if empty")
+)
+
+func main() { stage.Main(run) }
+
+func run(ctx context.Context) error {
+	flag.Parse()
+	switch {
+	case flag.NArg() == 2 && flag.Arg(0) == goClientArg:
+		return runGoClient(ctx, flag.Arg(1))
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q: -help lists the flags", flag.Arg(0))
+	case *switchovers < 0 || *crashes < 0 || *switchovers+*crashes == 0:
+		return errors.New("-switchovers and -crashes must be 0 or more, and not both 0")
+	case *period <= 0:
+		return errors.New("-period must be positive")
+	}
+	st, err := stage.Up(ctx, *binary, *base)
+	if err != nil {
+		return err
+	}
+	defer st.Down()
+	if err := st.PrintVersion(ctx); err != nil {
+		return err
+	}
+	haproxy, err := relay.HAProxy(ctx, st)
+	if err != nil {
+		return err
+	}
+	defer haproxy.Stop()
+	router, err := relay.Router(ctx, st, 7446)
+	if err != nil {
+		return err
+	}
+	defer router.Stop()
+	cs, err := newClients(ctx, st, map[string]string{viaRouter: router.Addr, viaHAProxy: haproxy.Addr})
+	if err != nil {
+		return err
+	}
+	defer cs.close()
+	if err = measure(ctx, st, cs, router.Addr); err != nil {
+		fmt.Printf("\nthe end of the router's log:\n%s\n", router.Log())
+	}
+	return err
+}
+
+// newClients gives each client its own account, so that no login profits from a password that the server has cached
+// for another client.
+func newClients(ctx context.Context, st *stage.Stage, addrs map[string]string) (clients, error) {
+	stacks, err := buildStacks(ctx, st.Dir)
+	if err != nil {
+		return nil, err
+	}
+	var cs clients
+	for _, s := range stacks {
+		for _, path := range []string{viaRouter, viaHAProxy} {
+			login, err := st.NewLogin(ctx, addrs[path], fmt.Sprint("client", len(cs)))
+			if err != nil {
+				return nil, err
+			}
+			cs = append(cs, newClient(s, path, login))
+		}
+	}
+	// The attempt is not a key, so that a repeated statement leaves two rows.
+	return cs, st.Exec(ctx, "CREATE TABLE attempts (id BIGINT AUTO_INCREMENT PRIMARY KEY, attempt BIGINT NOT NULL)")
+}
+
+func measure(ctx context.Context, st *stage.Stage, cs clients, routerAddr string) error {
+	if err := cs.connect(); err != nil {
+		return err
+	}
+	stop := cs.work(ctx, *period)
+	defer stop()
+	if err := cs.awaitCommits(ctx); err != nil {
+		return err
+	}
+	stopOLTP, err := startOLTP(ctx, stage.App(routerAddr))
+	if err != nil {
+		return err
+	}
+	s := series{st: st, clients: cs}
+	switched, err := s.run(ctx, "switchover", *switchovers, idleFor, s.switchOver)
+	oltpErr := stopOLTP()
+	if oltpErr == nil {
+		fmt.Printf("sysbench oltp_read_write through the router: no error in %d switchovers\n", len(switched))
+	}
+	var crashed []event
+	if err == nil {
+		crashed, err = s.run(ctx, "crash", *crashes, 1, s.crash)
+	}
+	stop()
+	return errors.Join(err, oltpErr, report(cs, "switchover", switched), report(cs, "crash", crashed), checkRows(ctx, st, cs))
+}

@@ -1,0 +1,18 @@
+"""The PyMySQL client; session.go describes its input and output. PyMySQL turns autocommit off and prepares nothing."""
+
+import sys
+from os import environ as env
+
+import pymysql
+
+db = None
+for attempt in sys.stdin:
+    try:
+        db = db or pymysql.connect(host=env["DB_HOST"], port=int(env["DB_PORT"]), user=env["DB_USER"],
+                                   password=env["DB_PASSWORD"], database=env["DB_NAME"])
+        db.cursor().execute("INSERT INTO attempts (attempt) VALUES (%s)", [int(attempt)])
+        db.commit()
+        print("ok", flush=True)
+    except pymysql.Error as e:
+        db = None
+        print("error", e, flush=True)
