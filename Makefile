@@ -98,6 +98,10 @@ upgrade-mysql: deps ## upgrade a cluster from MySQL 8.0 to 8.4 under load (after
 takeover: deps ## take over three running servers with DATA=300 MB, under load
 	go test ./lab/takeover -count=1 -v -args -data=$(or $(DATA),300)
 
+router-drivers: deps ## run go-sql-driver's tests, mysql2 and mysqli directly and through ha router
+	@scripts/deps.sh clients
+	go run ./lab/drivers
+
 xenon-test: deps ## migrate from the Xenon binary XENON=PATH (root; after make deps-older)
 	HA_XENON='$(XENON)' go test ./lab/tutorial -count=1 -v -timeout 30m -run '^TestLeaveXenon$$'
 
@@ -192,6 +196,17 @@ bench-shutdown: deps ## client outage when the primary's mysqld is shut down
 bench-switchover: deps ## client outage in a switchover, compared with a script
 	go run ./bench/switchover
 
+SWITCHOVERS ?= 100
+CRASHES ?= 5
+bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES
+	@scripts/deps.sh clients
+	go run ./bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES)
+
+SESSIONS ?= 10000
+bench-router: deps ## ha router's throughput, and SESSIONS=10000 idle sessions; option: CASES=throughput or idle
+	@scripts/deps.sh bench-router
+	go run ./bench/router -sessions $(SESSIONS) $(CASES)
+
 bench-vip: deps ## outage at the virtual IP (root); option: EVENT=killed, switchover or power
 	go run ./bench/outage -only '$(EVENT)'
 
@@ -200,10 +215,9 @@ bench-rebuild: deps ## rebuild and backup of SIZE=5 GB at THROTTLE=40MB, compare
 	go run ./bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
 
 # KEEP is a directory that keeps the loaded data for later runs.
-CASES ?= compare files large
 bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and restic; options: CASES, KEEP
 	@scripts/deps.sh bench-backup
-	@status=0; for name in $(CASES); do go run ./bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
+	@status=0; for name in $(or $(CASES),compare files large); do go run ./bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
 
 bench-writes: deps ## write throughput in each acknowledgement mode (needs cc)
 	go run ./bench/writes

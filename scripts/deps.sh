@@ -6,6 +6,8 @@
 #                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
+#   deps.sh bench-router  HAProxy and sysbench, for the router benchmark
+#   deps.sh clients       those two, and the MySQL drivers for Node.js, PHP, Python and Java
 #   deps.sh mariadb [SERIES]
 #                         MariaDB 10.11 from Debian 12, or 11.8 from Debian 13, in a private prefix
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
@@ -521,6 +523,32 @@ get_chromium() {
 	install_packages chromium
 }
 
+# --- Client libraries, on request ---------------------------------------------
+
+mysql2_version=3.27.0
+
+get_clients() {
+	local absent=() root=$deps/mysql2 log=$deps/mysql2.log
+	command -v npm >/dev/null || absent+=(npm)
+	command -v javac >/dev/null || absent+=(default-jdk-headless)
+	php --ri pdo_mysql >/dev/null 2>&1 || absent+=(php-cli php-mysql)
+	/usr/bin/python3 -c 'import pymysql, cryptography' 2>/dev/null || absent+=(python3-pymysql python3-cryptography)
+	[[ -e /usr/share/java/mariadb-java-client.jar ]] || absent+=(libmariadb-java)
+	[[ -e /usr/share/java/HikariCP.jar ]] || absent+=(libhikaricp-java)
+	[[ -e /usr/share/java/slf4j-nop.jar ]] || absent+=(libslf4j-java)
+	((${#absent[@]} == 0)) || install_packages "${absent[@]}"
+
+	[[ $(cat "$root/.version" 2>/dev/null) != "$mysql2_version" ]] || return 0
+	say "getting mysql2 $mysql2_version from npm into $root"
+	mkdir -p "$root"
+	if ! npm install --prefix "$root" --save-exact --ignore-scripts --no-audit --no-fund "mysql2@$mysql2_version" >"$log" 2>&1; then
+		tail -n 20 "$log" >&2
+		lack mysql2 "npm failed (log: $log)"
+		return
+	fi
+	echo "$mysql2_version" >"$root/.version"
+}
+
 # --- Programs from conda-forge ------------------------------------------------
 
 conda() {
@@ -676,6 +704,16 @@ if [[ ${1:-} == bench-backup ]]; then
 	for tool in restic sysbench; do
 		command -v "$tool" >/dev/null || install_packages "$tool"
 	done
+	((${#missing[@]} == 0)) || exit 1
+	exit 0
+fi
+
+if [[ ${1:-} == bench-router || ${1:-} == clients ]]; then
+	exec 9>"$deps/.lock"
+	flock 9
+	get_haproxy
+	command -v sysbench >/dev/null || install_packages sysbench
+	[[ $1 != clients ]] || get_clients
 	((${#missing[@]} == 0)) || exit 1
 	exit 0
 fi
