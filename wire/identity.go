@@ -36,6 +36,8 @@ type Identity struct {
 	leaf tls.Certificate
 	pool *x509.CertPool
 	cas  []*x509.Certificate // the trusted CA certificates; the first one signed this identity's certificate
+
+	routers []pinnedKeys // one for each accepted secret
 }
 
 // NewIdentity issues a certificate with name as its common name. An agent uses its node id, and the
@@ -83,8 +85,13 @@ func (i *Identity) Use(k Keys) error {
 	if err != nil {
 		return fmt.Errorf("leaf certificate: %w", err)
 	}
+	routers, err := k.routerPins()
+	if err != nil {
+		return err
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	i.routers = routers
 	i.leaf, i.pool, i.cas = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: priv}, pool, cas
 	return nil
 }

@@ -1,6 +1,6 @@
 // Package wire implements an agent's single port: TLS 1.3 over TCP, with ALPN selecting the protocol,
 // and UDP on the same number. All credentials derive from the cluster secret: its holders are trusted,
-// and everyone else fails the handshake.
+// routers get a protocol of their own, and everyone else fails the handshake.
 package wire
 
 import (
@@ -16,11 +16,12 @@ import (
 // can access such a cluster. The caller must therefore allow only loopback addresses.
 const noSecret = "ha: a cluster without a secret is for loopback addresses only"
 
-// Keys holds the gossip and CA keys derived from the cluster secret. A key reveals neither the secret nor the other key.
+// Keys holds the keys derived from the cluster secret. A key reveals neither the secret nor another key.
 type Keys struct {
-	gossip    []byte
-	ca        ed25519.PrivateKey
-	secondary *Keys // keys of the secondary secret, during a rotation
+	gossip              []byte
+	ca                  ed25519.PrivateKey
+	router, routerAgent ed25519.PrivateKey // of the two ends of a router's connection
+	secondary           *Keys              // keys of the secondary secret, during a rotation
 }
 
 // DeriveKeys derives the keys by HKDF-SHA256; the same secret gives the same keys on every host. An
@@ -43,8 +44,10 @@ func DeriveKeys(secret string) Keys {
 func deriveKeys(secret string) Keys {
 	secret = cmp.Or(secret, noSecret)
 	return Keys{
-		gossip: derive(secret, "ha gossip 1", 32),
-		ca:     ed25519.NewKeyFromSeed(derive(secret, "ha cluster CA 1", ed25519.SeedSize)),
+		gossip:      derive(secret, "ha gossip 1", 32),
+		ca:          ed25519.NewKeyFromSeed(derive(secret, "ha cluster CA 1", ed25519.SeedSize)),
+		router:      ed25519.NewKeyFromSeed(derive(secret, "ha router 1", ed25519.SeedSize)),
+		routerAgent: ed25519.NewKeyFromSeed(derive(secret, "ha agent for routers 1", ed25519.SeedSize)),
 	}
 }
 

@@ -63,7 +63,7 @@ func (i *Identity) trustsConn(c net.Conn) bool {
 	}
 	state := t.ConnectionState()
 	trusted, _ := i.trusts(&state)
-	return trusted
+	return trusted || i.routerPin(state.ServerName).accepts(state)
 }
 
 // untrusted returns the connections whose peers are no longer trusted.

@@ -21,6 +21,7 @@ import (
 const (
 	ProtoRaft   = "ha-raft/1"
 	ProtoGossip = "ha-gossip/1"
+	ProtoRouter = "ha-router/1"
 )
 
 const (
@@ -28,8 +29,8 @@ const (
 	readHeaderTimeout = 5 * time.Second
 )
 
-// Server listens on an agent's TCP and UDP port. After the TLS handshake, it passes Raft and gossip connections to
-// their listeners, and all other connections to an HTTP server.
+// Server listens on an agent's TCP and UDP port. After the TLS handshake, it passes Raft, gossip and router
+// connections to their listeners, and all other connections to an HTTP server.
 type Server struct {
 	tcp        net.Listener
 	udp        net.PacketConn
@@ -76,6 +77,9 @@ func (s *Server) Raft() net.Listener { return s.listener(ProtoRaft) }
 
 // Gossip is like [Server.Raft], but returns the listener for [ProtoGossip] connections.
 func (s *Server) Gossip() net.Listener { return s.listener(ProtoGossip) }
+
+// Routers is like [Server.Raft], but returns the listener for [ProtoRouter] connections.
+func (s *Server) Routers() net.Listener { return s.listener(ProtoRouter) }
 
 func (s *Server) listener(proto string) net.Listener {
 	s.mu.Lock()
@@ -160,15 +164,20 @@ func (s *Server) accept() {
 func (s *Server) handshake(raw net.Conn) {
 	ctx, cancel := context.WithTimeout(s.ctx, handshakeTimeout)
 	defer cancel()
-	conn := tls.Server(raw, s.id.ServerTLS("h2", "http/1.1", ProtoRaft, ProtoGossip))
+	cfg := s.id.ServerTLS("h2", "http/1.1", ProtoRaft, ProtoGossip)
+	cfg.GetConfigForClient = s.id.routerTLS
+	conn := tls.Server(raw, cfg)
 	err := conn.HandshakeContext(ctx)
 	s.handshakes.Remove(raw)
 	if err != nil {
+		if certificateRefused(err) && conn.ConnectionState().NegotiatedProtocol == ProtoRouter {
+			err = ErrWrongCredential
+		}
 		s.reject(raw, err)
 		return
 	}
 	to := s.api
-	if proto := conn.ConnectionState().NegotiatedProtocol; proto == ProtoRaft || proto == ProtoGossip {
+	if proto := conn.ConnectionState().NegotiatedProtocol; proto == ProtoRaft || proto == ProtoGossip || proto == ProtoRouter {
 		s.mu.Lock()
 		to = s.subs[proto]
 		s.mu.Unlock()
