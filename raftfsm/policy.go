@@ -84,6 +84,8 @@ type Policy struct {
 	MaxTakeover time.Duration `json:"max_takeover,omitempty" level:"2"`
 	// SourceTLS is the TLS requirement for replication and rebuilds. Empty means TLSAuto.
 	SourceTLS SourceTLS `json:"source_tls,omitempty" level:"2"`
+	// RouterDrain is how long a switchover waits for routers, at each of its two steps. Zero selects the default.
+	RouterDrain time.Duration `json:"router_drain,omitempty" level:"3"`
 }
 
 // DefaultPolicy returns the policy of a new cluster. The documentation gives the reasons for each value.
@@ -174,6 +176,13 @@ var PolicyFields = []PolicyField{
 			p.MaxTakeover = 0
 		}
 		return nil
+	}},
+	{"router_drain", func(p *Policy) string { return p.DrainLimit().String() }, func(p *Policy, v string) error {
+		err := durationField("", func(p *Policy) *time.Duration { return &p.RouterDrain }, 100*time.Millisecond, 30*time.Second).Set(p, v)
+		if p.RouterDrain == defaultRouterDrain {
+			p.RouterDrain = 0
+		}
+		return err
 	}},
 	boolField("paused", func(p *Policy) *bool { return &p.Paused }),
 }

@@ -126,7 +126,7 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	d.accounts.unlockOnReplicas(p) // the account of an acker that moves to the target may be locked there
 	d.explain("preparing to hand over to %s", to.Name)
 	d.recheck(50 * time.Millisecond)
-	if ready {
+	if ready && !d.awaitsRouters(r) {
 		d.out.Do = nil
 		d.revoke(switchoverTo(to.Name))
 	}
@@ -152,9 +152,9 @@ func (d switchoverPlanner) abortReason(p *NodeView) string {
 		}
 	}
 	switch {
-	case r.Timeout > 0 && d.v.RequestAge > r.Timeout && !d.checkedFor(r) && okAnswer(d.v.Node(r.Target).currentOrder(OpReady, d.s)) != nil:
+	case d.timedOut(r) && !d.checkedFor(r) && okAnswer(d.v.Node(r.Target).currentOrder(OpReady, d.s)) != nil:
 		return "preparation did not finish within " + r.Timeout.String() + ": the tables of " + d.name(r.Target) + " could not be compared with the primary's"
-	case r.Timeout > 0 && d.v.RequestAge > r.Timeout:
+	case d.timedOut(r):
 		return "preparation did not finish within " + r.Timeout.String() + lastError(d.v.Node(r.Target).currentOrder(OpReady, d.s))
 	case stay < d.s.K:
 		return "too few ackers remain attached to " + d.name(d.s.Primary)

@@ -16,6 +16,8 @@ type View struct {
 	// RequestAge is the time since this coordinator first saw the pending switchover or failover request.
 	RequestAge time.Duration
 	Nodes      []NodeView // sorted by ID
+	// Routers is how far the routers are with the pending switchover.
+	Routers RouterProgress
 	// Subject is the member that the last [Decision] was about. It is used only to show the status.
 	Subject NodeID
 }
@@ -106,6 +108,8 @@ type Decision struct {
 	Ask []NodeID
 	// Handover is the node to which Raft leadership should be transferred.
 	Handover NodeID
+	// DrainRouters, if positive, starts to drain the routers, and is the time limit for each of the two steps.
+	DrainRouters time.Duration
 	// Recheck is how soon Decide must run again even if nothing happens, or 0 if no timeout is pending.
 	Recheck time.Duration
 	// Why tells the operator what is being done or waited for, and why.
