@@ -14,8 +14,10 @@ import (
 	"ha/agent/notify"
 	"ha/agent/recovery"
 	"ha/agent/restart"
+	"ha/agent/routers"
 	"ha/agent/secrets"
 	"ha/agent/transfer"
+	"ha/api/routing"
 	"ha/backup/scheduler"
 	"ha/raftfsm"
 	"ha/wire"
@@ -33,6 +35,7 @@ type earlyComponents struct {
 	secrets   *secrets.Service
 	monitor   *monitor.Service
 	comparer  *integrity.Comparer
+	routers   *routers.Service
 }
 
 // buildEarly creates the components that start before the node has joined. They are notified of role changes
@@ -46,8 +49,10 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
 	e.comparer = integrity.NewComparer(env)
+	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp})
 	e.all = configured(
 		vip,
+		e.routers,
 		endpoint.NewHooks(env),
 		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
 		cutover.New(env, conn),
@@ -57,6 +62,14 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		localdb.NewDoctor(env, e.members.Status),
 		localdb.NewRelay(env),
 	)
+}
+
+// routerTrust asks the certificate service, which exists only once the node has joined.
+func (a *Agent) routerTrust(id raftfsm.NodeID) routing.Trust {
+	if s := a.serving.Load(); s != nil {
+		return s.certs.RouterTrust(id)
+	}
+	return routing.Trust{}
 }
 
 // build lists the components of a node that has joined. To add a feature, add a line here.

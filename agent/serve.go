@@ -24,6 +24,7 @@ import (
 type serving struct {
 	components []component.Component
 	routes     *http.ServeMux
+	certs      *certs.Service
 }
 
 // components returns the components that were started after the node joined, or nil before that.
@@ -64,7 +65,7 @@ func (a *Agent) serve(ctx context.Context) error {
 		}
 	}()
 	a.env.SetNode(&component.LocalNode{Node: n, Mysqld: c.Mysqld, Admin: db.admin})
-	a.serving.Store(&serving{components: late, routes: addRoutes(http.NewServeMux(), late)})
+	a.serving.Store(&serving{components: late, certs: db.certs, routes: addRoutes(http.NewServeMux(), late)})
 
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range late {

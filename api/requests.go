@@ -59,6 +59,8 @@ type Outcome struct {
 	Primary string `json:"primary,omitempty"` // the name of the primary
 	Epoch   uint64 `json:"epoch,omitempty"`
 	TookMS  int64  `json:"took_ms,omitempty"` // the time from the request until the new primary accepted writes
+	// Sessions is added by the command after a switchover, if there are routers.
+	Sessions *SessionReport `json:"sessions,omitempty"`
 	// Events lists the events since the request was recorded.
 	Events []raftfsm.Event `json:"events"`
 }

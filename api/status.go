@@ -47,6 +47,8 @@ type Status struct {
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
+	// Routers lists the routers that are connected to the answering agent. They do not affect Health.
+	Routers []RouterStatus `json:"routers,omitempty"`
 	// Verdict summarizes the status. It is nil if the coordinator runs an older release that does not compute it.
 	Verdict *Verdict `json:"verdict,omitempty"`
 	// Follows is set for a cluster that follows an external source and has no primary yet.

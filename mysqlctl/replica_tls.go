@@ -125,6 +125,31 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	return Trust{CA: encodePEM(signers...), Named: chain[0].VerifyHostname(host) == nil}, nil
 }
 
+// TLSConfig returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if trust.Named is set.
+func TLSConfig(trust Trust, host string) (*tls.Config, error) {
+	switch {
+	case trust.Plain:
+		return nil, nil //nolint:nilnil // no TLS
+	case trust.CA == "":
+		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the policy allows it
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(trust.CA)) {
+		return nil, errors.New("the source's certificates cannot be read")
+	}
+	if trust.Named {
+		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the default minimum
+	}
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
+		intermediates := x509.NewCertPool()
+		for _, ca := range c.PeerCertificates[1:] {
+			intermediates.AddCert(ca)
+		}
+		_, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
+		return err
+	}}, nil
+}
+
 // caPrefix is the name prefix of the files in the data directory that hold the CA certificates of sources.
 const caPrefix = "ha.ca-"
 

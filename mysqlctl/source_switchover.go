@@ -57,3 +57,8 @@ func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
 	}
 	return out, nil
 }
+
+// SurveySessions returns the state that sessions cannot see themselves, which routers need in order to move them.
+func (s *sourceRole) SurveySessions(ctx context.Context) (flavor.SessionSurvey, error) {
+	return s.conn.flavor().Survey(ctx, s.conn.read)
+}

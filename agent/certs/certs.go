@@ -28,11 +28,12 @@ type Service struct {
 	md    node.Mysqld      // set by ConfigureNode
 	admin *mysqlctl.Server // nil for a witness or a simulated server
 
-	mu      sync.Mutex
-	own     *mysqlctl.Certificates
-	ownPID  int // process ID of the mysqld whose certificates are in own
-	others  map[raftfsm.NodeID]peerCerts
-	problem []raftfsm.Problem
+	mu       sync.Mutex
+	own      *mysqlctl.Certificates
+	ownPID   int       // process ID of the mysqld whose certificates are in own
+	ownTrust peerCerts // own, as others verify it
+	others   map[raftfsm.NodeID]peerCerts
+	problem  []raftfsm.Problem
 }
 
 // New returns the certificate service. admin is the local server, and may be nil.
@@ -128,9 +129,12 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 			}
 		}
 	}
+	s := t.Cluster.State()
+	self, _ := s.Member(t.ID)
+	trust := certsOf(self, c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.own, t.ownPID = &c, pid
+	t.own, t.ownPID, t.ownTrust = &c, pid, trust
 	return true
 }
 
@@ -178,22 +182,32 @@ func (t *Service) fetch(ctx context.Context, m raftfsm.Member) (peerCerts, error
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	c, err := rpc.Call[mysqlctl.Certificates](ctx, t.HTTP, m.Address, api.PathCertificates, nil)
-	k := peerCerts{off: c.Off}
+	var k peerCerts
 	switch {
 	case errors.Is(err, rpc.ErrNotFound):
 		k.why = "its agent runs a release that does not publish mysqld's certificates"
 	case err != nil:
 		return k, err
-	case !c.Off:
-		if k.Trust, err = c.Trust(m.MySQLHost, time.Now()); err != nil {
-			k.why = "its certificate cannot be verified: " + err.Error()
-		}
-		k.Source = string(m.ID)
+	default:
+		k = certsOf(m, c)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.others[m.ID] = k
 	return k, nil
+}
+
+// certsOf returns how to verify the mysqld of member m, which presents c.
+func certsOf(m raftfsm.Member, c mysqlctl.Certificates) peerCerts {
+	if c.Off {
+		return peerCerts{off: true}
+	}
+	trust, err := c.Trust(m.MySQLHost, time.Now())
+	trust.Source = string(m.ID)
+	if err != nil {
+		return peerCerts{Trust: trust, why: "its certificate cannot be verified: " + err.Error()}
+	}
+	return peerCerts{Trust: trust}
 }
 
 // memberAt returns the index of the member whose mysqld is at an address, or -1.

@@ -3,8 +3,6 @@ package certs
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
 
 	"ha/mysqlctl"
@@ -17,7 +15,7 @@ func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Co
 	if err != nil {
 		return nil, err
 	}
-	return tlsOf(trust, host)
+	return mysqlctl.TLSConfig(trust, host)
 }
 
 // WitnessTLS returns the TLS configuration with which a witness verifies a source. If the source's agent does not answer, the
@@ -42,30 +40,5 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 	if err != nil {
 		return nil, err
 	}
-	return tlsOf(trust, host)
-}
-
-// tlsOf returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if trust.Named is set.
-func tlsOf(trust mysqlctl.Trust, host string) (*tls.Config, error) {
-	switch {
-	case trust.Plain:
-		return nil, nil //nolint:nilnil // no TLS
-	case trust.CA == "":
-		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the policy allows it
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(trust.CA)) {
-		return nil, errors.New("the source's certificates cannot be read")
-	}
-	if trust.Named {
-		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the default minimum
-	}
-	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
-		intermediates := x509.NewCertPool()
-		for _, ca := range c.PeerCertificates[1:] {
-			intermediates.AddCert(ca)
-		}
-		_, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
-		return err
-	}}, nil
+	return mysqlctl.TLSConfig(trust, host)
 }

@@ -10,6 +10,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/coordinator"
+	"ha/api"
 	"ha/gossip"
 	"ha/raftfsm"
 	"ha/raftnode"
@@ -27,6 +28,7 @@ type Conn struct {
 	Coordinator *coordinator.Coordinator
 
 	wire      *wire.Server
+	routers   Routers
 	outage    func(took time.Duration, switchover bool)
 	gossip    atomic.Pointer[gossip.Gossip]
 	macs      func() string
@@ -42,10 +44,17 @@ func New(env *component.Env) *Conn {
 	return cn
 }
 
+// Routers are the routers that are connected to this agent.
+type Routers interface {
+	coordinator.Routers
+	List() []api.RouterStatus
+}
+
 // Options are the arguments of [Conn.Open].
 type Options struct {
 	Wire     *wire.Server
 	Identity *wire.Identity
+	Routers  Routers
 	// Fail is called when Raft cannot continue.
 	Fail func(error)
 	// Outage is called on the coordinator after a change of primary, with the time for which writes were unavailable.
@@ -57,6 +66,7 @@ type Options struct {
 // Open starts Raft. If it succeeds, the caller has to shut Raft down.
 func (cn *Conn) Open(o Options) (err error) {
 	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
+	cn.routers = o.Routers
 	cn.Raft, err = raftnode.Open(raftnode.Config{Dir: cn.Config.DataDir, ID: string(cn.ID), Addr: cn.Config.Advertise, FSM: cn.FSM,
 		Listener: o.Wire.Raft(), Logger: cn.Log, Resolve: cn.addressOf, Fatal: o.Fail, Marks: cn.raftMarks(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {

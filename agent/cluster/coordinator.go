@@ -18,7 +18,7 @@ import (
 
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
-	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
+	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters, Routers: cn.routers,
 		Order: cn.sendOrder, Answers: cn.responds, RequestReport: cn.requestReport, FindDuplicate: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.primarySettled})
 }
 

@@ -74,3 +74,11 @@ func (cn *Conn) RejectAbandoned(h http.Handler) http.Handler {
 		}
 	})
 }
+
+// GivenUp returns the nodes that `ha recover` has excluded from the cluster.
+func (cn *Conn) GivenUp() (out []raftfsm.NodeID) {
+	for _, n := range cn.Raft.Generation().GivenUp {
+		out = append(out, raftfsm.NodeID(n.ID))
+	}
+	return out
+}

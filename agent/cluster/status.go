@@ -79,7 +79,14 @@ func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Stat
 			in.Reports[n.ID] = status.Seen{Report: n.Report, Age: n.Age, Applying: n.Applying}
 		}
 	}
-	return status.Build(in)
+	return cn.buildStatus(in)
+}
+
+// buildStatus adds the routers after the verdict, which does not depend on them.
+func (cn *Conn) buildStatus(in status.Input) api.Status {
+	st := status.Build(in)
+	st.Routers = cn.routers.List()
+	return st
 }
 
 // apiServers returns the Raft configuration in the form that the API uses.
@@ -127,7 +134,7 @@ func (cn *Conn) gather(ctx context.Context) api.Status {
 	if !in.Quorum {
 		in.Leader = ""
 	}
-	return status.Build(in)
+	return cn.buildStatus(in)
 }
 
 // majority reports whether more than half of the voters were reached.

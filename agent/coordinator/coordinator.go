@@ -54,6 +54,7 @@ type Config struct {
 	// FindDuplicate is called when member m announces the new address now. It returns the address of another
 	// running agent with m's node ID, or "".
 	FindDuplicate func(ctx context.Context, m raftfsm.Member, now string) string
+	Routers       Routers // may be nil
 	Log           *slog.Logger
 	Now           func() time.Time
 	Step          func(step string) // nil except in tests
@@ -76,6 +77,7 @@ type Coordinator struct {
 	proven   time.Time // when leadership was last proven
 	renewed  time.Time // when the primary's lease was last renewed
 	asking   map[raftfsm.NodeID]bool
+	drain    *routerDrain // nil unless routers were told of the pending switchover
 	orderWG  sync.WaitGroup
 }
 
@@ -105,7 +107,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 		cancel()
 		c.orderWG.Wait()
 		c.mu.Lock()
-		c.seen = nil
+		c.seen, c.drain = nil, nil
 		c.mu.Unlock()
 		c.Log.Info("no longer coordinating")
 	}()
@@ -148,6 +150,7 @@ func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	}
 	c.seen.Tick(c.Now().Sub(c.began))
 	v := c.seen.View(&s, servers)
+	v.Routers = c.routerProgress(&s)
 	for i := range v.Nodes {
 		if raftfsm.HasProblem(v.Nodes[i].Report, coded.CodeRaftDisk) {
 			v.Nodes[i].Voter = false // a node with a full disk still votes, but cannot become the coordinator
@@ -165,6 +168,7 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 	}
 	d := raftfsm.Decide(s, v)
 	c.setActivity(s, d.Why, d.Subject)
+	c.drainRouters(ctx, &s, d.DrainRouters)
 	if len(d.Commit) > 0 {
 		return c.commit(ctx, d.Commit), commitPause
 	}

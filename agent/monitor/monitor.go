@@ -36,6 +36,7 @@ type Service struct {
 	components    func() []component.Component
 	webProblems   sync.Map    // maps a configuration key to the reason why its listen address cannot be served
 	open          atomic.Bool // this agent has opened mysqld for writes
+	handOvers     handOverWatch
 }
 
 // New returns the monitoring service. components lists the agent's components; each [Measurer] among them adds metrics.
@@ -58,6 +59,7 @@ const nodeCacheTTL = 5 * time.Millisecond
 func (svc *Service) Run(ctx context.Context) error {
 	h := svc.Config.HTTP
 	if h.Listen == "" && h.AgentCheck == "" {
+		svc.handOvers.run(ctx, svc.Cluster.Watch) // PublicNode needs it
 		return nil
 	}
 	token, err := h.Token()
@@ -69,11 +71,10 @@ func (svc *Service) Run(ctx context.Context) error {
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
 	}
-	var handOvers handOverWatch
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Node: svc.cachedNode(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
 	component.RunAll(ctx,
-		func(ctx context.Context) { handOvers.run(ctx, svc.Cluster.Watch) },
+		func(ctx context.Context) { svc.handOvers.run(ctx, svc.Cluster.Watch) },
 		func(ctx context.Context) { svc.serveAt(ctx, "http.listen", h.Listen, s.Serve) },
 		func(ctx context.Context) { svc.serveAt(ctx, "http.agent_check", h.AgentCheck, s.ServeChecks) },
 	)
@@ -116,7 +117,7 @@ func (svc *Service) Problems() (out []raftfsm.Problem) {
 }
 
 // cachedNode returns a cached view of this node, so that frequent health checks are cheap.
-func (svc *Service) cachedNode(handOvers *handOverWatch) func() web.Node {
+func (svc *Service) cachedNode() func() web.Node {
 	type cached struct {
 		at  time.Time
 		now web.Node
@@ -126,13 +127,15 @@ func (svc *Service) cachedNode(handOvers *handOverWatch) func() web.Node {
 		if k := last.Load(); k != nil && time.Since(k.at) < nodeCacheTTL {
 			return k.now
 		}
-		now := svc.publicNode(handOvers.recent())
+		now := svc.PublicNode()
 		last.Store(&cached{time.Now(), now})
 		return now
 	}
 }
 
-// publicNode returns this node as load balancers see it.
+// PublicNode returns this node as load balancers and routers see it.
+func (svc *Service) PublicNode() web.Node { return svc.publicNode(svc.handOvers.recent()) }
+
 func (svc *Service) publicNode(repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone}
 	if n := svc.Node(); svc.Config.Witness {

@@ -54,6 +54,9 @@ type Cluster struct {
 	Source string
 }
 
+// NoConfiguration is the Source of a cluster for which no settings were found.
+const NoConfiguration = "no configuration"
+
 // Client returns an API client for the cluster.
 func (c Cluster) Client() (*api.Client, error) {
 	id, err := wire.NewIdentity(wire.DeriveKeys(c.Secret), "client")
@@ -117,7 +120,7 @@ func Find(o Options) (Cluster, error) {
 			return c, nil
 		}
 	}
-	c := Cluster{Source: "no configuration"}
+	c := Cluster{Source: NoConfiguration}
 	if o.Addr == "" {
 		o.Addr = config.WithPort("127.0.0.1", config.DefaultPort)
 	}

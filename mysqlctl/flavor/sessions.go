@@ -23,4 +23,12 @@ type Sessions interface {
 	UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error)
 	// DumpLoads returns a counter that grows whenever a mysqldump script is loaded with sql_log_bin=0.
 	DumpLoads(ctx context.Context, q Querier) (int64, error)
+	// Survey returns the state that sessions cannot see themselves. It fails if the result might be incomplete.
+	Survey(ctx context.Context, q Querier) (SessionSurvey, error)
+}
+
+// SessionSurvey is what only an administrator can see of the sessions, by connection ID.
+type SessionSurvey struct {
+	Locks     []uint32            // the sessions that hold a metadata lock
+	Variables map[uint32][]string // the names of user variables
 }

@@ -2,6 +2,7 @@ package mariadb
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,4 +91,9 @@ func (sessions) Statements(ctx context.Context, q flavor.Querier, user string) (
 
 func (sessions) OSThreads(ctx context.Context, q flavor.Querier, session uint64) ([]int, error) {
 	return flavor.Column[int](ctx, q, "SELECT TID FROM information_schema.PROCESSLIST WHERE ID = ? AND TID > 0", session)
+}
+
+// Survey is not needed, because MariaDB's sessions can list their own user variables.
+func (sessions) Survey(context.Context, flavor.Querier) (flavor.SessionSurvey, error) {
+	return flavor.SessionSurvey{}, errors.ErrUnsupported
 }

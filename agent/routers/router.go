@@ -1,0 +1,118 @@
+package routers
+
+import (
+	"errors"
+	"net"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/api"
+	"ha/api/routing"
+	"ha/internal/wait"
+)
+
+// router is the connection of one router. Queuing a message never blocks: what has not been sent yet is replaced.
+type router struct {
+	raw    net.Conn
+	conn   *routing.Conn[routing.FromRouter, routing.FromAgent]
+	host   string
+	maxLag time.Duration
+
+	status   atomic.Pointer[api.RouterStatus]
+	survey   atomic.Uint64 // the ID of the survey that the router waits for, or 0
+	done     atomic.Uint64 // the ID of the last step that it has finished
+	progress chan struct{} // signals a change of done
+	gone     chan struct{} // closed when the connection has ended
+	queued   chan struct{} // signals that next is due
+
+	mu     sync.Mutex
+	next   routing.FromAgent
+	view   routing.View // the last one queued
+	sentAt time.Time
+}
+
+// greet reads a router's first message.
+func greet(raw net.Conn) (*router, error) {
+	r := &router{raw: raw, conn: routing.ToRouter(raw), progress: make(chan struct{}, 1), gone: make(chan struct{}), queued: make(chan struct{}, 1)}
+	r.host, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
+	m, err := r.conn.Receive()
+	if err != nil {
+		return nil, err
+	}
+	if m.Status == nil {
+		return nil, errors.New("the first message has no status")
+	}
+	r.maxLag = m.MaxLag
+	r.setStatus(m.Status)
+	return r, nil
+}
+
+func (r *router) setStatus(st *api.RouterStatus) {
+	st.Host = r.host
+	r.status.Store(st)
+}
+
+// run exchanges messages until the connection fails. It signals surveys when the router asks for one.
+func (r *router) run(surveys chan<- struct{}) error {
+	defer close(r.gone)
+	go r.send()
+	for {
+		m, err := r.conn.Receive()
+		if err != nil {
+			return err
+		}
+		if m.Status != nil {
+			r.setStatus(m.Status)
+		}
+		if m.Done != 0 {
+			r.done.Store(m.Done)
+			wait.Signal(r.progress)
+		}
+		if m.Survey != 0 {
+			r.survey.Store(m.Survey)
+			wait.Signal(surveys)
+		}
+	}
+}
+
+func (r *router) send() {
+	for {
+		select {
+		case <-r.gone:
+			return
+		case <-r.queued:
+		}
+		r.mu.Lock()
+		m := r.next
+		r.next, r.sentAt = routing.FromAgent{}, time.Now()
+		r.mu.Unlock()
+		if r.conn.Send(m) != nil {
+			_ = r.raw.Close()
+			return
+		}
+	}
+}
+
+// queueView queues a view if it has changed, a step if there is one, and otherwise a heartbeat if one is due.
+func (r *router) queueView(view routing.View, step *routing.Step) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !reflect.DeepEqual(view, r.view) {
+		r.view, r.next.View = view, &view
+	}
+	if step != nil {
+		r.next.Step = step
+	}
+	if r.next != (routing.FromAgent{}) || time.Since(r.sentAt) > routing.Heartbeat-wait.Beat/2 {
+		wait.Signal(r.queued)
+	}
+}
+
+func (r *router) queueSurvey(s routing.Survey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next.Survey = &s
+	wait.Signal(r.queued)
+}

@@ -1,0 +1,116 @@
+package routers
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/web"
+	"ha/api/routing"
+	"ha/internal/wait"
+	"ha/raftfsm"
+)
+
+// startGrace is how long a starting agent may say nothing about its mysqld, so that routers keep using the server.
+const startGrace = 5 * time.Second
+
+// Sources are the facts that other components own. None of the functions may block.
+type Sources struct {
+	// Node returns this node as health checks see it.
+	Node func() web.Node
+	// Trust returns how to verify a member's mysqld.
+	Trust func(raftfsm.NodeID) routing.Trust
+	// Lost returns the nodes that `ha recover` has given up.
+	Lost func() []raftfsm.NodeID
+}
+
+// Viewer tells routers what this agent knows.
+type Viewer struct {
+	env     *component.Env
+	sources Sources
+	changed chan struct{}
+	// writable is the epoch in which mysqld accepts writes, or 0. It is nil until the node has found out.
+	writable atomic.Pointer[uint64]
+
+	pushing  sync.Mutex // keeps an older view from overtaking a newer one
+	starting time.Time  // the end of startGrace, or zero once mysqld is known
+}
+
+func newViewer(env *component.Env, sources Sources) *Viewer {
+	return &Viewer{env: env, sources: sources, changed: make(chan struct{}, 1), starting: time.Now().Add(startGrace)}
+}
+
+// Promoted announces that mysqld accepts writes.
+func (v *Viewer) Promoted(epoch uint64, _ time.Duration) { v.setWritable(epoch) }
+
+// Demoted announces that mysqld accepts no writes.
+func (v *Viewer) Demoted(bool) { v.setWritable(0) }
+
+func (v *Viewer) setWritable(epoch uint64) {
+	if old := v.writable.Swap(&epoch); old == nil || *old != epoch {
+		wait.Signal(v.changed)
+	}
+}
+
+// push queues the current view for the routers, with step if that is not nil. The result is closed when the
+// replicated state changes, and is nil without routers.
+func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
+	if len(to) == 0 {
+		return nil
+	}
+	v.pushing.Lock()
+	defer v.pushing.Unlock()
+	s, changed := v.env.Cluster.Watch()
+	view := routing.View{Node: v.env.ID, Lost: v.sources.Lost(), Cluster: clusterOf(&s), PrimaryTrust: v.sources.Trust(s.Primary)}
+	if epoch := v.writable.Load(); epoch != nil {
+		view.Writable, view.Demoted = *epoch, *epoch == 0
+	}
+	node, trust := v.sources.Node(), v.sources.Trust(v.env.ID)
+	known := trust != routing.Trust{}
+	if known && (node.Primary() || node.Replicates) {
+		v.starting = time.Time{}
+	}
+	for _, r := range to {
+		if time.Now().After(v.starting) {
+			view.Server = &routing.Server{Readable: known && node.Replica(r.maxLag), Trust: trust}
+		}
+		r.queueView(view, step)
+	}
+	return changed
+}
+
+// awaitChange waits until the view may have changed. state is the result of push.
+func (v *Viewer) awaitChange(ctx context.Context, state <-chan struct{}) {
+	var poll <-chan time.Time
+	if state != nil {
+		poll = time.After(wait.Next()) // for the lag, the certificates and the heartbeats
+	}
+	select {
+	case <-ctx.Done():
+	case <-v.changed:
+	case <-state:
+	case <-poll:
+	}
+}
+
+func clusterOf(s *raftfsm.State) routing.Cluster {
+	c := routing.Cluster{ID: s.Cluster, Index: s.AuthIndex, Version: s.Version, Epoch: s.Epoch, Phase: s.Phase, Primary: s.Primary, Why: s.Why}
+	if r := s.Request; r != nil && (r.Kind == raftfsm.RequestSwitchover || r.Kind == raftfsm.RequestHandBack) {
+		c.Planned = r.Index
+	}
+	if s.External != nil {
+		c.External = s.External.Address()
+	}
+	for _, m := range s.Members {
+		member := routing.Member{ID: m.ID, Name: m.Name, Agent: m.Address}
+		if !m.Witness {
+			member.MySQL = net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort))
+		}
+		c.Members = append(c.Members, member)
+	}
+	return c
+}
