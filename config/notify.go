@@ -102,7 +102,7 @@ func (n *Notify) checkWebhook(f *problems) {
 func (n *Notify) URL() (*url.URL, error) {
 	text := n.Webhook
 	if n.WebhookFile != "" {
-		b, err := readPrivate(n.WebhookFile, missingFileHint)
+		b, err := ReadPrivate(n.WebhookFile, missingFileHint)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (n *Notify) Headers() (http.Header, error) {
 	if n.HeadersFile == "" {
 		return h, nil
 	}
-	b, err := readPrivate(n.HeadersFile, missingFileHint)
+	b, err := ReadPrivate(n.HeadersFile, missingFileHint)
 	if err != nil {
 		return nil, err
 	}
@@ -151,9 +151,9 @@ func (n *Notify) Headers() (http.Header, error) {
 
 const missingFileHint = "correct the path, or write the file"
 
-// readPrivate reads a file that holds a credential, and fails if all users may access it. If the file does
+// ReadPrivate reads a file that holds a credential, and fails if all users may access it. If the file does
 // not exist, the error ends with the advice in missing.
-func readPrivate(path, missing string) ([]byte, error) {
+func ReadPrivate(path, missing string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", path, Cause(err), missing)

@@ -172,7 +172,7 @@ func (c *Config) ReadSecret() error {
 }
 
 func readSecret(path string) (string, error) {
-	text, err := readPrivate(path, "make one with `ha keygen > "+path+"`, or copy the cluster's existing secret file")
+	text, err := ReadPrivate(path, "make one with `ha keygen > "+path+"`, or copy the cluster's existing secret file")
 	if err != nil {
 		return "", err
 	}

@@ -1,0 +1,250 @@
+// Package link connects a router to the agents of its cluster. It gives the proxy its routes, announces switchovers
+// to it, and reports its sessions.
+package link
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"ha/api"
+	"ha/api/routing"
+	"ha/coded"
+	"ha/config"
+	"ha/router/proxy"
+)
+
+const (
+	// firstContact is how long a starting router waits for an agent before it uses the routes in its state file.
+	firstContact = time.Second
+	// movingInterval is how often the sessions are reported while some are being moved.
+	movingInterval = 50 * time.Millisecond
+)
+
+// Config configures a [Link].
+type Config struct {
+	// Name, Version and Listen are shown by `ha status`.
+	Name, Version string
+	Listen        []string
+	// Agents are the addresses, host[:port], from which the members are learned.
+	Agents []string
+	// CredentialFile is read again for each connection.
+	CredentialFile string
+	// StateFile, if set, keeps the members and routes across restarts.
+	StateFile string
+	// MaxLag limits the lag of the replicas for reads. Zero selects the cluster's max_acker_lag.
+	MaxLag time.Duration
+	// ServerTLS requires verified TLS to every mysqld. Otherwise those connections are not encrypted.
+	ServerTLS bool
+	Log       *slog.Logger
+}
+
+// Proxy is the part of [proxy.Proxy] that a link controls.
+type Proxy interface {
+	SetRoutes(proxy.Routes)
+	Prepare(context.Context)
+	Hold(context.Context)
+	Release()
+	Stats() proxy.Stats
+}
+
+// Link is a router's connection to all agents.
+type Link struct {
+	cfg    Config
+	events chan event
+	file   *stateFile
+
+	// Only Run uses these.
+	topology *topology
+	routes   proxy.Routes
+	agents   map[string]*agent // by address
+
+	mu      sync.Mutex
+	reached map[string]*agent // by member name
+}
+
+// New reads the credential and the state file. It connects to nothing.
+func New(cfg Config) (*Link, error) {
+	if len(cfg.Agents) == 0 {
+		return nil, coded.Usage("the address of an agent is missing").WithHint("Give one with --agent HOST[:PORT].")
+	}
+	cfg.Agents = slices.Clone(cfg.Agents)
+	for i, addr := range cfg.Agents {
+		cfg.Agents[i] = config.WithPort(addr, config.DefaultPort)
+	}
+	if _, err := readCredential(cfg.CredentialFile); err != nil {
+		return nil, err
+	}
+	file := newStateFile(cfg.StateFile, cfg.Agents, cfg.Log)
+	return &Link{cfg: cfg, events: make(chan event), file: file, topology: newTopology(file.load(), cfg.ServerTLS), agents: map[string]*agent{}}, nil
+}
+
+// Agents returns how many members' agents are reached now.
+func (l *Link) Agents() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.reached)
+}
+
+// Survey implements [proxy.Config.Survey] by asking the server's agent.
+func (l *Link) Survey(ctx context.Context, server string) (map[uint32]proxy.HiddenState, error) {
+	l.mu.Lock()
+	a := l.reached[server]
+	l.mu.Unlock()
+	if a == nil {
+		return nil, fmt.Errorf("the agent of %s is not reached", server)
+	}
+	found, err := a.survey(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask the agent of %s: %w", server, err)
+	}
+	hidden := map[uint32]proxy.HiddenState{}
+	for id, names := range found.Variables {
+		hidden[id] = proxy.HiddenState{Variables: names}
+	}
+	for _, id := range found.Locks {
+		hidden[id] = proxy.HiddenState{Locks: true, Variables: found.Variables[id]}
+	}
+	return hidden, nil
+}
+
+// Run controls p until ctx ends, and then returns nil.
+func (l *Link) Run(ctx context.Context, p Proxy) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { l.file.run(ctx) })
+	hold := &holder{proxy: p, log: l.cfg.Log}
+	defer hold.release()
+	l.setRoutes(p, proxy.Routes{Why: l.topology.unreached})
+	report := time.NewTimer(routing.Heartbeat)
+	defer report.Stop()
+	status := l.status(p)
+	for began := time.Now(); ; {
+		l.connect(ctx, &wg, status)
+		var e event
+		select {
+		case <-ctx.Done():
+			return nil
+		case e = <-l.events:
+			l.learn(e)
+		case <-hold.expired:
+			l.cfg.Log.Warn("the switchover has not ended in time: transactions are no longer held back")
+			hold.release()
+		case <-report.C:
+			status = l.status(p)
+			report.Reset(l.report(status))
+		}
+		if len(l.topology.views) == 0 && time.Since(began) < firstContact {
+			continue
+		}
+		if l.setRoutes(p, l.topology.routes(time.Now())) {
+			report.Reset(movingInterval)
+		}
+		hold.follow(l.topology.Cluster, l.routes)
+		if step := e.Step; step != nil && l.topology.awaits(e.from.addr, *step) {
+			hold.begin(ctx, *step, func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
+		}
+		l.file.save(l.topology.knowledge)
+	}
+}
+
+// connect keeps one connection to each configured address and each member.
+func (l *Link) connect(ctx context.Context, wg *sync.WaitGroup, status *api.RouterStatus) {
+	wanted := l.topology.addresses(l.cfg.Agents)
+	for addr, a := range l.agents {
+		if !slices.Contains(wanted, addr) {
+			a.stop()
+			l.learn(event{from: a, err: context.Canceled})
+			delete(l.agents, addr)
+		}
+	}
+	for _, addr := range wanted {
+		if l.agents[addr] == nil {
+			ctx, stop := context.WithCancel(ctx)
+			a := newAgent(&l.cfg, addr, status, stop)
+			l.agents[addr] = a
+			wg.Go(func() { a.run(ctx, l.events) })
+		}
+	}
+}
+
+// learn passes a view, or the loss of a connection, to the topology.
+func (l *Link) learn(e event) {
+	switch {
+	case l.agents[e.from.addr] != e.from:
+		return
+	case e.err != nil:
+		l.topology.disconnected(e.from.addr, e.err)
+	case e.View != nil:
+		if !l.topology.update(e.from.addr, *e.View, time.Now()) {
+			e.from.refuse()
+		}
+	default:
+		l.topology.heard(e.from.addr, time.Now())
+		return
+	}
+	reached := map[string]*agent{}
+	for addr, v := range l.topology.views {
+		if m, ok := l.topology.member(v.Node); ok {
+			reached[m.Name] = l.agents[addr]
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reached = reached
+}
+
+func (l *Link) setRoutes(p Proxy, now proxy.Routes) (changed bool) {
+	was := l.routes
+	samePrimary := was.Epoch == now.Epoch && was.Why == now.Why && reflect.DeepEqual(was.Primary, now.Primary)
+	if samePrimary && slices.Equal(was.Replicas, now.Replicas) {
+		return false
+	}
+	l.routes = now
+	p.SetRoutes(now)
+	switch {
+	case samePrimary:
+		l.cfg.Log.Info("the replicas for reads have changed", "replicas", names(now.Replicas))
+	case now.Primary == nil:
+		l.cfg.Log.Info("no primary", "why", now.Why)
+	default:
+		l.cfg.Log.Info("using the primary", "name", now.Primary.Name, "address", now.Primary.Address, "epoch", now.Epoch)
+	}
+	return true
+}
+
+// report sends the status, or a heartbeat, to all agents. It returns the time until the next report.
+func (l *Link) report(status *api.RouterStatus) time.Duration {
+	for _, a := range l.agents {
+		a.report(status)
+	}
+	if status.LastChange.Pending > 0 {
+		return movingInterval
+	}
+	return routing.Heartbeat
+}
+
+func (l *Link) status(p Proxy) *api.RouterStatus {
+	stats := p.Stats()
+	st := &api.RouterStatus{Name: l.cfg.Name, Version: l.cfg.Version, Listen: l.cfg.Listen, Epoch: l.routes.Epoch, Why: l.routes.Why,
+		Replicas: names(l.routes.Replicas), Sessions: stats.Sessions[proxy.Write], ReadSessions: stats.Sessions[proxy.Read], WithoutPassword: stats.WithoutPassword}
+	if l.routes.Primary != nil {
+		st.Primary = l.routes.Primary.Name
+	}
+	if c := stats.LastChange; c.Epoch == st.Epoch {
+		st.LastChange = api.SessionCounts{Moved: c.Moved, Closed: c.Closed, Pending: c.Pending}
+	}
+	return st
+}
+
+func names(servers []proxy.Server) []string {
+	out := []string{}
+	for _, s := range servers {
+		out = append(out, s.Name)
+	}
+	return out
+}
