@@ -64,6 +64,8 @@ type drillSwitchover struct {
 	OutageMS int64 `json:"outage_ms"`
 	// ClientMS is the longest gap between two writes of the test client, or 0 without a client.
 	ClientMS int64 `json:"client_ms,omitempty"`
+	// Sessions is nil without routers.
+	Sessions *api.SessionReport `json:"sessions,omitempty"`
 }
 
 func runDrill(c *cli.Context) error {
@@ -288,7 +290,8 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	case !out.OK:
 		return reportedError(out.Exit, out.Code, out.Text, out.Next)
 	}
-	d.Changes = append(d.Changes, drillSwitchover{From: from, To: to, OutageMS: out.Outage().Milliseconds(), ClientMS: d.measured(ctx, to)})
+	d.Changes = append(d.Changes, drillSwitchover{From: from, To: to, OutageMS: out.Outage().Milliseconds(), ClientMS: d.measured(ctx, to),
+		Sessions: awaitSessions(ctx, d.client, out.Epoch)})
 	return nil
 }
 

@@ -74,6 +74,9 @@ func operate(c *cli.Context, o operation) error {
 		if err != nil {
 			return o.unfinished(c, err)
 		}
+		if out.OK && o.path == api.PathSwitchover {
+			out.Sessions = awaitSessions(ctx, client, out.Epoch)
+		}
 		return o.answer(c, begun, out)
 	})
 }
@@ -188,7 +191,7 @@ func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome) error {
 	case out.TookMS > 0:
 		text += fmt.Sprintf(" (was %s; %.2f s)", b.Primary, float64(out.TookMS)/1000)
 	}
-	return printResult(c, out, text+"\n")
+	return printResult(c, out, text+"\n"+sessionsLine(out.Sessions))
 }
 
 // unknown returns the error for a failed request to start the operation. After a timeout or an

@@ -28,6 +28,7 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	}
 	b.WriteString(recoveryPointLine(st.RecoveryPoint))
 	b.WriteString(vipTable(st))
+	b.WriteString(routerTable(st.Routers, wide))
 	if wide && st.Cluster != "" {
 		fmt.Fprintf(&b, "\ncluster %s, answered by %s\n", st.Cluster, st.Source)
 	}

@@ -19,6 +19,7 @@ func renderDrill(d *drill, before string) string {
 			b.WriteString("; the client waited " + formatOutage(l.ClientMS))
 		}
 		b.WriteString("\n")
+		b.WriteString(sessionsLine(l.Sessions))
 	}
 	switch d.Primary {
 	case before:

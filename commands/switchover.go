@@ -1,9 +1,13 @@
 package commands
 
 import (
+	"context"
+	"time"
+
 	"github.com/urfave/cli/v2"
 
 	"ha/api"
+	"ha/internal/wait"
 )
 
 func switchoverCommand() *cli.Command {
@@ -23,5 +27,30 @@ func switchoverCommand() *cli.Command {
 			ask := api.Ask{Node: c.String("to"), EndBlockers: c.Bool("end-blockers"), Timeout: c.Duration("timeout") * 2 / 3}
 			return operate(c, operation{name: "switchover", path: api.PathSwitchover, ask: ask})
 		},
+	}
+}
+
+const (
+	// sessionsTimeout is how long a command waits for routers to move their sessions after a switchover.
+	sessionsTimeout = 5 * time.Second
+	// silentTimeout is how long it waits for a router that has not even reported the new primary.
+	silentTimeout = time.Second
+)
+
+// awaitSessions returns what the routers did with their sessions when epoch began. It returns nil if there are no
+// routers or no agent lists them: the switchover has succeeded in any case.
+func awaitSessions(ctx context.Context, client *api.Client, epoch uint64) (report *api.SessionReport) {
+	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	for began := time.Now(); ; {
+		var routers []api.RouterStatus
+		if _, err := client.Get(ctx, api.PathRouters, &routers); err != nil || len(routers) == 0 {
+			return report
+		}
+		report = api.ReportSessions(routers, epoch)
+		complete := report.Pending == 0 && (len(report.Silent) == 0 || time.Since(began) > silentTimeout)
+		if complete || !wait.Sleep(ctx, pollInterval) {
+			return report
+		}
 	}
 }
