@@ -49,7 +49,7 @@ check: deps ## run gofmt, go vet and golangci-lint, and check the generated page
 fmt: ## format the Go files and group their imports
 	go tool -modfile=tools/go.mod golangci-lint fmt ./...
 
-demo: deps build ## start a local cluster, kill its primary and watch the failover
+demo: deps build ## start a local cluster, and watch a switchover and a failover
 	@scripts/demo.sh
 
 clean: ## remove the build output, but keep .deps
