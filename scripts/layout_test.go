@@ -68,6 +68,7 @@ var rules = map[string]rule{
 	"api/local":   {layer: 2, also: "api config"},
 	"api/locate":  {layer: 2, also: "api config"},
 	"api/stream":  {layer: 2, also: "api"},
+	"api/routing": {layer: 2, also: "api"},
 
 	// Features that the client uses too.
 	"status":           {layer: 3},

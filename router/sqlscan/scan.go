@@ -200,6 +200,9 @@ func (s *scanner) assignment(l *lexer, global *bool) bool {
 	}
 	s.flagIf(name.is("CHARACTER", "CHARSET", "CHAR") || name.is("NAMES") && l.peek().is("DEFAULT"), SetsCollation)
 	s.flagIf(name.is("ROLE", "AUTHORIZATION"), BindsToServer)
+	if name.is("NAMES", "character_set_connection", "collation_connection") {
+		s.Collation = ""
+	}
 	t := l.next()
 	for depth := 0; !t.is(";", "") && (depth > 0 || !t.is(",")); t = l.next() {
 		switch span.End = t.End; {

@@ -1,0 +1,16 @@
+package proxy
+
+import "context"
+
+// HoldWithoutInspection holds all commands back, and asks the server nothing.
+func (p *Proxy) HoldWithoutInspection() { p.routing.update(func(v *view) { v.gate = gateClosed }) }
+
+// HoldWithoutDrain is like a Hold whose wait for unfinished work has timed out.
+func (p *Proxy) HoldWithoutDrain(ctx context.Context) {
+	p.HoldWithoutInspection()
+	poll(ctx, p.onPrimary(), func(s *session) bool { return s.ifIdle(func() {}) })
+	p.inspect(ctx, p.onPrimary())
+}
+
+// Holding reports whether a hold has begun.
+func (p *Proxy) Holding() bool { return p.routing.view().gate != gateOpen }
