@@ -59,7 +59,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   usageError,
 		Commands: []*cli.Command{
-			agentCommand(), statusCommand(), switchoverCommand(), takeoverCommand(), cutoverCommand(), failoverCommand(), pauseCommand(), resumeCommand(), doctorCommand(),
+			agentCommand(), routerCommand(), statusCommand(), switchoverCommand(), takeoverCommand(), cutoverCommand(), failoverCommand(), pauseCommand(), resumeCommand(), doctorCommand(),
 			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(), drillCommand(), connectCommand(), recoverCommand(), backupCommand(), withTableFlags(restoreCommand()), binlogCommand(), stepDownCommand(), keygenCommand(), secretCommand(), sandboxCommand(), completionCommand(), manCommand(), removableCommand(), versionCommand(),
 		},
 	}
@@ -86,8 +86,8 @@ func prepare(commands []*cli.Command) {
 	}
 }
 
-// linuxOnly lists the commands that need Linux, because they run or manage an agent or mysqld on this host.
-var linuxOnly = []string{"agent", "doctor", "recover", "removable", "restore", "sandbox", "step-down", "takeover"}
+// linuxOnly lists the commands that need Linux, because they run or manage an agent, router or mysqld on this host.
+var linuxOnly = []string{"agent", "doctor", "recover", "removable", "restore", "router", "sandbox", "step-down", "takeover"}
 
 // requireLinux makes the linuxOnly commands and their subcommands refuse to run if goos is another
 // operating system. Their help still works.

@@ -83,7 +83,7 @@ func TestDashboardIsPromQL(t *testing.T) {
 // The alerts and the dashboard use metrics and labels that exist.
 func TestUsedMetricsExist(t *testing.T) {
 	labels := map[string][]string{}
-	for _, m := range Table {
+	for _, m := range append(routerGroup().Metrics, Table...) {
 		names := []string{m.Name}
 		if m.Type == Histogram {
 			names = []string{m.Name + "_sum", m.Name + "_count", m.Name + "_bucket"}

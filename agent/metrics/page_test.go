@@ -12,6 +12,7 @@ import (
 
 	"ha/api"
 	"ha/coded/codes"
+	"ha/router"
 	"ha/status"
 )
 
@@ -68,10 +69,24 @@ An agent responds from memory without contacting other hosts: a scrape takes 1 t
 that run three servers under load: ` + "`make deps`, `go test ./lab/e2e -v -run 'TestMetrics$'`" + `).
 `
 
+// routerGroup describes the metrics of `ha router`, which share the page and the alerts with the agent's.
+func routerGroup() Group {
+	g := Group{Title: "Routers", Text: "Each router serves these at its `--http` address, along with the standard `process_*` metrics.\n" +
+		"See [Monitor routers](../guides/monitoring.md#monitor-routers)."}
+	for _, m := range router.Metrics {
+		kind := Gauge
+		if m.IsCounter() {
+			kind = Counter
+		}
+		g.Metrics = append(g.Metrics, Metric{Name: m.Name, Type: kind, Help: m.Help, Labels: m.Labels})
+	}
+	return g
+}
+
 func page() string {
 	var b strings.Builder
 	b.WriteString(intro)
-	for _, g := range Groups {
+	for _, g := range append(slices.Clone(Groups), routerGroup()) {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| metric | type | labels | description |\n|---|---|---|---|\n", g.Title, g.Text)
 		for _, m := range g.Metrics {
 			var labels []string

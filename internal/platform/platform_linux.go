@@ -131,3 +131,12 @@ func FileID(path string) (string, error) {
 	}
 	return fmt.Sprintf("%d.%d.%d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
 }
+
+// ProtectMemory disables core dumps, and keeps unprivileged processes of the same user from reading this
+// process's memory. The size limit alone is not enough: the kernel ignores it if dumps are piped to a program.
+func ProtectMemory() error {
+	if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}); err != nil {
+		return err
+	}
+	return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)
+}

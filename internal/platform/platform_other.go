@@ -35,6 +35,7 @@ func WatchWrites(string) (*os.File, error)                { return nil, errors.E
 func IsMountRoot(string) (mount, known bool)              { return false, false }
 func BirthTime(*os.File) (sec int64, ok bool)             { return 0, false }
 func FileID(string) (string, error)                       { return "", errors.ErrUnsupported }
+func ProtectMemory() error                                { return errors.ErrUnsupported }
 
 // SyncAll syncs each file and directory below dir.
 func SyncAll(dir string) error {

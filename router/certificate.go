@@ -1,0 +1,57 @@
+package router
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"net"
+	"time"
+
+	"ha/coded"
+)
+
+// clientTLS returns the TLS configuration that is offered to clients. Without files, it has a new self-signed
+// certificate whose key exists only in memory.
+func clientTLS(certFile, keyFile string) (*tls.Config, error) {
+	cert, err := certificate(certFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
+}
+
+func certificate(certFile, keyFile string) (tls.Certificate, error) {
+	const hint = "Give a certificate and its unencrypted key as PEM files, or omit both flags for a self-signed certificate."
+	switch {
+	case certFile == "" && keyFile == "":
+		return selfSigned()
+	case certFile == "" || keyFile == "":
+		return tls.Certificate{}, coded.Usage("--tls-cert and --tls-key must be given together").WithHint(hint)
+	}
+	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if err != nil {
+		return cert, coded.Usage("--tls-cert, --tls-key: %w", err).WithHint(hint)
+	}
+	return cert, nil
+}
+
+func selfSigned() (tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	template := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: "ha router"},
+		NotBefore:   time.Now().AddDate(0, 0, -1),
+		NotAfter:    time.Now().AddDate(10, 0, 0),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		DNSNames:    []string{"localhost"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+}
