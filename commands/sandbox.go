@@ -34,7 +34,8 @@ func sandboxCommand() *cli.Command {
 				Name:  "up",
 				Usage: "create a sandbox and start it",
 				Description: "The first node is n1 at 127.0.1.1, agent port 8801, MySQL port 3306. The MySQL account app\n" +
-					"(password app) has all rights in the schema app. Returns when every replica acknowledges.",
+					"(password app) has all rights in the schema app. A router at n1's address leads port 6446 to the\n" +
+					"primary and port 6447 to the replicas. Returns when every replica acknowledges.",
 				Flags: []cli.Flag{
 					&cli.IntFlag{Name: "nodes", Usage: "`NUMBER` of nodes with a mysqld", Value: sandbox.DefaultNodes},
 					&cli.IntFlag{Name: "witnesses", Usage: "`NUMBER` of nodes without a mysqld"},
@@ -45,6 +46,7 @@ func sandboxCommand() *cli.Command {
 					&cli.StringFlag{Name: "base-address", Usage: "loopback `ADDRESS` just below n1's", Value: sandbox.DefaultBase},
 					&cli.IntFlag{Name: "port", Usage: "`PORT` of the agents", Value: sandbox.DefaultPort},
 					&cli.IntFlag{Name: "mysql-port", Usage: "`PORT` of the mysqlds", Value: sandbox.DefaultMySQLPort},
+					&cli.BoolFlag{Name: "no-router", Usage: "start no router; a sandbox that is created without one never gets one"},
 					deadline(2 * time.Minute),
 				},
 				Action: sandboxUp,
@@ -57,18 +59,20 @@ func sandboxCommand() *cli.Command {
 				Action: inSandbox(sandboxStatus),
 			},
 			{
-				Name:      "kill",
-				Usage:     "kill a node's mysqld, agent, or both (host) with SIGKILL",
-				ArgsUsage: "NODE mysqld|agent|host",
-				Flags:     with(),
-				Action:    inSandbox(sandboxKill),
+				Name:        "kill",
+				Usage:       "kill a node's mysqld, agent, or both (host) with SIGKILL",
+				Description: "`ha sandbox kill router host` kills the router.",
+				ArgsUsage:   "NODE mysqld|agent|host",
+				Flags:       with(),
+				Action:      inSandbox(sandboxKill),
 			},
 			{
-				Name:      "start",
-				Usage:     "start a node again",
-				ArgsUsage: "NODE",
-				Flags:     with(deadline(time.Minute)),
-				Action:    inSandbox(sandboxStart),
+				Name:        "start",
+				Usage:       "start a node again",
+				Description: "`ha sandbox start router` starts the router.",
+				ArgsUsage:   "NODE",
+				Flags:       with(deadline(time.Minute)),
+				Action:      inSandbox(sandboxStart),
 			},
 			{
 				Name:        "add",
@@ -89,6 +93,7 @@ func sandboxCommand() *cli.Command {
 
 func sandboxUp(c *cli.Context) error {
 	o := sandbox.Options{Dir: c.String("dir"), Mysqld: c.String("mysqld"), DefaultsFile: c.String("defaults-file"), Witnesses: -1, KeepLog: c.Bool("keep-log")}
+	o.Router = !c.Bool("no-router")
 	// Pass on only the flags that were given, because a default could conflict with the settings
 	// of an existing sandbox.
 	for flag, field := range map[string]*int{

@@ -18,11 +18,12 @@ import (
 )
 
 const (
+	routerStopTimeout = 2 * time.Second  // timeout for the open transactions of the router's clients
 	agentStopTimeout  = 10 * time.Second // timeout for an agent's graceful shutdown
 	mysqldStopTimeout = 20 * time.Second // timeout for a mysqld's graceful shutdown
 )
 
-// Down stops the agents, then the replicas, and last the primary, so that no replica has a
+// Down stops the router and the agents, then the replicas, and last the primary, so that no replica has a
 // transaction that the primary lacks. With purge, Down also removes the sandbox's files.
 // It runs to completion even if ctx is canceled.
 func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) error {
@@ -36,7 +37,10 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	defer release()
 	primary := s.writable(ctx)
 	progress("stopping agents")
-	errs := []error{s.terminate(s.find("", "agent"), unix.SIGTERM, agentStopTimeout)}
+	errs := []error{
+		s.terminate(s.find("", RouterName), unix.SIGTERM, routerStopTimeout),
+		s.terminate(s.find("", "agent"), unix.SIGTERM, agentStopTimeout),
+	}
 	progress("stopping mysqlds")
 	replicas := slices.DeleteFunc(s.find("", "mysqld"), func(p proc) bool { return p.node == primary })
 	errs = append(errs, s.terminate(replicas, unix.SIGTERM, mysqldStopTimeout))
@@ -116,6 +120,9 @@ func (s *Sandbox) freeze(name string) error {
 // purge removes the files that Up wrote, and the directory if it is then empty.
 func (s *Sandbox) purge() error {
 	paths := []string{"secret", "client.toml", "my.cnf", "template", "template.new"}
+	if s.Router != nil {
+		paths = append(paths, RouterName)
+	}
 	for _, n := range s.Nodes {
 		paths = append(paths, n.Name)
 	}

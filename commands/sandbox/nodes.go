@@ -91,39 +91,54 @@ func (s *Sandbox) next() (Node, error) {
 	return n, nil
 }
 
-// startAgent starts a node's agent unless it is running. The agent runs in its own session
-// and outlives this process.
+// startAgent starts a node's agent unless it is running.
 func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 	if len(s.find(n.Name, "agent")) > 0 {
 		return false, nil
 	}
-	log, err := os.OpenFile(s.AgentLog(n.Name), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
+	if err := s.spawn(s.AgentLog(n.Name), "agent", "--config", s.configFile(n.Name)); err != nil {
 		return false, coded.Failed("start %s: %w", n.Name, err)
+	}
+	return true, nil
+}
+
+// spawn starts ha in the directory of its log. It runs in its own session and outlives this process.
+func (s *Sandbox) spawn(logFile string, args ...string) error {
+	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(s.Binary, "agent", "--config", s.configFile(n.Name))
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.NodeDir(n.Name), log, log
+	cmd := exec.Command(s.Binary, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = filepath.Dir(logFile), log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return false, coded.Failed("start %s: %w", n.Name, err)
+		return err
 	}
-	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the agent's log
-	return true, nil
+	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the log
+	return nil
 }
 
 // Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If mysqld
 // cannot start until a majority of agents is up, Start returns without waiting. note describes the result.
+// With [RouterName], it starts the router.
 func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
-	n, err := s.Node(name)
-	if err != nil {
-		return "", err
-	}
 	release, err := s.lock()
 	if err != nil {
 		return "", err
 	}
 	defer release()
+	if name == RouterName && s.Router != nil {
+		return routerProcess{s}.start(ctx)
+	}
+	return s.startNode(ctx, name)
+}
+
+func (s *Sandbox) startNode(ctx context.Context, name string) (note string, err error) {
+	n, err := s.Node(name)
+	if err != nil {
+		return "", err
+	}
 	started, err := s.startAgent(n)
 	if err != nil {
 		return "", err
@@ -163,8 +178,11 @@ const (
 )
 
 // Kill sends SIGKILL to a node's mysqld, its agent or both, waits for the processes to exit, and
-// returns their number. If only mysqld is killed, the agent restarts it.
+// returns their number. If only mysqld is killed, the agent restarts it. With [RouterName], it kills the router.
 func (s *Sandbox) Kill(name, what string) (int, error) {
+	if name == RouterName && s.Router != nil {
+		return routerProcess{s}.kill(what)
+	}
 	n, err := s.Node(name)
 	if err != nil {
 		return 0, err

@@ -20,7 +20,7 @@ import (
 type proc struct {
 	pid  int
 	node string // the node's name, which is also its subdirectory in the sandbox
-	kind string // "agent", "mysqld"
+	kind string // "agent", "mysqld" or "router"
 }
 
 // procs lists the sandbox's running processes. Zombies have no command line and are skipped.
@@ -61,11 +61,14 @@ func (s *Sandbox) identify(pid int) (proc, bool) {
 	return proc{pid: pid, node: node, kind: kind}, true
 }
 
-// classify finds an agent's configuration file or a mysqld's data directory in
+// classify finds an agent's configuration file, a router's state directory or a mysqld's data directory in
 // a command line.
 func classify(args []string) (kind, path string) {
 	if len(args) > 3 && args[1] == "agent" && args[2] == "--config" {
 		return "agent", args[3]
+	}
+	if len(args) > 3 && args[1] == "router" && args[2] == "--state-dir" {
+		return RouterName, args[3]
 	}
 	// mysqld need not be the first word: a shell or a dynamic loader may have started it.
 	if !slices.ContainsFunc(args[:min(len(args), 7)], isServer) {
@@ -84,7 +87,7 @@ var serverNames = []string{"mysqld", "mariadbd"}
 
 func isServer(program string) bool { return slices.Contains(serverNames, filepath.Base(program)) }
 
-// find returns the sandbox's processes of the given node and kind ("agent" or "mysqld"). An empty
+// find returns the sandbox's processes of the given node and kind. An empty
 // node or kind matches every process.
 func (s *Sandbox) find(node, kind string) []proc {
 	return slices.DeleteFunc(s.procs(), func(p proc) bool {

@@ -339,7 +339,11 @@ func TestWitness(t *testing.T) {
 func TestSideBySide(t *testing.T) {
 	a := newTestSandbox(t, "127.0.44.0")
 	b := a.sibling("127.0.45.0")
-	a.up("--nodes", "1")
+	a.up("--nodes", "1", "--no-router")
+	a.up() // like a sandbox of an older release, it stays without a router
+	if n := a.processes(); n != 2 {
+		t.Errorf("%d processes, want an agent and a mysqld", n)
+	}
 	b.up("--nodes", "1", "--port", "8811", "--mysql-port", "3316")
 	if code, st := a.status("127.0.44.1"); code != 0 || st.Nodes[0].Address != "127.0.44.1:8801" {
 		t.Errorf("exit code %d: %+v", code, st)
@@ -351,7 +355,7 @@ func TestSideBySide(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	a.sandbox(0, "down")
-	if a.processes() != 0 || b.processes() != 2 {
+	if a.processes() != 0 || b.processes() != 3 {
 		t.Errorf("%d and %d processes", a.processes(), b.processes())
 	}
 	if code, st := b.status(""); code != 0 || st.Nodes[0].Address != "127.0.45.1:8811" {

@@ -56,6 +56,8 @@ type Sandbox struct {
 	// DefaultsFile is an optional my.cnf from the user that every mysqld reads.
 	DefaultsFile string `json:"defaults_file,omitempty"`
 	Nodes        []Node `json:"nodes"`
+	// Router is nil if the sandbox was created without a router.
+	Router *Router `json:"router,omitempty"`
 }
 
 // Node is a node of a sandbox.
@@ -111,6 +113,9 @@ func plan(o Options) (*Sandbox, error) {
 			WithHint("Use --dir with a path of at most %d bytes.", maxDir)
 	}
 	s := &Sandbox{Dir: o.Dir, Base: o.Base, Port: o.Port, MySQLPort: o.MySQLPort, DefaultsFile: o.DefaultsFile}
+	if o.Router {
+		s.Router = planRouter(base.Next(), o.MySQLPort)
+	}
 	ip := base
 	for i := range total {
 		ip = ip.Next()
@@ -231,7 +236,11 @@ func (s *Sandbox) DSN(node string) (string, error) {
 	if n.Witness {
 		return "", fmt.Errorf("%s is a witness", node)
 	}
-	return fmt.Sprintf("%s:%s@tcp(%s)/%s?tls=preferred&timeout=2s", AppUser, AppPassword, n.MySQL, AppSchema), nil
+	return appDSN(n.MySQL), nil
+}
+
+func appDSN(address string) string {
+	return fmt.Sprintf("%s:%s@tcp(%s)/%s?tls=preferred&timeout=2s", AppUser, AppPassword, address, AppSchema)
 }
 
 // Find returns the sandbox in dir, or else the one with an agent at addr, or else the only one

@@ -42,6 +42,8 @@ type Options struct {
 	Binary    string // path of the ha executable; default: the running program
 	// DefaultsFile is a my.cnf for every mysqld, to try ha with the user's own settings.
 	DefaultsFile string
+	// Router gives a new sandbox a router, and starts the router of an existing sandbox that has one.
+	Router bool
 	// Progress receives short progress messages. It may be nil.
 	Progress func(string)
 }
@@ -66,6 +68,12 @@ func Up(ctx context.Context, o Options) (*Sandbox, api.Status, error) {
 	if err := s.checkPorts(); err != nil {
 		return s, st, err
 	}
+	withRouter := o.Router && s.Router != nil
+	if withRouter {
+		if err := (routerProcess{s}).checkPorts(); err != nil {
+			return s, st, err
+		}
+	}
 	if err := s.writeFiles(); err != nil {
 		return s, st, coded.Failed("write the sandbox's files: %w", err)
 	}
@@ -79,7 +87,12 @@ func Up(ctx context.Context, o Options) (*Sandbox, api.Status, error) {
 		return s, st, err
 	}
 	o.Progress("creating the account " + AppUser)
-	return s, st, s.createAccount(ctx, st.Primary)
+	if err := s.createAccount(ctx, st.Primary); err != nil || !withRouter {
+		return s, st, err
+	}
+	o.Progress("starting the router")
+	_, err = routerProcess{s}.start(ctx)
+	return s, st, err
 }
 
 // startCluster starts the stopped agents and waits until the cluster is healthy. It skips the nodes that were
@@ -315,12 +328,19 @@ func (s *Sandbox) Connect(primary string) string {
 	if err != nil {
 		n = s.Nodes[0]
 	}
-	host, port, _ := strings.Cut(n.MySQL, ":")
 	client := "mysql"
 	if filepath.Base(s.Mysqld) == "mariadbd" {
 		client = "mariadb"
 	}
-	fmt.Fprintf(&b, "write:   %s -h %s -P %s -u %s -p%s %s\n", client, host, port, AppUser, AppPassword, AppSchema)
+	login := func(address string) string {
+		host, port, _ := strings.Cut(address, ":")
+		return fmt.Sprintf("%s -h %s -P %s -u %s -p%s %s", client, host, port, AppUser, AppPassword, AppSchema)
+	}
+	if s.Router != nil && (routerProcess{s}).running() {
+		fmt.Fprintf(&b, "router:  %s  # follows the primary\n", login(s.Router.Write))
+		fmt.Fprintf(&b, "read:    %s  # a replica, through the router\n", login(s.Router.Read))
+	}
+	fmt.Fprintf(&b, "write:   %s\n", login(n.MySQL))
 	fmt.Fprintf(&b, "root:    %s -u root -S %s\n", client, s.socket(n.Name))
 	fmt.Fprintf(&b, "status:  ha status --addr %s\n", s.Nodes[0].Agent)
 	fmt.Fprintf(&b, "break:   ha sandbox kill %s mysqld\n", n.Name)
