@@ -63,9 +63,10 @@ type Ack struct {
 
 // Load is a set of writers, one for each server. All keep trying; only the primary accepts rows.
 type Load struct {
-	stop  context.CancelFunc
-	done  sync.WaitGroup
-	count atomic.Int64
+	stop   context.CancelFunc
+	done   sync.WaitGroup
+	count  atomic.Int64
+	failed atomic.Int64
 
 	mu   sync.Mutex
 	acks []Ack
@@ -223,6 +224,9 @@ func (l *Load) write(ctx context.Context, db *sql.DB, server Server, writer int6
 			first = time.Time{}
 			continue
 		}
+		if ctx.Err() == nil {
+			l.failed.Add(1)
+		}
 		wait := refusedWait
 		var refused *mysql.MySQLError
 		if errors.As(err, &refused) && refused.Number == accessDenied {
@@ -248,6 +252,9 @@ func (l *Load) acked(a Ack) {
 
 // Count returns the number of rows acknowledged so far.
 func (l *Load) Count() int64 { return l.count.Load() }
+
+// Failed returns the number of errors that the writers of [Start] have received.
+func (l *Load) Failed() int64 { return l.failed.Load() }
 
 // Pause waits for the statements in flight and pauses the writers until Resume.
 func (l *Load) Pause() {
