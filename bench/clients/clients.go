@@ -42,6 +42,16 @@ func (c client) sessions() []*session { return append([]*session{c.idle}, c.acti
 
 type clients []client
 
+func (cs clients) activeOn(path string) []*session {
+	var active []*session
+	for _, c := range cs {
+		if c.path == path {
+			active = append(active, c.active...)
+		}
+	}
+	return active
+}
+
 // connect runs every session's first transaction.
 func (cs clients) connect() error {
 	var group errgroup.Group

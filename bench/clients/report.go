@@ -39,7 +39,16 @@ func report(cs clients, name string, events []event) error {
 			}
 		}
 	}
-	return errors.Join(append(errs, table.Flush())...)
+	errs = append(errs, table.Flush())
+	for _, path := range []string{viaRouter, viaHAProxy} {
+		var pauses []time.Duration
+		for _, e := range events {
+			pause, _ := e.waits(cs.activeOn(path))
+			pauses = append(pauses, pause)
+		}
+		fmt.Printf("longest pause of any session through %s: p50 %d ms, p95 %d ms\n", path, ms(pauses, 50), ms(pauses, 95))
+	}
+	return errors.Join(errs...)
 }
 
 // checkRows compares the primary's rows with what the clients were told.

@@ -19,6 +19,9 @@ import (
 // answerTimeout is how long a client may take for one transaction, including its own start.
 const answerTimeout = 40 * time.Second
 
+// restartDelay keeps a program that exits at each error from taking the CPU during the pause that is being measured.
+const restartDelay = 300 * time.Millisecond
+
 // lastAttempt numbers the attempts of all sessions.
 var lastAttempt atomic.Int64
 
@@ -46,7 +49,9 @@ type session struct {
 // work starts a transaction at first and then once per period, unless the previous one is still running.
 func (s *session) work(ctx context.Context, first time.Time, period time.Duration) {
 	for wait.Sleep(ctx, period-time.Since(first)%period) {
-		_ = s.transact() // recorded
+		if s.transact() != nil && s.cmd == nil {
+			wait.Sleep(ctx, restartDelay)
+		}
 	}
 }
 
