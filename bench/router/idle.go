@@ -24,7 +24,7 @@ const (
 const (
 	activeSessions = 4
 	// spareFiles is what a process needs besides two sockets for each idle session.
-	spareFiles = 200
+	spareFiles = 300
 )
 
 // idleBench is a router with many idle and a few active sessions.
