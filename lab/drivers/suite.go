@@ -70,8 +70,9 @@ func runSuite(ctx context.Context, st *stage.Stage, program, tests, path, addr s
 	if err != nil {
 		return nil, err
 	}
+	// TestConcurrent exhausts max_connections, and accepts only the form of error 1040 that an administrator gets.
 	err = st.Exec(ctx, "DROP DATABASE IF EXISTS gotest", "CREATE DATABASE gotest", "GRANT ALL ON gotest.* TO "+login.User,
-		"GRANT SELECT ON performance_schema.* TO "+login.User)
+		"GRANT SELECT ON performance_schema.* TO "+login.User, "GRANT SUPER ON *.* TO "+login.User)
 	if err != nil {
 		return nil, err
 	}
