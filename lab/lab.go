@@ -52,6 +52,7 @@ type Lab struct {
 	Flavor  flavor.Flavor
 	Hosts   []*Host
 	Clients []*Client
+	Routers []*Router // see [Lab.AddRouter]
 
 	byAgents bool // agents acknowledge
 
@@ -271,6 +272,9 @@ func (l *Lab) createAccount(ctx context.Context, primary string) error {
 
 // Down stops the lab. Logs stay in Dir.
 func (l *Lab) Down() {
+	for _, r := range l.Routers {
+		r.remove()
+	}
 	for _, h := range l.Hosts {
 		h.mu.Lock()
 		for _, d := range h.boot.Disks {

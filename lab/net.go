@@ -209,9 +209,14 @@ func (l *Lab) filter(to *Host, losses []Loss) error {
 		return err
 	}
 	defer ns.Close()
+	return setFilter(ns, b.String())
+}
+
+// setFilter replaces the packet filter of a namespace.
+func setFilter(ns netns.NsHandle, rules string) error {
 	return in(ns, func() error {
 		cmd := exec.Command("iptables-restore")
-		cmd.Stdin = strings.NewReader(b.String())
+		cmd.Stdin = strings.NewReader(rules)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("iptables-restore: %w: %s", err, out)
 		}
@@ -261,6 +266,9 @@ func (l *Lab) Heal() error {
 		if h.Running() {
 			errs = append(errs, h.Delay(0, 0), l.net.join(cable(h.Name), "br0"), l.Plug(h.Name))
 		}
+	}
+	for _, r := range l.Routers {
+		errs = append(errs, r.LoseFrom(), l.net.join(cable(r.Name), "br0"))
 	}
 	for _, c := range l.Clients {
 		errs = append(errs, l.net.join(cable(c.Name), "br0"))

@@ -38,7 +38,8 @@ type chaos struct {
 
 	history history
 	hot     []*sql.DB
-	heavy   *heavy // nil without a heavy load
+	heavy   *heavy  // nil without a heavy load
+	routed  *routed // nil without routers
 	watch   watch
 	clients sync.WaitGroup
 	stop    context.CancelFunc
@@ -59,6 +60,11 @@ func newChaos(ctx context.Context, l layout, seed uint64, mysqld, keep string) (
 	c.lab, err = lab.Up(ctx, lab.Options{Hosts: l.data, Witnesses: l.witnesses, KeepLog: l.keepLog, ByAgents: l.agents, Clients: 2, Dir: c.dir, Mysqld: mysqld})
 	if err != nil {
 		return c, err
+	}
+	for l.routers && len(c.lab.Routers) < routerCount {
+		if _, err := c.lab.AddRouter(ctx); err != nil {
+			return c, err
+		}
 	}
 	return c, c.begin(ctx)
 }
@@ -85,6 +91,11 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if c.layout.routers {
+		if err := c.startRouted(ctx, db); err != nil {
+			return err
+		}
+	}
 	return c.watch.start(ctx, c.lab)
 }
 
@@ -106,8 +117,8 @@ func (c *chaos) startHeavy(ctx context.Context) error {
 }
 
 // connectHot connects the clients of the hot rows, from every client machine to the virtual IP
-// and to every host, so that a client partitioned with a deposed primary writes to it. It
-// returns the first connection through the virtual IP.
+// and to every host, so that a client partitioned with a deposed primary writes to it. Each router
+// also gets one. It returns the first connection through the virtual IP.
 func (c *chaos) connectHot() (*sql.DB, error) {
 	to := []string{lab.VIP}
 	for _, h := range c.lab.Hosts {
@@ -115,15 +126,22 @@ func (c *chaos) connectHot() (*sql.DB, error) {
 			to = append(to, h.Addr)
 		}
 	}
+	var dsns []string
 	for _, addr := range to {
 		for _, client := range c.lab.Clients {
-			db, err := sql.Open("mysql", c.lab.DSN(client.Name, addr, answerTimeout))
-			if err != nil {
-				return nil, err
-			}
-			db.SetMaxOpenConns(1)
-			c.hot = append(c.hot, db)
+			dsns = append(dsns, c.lab.DSN(client.Name, addr, answerTimeout))
 		}
+	}
+	for _, r := range c.lab.Routers {
+		dsns = append(dsns, r.DSN(answerTimeout))
+	}
+	for _, dsn := range dsns {
+		db, err := sql.Open("mysql", dsn)
+		if err != nil {
+			return nil, err
+		}
+		db.SetMaxOpenConns(1)
+		c.hot = append(c.hot, db)
 	}
 	return c.hot[0], nil
 }
@@ -141,13 +159,18 @@ func (c *chaos) checkHistory(ctx context.Context, primary string) error {
 			return err
 		}
 	}
+	if c.routed != nil {
+		if err := c.routed.sessions.Check(ctx, db); err != nil {
+			return fmt.Errorf("through the routers: %w", err)
+		}
+	}
 	return c.history.cut(func() ([]int64, error) { return readHot(ctx, db) })
 }
 
 // play injects faults for the given time, then runs the checks that need the whole run.
-func (c *chaos) play(ctx context.Context, total time.Duration) error {
+func (c *chaos) play(ctx context.Context, faults []fault, total time.Duration) error {
 	end := time.Now().Add(total)
-	next := sequence(c.seed)
+	next := sequence(c.seed, faults)
 	for time.Now().Before(end) && ctx.Err() == nil {
 		if err := c.round(ctx, next()); err != nil {
 			return err
@@ -201,6 +224,9 @@ func (c *chaos) round(ctx context.Context, s step) error {
 	c.rows += v.Rows.Acked
 	fmt.Printf("%3d %-80s %5.1f s, %s → %s, VIP out for %s; %s; %s\n", c.steps, s.name(), struck.Seconds(), st.Primary, v.Status.Primary,
 		gap.Round(time.Millisecond), v.Rows, c.watch.since())
+	if c.routed != nil {
+		fmt.Printf("    so far %s\n", c.routed)
+	}
 	if err := c.scene.Forget(ctx); err != nil {
 		return err
 	}
@@ -212,8 +238,13 @@ func (c *chaos) viaVIP() []load.Ack {
 	return c.scene.Acks(func(server string) bool { return !c.scene.Direct(server) })
 }
 
-// written waits until clients of the virtual IP write.
+// written waits until clients of the virtual IP write, and all those of the routers.
 func (c *chaos) written(ctx context.Context) error {
+	if c.routed != nil {
+		if err := c.routed.awaitWrites(ctx); err != nil {
+			return err
+		}
+	}
 	from := time.Now()
 	return lab.Eventually(writeTimeout, func() error {
 		acks := c.viaVIP()

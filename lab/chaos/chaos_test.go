@@ -14,7 +14,7 @@ import (
 
 // One seed gives one sequence, and every fault comes once before one comes again.
 func TestSequence(t *testing.T) {
-	a, b := sequence(7), sequence(7)
+	a, b := sequence(7, faults), sequence(7, faults)
 	seen := map[string]int{}
 	pairs := 0
 	for range 3 * len(faults) {
@@ -41,7 +41,7 @@ func TestSequence(t *testing.T) {
 	if pairs < len(faults)/2 || pairs > 2*len(faults) {
 		t.Errorf("%d pairs", pairs)
 	}
-	if c := sequence(8); c() == sequence(7)() {
+	if c := sequence(8, faults); c() == sequence(7, faults)() {
 		t.Error("another seed begins in the same way") // 1 in 600; not with these
 	}
 }

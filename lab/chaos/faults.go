@@ -15,13 +15,15 @@ import (
 	"ha/lab"
 )
 
-// fault is a failure to inject. do injects it and returns its undo function, which may be
-// called after the host was rebooted.
+// fault is a failure to inject.
 type fault struct {
 	name  string
 	lasts [2]time.Duration // minimum and maximum
-	do    func(ctx context.Context, c *chaos, t targets) (undo func() error, err error)
+	do    injector
 }
+
+// injector injects a fault and returns its undo function, which may be called after the host was rebooted.
+type injector func(ctx context.Context, c *chaos, t targets) (undo func() error, err error)
 
 // targets are the hosts by their roles at the time of the fault.
 type targets struct {
@@ -37,7 +39,7 @@ var (
 )
 
 // kill sends SIGKILL once.
-func kill(kind string, whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
+func kill(kind string, whom func(targets) *lab.Host) injector {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		whom(t).Signal(kind, unix.SIGKILL)
 		return nothing, nil
@@ -45,7 +47,7 @@ func kill(kind string, whom func(targets) *lab.Host) func(context.Context, *chao
 }
 
 // stop suspends processes until the fault is undone.
-func stop(kind string, whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
+func stop(kind string, whom func(targets) *lab.Host) injector {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		h := whom(t)
 		h.Signal(kind, unix.SIGSTOP)
@@ -54,7 +56,7 @@ func stop(kind string, whom func(targets) *lab.Host) func(context.Context, *chao
 }
 
 // off powers a host off.
-func off(whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
+func off(whom func(targets) *lab.Host) injector {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		h := whom(t)
 		return h.On, h.PowerOff()
@@ -62,7 +64,7 @@ func off(whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (f
 }
 
 // lose drops packets. Undoing it heals the whole network.
-func lose(losses func(targets) []lab.Loss) func(context.Context, *chaos, targets) (func() error, error) {
+func lose(losses func(targets) []lab.Loss) injector {
 	return func(_ context.Context, c *chaos, t targets) (func() error, error) {
 		return c.lab.Heal, c.lab.Lose(losses(t)...)
 	}
@@ -75,7 +77,7 @@ func coordinator(t targets) *lab.Host { return t.coordinator }
 // onDisk is the prefix of the names of disk faults.
 const onDisk = "disk of the primary"
 
-// faults lists every fault that chaos can inject.
+// faults lists the faults of the cluster.
 var faults = []fault{
 	{"mysqld of the primary killed", short, kill(lab.Mysqld, primary)},
 	{"mysqld of a replica killed", short, kill(lab.Mysqld, replica)},
@@ -138,10 +140,25 @@ var faults = []fault{
 	{"disk of the primary read-only", while, func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		return func() error { return errors.Join(t.primary.PowerOff(), t.primary.On()) }, t.primary.ReadOnly(lab.MySQLDisk)
 	}},
-	{"switchover", short, func(ctx context.Context, c *chaos, _ targets) (func() error, error) {
-		c.switchover(ctx)
-		return nothing, nil
-	}},
+	{"switchover", short, switchover},
+}
+
+func switchover(ctx context.Context, c *chaos, _ targets) (func() error, error) {
+	c.switchover(ctx)
+	return nothing, nil
+}
+
+// chooseFaults returns the faults whose names contain only.
+func chooseFaults(only string, routers bool) ([]fault, error) {
+	chosen := slices.Clone(faults)
+	if routers {
+		chosen = append(chosen, routerFaults...)
+	}
+	chosen = slices.DeleteFunc(chosen, func(f fault) bool { return !strings.Contains(f.name, only) })
+	if !slices.ContainsFunc(chosen, func(f fault) bool { return !strings.HasPrefix(f.name, onDisk) }) {
+		return nil, fmt.Errorf("-faults %q selects nothing, or only disk faults, which cannot overlap", only)
+	}
+	return chosen, nil
 }
 
 // freed undoes Fill, even if the host was powered off meanwhile.
@@ -169,7 +186,7 @@ func (s step) name() string {
 
 // sequence returns the fault generator for a seed: each fault alone in random order, then
 // random pairs, and so on.
-func sequence(seed uint64) func() step {
+func sequence(seed uint64, faults []fault) func() step {
 	r := rand.New(rand.NewPCG(seed, 1))
 	span := func(lasts [2]time.Duration) time.Duration {
 		return lasts[0] + time.Duration(r.Int64N(int64(lasts[1]-lasts[0]+1)))
@@ -183,7 +200,7 @@ func sequence(seed uint64) func() step {
 		alone = alone[1:]
 		s := step{first: b, lasts: span(b.lasts)}
 		if r.IntN(5) < 2 {
-			s.second = other(b, r)
+			s.second = other(b, faults, r)
 			s.after = time.Duration(r.Int64N(int64(s.lasts)))
 			s.secondLasts = span(s.second.lasts)
 		}
@@ -193,7 +210,7 @@ func sequence(seed uint64) func() step {
 
 // other chooses a fault to overlap with b. It never combines two disk faults, because filling
 // a frozen disk would hang.
-func other(b *fault, r *rand.Rand) *fault {
+func other(b *fault, faults []fault, r *rand.Rand) *fault {
 	for {
 		o := &faults[r.IntN(len(faults))]
 		if !strings.HasPrefix(b.name, onDisk) || !strings.HasPrefix(o.name, onDisk) {

@@ -37,6 +37,7 @@ type layout struct {
 	keepLog         bool
 	agents          bool // agents acknowledge instead of mysqld
 	heavy           bool // the load has large transactions and long statements
+	routers         bool // some clients connect through routers
 }
 
 var layouts = []layout{
@@ -52,6 +53,8 @@ func run(ctx context.Context) error {
 	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "seed for the choice of faults")
 	agents := flag.Bool("agents", false, "agents acknowledge in every layout")
 	heavy := flag.Bool("heavy", false, "add large transactions and long statements to the load")
+	routers := flag.Bool("routers", true, "add routers, with their own clients and faults")
+	onlyFaults := flag.String("faults", "", "only the faults whose names contain this")
 	only := flag.String("layout", "", "only the layout whose name contains this")
 	mysqld := flag.String("mysqld", os.Getenv("HA_MYSQLD"), "path of mysqld")
 	report := flag.String("report", "", "write the report to this file as well")
@@ -72,14 +75,19 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	faults, err := chooseFaults(*onlyFaults, *routers)
+	if err != nil {
+		return err
+	}
 	total := time.Duration(*minutes * float64(time.Minute))
 	fmt.Printf("chaos: %s %s, seed %d, %s, %d layouts\n", fl.Product(), fl.Series(), *seed, total, len(chosen))
 	var errs []error
 	out := fmt.Sprintf("# Chaos of seed %d, %s\n", *seed, total)
 	for i, l := range chosen {
+		l.routers = *routers
 		c, err := newChaos(ctx, l, *seed+uint64(i)*1_000_003, *mysqld, *keep)
 		if err == nil {
-			err = c.play(ctx, total/time.Duration(len(chosen)))
+			err = c.play(ctx, faults, total/time.Duration(len(chosen)))
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w (seed %d)", l.name, err, *seed))

@@ -22,6 +22,9 @@ func (c *chaos) report(seed uint64, err error) string {
 	if c.heavy != nil {
 		verdict += "; " + c.heavy.String()
 	}
+	if c.routed != nil {
+		verdict += "; " + c.routed.String()
+	}
 	if err != nil {
 		verdict = "**FAILED**: " + err.Error()
 	}
