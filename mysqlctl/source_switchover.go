@@ -59,6 +59,7 @@ func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
 }
 
 // SurveySessions returns the state that sessions cannot see themselves, which routers need in order to move them.
-func (s *sourceRole) SurveySessions(ctx context.Context) (flavor.SessionSurvey, error) {
-	return s.conn.flavor().Survey(ctx, s.conn.read)
+// Without connection IDs it surveys all sessions, which is slow if there are thousands.
+func (s *sourceRole) SurveySessions(ctx context.Context, ids ...uint32) (flavor.SessionSurvey, error) {
+	return s.conn.flavor().Survey(ctx, s.conn.read, ids)
 }

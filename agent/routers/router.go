@@ -21,7 +21,6 @@ type router struct {
 	maxLag time.Duration
 
 	status   atomic.Pointer[api.RouterStatus]
-	survey   atomic.Uint64 // the ID of the survey that the router waits for, or 0
 	done     atomic.Uint64 // the ID of the last step that it has finished
 	progress chan struct{} // signals a change of done
 	gone     chan struct{} // closed when the connection has ended
@@ -31,6 +30,7 @@ type router struct {
 	next   routing.FromAgent
 	view   routing.View // the last one queued
 	sentAt time.Time
+	survey routing.SurveyRequest // what the router waits for
 }
 
 // greet reads a router's first message.
@@ -70,8 +70,10 @@ func (r *router) run(surveys chan<- struct{}) error {
 			r.done.Store(m.Done)
 			wait.Signal(r.progress)
 		}
-		if m.Survey != 0 {
-			r.survey.Store(m.Survey)
+		if m.Survey.ID != 0 {
+			r.mu.Lock()
+			r.survey.Add(m.Survey)
+			r.mu.Unlock()
 			wait.Signal(surveys)
 		}
 	}
@@ -110,9 +112,19 @@ func (r *router) queueView(view routing.View, step *routing.Step) {
 	}
 }
 
+func (r *router) takeSurveyRequest() (request routing.SurveyRequest) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	request, r.survey = r.survey, request
+	return request
+}
+
 func (r *router) queueSurvey(s routing.Survey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.next.Survey != nil { // s would also be taken as the answer about the sessions of the unsent one
+		s = routing.Survey{ID: s.ID, Err: "the router reads its answers too slowly"}
+	}
 	r.next.Survey = &s
 	wait.Signal(r.queued)
 }

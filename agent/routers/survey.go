@@ -19,16 +19,18 @@ func (s *Service) answerSurveys(ctx context.Context) {
 			return
 		case <-s.surveys:
 		}
+		var combined routing.SurveyRequest
 		waiting := map[*router]uint64{}
 		for _, r := range s.all() {
-			if id := r.survey.Swap(0); id != 0 {
-				waiting[r] = id
+			if request := r.takeSurveyRequest(); request.ID != 0 {
+				waiting[r] = request.ID
+				combined.Add(request)
 			}
 		}
 		if len(waiting) == 0 {
 			continue
 		}
-		answer := s.survey(ctx)
+		answer := s.survey(ctx, combined.Sessions)
 		for r, id := range waiting {
 			answer.ID = id
 			r.queueSurvey(answer)
@@ -36,14 +38,14 @@ func (s *Service) answerSurveys(ctx context.Context) {
 	}
 }
 
-func (s *Service) survey(ctx context.Context) routing.Survey {
+func (s *Service) survey(ctx context.Context, sessions []uint32) routing.Survey {
 	n := s.env.Node()
 	if n == nil || n.Admin == nil {
 		return routing.Survey{Err: "the agent has no mysqld, or is still starting"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	found, err := n.Admin.SurveySessions(ctx)
+	found, err := n.Admin.SurveySessions(ctx, sessions...)
 	if err != nil {
 		return routing.Survey{Err: err.Error()}
 	}

@@ -4,6 +4,7 @@ package routing
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"ha/api"
@@ -17,9 +18,8 @@ type FromRouter struct {
 	// MaxLag, in the first message, is the lag limit for [Server.Readable].
 	MaxLag time.Duration `json:"max_lag,omitempty"`
 	// Done is the ID of a [Step] that the router has finished.
-	Done uint64 `json:"done,omitempty"`
-	// Survey asks for a [Survey] with this ID. IDs increase.
-	Survey uint64 `json:"survey,omitempty"`
+	Done   uint64        `json:"done,omitempty"`
+	Survey SurveyRequest `json:"survey,omitzero"`
 }
 
 // FromAgent is a message to a router. An empty message is a heartbeat.
@@ -97,6 +97,25 @@ type Step struct {
 	Epoch   uint64        `json:"epoch"`   // the epoch that is to end
 	Hold    bool          `json:"hold,omitempty"`
 	Within  time.Duration `json:"within"` // how long the coordinator waits
+}
+
+// SurveyRequest asks for a [Survey]. The zero value asks for nothing.
+type SurveyRequest struct {
+	ID uint64 `json:"id"` // increases with each request
+	// Sessions lists connection IDs. It is empty for all sessions.
+	Sessions []uint32 `json:"sessions,omitempty"`
+}
+
+// maxListed keeps a request within the size limit of a message.
+const maxListed = 2000
+
+// Add extends r so that its answer also answers a later request.
+func (r *SurveyRequest) Add(later SurveyRequest) {
+	all := r.ID != 0 && len(r.Sessions) == 0 || len(later.Sessions) == 0
+	r.ID, r.Sessions = later.ID, slices.Concat(r.Sessions, later.Sessions)
+	if all || len(r.Sessions) > maxListed {
+		r.Sessions = nil
+	}
 }
 
 // Survey lists, by connection ID, the state that sessions cannot see themselves. It answers all requests up to ID.

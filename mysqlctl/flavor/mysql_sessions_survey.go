@@ -3,16 +3,33 @@ package flavor
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
+	"strconv"
 	"strings"
 )
 
+// maxLookups is the most sessions whose user variables are read one by one. Reading the whole table takes time that is
+// quadratic in the number of connections: with 10,000, about as long as this many lookups.
+const maxLookups = 500
+
 // Survey joins the tables itself. An index lookup in performance_schema scans all records, so a join would take
-// quadratic time, and some lookups by THREAD_ID crash mysqld.
-func (mysqlSessions) Survey(ctx context.Context, q Querier) (SessionSurvey, error) {
-	sets, err := q.Sets(ctx, `SELECT DISTINCT 'lock' AS kind, OWNER_THREAD_ID AS thread FROM performance_schema.metadata_locks WHERE OWNER_THREAD_ID IS NOT NULL;
- SELECT 'variable' AS kind, THREAD_ID AS thread, VARIABLE_NAME AS name FROM performance_schema.user_variables_by_thread;
+// quadratic time, and some joins with the table threads crash mysqld.
+func (mysqlSessions) Survey(ctx context.Context, q Querier, sessions []uint32) (SessionSurvey, error) {
+	ids, err := clientThreads(ctx, q, sessions)
+	if err != nil {
+		return SessionSurvey{}, err
+	}
+	variables := "SELECT 'variable' AS kind, THREAD_ID AS thread, VARIABLE_NAME AS name FROM performance_schema.user_variables_by_thread"
+	if len(sessions) > 0 && len(ids) <= maxLookups {
+		var lookups strings.Builder
+		for thread := range ids {
+			lookups.WriteString(variables + " WHERE THREAD_ID = " + thread + ";")
+		}
+		variables = lookups.String()
+	} else {
+		variables += ";"
+	}
+	sets, err := q.Sets(ctx, variables+`
+ SELECT DISTINCT 'lock' AS kind, OWNER_THREAD_ID AS thread FROM performance_schema.metadata_locks WHERE OWNER_THREAD_ID IS NOT NULL;
  SELECT 'instrument' AS kind FROM performance_schema.setup_instruments WHERE NAME = 'wait/lock/metadata/sql/mdl' AND ENABLED = 'YES';
  SELECT 'consumer' AS kind FROM performance_schema.setup_consumers WHERE NAME = 'global_instrumentation' AND ENABLED = 'YES';
  SELECT 'lost' AS kind, VARIABLE_NAME AS name FROM performance_schema.global_status WHERE VARIABLE_VALUE <> '0' AND CONCAT(VARIABLE_NAME) IN
@@ -26,10 +43,6 @@ func (mysqlSessions) Survey(ctx context.Context, q Querier) (SessionSurvey, erro
 		return SessionSurvey{}, errors.New("the instrument wait/lock/metadata/sql/mdl of performance_schema is off")
 	case len(sets["lost"]) > 0:
 		return SessionSurvey{}, errors.New("performance_schema has lost records: " + sets["lost"][0]["name"] + " is not 0")
-	}
-	ids, err := connectionIDs(ctx, q, slices.Concat(sets["lock"], sets["variable"]))
-	if err != nil {
-		return SessionSurvey{}, err
 	}
 	found := SessionSurvey{Variables: map[uint32][]string{}}
 	for _, r := range sets["lock"] {
@@ -45,15 +58,18 @@ func (mysqlSessions) Survey(ctx context.Context, q Querier) (SessionSurvey, erro
 	return found, nil
 }
 
-// connectionIDs maps the threads in rows to their connections. It fails if any client's thread is not instrumented.
-func connectionIDs(ctx context.Context, q Querier, rows []Row) (map[string]uint32, error) {
-	threads := map[string]bool{"0": true} // the list must not be empty
-	for _, r := range rows {
-		threads[r["thread"]] = true
+// clientThreads maps threads to connection IDs, for the given sessions or else all. It fails if one is not instrumented.
+func clientThreads(ctx context.Context, q Querier, sessions []uint32) (map[string]uint32, error) {
+	query := `SELECT THREAD_ID, PROCESSLIST_ID, INSTRUMENTED FROM performance_schema.threads
+ WHERE PROCESSLIST_ID + 0 <> CONNECTION_ID() AND CONNECTION_TYPE IS NOT NULL`
+	if len(sessions) > 0 {
+		var list []string
+		for _, id := range sessions {
+			list = append(list, strconv.FormatUint(uint64(id), 10))
+		}
+		query += " AND PROCESSLIST_ID + 0 IN (" + strings.Join(list, ",") + ")"
 	}
-	found, err := q.Text(ctx, `SELECT t.THREAD_ID, t.PROCESSLIST_ID, t.INSTRUMENTED FROM performance_schema.threads t
- WHERE (t.INSTRUMENTED = 'NO' AND `+isClient+` OR t.THREAD_ID + 0 IN (`+strings.Join(slices.Collect(maps.Keys(threads)), ",")+`))
- AND t.PROCESSLIST_ID + 0 <> CONNECTION_ID() AND CONCAT(t.PROCESSLIST_USER) IS NOT NULL`)
+	found, err := q.Text(ctx, query)
 	ids := map[string]uint32{}
 	for _, r := range found {
 		if !IsOn(r[2]) {

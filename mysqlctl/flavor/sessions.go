@@ -23,8 +23,9 @@ type Sessions interface {
 	UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error)
 	// DumpLoads returns a counter that grows whenever a mysqldump script is loaded with sql_log_bin=0.
 	DumpLoads(ctx context.Context, q Querier) (int64, error)
-	// Survey returns the state that sessions cannot see themselves. It fails if the result might be incomplete.
-	Survey(ctx context.Context, q Querier) (SessionSurvey, error)
+	// Survey returns the state that the given sessions, or else all, cannot see themselves.
+	// It fails if the result might be incomplete.
+	Survey(ctx context.Context, q Querier, sessions []uint32) (SessionSurvey, error)
 }
 
 // SessionSurvey is what only an administrator can see of the sessions, by connection ID.

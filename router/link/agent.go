@@ -89,7 +89,8 @@ func (a *agent) run(ctx context.Context, events chan<- event) {
 		deliver(event{err: err})
 		if errors.Is(err, wire.ErrWrongCredential) || errors.As(err, new(*coded.Error)) {
 			if logs.Allow("credential") {
-				a.cfg.Log.Error("the credential is not valid, for example after `ha secret rotate`: "+credentialHint+"; no restart is needed",
+				a.cfg.Log.Error("the credential is not valid, for example after `ha secret rotate`: "+credentialHint+""+
+					"; restart the router only if it reads a copy, as under systemd",
 					"agent", a.addr, "file", a.cfg.CredentialFile, "err", err)
 			}
 		} else if logs.Allow("connection") {
@@ -191,7 +192,7 @@ func (a *agent) closed() {
 	a.answered(routing.Survey{ID: last, Err: connectionLost})
 }
 
-func (a *agent) survey(ctx context.Context) (routing.Survey, error) {
+func (a *agent) survey(ctx context.Context, sessions []uint32) (routing.Survey, error) {
 	answer := make(chan routing.Survey, 1)
 	a.queue(func(m *routing.FromRouter) {
 		if a.hangUp == nil {
@@ -199,7 +200,8 @@ func (a *agent) survey(ctx context.Context) (routing.Survey, error) {
 			return
 		}
 		a.lastSurvey++
-		m.Survey, a.surveys[a.lastSurvey] = a.lastSurvey, answer
+		a.surveys[a.lastSurvey] = answer
+		m.Survey.Add(routing.SurveyRequest{ID: a.lastSurvey, Sessions: sessions})
 	})
 	select {
 	case <-ctx.Done():

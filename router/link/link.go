@@ -90,15 +90,20 @@ func (l *Link) Agents() int {
 	return len(l.reached)
 }
 
-// Survey implements [proxy.Config.Survey] by asking the server's agent.
+// Survey surveys all sessions of a server.
 func (l *Link) Survey(ctx context.Context, server string) (map[uint32]proxy.HiddenState, error) {
+	return l.SurveySessions(ctx, server, nil)
+}
+
+// SurveySessions implements [proxy.Config.Survey] by asking the server's agent about the given connection IDs.
+func (l *Link) SurveySessions(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
 	l.mu.Lock()
 	a := l.reached[server]
 	l.mu.Unlock()
 	if a == nil {
 		return nil, fmt.Errorf("the agent of %s is not reached", server)
 	}
-	found, err := a.survey(ctx)
+	found, err := a.survey(ctx, sessions)
 	if err != nil {
 		return nil, fmt.Errorf("ask the agent of %s: %w", server, err)
 	}

@@ -70,9 +70,10 @@ func (f *stateFile) save(k knowledge) {
 
 func (f *stateFile) run(ctx context.Context) {
 	var written *knowledge
-	for ctx.Err() == nil {
+	for stopping := false; !stopping; {
 		select {
 		case <-ctx.Done():
+			stopping = true
 		case <-f.changed:
 			wait.Sleep(ctx, wait.Beat) // one write for all steps of a switchover
 		}

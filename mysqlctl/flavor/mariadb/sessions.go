@@ -94,6 +94,6 @@ func (sessions) OSThreads(ctx context.Context, q flavor.Querier, session uint64)
 }
 
 // Survey is not needed, because MariaDB's sessions can list their own user variables.
-func (sessions) Survey(context.Context, flavor.Querier) (flavor.SessionSurvey, error) {
+func (sessions) Survey(context.Context, flavor.Querier, []uint32) (flavor.SessionSurvey, error) {
 	return flavor.SessionSurvey{}, errors.ErrUnsupported
 }
