@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/api/locate"
 	"ha/coded"
 	rotation "ha/commands/secret"
@@ -37,6 +38,11 @@ func rotateSecret(c *cli.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
+	var routers []api.RouterStatus // asked first, because the rotation disconnects them
+	if client, err := cluster.Client(); err == nil {
+		routers = listRouters(ctx, client)
+		client.HTTP.CloseIdleConnections()
+	}
 	r := rotation.Rotation{Secret: cluster.Secret, Progress: func(s string) { fmt.Fprintln(c.App.ErrWriter, s) },
 		Agents: func(ctx context.Context, s wire.Secrets) ([]rotation.Agent, error) {
 			return members(ctx, cluster, s)
@@ -54,6 +60,9 @@ func rotateSecret(c *cli.Context) error {
 		fmt.Fprintln(c.App.Writer, f)
 	}
 	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one of them to any other host that runs ha commands against this cluster.")
+	if len(routers) > 0 {
+		fmt.Fprintln(c.App.ErrWriter, "Now write the output of `ha router credential` to each router's credential file. Until then, routers cannot follow a change of the primary.")
+	}
 	return nil
 }
 

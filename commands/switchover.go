@@ -43,8 +43,8 @@ func awaitSessions(ctx context.Context, client *api.Client, epoch uint64) (repor
 	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()
 	for began := time.Now(); ; {
-		var routers []api.RouterStatus
-		if _, err := client.Get(ctx, api.PathRouters, &routers); err != nil || len(routers) == 0 {
+		routers := listRouters(ctx, client)
+		if len(routers) == 0 {
 			return report
 		}
 		report = api.ReportSessions(routers, epoch)
@@ -53,4 +53,12 @@ func awaitSessions(ctx context.Context, client *api.Client, epoch uint64) (repor
 			return report
 		}
 	}
+}
+
+// listRouters returns the routers of the first agent that lists them, or none.
+func listRouters(ctx context.Context, client *api.Client) (routers []api.RouterStatus) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	_, _ = client.Get(ctx, api.PathRouters, &routers) // agents of older releases lack the path
+	return routers
 }
