@@ -3,23 +3,17 @@ package agent
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
-	"time"
+
+	"ha/internal/sdnotify"
 )
-
-// notifySocket is the environment variable that names systemd's socket for a service of Type=notify.
-const notifySocket = "NOTIFY_SOCKET"
-
-// notifyTimeout is the timeout for writing to the init system.
-const notifyTimeout = time.Second
 
 // initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
 // not inherit the socket, so they cannot report for the agent. The agent never sends STOPPING=1, because systemd
 // would then kill the process even when [Run] is only restarting the agent.
 func initNotifier(ctx context.Context, log *slog.Logger) (report func(state string)) {
-	path := os.Getenv(notifySocket)
-	_ = os.Unsetenv(notifySocket)
+	path := os.Getenv(sdnotify.SocketVariable)
+	_ = os.Unsetenv(sdnotify.SocketVariable)
 	if path == "" {
 		return func(string) {}
 	}
@@ -27,13 +21,7 @@ func initNotifier(ctx context.Context, log *slog.Logger) (report func(state stri
 		if ctx.Err() != nil {
 			return
 		}
-		c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
-		if err == nil {
-			_ = c.SetWriteDeadline(time.Now().Add(notifyTimeout))
-			_, err = c.Write([]byte(state))
-			_ = c.Close()
-		}
-		if err != nil {
+		if err := sdnotify.Send(path, state); err != nil {
 			log.Warn("cannot notify the init system", "socket", path, "err", err)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ha/internal/sdnotify"
 )
 
 // The agent reports its progress to the init system, and its child processes cannot do so on its behalf.
@@ -20,7 +22,7 @@ func TestInitNotifier(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	t.Setenv(notifySocket, path)
+	t.Setenv(sdnotify.SocketVariable, path)
 	expect := func(want string) {
 		t.Helper()
 		buf := make([]byte, 1000)
@@ -34,8 +36,8 @@ func TestInitNotifier(t *testing.T) {
 	var log bytes.Buffer
 	report := initNotifier(ctx, slog.New(slog.NewTextHandler(&log, nil)))
 	expect("STATUS=")
-	if left, is := os.LookupEnv(notifySocket); is {
-		t.Errorf("mysqld would inherit %s=%s", notifySocket, left)
+	if left, is := os.LookupEnv(sdnotify.SocketVariable); is {
+		t.Errorf("mysqld would inherit %s=%s", sdnotify.SocketVariable, left)
 	}
 	report("READY=1")
 	expect("READY=1")
@@ -60,7 +62,7 @@ func TestInitNotifierDuringRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	t.Setenv(notifySocket, path)
+	t.Setenv(sdnotify.SocketVariable, path)
 	ctx, stop := context.WithCancel(t.Context())
 	initNotifier(ctx, slog.New(slog.DiscardHandler))
 	stop()
