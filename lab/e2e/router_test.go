@@ -1,0 +1,258 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
+)
+
+// Sessions behind a router survive switchovers without an error, and a crash if they are idle.
+func TestRouter(t *testing.T) {
+	e := newE2E(t, "127.0.227.0")
+	r := e.router(1)
+	stop := r.writers(3)
+	variable := e.sessionAt(r.write, "SELECT 7 INTO @a")
+	locked := e.sessionAt(r.write, "DO GET_LOCK('a', 0)")
+	r.await("it has 5 sessions", func(st api.RouterStatus) bool { return st.Sessions == 5 })
+	first := e.healthy().Primary
+	if said := strings.Join(strings.Fields(e.ha("status")), " "); !strings.Contains(said, "r1 127.0.0.1 "+first+" 5 0") {
+		t.Errorf("ha status: %s", said)
+	}
+
+	if said := e.ha("switchover"); !strings.Contains(said, "routers: 4 sessions moved, 1 closed (") {
+		t.Errorf("ha switchover: %s", said)
+	}
+	if locked.run("DO 1") == nil {
+		t.Error("a session went on without its lock")
+	}
+	e.healthy()
+	out := e.switchOver()
+	if s := out.Sessions; s.Routers != 1 || s.Moved != 4 || len(s.Closed)+len(s.Silent)+s.Pending != 0 {
+		t.Errorf("sessions: %+v", s)
+	}
+	variable.isOn(out.Primary)
+	if a := variable.number("SELECT @a"); a != 7 {
+		t.Errorf("@a = %d", a)
+	}
+	stop()
+
+	idle := e.sessionAt(r.write, "DO 1")
+	e.kill(e.healthy().Primary, sandbox.KillMysqld)
+	e.sessionAt(r.write, routedInsert)
+	e.must(idle.run(routedInsert))
+}
+
+// Every command that changes the primary on purpose drains the routers.
+func TestRouterPlannedChanges(t *testing.T) {
+	e := newE2E(t, "127.0.228.0")
+	stop := e.router(1).writers(2)
+	e.healthy()
+	if said := e.ha("drill", "--yes"); strings.Count(said, "routers: 2 sessions moved, 0 closed\n") != 2 {
+		t.Errorf("ha drill: %s", said)
+	}
+	e.ha("mysqld", "restart", e.healthy().Primary)
+	if code, said := e.local("step-down", "--config", e.configOf(e.healthy().Primary)); code != 0 {
+		t.Errorf("ha step-down: exit code %d: %s", code, said)
+	}
+	if st := e.status(); st.Epoch != e.epoch+4 {
+		t.Errorf("epoch %d after four switchovers from epoch %d", st.Epoch, e.epoch)
+	}
+	stop()
+}
+
+func TestRouterSwitchoverGivenUp(t *testing.T) {
+	e := newE2E(t, "127.0.229.0")
+	r := e.router(1)
+	stop := r.writers(2)
+	bound := e.sessionAt(r.write, "CREATE TEMPORARY TABLE mine (i INT)")
+	primary, err := e.HealthyPrimary(t.Context())
+	e.must(err)
+	e.sessionAt(primary.MySQL, "CREATE TABLE held (i INT PRIMARY KEY)", "LOCK TABLES held WRITE")
+	if code, said := e.try("switchover"); code != coded.ExitBusy {
+		t.Fatalf("exit code %d: %s", code, said)
+	}
+	e.must(bound.run("INSERT INTO mine VALUES (1)"))
+	stop()
+	if log := r.log(); !strings.Contains(log, "holding transactions") || strings.Contains(log, "not ended in time") {
+		t.Error("the hold did not begin, or ended only at the router's deadline")
+	}
+}
+
+func TestRouterFrozen(t *testing.T) {
+	e := newE2E(t, "127.0.230.0")
+	frozen, other := e.router(1), e.router(2)
+	idle := e.sessionAt(frozen.write, "DO 1")
+	thaw := func() {
+		e.must(frozen.cmd.Process.Signal(syscall.SIGCONT))
+		now := e.healthy()
+		frozen.await("it catches up", func(st api.RouterStatus) bool { return st.Epoch == now.Epoch })
+		idle.isOn(now.Primary)
+	}
+	stop := other.writers(2)
+	e.ha("config", "set", "router_drain=1s")
+	e.healthy()
+	e.must(frozen.cmd.Process.Signal(syscall.SIGSTOP))
+	out := e.switchOver()
+	t.Logf("the switchover took %d ms: %+v", out.TookMS, out.Sessions)
+	if out.TookMS < 1000 || out.Sessions.Moved != 2 {
+		t.Error("want a wait for one router, and the sessions of the other")
+	}
+	stop()
+	thaw()
+
+	// The primary crashes while a switchover waits for both routers.
+	e.ha("config", "set", "router_drain=30s")
+	before := e.healthy()
+	e.sessionAt(other.write, "BEGIN", routedInsert)
+	held := strings.Count(other.log(), "holding transactions")
+	e.background(e.Binary, "switchover", "--timeout", "3m", "--config", e.ClientConfig())
+	e.eventually(routerPatience, "the hold begins", func() (bool, string) { return strings.Count(other.log(), "holding transactions") > held, "" })
+	e.must(frozen.cmd.Process.Signal(syscall.SIGSTOP))
+	at := time.Now()
+	e.kill(before.Primary, sandbox.KillMysqld)
+	e.sessionAt(other.write, routedInsert)
+	if took := time.Since(at); took > 3*time.Second {
+		t.Errorf("the failover took %v", took)
+	}
+	thaw()
+	e.check()
+}
+
+func TestRouterWithoutAgents(t *testing.T) {
+	e := newE2E(t, "127.0.231.0")
+	r := e.router(1)
+	e.ha("config", "set", "lease=1m") // outlasts the absence of the agents
+	stop := r.writers(2)
+	before := e.healthy()
+	for _, node := range []string{before.Coordinator, before.Primary} {
+		e.kill(node, sandbox.KillAgent)
+		e.start(node)
+		e.healthy()
+	}
+	r.await("it has two replicas", func(st api.RouterStatus) bool { return len(st.Replicas) == 2 })
+
+	// All agents die in the middle of a switchover.
+	open := e.sessionAt(r.write, "BEGIN", "SELECT * FROM routed")
+	e.background(e.Binary, "switchover", "--config", e.ClientConfig())
+	r.awaitLog("holding transactions")
+	for _, n := range e.Nodes {
+		e.kill(n.Name, sandbox.KillAgent)
+	}
+	r.awaitLog("not ended in time")
+	e.must(open.run("COMMIT"))
+	stop()
+	if n := strings.Count(r.log(), "using the primary"); n != 1 {
+		t.Errorf("the router found the primary %d times", n)
+	}
+
+	r.kill()
+	r.start()
+	e.sessionAt(r.write, routedInsert).isOn(before.Primary)
+	e.sessionAt(r.read, "DO 1")
+	for _, n := range e.Nodes[1:] {
+		e.start(n.Name)
+	}
+	r.await("it finds the agents that it was not told of", func(api.RouterStatus) bool { return true })
+}
+
+func TestRouterReadPort(t *testing.T) {
+	e := newE2E(t, "127.0.232.0")
+	r := e.router(1)
+	var replicas []string
+	both := func(st api.RouterStatus) bool { replicas = st.Replicas; return len(replicas) == 2 }
+	r.await("it has two replicas", both)
+	a, b := e.sessionAt(r.read), e.sessionAt(r.read)
+	if a.number("SELECT @@server_id") == b.number("SELECT @@server_id") {
+		t.Error("both sessions are on one server")
+	}
+	slow, err := e.Node(replicas[0])
+	e.must(err)
+	blocker := e.sessionAt(slow.MySQL, "LOCK TABLES load_rows READ")
+	r.await("it drops the replica that lags", func(st api.RouterStatus) bool { return slices.Equal(st.Replicas, replicas[1:]) })
+	for _, s := range []routedSession{a, b, e.sessionAt(r.read)} {
+		s.isOn(replicas[1])
+	}
+	e.must(blocker.run("UNLOCK TABLES"))
+	r.await("the replica returns", both)
+}
+
+// Rotating the secret ends the credential. The router keeps its server, and picks up the new file.
+func TestRouterCredential(t *testing.T) {
+	e := newE2E(t, "127.0.234.0")
+	r := e.router(1)
+	stop := r.writers(1)
+	if exit, said := e.rotate(""); exit != 0 || !strings.Contains(said, "ha router credential") {
+		t.Fatalf("exit code %d: %s", exit, said)
+	}
+	r.awaitLog("the credential is not valid")
+	e.eventually(routerPatience, "the router is not listed", func() (bool, string) {
+		st := e.healthy()
+		return len(st.Routers) == 0, fmt.Sprint(st.Routers)
+	})
+	r.writeCredential()
+	r.await("it is back", func(st api.RouterStatus) bool { return st.Primary != "" })
+	stop()
+}
+
+func TestRouterVerifiesRebuiltServer(t *testing.T) {
+	e := newE2E(t, "127.0.235.0")
+	r := e.router(1)
+	stop := r.writers(2)
+	var node string
+	r.await("it has a replica", func(st api.RouterStatus) bool {
+		if len(st.Replicas) > 0 {
+			node = st.Replicas[0]
+		}
+		return node != ""
+	})
+	was := e.certificateOf(node)
+	e.ha("rebuild", "--node", node, "--from", "best", "--wait", "50s")
+	e.healthy()
+	if e.certificateOf(node) == was {
+		t.Fatal("the rebuild kept the certificate")
+	}
+	if s := e.switchOver("--to", node).Sessions; s.Moved != 2 {
+		t.Errorf("sessions: %+v", s)
+	}
+	stop()
+}
+
+// certificateOf returns the certificate of a node's mysqld.
+func (e *e2e) certificateOf(node string) string {
+	e.Helper()
+	n, err := e.Node(node)
+	e.must(err)
+	cluster, err := e.Cluster()
+	e.must(err)
+	cluster.Addrs = []string{n.Agent}
+	client, err := cluster.Client()
+	e.must(err)
+	defer client.HTTP.CloseIdleConnections()
+	var c struct{ Chain string }
+	_, err = client.Get(mysqltest.Ctx(e, routerPatience), api.PathCertificates, &c)
+	e.must(err)
+	return c.Chain
+}
+
+func TestRouterFollowsRecovery(t *testing.T) {
+	e := newWide(t, "127.0.236.0", 3)
+	r := e.router(1)
+	lost, up := e.split(e.healthy(), 2, true)
+	for _, n := range lost {
+		e.kill(n, sandbox.KillHost)
+	}
+	e.wait(8 * time.Second) // the lease
+	on := e.recovers(up, lost)
+	if code, said := e.local(append(e.recoverArgs(on, lost), "--allow-data-loss")...); code != 0 {
+		t.Fatalf("exit code %d: %s", code, said)
+	}
+	e.sessionAt(r.write, routedInsert).isOn(on)
+}
