@@ -17,6 +17,8 @@ type ClientSession struct {
 	ListUserVariables string
 	// KeepsWarnings is true if warnings remain until a statement uses a table, and not just until the next statement.
 	KeepsWarnings bool
+	// Sequences is true if NEXTVAL and LASTVAL are built in.
+	Sequences bool
 	// SetRole returns the statement that activates the roles that CURRENT_ROLE() has returned, or "" if there are none.
 	SetRole func(current string) string
 }

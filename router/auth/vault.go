@@ -59,7 +59,11 @@ func (v *Vault) find(user string, p proof) *secret {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range v.secrets[user] {
-		if s.produces(p) {
+		switch {
+		case !s.produces(p):
+		case p.plugin == native: // the client has not shown that it knows more than the digest
+			return &secret{digest: s.digest}
+		default:
 			return s
 		}
 	}
@@ -69,7 +73,11 @@ func (v *Vault) find(user string, p proof) *secret {
 func (v *Vault) store(user string, s *secret) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	others := slices.DeleteFunc(v.secrets[user], func(other *secret) bool { return other.digest == s.digest })
+	same := func(other *secret) bool { return other.digest == s.digest }
+	if !s.hasPassword && slices.ContainsFunc(v.secrets[user], same) {
+		return
+	}
+	others := slices.DeleteFunc(v.secrets[user], same)
 	v.secrets[user] = slices.Insert(others[:min(len(others), secretsPerUser-1)], 0, s)
 }
 

@@ -90,13 +90,8 @@ func (l *Link) Agents() int {
 	return len(l.reached)
 }
 
-// Survey surveys all sessions of a server.
-func (l *Link) Survey(ctx context.Context, server string) (map[uint32]proxy.HiddenState, error) {
-	return l.SurveySessions(ctx, server, nil)
-}
-
-// SurveySessions implements [proxy.Config.Survey] by asking the server's agent about the given connection IDs.
-func (l *Link) SurveySessions(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
+// Survey implements [proxy.Config.Survey] by asking the server's agent about the given connection IDs.
+func (l *Link) Survey(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
 	l.mu.Lock()
 	a := l.reached[server]
 	l.mu.Unlock()

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 )
@@ -16,8 +17,10 @@ type Reply struct {
 	// Status is the last status that the server sent, if HasStatus is true. An error has none.
 	Status    uint16
 	HasStatus bool
-	// Warned and InsertID report whether any result had warnings or an insert ID.
-	Warned, InsertID bool
+	// Warned is true if any result had warnings.
+	Warned bool
+	// InsertID is the last insert ID in any result, or 0.
+	InsertID uint64
 	// ResultSet is true if the answer had a result set.
 	ResultSet bool
 	// Unreported is true if the last result announced a change of the session's state but did not describe it.
@@ -171,7 +174,7 @@ func (r replyReader) end() error {
 		return err
 	}
 	r.Status, r.HasStatus = ok.status, true
-	r.Warned, r.InsertID = r.Warned || ok.warnings > 0, r.InsertID || ok.insertID != 0
+	r.Warned, r.InsertID = r.Warned || ok.warnings > 0, cmp.Or(ok.insertID, r.InsertID)
 	r.Unreported = ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && ok.tracked == nil
 	r.tracked = append(r.tracked, ok.tracked...)
 	if r.client != nil {

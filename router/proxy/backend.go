@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -41,8 +42,18 @@ type account struct {
 	credential *auth.Credential
 }
 
+// distrust keeps sessions from repeating a failed verification, because each counts toward the server's max_connect_errors.
+type distrust struct {
+	config *tls.Config
+	err    error
+	at     time.Time
+}
+
 // dial connects to a server and reads its greeting.
 func (p *Proxy) dial(v *view, t target) (*backend, error) {
+	if d := t.distrust.Load(); d != nil && d.config == t.TLS && time.Since(d.at) < loginTimeout {
+		return nil, d.err
+	}
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
 	conn, err := dialer.DialContext(t.listed, "tcp", t.Address)
 	if err != nil {
@@ -103,9 +114,17 @@ func (b *backend) negotiate(login protocol.Login) (protocol.Login, error) {
 	login.Capabilities |= mysql.CLIENT_SSL
 	b.conn.WritePacket(login.SSLRequest())
 	if err := b.conn.StartTLS(tls.Client, b.TLS); err != nil {
-		return login, fmt.Errorf("TLS to %s: %w", b.Name, err)
+		if err = fmt.Errorf("TLS to %s: %w", b.Name, err); !isNetworkError(err) {
+			b.distrust.Store(&distrust{b.TLS, err, time.Now()})
+		}
+		return login, err
 	}
 	return login, nil
+}
+
+func isNetworkError(err error) bool {
+	_, network := errors.AsType[net.Error](err)
+	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // connect logs an account in without its client. It returns the server's OK packet too.

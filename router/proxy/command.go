@@ -60,7 +60,7 @@ func (s *session) admit(e *sqlscan.Effects) error {
 	}
 	b := s.backend.Load()
 	if e.Has(sqlscan.ReadsConnectionID) {
-		s.readID.Store(b.greeting.ConnectionID)
+		s.readIDs.add(b.greeting.ConnectionID)
 	}
 	return s.state.Admit(b.conn, e)
 }

@@ -57,6 +57,7 @@ func testKill(t *testing.T, servers pair) {
 	}
 	equal(t, "closed", r.switchOver(t), "")
 	interrupt(victim, 1, greeted)
+	interrupt(victim, 1, run(victim, "SELECT CONNECTION_ID()"))
 	interrupt(victim, 1, selected)
 
 	r.SetRoutes(proxy.Routes{Epoch: r.epoch, Primary: new(r.server(1)), Replicas: []proxy.Server{r.server(0)}})

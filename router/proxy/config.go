@@ -20,10 +20,10 @@ type Config struct {
 	ReadFallback bool
 	// ClientTLS is offered to clients.
 	ClientTLS *tls.Config
-	// Survey asks the named server, as an administrator, for the state that its sessions cannot see themselves. The
+	// Survey asks the named server, as an administrator, for the state that the given sessions cannot see themselves. The
 	// result is keyed by connection ID and omits sessions without such state. Survey must fail rather than return an
 	// incomplete result. It is not called for servers whose sessions can list their own user variables.
-	Survey func(ctx context.Context, server string) (map[uint32]HiddenState, error)
+	Survey func(ctx context.Context, server string, sessions []uint32) (map[uint32]HiddenState, error)
 	Log    *slog.Logger
 }
 

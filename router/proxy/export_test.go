@@ -9,7 +9,7 @@ func (p *Proxy) HoldWithoutInspection() { p.routing.update(func(v *view) { v.gat
 func (p *Proxy) HoldWithoutDrain(ctx context.Context) {
 	p.HoldWithoutInspection()
 	poll(ctx, p.onPrimary(), func(s *session) bool { return s.ifIdle(func() {}) })
-	p.inspect(ctx, p.onPrimary())
+	p.inspect(ctx, p.onPrimary(), maxOptional)
 }
 
 // Holding reports whether a hold has begun.

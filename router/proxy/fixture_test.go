@@ -67,7 +67,7 @@ func startPair(t *testing.T) pair {
 		"CREATE PROCEDURE a.untrack() SET session_track_system_variables = '', time_zone = '+05:00'",
 		"CREATE FUNCTION a.take() RETURNS INT NO SQL RETURN GET_LOCK(HEX(CONNECTION_ID()), 0)",
 		"CREATE VIEW a.taking AS SELECT a.take() AS v",
-		"CREATE TRIGGER a.audit BEFORE INSERT ON a.audited FOR EACH ROW SET @audited = NEW.v",
+		"CREATE TRIGGER a.audit BEFORE INSERT ON a.audited FOR EACH ROW SET @audited = NEW.v, @parent = LAST_INSERT_ID()",
 		"CREATE ROLE reader", "GRANT SELECT ON c.* TO reader")
 	servers.createUser("u", "IDENTIFIED BY '"+password+"'")
 	servers.exec("GRANT ALL ON b.* TO u", "GRANT ALL ON `ä`.* TO u", "GRANT RELOAD ON *.* TO u", "GRANT reader TO u")
@@ -86,8 +86,8 @@ func (p pair) createUser(name, identified string) {
 
 func (p pair) address(i int) string { return fmt.Sprintf("%s:%d", p[i].Config.Host, p[i].Config.Port) }
 
-func (p pair) survey(ctx context.Context, server string) (map[uint32]proxy.HiddenState, error) {
-	found, err := p[server[0]-'0'].SurveySessions(ctx)
+func (p pair) survey(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
+	found, err := p[server[0]-'0'].SurveySessions(ctx, sessions...)
 	all := map[uint32]proxy.HiddenState{}
 	for _, id := range slices.AppendSeq(slices.Clip(found.Locks), maps.Keys(found.Variables)) {
 		all[id] = proxy.HiddenState{Locks: slices.Contains(found.Locks, id), Variables: found.Variables[id]}

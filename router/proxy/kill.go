@@ -4,12 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
 	"ha/router/sqlscan"
 )
+
+// recentIDs holds the last values of CONNECTION_ID() that a client has read. Only its own session adds to it.
+type recentIDs struct {
+	ids   [8]atomic.Uint32
+	added int
+}
+
+func (r *recentIDs) add(id uint32) {
+	if !r.has(id) {
+		r.ids[r.added%len(r.ids)].Store(id)
+		r.added++
+	}
+}
+
+func (r *recentIDs) has(id uint32) bool {
+	for i := range r.ids {
+		if r.ids[i].Load() == id {
+			return true
+		}
+	}
+	return false
+}
 
 // translateKill returns a KILL statement with the number that its victim has on the server. It returns nil if it has
 // answered the client itself.
@@ -22,7 +45,7 @@ func (s *session) translateKill(packet []byte, e *sqlscan.Effects) ([]byte, erro
 	case 1:
 	default:
 		return nil, s.client.SendError(protocol.Errorf(mysql.ER_NO_SUCH_THREAD,
-			"thread id %d is ambiguous, because a session had it on another server: read that session's CONNECTION_ID() again", e.Kill))
+			"thread id %d is ambiguous, because a session had it on another server: connect to the server directly", e.Kill))
 	}
 	b, sql := victims[0].backend.Load(), packet[1:]
 	packet = protocol.Query(fmt.Sprintf("%s%d%s", sql[:e.KillAt.Start], b.greeting.ConnectionID, sql[e.KillAt.End:]))
@@ -33,7 +56,7 @@ func (s *session) translateKill(packet []byte, e *sqlscan.Effects) ([]byte, erro
 	case b.Address == own.Address:
 		return packet, nil
 	default:
-		err = s.runElsewhere(b.Server, packet)
+		err = s.runElsewhere(b.target, packet)
 	}
 	if err == nil {
 		return nil, s.client.Send(protocol.OKPacket(s.state.Status()))
@@ -50,14 +73,15 @@ func (s *session) victims(id uint32) []*session {
 	user, address := s.account.Load().login.User, s.backend.Load().Address
 	return s.proxy.sessions.filter(func(other *session, b *backend) bool {
 		a := other.account.Load()
-		return other.id == id || a != nil && a.login.User == user && other.readID.Load() == id ||
+		return other.id == id || a != nil && a.login.User == user && other.readIDs.has(id) ||
 			b.Address == address && b.greeting.ConnectionID == id && !b.socket.gone.Load()
 	})
 }
 
 // runElsewhere runs a command on another server, with the session's account.
-func (s *session) runElsewhere(server Server, command []byte) error {
-	b, _, err := s.proxy.connect(s.proxy.routing.view(), target{Server: server, listed: context.Background()}, s.account.Load(), "")
+func (s *session) runElsewhere(t target, command []byte) error {
+	t.listed = context.Background() // sessions may stay on a server that has left the routes
+	b, _, err := s.proxy.connect(s.proxy.routing.view(), t, s.account.Load(), "")
 	if err != nil {
 		return err
 	}

@@ -30,9 +30,6 @@ func (s *session) relocate(v *view) error {
 		return why
 	}
 	if unexplained {
-		if v.gate != gateOpen && old.Address == v.primaryAddress {
-			return heldBack
-		}
 		if err := s.checkFailed(v, t); err != nil {
 			return err
 		}
@@ -124,6 +121,7 @@ func (s *session) moveTo(v *view, t target) error {
 	}
 	s.proxy.counters.count(term, "")
 	s.backend.Store(b)
+	s.surveyed = inspection{} // it refers to the old connection
 	old.quit()
 	return nil
 }

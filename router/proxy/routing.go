@@ -22,6 +22,8 @@ type target struct {
 	// listed ends when the server leaves the routes, and with it the attempts to connect.
 	listed context.Context
 	unlist context.CancelFunc
+	// distrust is the last failure to verify the server.
+	distrust *atomic.Pointer[distrust]
 }
 
 // view is an immutable snapshot of the routes and the gate.
@@ -114,6 +116,7 @@ func relist(old []target, servers []Server) (targets []target) {
 		t, known := findTarget(old, server.Address)
 		if t.Server = server; !known {
 			t.listed, t.unlist = context.WithCancel(context.Background())
+			t.distrust = new(atomic.Pointer[distrust])
 		}
 		targets = append(targets, t)
 	}

@@ -39,7 +39,7 @@ type session struct {
 	backend    atomic.Pointer[backend]
 	account    atomic.Pointer[account] // nil until the client has logged in
 	lastActive atomic.Int64            // when the last command began or ended, by clock
-	readID     atomic.Uint32           // the last CONNECTION_ID() that the client has read
+	readIDs    recentIDs
 	waiting    atomic.Bool
 	moving     atomic.Bool // the mover has taken the session
 	ended      atomic.Bool
@@ -47,6 +47,8 @@ type session struct {
 	mu    sync.Mutex
 	state *state.Session
 	reply protocol.Reply
+	// surveyed is the last moment that a survey has covered.
+	surveyed inspection
 	// unfinishedSince is when the session last had no unfinished work, by clock.
 	unfinishedSince time.Duration
 	// stayUntil delays the next attempt to leave a server that still works.

@@ -51,7 +51,8 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 	term := b.term.Load()
 	count := func() {
 		p.counters.count(term, why)
-		details := []any{"user", account.login.User, "server", b.Name, "reason", string(why)}
+		details := []any{"user", account.login.User, "client", s.socket.RemoteAddr().String(), "server", b.Name,
+			"connection_id", b.greeting.ConnectionID, "reason", string(why)}
 		if cause.Error() != string(why) {
 			details = append(details, "err", cause)
 		}

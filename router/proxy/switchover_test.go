@@ -64,10 +64,17 @@ func testSwitchover(t *testing.T, servers pair) {
 		r.failOver(t)
 		equal(t, "rows", servers[1].Value("SELECT COUNT(*) FROM a.t WHERE v = 'late'"), "0")
 	})
+	t.Run("a session that is killed during the hold", func(t *testing.T) {
+		r := startRouter(t, servers)
+		id := run(connect(t, r.write), "SELECT CONNECTION_ID()")
+		r.Hold(mysqltest.Ctx(t, patience))
+		servers[0].Exec("KILL " + id)
+		mysqltest.Eventually(t, patience, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+	})
 	t.Run("without a survey only clean sessions move", func(t *testing.T) {
 		mysqltest.SkipOnMariaDB(t, "it needs no survey")
 		r := startRouter(t, servers, func(c *proxy.Config) {
-			c.Survey = func(context.Context, string) (map[uint32]proxy.HiddenState, error) {
+			c.Survey = func(context.Context, string, []uint32) (map[uint32]proxy.HiddenState, error) {
 				return nil, errors.New("no agent")
 			}
 		})

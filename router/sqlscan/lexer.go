@@ -5,12 +5,14 @@ import (
 	"strings"
 )
 
-// Mode holds the settings of a session that change how its SQL is split into tokens.
+// Mode holds the settings of a session that change how its SQL is read.
 type Mode struct {
 	NoBackslashEscapes bool
 	ANSIQuotes         bool
 	// DoubleByte is true for character sets such as GBK, in which a character's second byte can look like punctuation.
 	DoubleByte bool
+	// Sequences is true if the server has sequences and their functions.
+	Sequences bool
 }
 
 type tokenKind byte

@@ -27,6 +27,7 @@ const (
 	UserVariables
 	SetsRole
 	SetsInsertID
+	SetsLastValue
 	// SetsCollation means that the statement may set collation_connection to a value that Effects.Collation does not have.
 	SetsCollation
 	ReleasesAllLocks
@@ -94,6 +95,9 @@ func Scan(sql []byte, mode Mode) Effects {
 	}
 	if s.sawConditional {
 		s.Flags |= Conditional
+	}
+	if !mode.Sequences && s.Has(SetsLastValue|ReadsLastValue) { // stored functions often have these names
+		s.Flags = s.Flags&^(SetsLastValue|ReadsLastValue) | Opaque
 	}
 	if s.unsure {
 		s.Flags |= Opaque
@@ -318,7 +322,11 @@ func keywordFlags(keyword []byte, previous token) Flags {
 	case "VALUE":
 		if previous.is("PREVIOUS") {
 			return ReadsLastValue
+		} else if previous.is("NEXT") {
+			return SetsLastValue
 		}
+	case "NEXTVAL":
+		return SetsLastValue
 	}
 	return 0
 }
@@ -348,6 +356,7 @@ func (s *scanner) call(before, name token, qualified bool) {
 		s.Flags |= ReadsRowCount
 	case "FOUND_ROWS":
 		s.Flags |= ReadsFoundRows
+	case "NEXTVAL":
 	case "LASTVAL":
 		s.Flags |= ReadsLastValue
 	case "CONNECTION_ID":

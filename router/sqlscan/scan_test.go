@@ -36,7 +36,7 @@ var examples = map[string]Effects{
 
 func TestScan(t *testing.T) {
 	for sql, want := range examples {
-		if got := Scan([]byte(sql), Mode{}); !reflect.DeepEqual(got, want) {
+		if got := Scan([]byte(sql), Mode{Sequences: true}); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", sql, got, want)
 		}
 	}
@@ -60,7 +60,7 @@ func FuzzScan(f *testing.F) {
 		f.Add([]byte(sql), false)
 	}
 	f.Fuzz(func(t *testing.T, sql []byte, other bool) {
-		e, last := Scan(sql, Mode{other, other, other}), 0
+		e, last := Scan(sql, Mode{other, other, other, other}), 0
 		if e.Kill != 0 {
 			e.Trackers = append(e.Trackers, e.KillAt)
 		}

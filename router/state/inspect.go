@@ -27,6 +27,11 @@ func (s *Session) NeedsInspection() bool {
 	return (s.executed != s.inspectedAt || s.unclean) && (why == "" || why == NamedLock && s.NeedsSurvey())
 }
 
+// NoteSurvey keeps a session from passing as clean if a survey has found state in it, in case no inspection follows.
+func (s *Session) NoteSurvey(survey *Survey) {
+	s.unclean = s.unclean || survey.Locks || len(survey.Variables) > 0
+}
+
 // Inspect reads from the server what the trackers do not report. survey is nil if there is none; a session that needs
 // one then remains as clean as it was. After an error, the connection must not be used any more.
 func (s *Session) Inspect(server *protocol.Conn, survey *Survey) error {
@@ -128,7 +133,7 @@ func (s *Session) findObjects(server *protocol.Conn) (Reason, error) {
 		return NotClean, nil
 	case n["create_table"]+n["create_temporary_table"]+n["create_sequence"] > s.tablesCreated:
 		return TemporaryTable, nil
-	case n["prepare_sql"] > n["dealloc_sql"]:
+	case n["prepare_sql"]+s.doubtfulDeallocations > n["dealloc_sql"]:
 		return SQLPrepare, nil
 	case n["ha_open"]+n["flush"]+n["lock_instance"]+n["backup"]+n["backup_lock"]+n["set_resource_group"] > 0:
 		return ServerBound, nil

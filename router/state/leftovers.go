@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"strconv"
+
 	"ha/router/protocol"
 	"ha/router/sqlscan"
 )
@@ -10,18 +13,20 @@ import (
 type leftovers struct {
 	// lost holds the flags of the statements that would read a wrong value.
 	lost sqlscan.Flags
-	// insertID is LAST_INSERT_ID() at the last inspection, or "" for 0.
-	insertID        string
-	insertIDChanged bool
-	warned          bool
+	// insertID is LAST_INSERT_ID(), or its most likely value if insertIDChanged is true. A move restores even that, for
+	// triggers, whose reads the router cannot see. restoredID is the value that the last move restored.
+	insertID, restoredID uint64
+	insertIDChanged      bool
+	usedSequence         bool
+	warned               bool
 	// calculated is true after SQL_CALC_FOUND_ROWS, and readsCounts once the session has read a row count.
 	calculated, readsCounts bool
 }
 
 func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings bool) {
 	// The ID in an OK packet is not LAST_INSERT_ID(): it may be one that the statement supplied itself.
-	if r.InsertID || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
-		l.insertIDChanged = true
+	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
+		l.insertID, l.insertIDChanged = cmp.Or(r.InsertID, l.insertID), true
 	}
 	l.lost &^= sqlscan.ReadsRowCount
 	if e.Has(sqlscan.Selects|sqlscan.Opaque) && r.ResultSet && r.Err == nil {
@@ -30,6 +35,7 @@ func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings 
 	if warned := r.Warned || r.Err != nil; warned || !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables)) {
 		l.warned, l.lost = warned, l.lost&^sqlscan.ReadsWarnings
 	}
+	l.usedSequence = l.usedSequence || e.Has(sqlscan.SetsLastValue)
 	l.calculated = e.Has(sqlscan.CalculatesFoundRows)
 	l.readsCounts = l.readsCounts || e.Has(sqlscan.ReadsRowCount|sqlscan.ReadsFoundRows)
 }
@@ -46,16 +52,29 @@ func (l *leftovers) overwritten() {
 func (l *leftovers) moved() {
 	l.overwritten()
 	l.lost |= sqlscan.ReadsLastValue
-	if l.insertIDChanged {
-		l.lost, l.insertID, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, "", false
+	if l.restoredID = l.insertID; l.insertIDChanged {
+		l.lost, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, false
 	}
 }
 
-// setInsertID notes the server's LAST_INSERT_ID(). Where the value was lost, it is 0 until the session sets a new one.
+// setInsertID notes the server's LAST_INSERT_ID(). A lost value has been replaced if it is not the restored one.
 func (l *leftovers) setInsertID(value string) {
-	if l.insertID, l.insertIDChanged = "", false; value != "0" {
-		l.insertID, l.lost = value, l.lost&^sqlscan.ReadsInsertID
+	l.insertID, _ = strconv.ParseUint(value, 10, 64)
+	if l.insertIDChanged = false; l.insertID != l.restoredID {
+		l.lost &^= sqlscan.ReadsInsertID
 	}
+}
+
+// readByPrograms returns the values that a stored program is assumed to read: those that the client has set on purpose.
+func (l *leftovers) readByPrograms() sqlscan.Flags {
+	reads := sqlscan.ReadsInsertID
+	if l.calculated {
+		reads |= sqlscan.ReadsFoundRows
+	}
+	if l.usedSequence {
+		reads |= sqlscan.ReadsLastValue
+	}
+	return reads
 }
 
 // ExpectsFollowUp reports whether the client's next statement is likely to read what the last one has left.
@@ -67,7 +86,7 @@ func (s *Session) ExpectsFollowUp() bool {
 func (s *Session) Admit(server *protocol.Conn, e *sqlscan.Effects) error {
 	l, reads := &s.leftovers, e.Flags
 	if reads.Has(sqlscan.Opaque) {
-		reads |= sqlscan.ReadsInsertID
+		reads |= l.readByPrograms()
 	}
 	if (reads & l.lost).Has(sqlscan.ReadsInsertID) && l.insertIDChanged {
 		replies, err := server.Do(selectBinary("LAST_INSERT_ID()"))

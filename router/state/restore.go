@@ -84,7 +84,7 @@ func (s *Session) Restore(server *protocol.Conn) error {
 	if len(s.variables.list) == 0 { // the old server failed before Start
 		s.variables = restored.variables
 	}
-	s.status, s.suspect, s.executed, s.inspectedAt, s.tablesCreated = restored.status, false, 0, 0, 0
+	s.status, s.suspect, s.counts = restored.status, false, counts{}
 	s.leftovers.moved()
 	return nil
 }
@@ -119,8 +119,8 @@ func (s *Session) planRestore() *restorePlan {
 		p.add(s.setRole)
 	}
 	set := append([]string{enableTrackers + s.assignments()}, s.userVariables...)
-	if l := s.leftovers; l.insertID != "" && !l.insertIDChanged {
-		set = append(set, variable{"last_insert_id", l.insertID}.assignment())
+	if id := s.leftovers.insertID; id != 0 {
+		set = append(set, variable{"last_insert_id", fmt.Sprint(id)}.assignment())
 	}
 	p.add(strings.Join(set, ","))
 	for _, id := range slices.Sorted(maps.Keys(s.Statements.byID)) {

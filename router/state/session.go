@@ -63,7 +63,6 @@ type Session struct {
 	found         Reason
 	userVariables []string // assignments
 	setRole       string   // a statement, or "" for the account's default roles
-	inspectedAt   uint64   // the value of executed
 
 	// unclean is true if, since the last inspection, the session has run something whose effect the trackers can miss.
 	unclean bool
@@ -71,8 +70,15 @@ type Session struct {
 	suspect bool
 	// roleChanged is true if the session may have left its default roles.
 	roleChanged bool
-	// executed and tablesCreated count the statements on this server.
+	counts
+}
+
+// counts counts the statements that a session has run on its current server.
+type counts struct {
 	executed, tablesCreated uint64
+	// doubtfulDeallocations may have found no statement to remove.
+	doubtfulDeallocations uint64
+	inspectedAt           uint64 // the value of executed at the last inspection
 }
 
 // New returns the state of a session that has just logged in. [Session.Start] must be called next.
@@ -97,7 +103,11 @@ func (s *Session) Status() uint16 {
 }
 
 // Scan describes a statement as this session would run it.
-func (s *Session) Scan(sql []byte) sqlscan.Effects { return sqlscan.Scan(sql, s.variables.mode) }
+func (s *Session) Scan(sql []byte) sqlscan.Effects {
+	mode := s.variables.mode
+	mode.Sequences = s.dialect.Sequences
+	return sqlscan.Scan(sql, mode)
+}
 
 // Unfinished returns the work that the client has begun and is likely to finish soon, or "".
 func (s *Session) Unfinished() Reason {
@@ -221,6 +231,8 @@ func (s *Session) recordObjects(e *sqlscan.Effects, succeeded bool) {
 	for _, o := range e.Drops {
 		if certain {
 			s.objects = slices.DeleteFunc(s.objects, func(other sqlscan.Object) bool { return other == s.qualified(o) })
+		} else if !o.Table {
+			s.doubtfulDeallocations++
 		}
 	}
 	for _, o := range e.Creates {

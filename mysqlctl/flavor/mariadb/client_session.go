@@ -13,6 +13,7 @@ var clientSession = flavor.ClientSession{
 	Aliases:           map[string]string{"transaction_isolation": "tx_isolation", "transaction_read_only": "tx_read_only"},
 	ListUserVariables: "SELECT CAST(VARIABLE_NAME AS BINARY) FROM information_schema.USER_VARIABLES LIMIT 100000",
 	KeepsWarnings:     true,
+	Sequences:         true,
 	SetRole: func(current string) string {
 		if current == "" {
 			return ""
