@@ -69,7 +69,7 @@ func sandboxCommand() *cli.Command {
 			{
 				Name:        "start",
 				Usage:       "start a node again",
-				Description: "`ha sandbox start router` starts the router.",
+				Description: "`ha sandbox start router` starts the router, and renews its credential after `ha secret rotate`.",
 				ArgsUsage:   "NODE",
 				Flags:       with(deadline(time.Minute)),
 				Action:      inSandbox(sandboxStart),
@@ -123,7 +123,7 @@ func sandboxUp(c *cli.Context) error {
 		return err
 	}
 	fmt.Fprintf(c.App.ErrWriter, "healthy after %.1f s\n", time.Since(began).Seconds())
-	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s", renderStatus(st, false, colourful(c.App.Writer)), s.Connect(st.Primary))
+	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s", renderStatus(st, false, colourful(c.App.Writer)), s.Connect(c.Context, st.Primary))
 	return err
 }
 

@@ -24,6 +24,8 @@ import (
 // of its process.
 const RouterName = "router"
 
+const routerStartTimeout = 10 * time.Second
+
 // Router holds the addresses of a sandbox's router.
 type Router struct {
 	Write string `json:"write"` // host:port
@@ -61,25 +63,32 @@ func (r routerProcess) checkPorts() error {
 	return portFree(r.box.Router.Read, false)
 }
 
-// start starts the router unless it is running, and waits until it knows the primary.
+// start starts the router unless it is running, and waits a while for it to find the primary. If it finds none,
+// for example because the servers have no TLS, the rest of the sandbox is still usable, so that is not an error.
 func (r routerProcess) start(ctx context.Context) (note string, err error) {
+	if err := r.writeCredential(ctx); err != nil {
+		return "", coded.Failed("write the router's credential: %w", err)
+	}
 	if r.running() {
 		return "the router is already running", nil
 	}
-	if err := r.launch(ctx); err != nil {
+	if err := r.launch(); err != nil {
 		return "", coded.Failed("start the router: %w", err)
 	}
-	return "the router runs", r.await(ctx)
+	ctx, cancel := context.WithTimeout(ctx, routerStartTimeout)
+	defer cancel()
+	if err = r.await(ctx); errors.Is(err, context.DeadlineExceeded) {
+		return "the router " + r.withoutPrimary(), nil
+	}
+	return "the router runs", err
 }
 
-func (r routerProcess) launch(ctx context.Context) error {
+func (r routerProcess) withoutPrimary() string {
+	return "runs, but has no primary; the reason is in " + r.file("router.log")
+}
+
+func (r routerProcess) launch() error {
 	s, dir := r.box, r.box.NodeDir(RouterName)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	if err := r.writeCredential(ctx); err != nil {
-		return err
-	}
 	// classify expects --state-dir first.
 	args := []string{"router", "--state-dir", dir, "--name", "sandbox", "--credential-file", r.file("credential"),
 		"--listen", s.Router.Write, "--read-listen", s.Router.Read, "--read-fallback", "--http", r.file("http.sock")}
@@ -89,8 +98,12 @@ func (r routerProcess) launch(ctx context.Context) error {
 	return s.spawn(r.file("router.log"), args...)
 }
 
-// writeCredential replaces the credential, because the cluster's secret may have been rotated.
+// writeCredential replaces the credential, because the cluster's secret may have been rotated. A running
+// router picks it up.
 func (r routerProcess) writeCredential(ctx context.Context) error {
+	if err := os.MkdirAll(r.box.NodeDir(RouterName), 0o700); err != nil {
+		return err
+	}
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, r.box.Binary, "router", "credential", "--secret-file", filepath.Join(r.box.Dir, "secret"))
 	cmd.Stderr = &stderr
@@ -108,10 +121,7 @@ func (r routerProcess) await(ctx context.Context) error {
 			text, _ := os.ReadFile(log)
 			return coded.Failed("the router has exited; its log ends with:\n%s", exitReason(text)).WithHint("Its log: %s", log)
 		}
-		if err := wait.For(ctx, pollEvery); errors.Is(err, context.DeadlineExceeded) {
-			return coded.Timeout("the router did not find a primary in time").
-				WithHint("It keeps trying; check with ha sandbox status; log: %s", log)
-		} else if err != nil {
+		if err := wait.For(ctx, pollEvery); err != nil {
 			return err
 		}
 	}
@@ -119,7 +129,7 @@ func (r routerProcess) await(ctx context.Context) error {
 }
 
 func (r routerProcess) healthy(ctx context.Context) bool {
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", r.file("http.sock"))

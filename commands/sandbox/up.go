@@ -322,7 +322,7 @@ func (s *Sandbox) createAccount(ctx context.Context, primary string) error {
 }
 
 // Connect returns instructions for using the sandbox.
-func (s *Sandbox) Connect(primary string) string {
+func (s *Sandbox) Connect(ctx context.Context, primary string) string {
 	var b strings.Builder
 	n, err := s.Node(primary)
 	if err != nil {
@@ -336,7 +336,11 @@ func (s *Sandbox) Connect(primary string) string {
 		host, port, _ := strings.Cut(address, ":")
 		return fmt.Sprintf("%s -h %s -P %s -u %s -p%s %s", client, host, port, AppUser, AppPassword, AppSchema)
 	}
-	if s.Router != nil && (routerProcess{s}).running() {
+	switch router := (routerProcess{s}); {
+	case s.Router == nil || !router.running():
+	case !router.healthy(ctx):
+		fmt.Fprintf(&b, "router:  %s\n", router.withoutPrimary())
+	default:
 		fmt.Fprintf(&b, "router:  %s  # follows the primary\n", login(s.Router.Write))
 		fmt.Fprintf(&b, "read:    %s  # a replica, through the router\n", login(s.Router.Read))
 	}
