@@ -13,7 +13,7 @@ esac
 
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 
-for unit in ha ha-step-down; do
+for unit in ha ha-step-down ha-router; do
 	if [ -f "/etc/systemd/system/$unit.service" ]; then
 		echo "ha: /etc/systemd/system/$unit.service hides the unit of this package: see /usr/share/doc/ha/docs/start/install.md" >&2
 	fi
@@ -21,6 +21,11 @@ done
 if [ -z "$upgraded" ]; then
 	echo "ha: nothing is started yet. Next: /usr/share/doc/ha/docs/start/install.md"
 	exit 0
+fi
+
+# Restarting a router closes its clients' sessions, so the operator chooses the time.
+if [ -d /run/systemd/system ] && systemctl -q is-active ha-router.service; then
+	echo "ha: the router was not restarted. When its clients can reconnect: systemctl restart ha-router"
 fi
 
 # Restart only the agent. mysqld keeps running and the lease lasts 5 s, so clients are not

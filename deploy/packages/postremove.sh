@@ -4,7 +4,7 @@ set -e
 case $1 in
 purge | 0)
 	# Remove the dangling links made by `systemctl enable`. Data and secrets are kept.
-	for unit in ha ha-step-down; do
+	for unit in ha ha-step-down ha-router; do
 		link=/etc/systemd/system/multi-user.target.wants/$unit.service
 		if [ -L "$link" ] && [ ! -e "$link" ]; then rm "$link"; fi
 	done

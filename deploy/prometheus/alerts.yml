@@ -54,6 +54,37 @@ groups:
           summary: 'If all hosts of {{ $labels.job }} were lost now, the last {{ $value | humanizeDuration }} could not be restored'
           description: 'Run `ha status` to see why binary logs or backups do not reach their store.'
 
+  - name: "ha: Routers"
+    rules:
+      - alert: HaRouterNotScraped
+        expr: up == 0 and on (job, instance) last_over_time(ha_router_info[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The router at {{ $labels.instance }} does not answer Prometheus'
+          description: 'If it is down, its applications cannot reach MySQL. Run `systemctl status ha-router` on its host.'
+      - alert: HaRouterWithoutPrimary
+        expr: ha_router_primary_known == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'The router at {{ $labels.instance }} knows no primary'
+          description: 'Run `ha status`. If the cluster has a primary, read the log of the router.'
+      - alert: HaRouterWithoutAgents
+        expr: ha_router_agents == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The router at {{ $labels.instance }} reaches no agent, and would miss a failover'
+          description: 'Check the network to the agents. After `ha secret rotate`, give the router a new credential.'
+      - alert: HaRouterNearlyFull
+        expr: sum without (port) (ha_router_sessions) > 0.9 * ha_router_sessions_limit
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The router at {{ $labels.instance }} uses over 90% of its connections'
+          description: 'Look for an application that leaks connections, or raise `--max-connections`.'
+
   # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite
   - name: "ha: The cluster"
     rules:

@@ -163,3 +163,47 @@ tests:
             exp_annotations:
               summary: 'If all hosts of ha were lost now, the last 10m 0s could not be restored'
               description: 'Run `ha status` to see why binary logs or backups do not reach their store.'
+
+  - name: router a is cut off and nearly full, b sees a short failover, and c stops
+    interval: 15s
+    input_series:
+      - {series: 'ha_router_primary_known{job="routers",instance="a"}', values: '0x40'}
+      - {series: 'ha_router_primary_known{job="routers",instance="b"}', values: '1x39 0'}
+      - {series: 'ha_router_agents{job="routers",instance="a"}', values: '0x40'}
+      - {series: 'ha_router_agents{job="routers",instance="b"}', values: '1x40'}
+      - {series: 'ha_router_sessions{job="routers",instance="a",port="write"}', values: '50x40'}
+      - {series: 'ha_router_sessions{job="routers",instance="a",port="read"}', values: '45x40'}
+      - {series: 'ha_router_sessions{job="routers",instance="b",port="write"}', values: '50x40'}
+      - {series: 'ha_router_sessions_limit{job="routers",instance="a"}', values: '100x40'}
+      - {series: 'ha_router_sessions_limit{job="routers",instance="b"}', values: '100x40'}
+      - {series: 'ha_router_info{job="routers",instance="c"}', values: '1x4 stale'}
+      - {series: 'up{job="routers",instance="c"}', values: '1x4 0x40'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: HaRouterNotScraped
+        exp_alerts:
+          - exp_labels: {severity: critical, job: routers, instance: c}
+            exp_annotations:
+              summary: 'The router at c does not answer Prometheus'
+              description: 'If it is down, its applications cannot reach MySQL. Run `systemctl status ha-router` on its host.'
+      - eval_time: 10m
+        alertname: HaRouterWithoutPrimary
+        exp_alerts:
+          - exp_labels: {severity: critical, job: routers, instance: a}
+            exp_annotations:
+              summary: 'The router at a knows no primary'
+              description: 'Run `ha status`. If the cluster has a primary, read the log of the router.'
+      - eval_time: 10m
+        alertname: HaRouterWithoutAgents
+        exp_alerts:
+          - exp_labels: {severity: warning, job: routers, instance: a}
+            exp_annotations:
+              summary: 'The router at a reaches no agent, and would miss a failover'
+              description: 'Check the network to the agents. After `ha secret rotate`, give the router a new credential.'
+      - eval_time: 10m
+        alertname: HaRouterNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: routers, instance: a}
+            exp_annotations:
+              summary: 'The router at a uses over 90% of its connections'
+              description: 'Look for an application that leaks connections, or raise `--max-connections`.'
