@@ -30,6 +30,8 @@ type MysqldDone struct {
 	Hint string `json:"hint,omitempty"`
 	// Started is true once mysqld has started, even if it does not replicate or acknowledge yet.
 	Started bool `json:"started,omitempty"`
+	// Sessions is added by the command if the node was the primary and there are routers.
+	Sessions *SessionReport `json:"sessions,omitempty"`
 	// Warnings lists risks that did not prevent the action.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -184,6 +184,7 @@ const (
 	CodeSameID           = "HA-SAME-ID"
 	CodeScheduler        = "HA-SCHEDULER"
 	CodeSecretFile       = "HA-SECRET-FILE"
+	CodeRouterRefused    = "HA-ROUTER-REFUSED"
 	CodeSecretHalf       = "HA-SECRET-HALF"
 	CodeSecretStep       = "HA-SECRET-STEP"
 	CodeServerID         = "HA-SERVER-ID"

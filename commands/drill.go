@@ -88,9 +88,9 @@ func runDrill(c *cli.Context) error {
 	}
 	if c.Bool("dry-run") {
 		steps := append(slices.Clone(plan.Plan), "switch back in the same way")
-		return printResult(c, plan, drillText(plan)+numbered(steps)+"Nothing was changed.\n")
+		return printResult(c, plan, drillText(plan, st)+numbered(steps)+"Nothing was changed.\n")
 	}
-	if err := confirmDrill(c, plan); err != nil {
+	if err := confirmDrill(c, drillText(plan, st)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
@@ -182,7 +182,7 @@ func checkDrillSafe(st api.Status) error {
 			return refuse(i.Code, "%s: if anything went wrong, no node would take over", i.Text)
 		case coded.CodeMixedMySQL:
 			return refuse(i.Code, "switching back to the current primary might be impossible: %s", i.Text)
-		case coded.CodeFollows, coded.CodeSingle:
+		case coded.CodeFollows, coded.CodeSingle, coded.CodeRouterRefused:
 			return refuse(i.Code, "%s", i.Text)
 		}
 	}
@@ -190,13 +190,17 @@ func checkDrillSafe(st api.Status) error {
 }
 
 // drillText describes what the drill will do.
-func drillText(plan api.Begun) string {
+func drillText(plan api.Begun, st api.Status) string {
+	clients := "clients of the primary"
+	if len(st.Routers) > 0 {
+		clients = "clients whose sessions no router moves"
+	}
 	return fmt.Sprintf("%s hands the primary's role to %s and takes it back once the cluster is healthy again.\n"+
-		"Writes are blocked briefly, twice, and clients of the primary must reconnect.\n", plan.Primary, plan.Name)
+		"Writes are blocked briefly, twice, and %s must reconnect.\n", plan.Primary, plan.Name, clients)
 }
 
-func confirmDrill(c *cli.Context, plan api.Begun) error {
-	fmt.Fprint(c.App.ErrWriter, drillText(plan))
+func confirmDrill(c *cli.Context, text string) error {
+	fmt.Fprint(c.App.ErrWriter, text)
 	if c.Bool("yes") {
 		return nil
 	}

@@ -68,6 +68,8 @@ func (p *fakeDrillCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			p.st.Primary = p.early
 		}
 		api.WriteJSON(w, b)
+	case api.PathRouters: // as an agent of an older release does
+		http.NotFound(w, r)
 	default:
 		p.Errorf("asked for %s", r.URL)
 	}

@@ -72,7 +72,10 @@ func doMysqld(c *cli.Context, do string) error {
 		if d.Primary != "" {
 			text += "; " + d.Primary + " is the primary"
 		}
-		return printResult(c, d, text+"\n")
+		if n.Role == "primary" && d.Primary != "" && d.Primary != n.Name {
+			d.Sessions = latestSessions(ctx, client)
+		}
+		return printResult(c, d, text+"\n"+sessionsLine(d.Sessions))
 	})
 }
 

@@ -54,6 +54,9 @@ func operate(c *cli.Context, o operation) error {
 			if err != nil {
 				return err
 			}
+			for _, w := range plan.Warnings {
+				prog.line("warning: " + w.Code + ": " + w.Text + ": " + w.Next)
+			}
 			if plan.Already || c.Bool("dry-run") {
 				return printResult(c, plan, o.planText(plan))
 			}

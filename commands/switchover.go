@@ -55,6 +55,15 @@ func awaitSessions(ctx context.Context, client *api.Client, epoch uint64) (repor
 	}
 }
 
+// latestSessions is like awaitSessions, for the current epoch.
+func latestSessions(ctx context.Context, client *api.Client) *api.SessionReport {
+	st, err := fetchStatus(ctx, client, pollTimeout)
+	if err != nil || len(st.Routers) == 0 {
+		return nil
+	}
+	return awaitSessions(ctx, client, st.Epoch)
+}
+
 // listRouters returns the routers of the first agent that lists them, or none.
 func listRouters(ctx context.Context, client *api.Client) (routers []api.RouterStatus) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)

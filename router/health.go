@@ -12,6 +12,8 @@ type health struct {
 	// grace is how long the router stays healthy after it has lost the primary. Clients wait for that long without
 	// an error, so a change of the primary must not take the application out of service.
 	grace time.Duration
+	// lockedOut, if set, reports whether the agents refuse the credential.
+	lockedOut func() bool
 
 	mu       sync.Mutex
 	primary  bool
@@ -40,6 +42,8 @@ func (h *health) check() (status int, text string) {
 	switch {
 	case h.stopping:
 		return http.StatusServiceUnavailable, "stopping"
+	case h.lockedOut != nil && h.lockedOut():
+		return http.StatusServiceUnavailable, "the credential is not valid"
 	case h.primary:
 		return http.StatusOK, "ok"
 	case !h.lost.IsZero() && time.Since(h.lost) < h.grace:

@@ -73,7 +73,7 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &router{options: o, version: version, log: log, link: l, proxy: p, health: &health{grace: o.Wait}}, nil
+	return &router{options: o, version: version, log: log, link: l, proxy: p, health: &health{grace: o.Wait, lockedOut: l.LockedOut}}, nil
 }
 
 func newLink(o Options, log *slog.Logger, version string) (*link.Link, error) {

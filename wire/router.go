@@ -59,6 +59,8 @@ func (c Credential) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		raw.Close()
 		if strings.Contains(err.Error(), "no application protocol") { // crypto/tls does not export its alert type
 			err = errors.New("the agent runs a release that does not support routers")
+		} else if errors.As(err, new(tls.RecordHeaderError)) {
+			err = errors.New("this is not an agent's port: give --agent the port of `ha agent` (8801 by default), not that of mysqld")
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}

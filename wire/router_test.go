@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -93,4 +94,13 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	poll(t, "the agent logs the cause", func() bool { return log.has(ErrWrongCredential) })
+}
+
+func TestRouterDialsAnotherService(t *testing.T) {
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	_, err := mustCredential(t, "s").Dial(ctxFor(t, 5*time.Second), other.Listener.Addr().String())
+	if err == nil || !strings.Contains(err.Error(), "not an agent's port") {
+		t.Errorf("got %v", err)
+	}
 }

@@ -37,6 +37,7 @@ type Server struct {
 	id         *Identity
 	log        *slog.Logger
 	rejects    LogThrottle
+	refused    refusals
 	handshakes ConnLimiter
 	api        *acceptor
 	ctx        context.Context // canceled to abort the TLS handshakes in progress
@@ -198,6 +199,9 @@ func (s *Server) reject(raw net.Conn, err error) {
 		io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port accepts only TLS connections with a certificate of this cluster.\n")
 	}
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
+	if errors.Is(err, ErrWrongCredential) {
+		s.refused.add(host)
+	}
 	if s.rejects.Allow(host) {
 		s.log.Warn("connection refused", "remote", host, "err", ClassifyDialError(err))
 	}

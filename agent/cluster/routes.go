@@ -21,7 +21,7 @@ import (
 // Routes serves the coordinator's part of the API, and orders for this node.
 func (cn *Conn) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathCoordinator, rpc.Get(cn.handleStatus))
-	mux.HandleFunc("POST "+api.PathSwitchover, serveOperation(cn, api.PathSwitchover, cn.Coordinator.Switchover))
+	mux.HandleFunc("POST "+api.PathSwitchover, serveOperation(cn, api.PathSwitchover, cn.switchover))
 	mux.HandleFunc("POST "+api.PathFailover, serveOperation(cn, api.PathFailover, cn.Coordinator.Failover))
 	mux.HandleFunc("POST "+api.PathRemove, serveOperation(cn, api.PathRemove, cn.Coordinator.Remove))
 	mux.HandleFunc("GET "+api.PathRequest, serveQuery(cn, requestOf))
@@ -40,6 +40,13 @@ func (cn *Conn) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathPage, rpc.Post(cn.Coordinator.WriteRecord))
 	mux.HandleFunc("POST "+api.PathOrder, rpc.Post(cn.execute))
 	mux.HandleFunc("POST "+api.PathNews, rpc.Post(cn.handleReportRequest))
+}
+
+// switchover passes a request to this agent's coordinator, and warns of routers that will not follow.
+func (cn *Conn) switchover(ctx context.Context, in api.Ask) (api.Begun, error) {
+	b, err := cn.Coordinator.Switchover(ctx, in)
+	b.Warnings = status.RefusedRouters(cn.wire.RefusedRouters())
+	return b, err
 }
 
 func (cn *Conn) handleStatus(ctx context.Context) (api.Status, error) {

@@ -84,9 +84,7 @@ func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Stat
 
 // buildStatus adds the routers after the verdict, which does not depend on them.
 func (cn *Conn) buildStatus(in status.Input) api.Status {
-	st := status.Build(in)
-	st.Routers = cn.routers.List()
-	return st
+	return status.WithRouters(status.Build(in), cn.routers.List(), cn.wire.RefusedRouters())
 }
 
 // apiServers returns the Raft configuration in the form that the API uses.

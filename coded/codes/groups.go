@@ -210,6 +210,7 @@ var Groups = []Group{
 	}},
 	{"Changing the secret", []Code{
 		{coded.CodeSecretHalf, "A rotation of the cluster secret was started but not finished. Both secrets work.", "Run `ha secret rotate` again."},
+		{coded.CodeRouterRefused, "A router's credential does not match the cluster's secret, for example after `ha secret rotate`. The router cannot follow a switchover or failover.", "Write the output of `ha router credential` to the router's credential file. Under systemd, also restart the router."},
 		{coded.CodeSecretFile, "An agent cannot replace its secret file.", "Put the secret into a file in a directory that the agent may write to, and set `secret_file`."},
 		{coded.CodeSecretStep, "Another rotation of the secret is in progress.", "Wait, then run `ha secret rotate` again."},
 		{coded.CodeOldAgent, "An agent is too old for this operation.", "Upgrade all agents first."},

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +28,7 @@ type testRouter struct {
 	e           *e2e
 	name, dir   string
 	write, read string
+	http        string
 	cmd         *exec.Cmd
 }
 
@@ -35,6 +37,7 @@ func (e *e2e) router(n int) *testRouter {
 	e.Helper()
 	host, _, _ := net.SplitHostPort(e.Nodes[0].Agent)
 	r := &testRouter{e: e, name: fmt.Sprint("r", n), dir: e.TempDir(), write: fmt.Sprintf("%s:%d", host, 7440+2*n), read: fmt.Sprintf("%s:%d", host, 7441+2*n)}
+	r.http = fmt.Sprintf("%s:%d", host, 7540+n)
 	e.must(e.Exec(e.Context(), "CREATE TABLE IF NOT EXISTS routed (id INT AUTO_INCREMENT PRIMARY KEY)"))
 	r.writeCredential()
 	r.start()
@@ -59,7 +62,7 @@ func (r *testRouter) start() {
 	r.e.must(err)
 	defer log.Close()
 	r.cmd = stage.Command(context.Background(), r.e.Binary, "router", "--name", r.name, "--agent", r.e.Nodes[0].Agent, "--state-dir", r.dir,
-		"--credential-file", filepath.Join(r.dir, "credential"), "--listen", r.write, "--read-listen", r.read, "--max-lag", "2s")
+		"--credential-file", filepath.Join(r.dir, "credential"), "--listen", r.write, "--read-listen", r.read, "--max-lag", "2s", "--http", r.http)
 	r.cmd.Stderr = log
 	r.e.must(r.cmd.Start())
 	r.e.eventually(routerPatience, "the router listens", func() (bool, string) {
@@ -81,6 +84,19 @@ func (r *testRouter) log() string {
 func (r *testRouter) awaitLog(text string) {
 	r.e.Helper()
 	r.e.eventually(routerPatience, "the router logs "+text, func() (bool, string) { return strings.Contains(r.log(), text), "" })
+}
+
+func (r *testRouter) awaitHealth(want int) {
+	r.e.Helper()
+	req, err := http.NewRequestWithContext(mysqltest.Ctx(r.e, routerPatience), http.MethodGet, "http://"+r.http+"/health", nil)
+	r.e.must(err)
+	req.Close = true
+	r.e.eventually(routerPatience, fmt.Sprint("/health answers ", want), func() (bool, string) {
+		resp, err := new(http.Transport).RoundTrip(req)
+		r.e.must(err)
+		defer resp.Body.Close()
+		return resp.StatusCode == want, resp.Status
+	})
 }
 
 // await waits until the cluster's status lists the router in a state that ok accepts.

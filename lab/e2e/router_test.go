@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"syscall"
@@ -55,10 +56,12 @@ func TestRouterPlannedChanges(t *testing.T) {
 	e := newE2E(t, "127.0.228.0")
 	stop := e.router(1).writers(2)
 	e.healthy()
-	if said := e.ha("drill", "--yes"); strings.Count(said, "routers: 2 sessions moved, 0 closed\n") != 2 {
+	if said := e.ha("drill", "--yes"); strings.Count(said, "routers: 2 sessions moved, 0 closed\n") != 2 || !strings.Contains(said, "no router moves") {
 		t.Errorf("ha drill: %s", said)
 	}
-	e.ha("mysqld", "restart", e.healthy().Primary)
+	if said := e.ha("mysqld", "restart", e.healthy().Primary); !strings.Contains(said, "routers: 2 sessions moved") {
+		t.Errorf("ha mysqld restart: %s", said)
+	}
 	if code, said := e.local("step-down", "--config", e.configOf(e.healthy().Primary)); code != 0 {
 		t.Errorf("ha step-down: exit code %d: %s", code, said)
 	}
@@ -197,7 +200,14 @@ func TestRouterCredential(t *testing.T) {
 		st := e.healthy()
 		return len(st.Routers) == 0, fmt.Sprint(st.Routers)
 	})
+	r.awaitHealth(http.StatusServiceUnavailable)
+	e.issue(coded.CodeRouterRefused, "127.0.0.1", true)
+	if said := e.ha("switchover", "--dry-run"); !strings.Contains(said, "warning: "+coded.CodeRouterRefused) {
+		t.Errorf("ha switchover: %s", said)
+	}
 	r.writeCredential()
+	r.awaitHealth(http.StatusOK)
+	e.issue(coded.CodeRouterRefused, "", false)
 	r.await("it is back", func(st api.RouterStatus) bool { return st.Primary != "" })
 	stop()
 }

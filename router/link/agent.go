@@ -64,6 +64,11 @@ func readCredential(path string) (wire.Credential, error) {
 	return c, nil
 }
 
+// badCredential reports whether the credential was refused or could not be read.
+func badCredential(err error) bool {
+	return errors.Is(err, wire.ErrWrongCredential) || errors.As(err, new(*coded.Error))
+}
+
 // run connects again and again until ctx ends.
 func (a *agent) run(ctx context.Context, events chan<- event) {
 	deliver := func(e event) {
@@ -87,7 +92,7 @@ func (a *agent) run(ctx context.Context, events chan<- event) {
 			return
 		}
 		deliver(event{err: err})
-		if errors.Is(err, wire.ErrWrongCredential) || errors.As(err, new(*coded.Error)) {
+		if badCredential(err) {
 			if logs.Allow("credential") {
 				a.cfg.Log.Error("the credential is not valid, for example after `ha secret rotate`: "+credentialHint+""+
 					"; restart the router only if it reads a copy, as under systemd",

@@ -65,6 +65,7 @@ type Link struct {
 
 	mu      sync.Mutex
 	reached map[string]*agent // by member name
+	refused bool              // an agent has refused the credential since the last view
 }
 
 // New reads the credential and the state file. It connects to nothing.
@@ -110,6 +111,13 @@ func (l *Link) Survey(ctx context.Context, server string, sessions []uint32) (ma
 		hidden[id] = proxy.HiddenState{Locks: true, Variables: found.Variables[id]}
 	}
 	return hidden, nil
+}
+
+// LockedOut reports whether no agent is reached because the credential is not valid.
+func (l *Link) LockedOut() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refused && len(l.reached) == 0
 }
 
 // Run controls p until ctx ends, and then returns nil.
@@ -196,6 +204,7 @@ func (l *Link) learn(e event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reached = reached
+	l.refused = e.View == nil && (l.refused || badCredential(e.err))
 }
 
 func (l *Link) setRoutes(p Proxy, now proxy.Routes) (changed bool) {
