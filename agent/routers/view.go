@@ -100,7 +100,7 @@ func (v *Viewer) awaitChange(ctx context.Context, state <-chan struct{}) {
 func clusterOf(s *raftfsm.State) routing.Cluster {
 	c := routing.Cluster{ID: s.Cluster, Index: s.AuthIndex, Version: s.Version, Epoch: s.Epoch, Phase: s.Phase, Primary: s.Primary, Why: s.Why}
 	if r := s.Request; r != nil && (r.Kind == raftfsm.RequestSwitchover || r.Kind == raftfsm.RequestHandBack) {
-		c.Planned = r.Index
+		c.Planned, c.Target = r.Index, r.Target
 	}
 	if s.External != nil {
 		c.External = s.External.Address()

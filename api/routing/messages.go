@@ -58,6 +58,8 @@ type Cluster struct {
 	Why     string         `json:"why,omitempty"`
 	// Planned is the index of the pending request for a switchover or hand-back, or 0.
 	Planned uint64 `json:"planned,omitempty"`
+	// Target is the member that the pending switchover is to promote.
+	Target raftfsm.NodeID `json:"target,omitempty"`
 	// External is the address of the external source that the cluster follows.
 	External string   `json:"external,omitempty"`
 	Members  []Member `json:"members"`

@@ -25,8 +25,8 @@ type holder struct {
 }
 
 // begin runs a step, and then calls done. A new coordinator repeats the steps, during which a hold continues.
-func (h *holder) begin(ctx context.Context, step routing.Step, done func()) {
-	run := h.proxy.Prepare
+func (h *holder) begin(ctx context.Context, step routing.Step, next *proxy.Server, done func()) {
+	run := func(ctx context.Context) { h.proxy.Prepare(ctx, next) }
 	switch {
 	case step.Hold:
 		run, h.expired = h.proxy.Hold, time.After(step.Within+changeTime)

@@ -46,7 +46,7 @@ type Config struct {
 // Proxy is the part of [proxy.Proxy] that a link controls.
 type Proxy interface {
 	SetRoutes(proxy.Routes)
-	Prepare(context.Context)
+	Prepare(ctx context.Context, next *proxy.Server)
 	Hold(context.Context)
 	Release()
 	Stats() proxy.Stats
@@ -154,7 +154,7 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 		}
 		hold.follow(l.topology.Cluster, l.routes)
 		if step := e.Step; step != nil && l.topology.awaits(e.from.addr, *step) {
-			hold.begin(ctx, *step, func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
+			hold.begin(ctx, *step, l.topology.next(), func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
 		}
 		l.file.save(l.topology.knowledge)
 	}

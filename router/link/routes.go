@@ -79,6 +79,16 @@ func (t *topology) primary() (p primary, why string) {
 	return p, ""
 }
 
+// next returns the target of the pending switchover, or nil.
+func (t *topology) next() *proxy.Server {
+	if m, ok := t.member(t.Cluster.Target); ok {
+		if s, err := t.server(m); err == nil {
+			return &s
+		}
+	}
+	return nil
+}
+
 func (t *topology) server(m routing.Member) (s proxy.Server, err error) {
 	s = proxy.Server{Name: m.Name, Address: m.MySQL}
 	if t.verifiers != nil {

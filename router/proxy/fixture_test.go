@@ -151,6 +151,7 @@ func (r *router) failOver(t *testing.T) string {
 
 func (r *router) switchOver(t *testing.T) string {
 	t.Helper()
+	r.Prepare(mysqltest.Ctx(t, patience), new(r.server(1-r.primary)))
 	r.Hold(mysqltest.Ctx(t, patience))
 	return r.failOver(t)
 }

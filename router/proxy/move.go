@@ -88,19 +88,13 @@ func (s *session) leaveUnlisted(v *view) {
 
 // moveTo logs the session in on another server and restores its state. If that fails, the session is unchanged.
 func (s *session) moveTo(v *view, t target) error {
-	b, _, err := s.proxy.connect(v, t, s.account.Load(), s.state.LoginSchema())
-	why := loginRefused
+	if b := s.takeStandby(v, t); b != nil && s.restoreOn(v, b, "") == nil {
+		return nil
+	}
+	schema, why := s.state.LoginSchema(), loginRefused
+	b, _, err := s.proxy.connect(v, t, s.account.Load(), schema)
 	if err == nil {
-		why = state.NotRestored
-		restored := false
-		err = b.setUp(func() error {
-			err := s.state.Restore(b.conn)
-			restored = err == nil
-			return err
-		})
-		if restored { // the state now describes this server, even if it has just left the routes
-			err = nil
-		}
+		why, err = state.NotRestored, s.restoreOn(v, b, schema)
 	}
 	switch {
 	case errors.Is(err, state.NotRestored):
@@ -113,6 +107,19 @@ func (s *session) moveTo(v *view, t target) error {
 		return fmt.Errorf("%w: error %d from %s", why, refusal(err).Code, t.Name)
 	case err != nil:
 		return unreachable(t, err)
+	}
+	return nil
+}
+
+// restoreOn makes a connection that has logged in with the given schema the session's own, or closes it.
+func (s *session) restoreOn(v *view, b *backend, schema string) (err error) {
+	// Once Restore has succeeded, the state describes this server, even if it has just left the routes.
+	_ = b.setUp(func() error {
+		err = s.state.Restore(b.conn, schema)
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	old := s.backend.Load()
 	var term uint64

@@ -14,10 +14,14 @@ import (
 // without waiting for a worker.
 const workers = 16
 
+// headStart is how long the active sessions have a new primary to themselves.
+const headStart = 100 * time.Millisecond
+
 // runMover moves the idle sessions that have lost their server, and interrupts the busy ones.
 func (p *Proxy) runMover(ctx context.Context) {
 	slots := make(chan struct{}, workers)
 	var retry <-chan time.Time
+	var waitedIn uint64 // the term of the last head start
 	for rounds := 0; ; rounds++ {
 		select {
 		case <-ctx.Done():
@@ -29,6 +33,10 @@ func (p *Proxy) runMover(ctx context.Context) {
 		v := p.routing.view()
 		stranded := p.sessions.filter(func(_ *session, b *backend) bool { return b.socket.gone.Load() || b.fromEarlierTerm(v) })
 		for _, s := range activeFirst(stranded) {
+			if waitedIn != v.term && s.idleFor() >= longIdle {
+				waitedIn = v.term
+				wait.Sleep(ctx, headStart)
+			}
 			if p.routing.view().term != v.term {
 				break // start again with the most active
 			}

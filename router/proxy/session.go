@@ -40,6 +40,7 @@ type session struct {
 	account    atomic.Pointer[account] // nil until the client has logged in
 	lastActive atomic.Int64            // when the last command began or ended, by clock
 	readIDs    recentIDs
+	standby    atomic.Pointer[standby]
 	waiting    atomic.Bool
 	moving     atomic.Bool // the mover has taken the session
 	ended      atomic.Bool
@@ -167,6 +168,9 @@ func (s *session) abort() {
 	s.ended.Store(true)
 	s.socket.Close()
 	s.closeBackend()
+	if spare := s.standby.Swap(nil); spare != nil {
+		spare.backend.quit()
+	}
 }
 
 func (s *session) closeBackend() {

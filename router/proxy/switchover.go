@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"ha/internal/wait"
@@ -21,8 +22,14 @@ const (
 	pollInterval = time.Millisecond
 )
 
-// Prepare inspects the idle sessions ahead of a switchover, which shortens the hold. It delays no client.
-func (p *Proxy) Prepare(ctx context.Context) {
+// Prepare does ahead of a switchover what need not be done during the hold. It delays no client. next is the server that
+// is to become the primary, or nil if that is unknown.
+func (p *Proxy) Prepare(ctx context.Context, next *Server) {
+	var logins sync.WaitGroup
+	defer logins.Wait()
+	if next != nil {
+		logins.Go(func() { p.openStandbys(ctx, *next) })
+	}
 	p.inspect(ctx, slices.DeleteFunc(p.onPrimary(), func(s *session) bool { return s.idleFor() < longIdle }), math.MaxInt)
 }
 

@@ -40,6 +40,23 @@ func testSwitchover(t *testing.T, servers pair) {
 		equal(t, "rows", servers[0].Value(rows)+" "+servers[1].Value(rows), "open held")
 		equal(t, "moved", r.Stats().LastChange.Moved, 2)
 	})
+	t.Run("sessions log in ahead", func(t *testing.T) {
+		servers.createUser("early", "")
+		r := startRouter(t, servers)
+		c, err := logIn(t, r.write, "early", "")
+		must(t, err)
+		for _, kill := range []bool{false, true} {
+			next := servers[1-r.primary]
+			r.Prepare(mysqltest.Ctx(t, patience), new(r.server(1-r.primary)))
+			id := next.Value("SELECT MAX(ID) FROM information_schema.PROCESSLIST WHERE USER = 'early'")
+			if kill {
+				next.Exec("KILL " + id)
+			}
+			equal(t, "closed", r.failOver(t), "")
+			r.onPrimary(t, c)
+			equal(t, "the early connection is used", run(c, "SELECT CONNECTION_ID()") == id, !kill)
+		}
+	})
 	t.Run("given up", func(t *testing.T) {
 		r := startRouter(t, servers)
 		c := connect(t, r.write)

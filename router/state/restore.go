@@ -65,13 +65,13 @@ func (s *Session) LoginSchema() string {
 }
 
 // Restore recreates the session on a server that it has just logged in to. If it fails, the state is unchanged.
-func (s *Session) Restore(server *protocol.Conn) error {
-	plan := s.planRestore()
+func (s *Session) Restore(server *protocol.Conn, loginSchema string) error {
+	plan := s.planRestore(loginSchema)
 	replies, err := doQuietly(server, plan.commands...)
 	if err != nil {
 		return err
 	}
-	restored := New(s.dialect, s.LoginSchema())
+	restored := New(s.dialect, loginSchema)
 	for i := range replies {
 		restored.track(&replies[i], "")
 	}
@@ -112,9 +112,9 @@ type restorePlan struct {
 	context  parseContext
 }
 
-func (s *Session) planRestore() *restorePlan {
+func (s *Session) planRestore(loginSchema string) *restorePlan {
 	p := &restorePlan{prepares: map[int]*Statement{}, context: s.parseContext()}
-	p.context.schema = s.LoginSchema()
+	p.context.schema = loginSchema
 	if s.setRole != "" { // the rest may need the roles' privileges
 		p.add(s.setRole)
 	}
