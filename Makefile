@@ -198,9 +198,10 @@ bench-switchover: deps ## client outage in a switchover, compared with a script
 
 SWITCHOVERS ?= 100
 CRASHES ?= 5
-bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES
+PERIOD ?= 400ms
+bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES, PERIOD
 	@scripts/deps.sh clients
-	go run ./bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES)
+	go run ./bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES) -period $(PERIOD)
 
 SESSIONS ?= 10000
 bench-router: deps ## ha router's throughput, and SESSIONS=10000 idle sessions; option: CASES=throughput or idle

@@ -90,7 +90,7 @@ var rules = map[string]rule{
 	"router/sqlscan":  {layer: 3, only: true},
 	"router/auth":     {layer: 3, only: true, also: "router/protocol"},
 	"router/state":    {layer: 3, only: true, also: "router/protocol router/sqlscan mysqlctl/flavor"},
-	"router/proxy":    {layer: 3, only: true, also: "router/protocol router/sqlscan router/auth router/state mysqlctl/flavor mysqlctl/flavor/detect"},
+	"router/proxy":    {layer: 3, also: "router/protocol router/sqlscan router/auth router/state"},
 	"router/link":     {layer: 3, also: "router/proxy"},
 	"router":          {layer: 3, also: "router/link router/proxy"},
 

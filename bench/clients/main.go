@@ -16,7 +16,7 @@ import (
 var (
 	switchovers = flag.Int("switchovers", 100, "number of switchovers")
 	crashes     = flag.Int("crashes", 5, "how often the primary's mysqld is killed")
-	period      = flag.Duration("period", 200*time.Millisecond, "time between the transactions of an active session")
+	period      = flag.Duration("period", 400*time.Millisecond, "time between the transactions of an active session")
 	base        = flag.String("base-address", "127.0.62.0", "of the sandbox")
 	binary      = flag.String("ha", "", "path of ha; built if empty")
 )
