@@ -42,8 +42,9 @@ func (h *health) check() (status int, text string) {
 	switch {
 	case h.stopping:
 		return http.StatusServiceUnavailable, "stopping"
-	case h.lockedOut != nil && h.lockedOut():
-		return http.StatusServiceUnavailable, "the credential is not valid"
+	case h.primary && h.lockedOut != nil && h.lockedOut():
+		// Queries still work. Failing the check would take all application hosts out of service at a rotation.
+		return http.StatusOK, "degraded: the credential is not valid"
 	case h.primary:
 		return http.StatusOK, "ok"
 	case !h.lost.IsZero() && time.Since(h.lost) < h.grace:

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -86,7 +87,7 @@ func (r *testRouter) awaitLog(text string) {
 	r.e.eventually(routerPatience, "the router logs "+text, func() (bool, string) { return strings.Contains(r.log(), text), "" })
 }
 
-func (r *testRouter) awaitHealth(want int) {
+func (r *testRouter) awaitHealth(want string) {
 	r.e.Helper()
 	req, err := http.NewRequestWithContext(mysqltest.Ctx(r.e, routerPatience), http.MethodGet, "http://"+r.http+"/health", nil)
 	r.e.must(err)
@@ -95,7 +96,9 @@ func (r *testRouter) awaitHealth(want int) {
 		resp, err := new(http.Transport).RoundTrip(req)
 		r.e.must(err)
 		defer resp.Body.Close()
-		return resp.StatusCode == want, resp.Status
+		body, err := io.ReadAll(resp.Body)
+		r.e.must(err)
+		return resp.StatusCode == http.StatusOK && string(body) == want+"\n", resp.Status + " " + string(body)
 	})
 }
 

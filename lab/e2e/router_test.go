@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"syscall"
@@ -200,13 +199,13 @@ func TestRouterCredential(t *testing.T) {
 		st := e.healthy()
 		return len(st.Routers) == 0, fmt.Sprint(st.Routers)
 	})
-	r.awaitHealth(http.StatusServiceUnavailable)
+	r.awaitHealth("degraded: the credential is not valid")
 	e.issue(coded.CodeRouterRefused, "127.0.0.1", true)
 	if said := e.ha("switchover", "--dry-run"); !strings.Contains(said, "warning: "+coded.CodeRouterRefused) {
 		t.Errorf("ha switchover: %s", said)
 	}
 	r.writeCredential()
-	r.awaitHealth(http.StatusOK)
+	r.awaitHealth("ok")
 	e.issue(coded.CodeRouterRefused, "", false)
 	r.await("it is back", func(st api.RouterStatus) bool { return st.Primary != "" })
 	stop()

@@ -59,7 +59,8 @@ func (e *Exchange) ask() error {
 	if err == nil {
 		err = e.receivePassword(response)
 	}
-	if vault := e.credential.vault; err != nil && !e.client.Secure() {
+	willing := bytes.Equal(response, keyRequests[cachingSHA2])
+	if vault := e.credential.vault; err != nil && !willing && !e.client.Secure() {
 		vault.setRefused(e.kind, true)
 		vault.log.Warn("a client did not send its password without TLS, so this login failed and its later sessions cannot be moved",
 			"user", e.kind.user, "driver", e.kind.driver, "fix", passwordAdvice+"; after allowing the key, restart the router")

@@ -31,6 +31,8 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 type Conn struct {
 	// Capabilities are those that both ends agreed on.
 	Capabilities uint32
+	// AllReports is true for a client that has itself asked for reports on state changes or transactions.
+	AllReports bool
 
 	conn     net.Conn
 	sequence byte // of the next frame

@@ -6,11 +6,11 @@ import (
 
 // okPacket is an OK packet of a server that tracks sessions. Its slices refer to the packet.
 type okPacket struct {
-	insertID         uint64
-	status, warnings uint16
-	statusAt         int // offset of the status in the packet
-	untrackedSize    int // length of the packet without the trackers' reports
-	tracked          []byte
+	insertID            uint64
+	status, warnings    uint16
+	statusAt, trackedAt int // offsets in the packet
+	untrackedSize       int // length of the packet without the trackers' reports
+	tracked             []byte
 }
 
 func parseOK(packet []byte) (ok okPacket, err error) {
@@ -25,6 +25,7 @@ func parseOK(packet []byte) (ok okPacket, err error) {
 		ok.untrackedSize = len(packet) - len(d.rest)
 	}
 	if ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && d.more() {
+		ok.trackedAt = len(packet) - len(d.rest)
 		ok.tracked = d.counted()
 	}
 	return ok, d.err
@@ -37,13 +38,38 @@ func parseEOF(packet []byte) (okPacket, error) {
 	return ok, d.err
 }
 
-// writeOK buffers an OK or EOF packet, without the trackers' reports unless the client has asked for them.
+// writeOK buffers an OK or EOF packet with only the reports that the client expects. It may modify the packet.
 func (c *Conn) writeOK(packet []byte, ok okPacket) {
-	if c.Capabilities&mysql.CLIENT_SESSION_TRACK == 0 {
+	var kept []byte
+	if c.Capabilities&mysql.CLIENT_SESSION_TRACK != 0 {
+		if c.AllReports {
+			c.WritePacket(packet)
+			return
+		}
+		kept = usualReports(ok.tracked)
+	}
+	switch len(kept) {
+	case 0:
 		le.PutUint16(packet[ok.statusAt:], ok.status&^mysql.SERVER_SESSION_STATE_CHANGED)
 		packet = packet[:ok.untrackedSize]
+	case len(ok.tracked):
+	default:
+		packet = appendCounted(packet[:ok.trackedAt], kept)
 	}
 	c.WritePacket(packet)
+}
+
+// usualReports removes, in place, the kinds of reports that only the router has turned on. Some drivers misread them.
+func usualReports(tracked []byte) []byte {
+	kept := tracked[:0]
+	for d := (decoder{rest: tracked}); d.more(); {
+		report := d.rest
+		tracker := Tracker(d.fixed(1))
+		if d.counted(); tracker != TrackStateChange && tracker != TrackCharacteristics && tracker != TrackTransaction {
+			kept = append(kept, report[:len(report)-len(d.rest)]...)
+		}
+	}
+	return kept
 }
 
 // SendOK passes a server's OK packet on to a client.

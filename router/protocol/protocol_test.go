@@ -51,6 +51,22 @@ func TestPacketsOfEverySizeClass(t *testing.T) {
 	}
 }
 
+func TestClientsGetOnlyTheUsualReports(t *testing.T) {
+	const plain, tracked, changed, schema = "\x00\x00\x00\x02\x00\x00\x00", "\x00\x00\x00\x02\x40\x00\x00\x00", "\x02\x011", "\x01\x02\x01s"
+	for sent, want := range map[string]string{
+		tracked + "\x03" + changed:          plain,
+		tracked + "\x04" + schema:           tracked + "\x04" + schema,
+		tracked + "\x07" + changed + schema: tracked + "\x04" + schema,
+	} {
+		var sink memoryConn
+		c := NewConn(&sink)
+		c.Capabilities = mysql.CLIENT_SESSION_TRACK
+		if err := c.SendOK([]byte(sent)); err != nil || !bytes.Equal(sink.out.Bytes(), frames(want)) {
+			t.Errorf("%q became %q, %v", sent, sink.out.Bytes(), err)
+		}
+	}
+}
+
 // Whatever can be decoded is the same after encoding and decoding it again.
 func FuzzHandshake(f *testing.F) {
 	login := Login{Capabilities: LoginCapabilities, User: "u", Schema: "s", Plugin: "p", Response: []byte("r"), Attributes: []byte("\x0c_client_name\x01x")}
@@ -75,7 +91,7 @@ func FuzzHandshake(f *testing.F) {
 	})
 }
 
-// A client that tracks sessions gets the server's packets unchanged, except for the ID of a prepared statement.
+// A client that wants all reports gets the server's packets unchanged, except for the ID of a prepared statement.
 func FuzzReply(f *testing.F) {
 	const column, eof = "\x03def\x00\x00\x00\x01v\x00\x0c\x08\x00\x01\x00\x00\x00\x08\x00\x00\x00\x00\x00", "\xfe\x00\x00\x02\x00"
 	const ok = "\x00\x00\x00\x02\x40\x00\x00\x00\x06\x00\x04\x01a\x01b"
@@ -94,10 +110,12 @@ func FuzzReply(f *testing.F) {
 			return errors.Join(r.Relay(command, server, client, 1), r.EachChange(func(Tracker, []byte, []byte) {}))
 		}
 		relay(nil)
-		relay(reading(nil))
+		filtered := reading(nil)
+		filtered.Capabilities = mysql.CLIENT_SESSION_TRACK
+		relay(filtered)
 		sink := &memoryConn{in: bytes.NewReader(frames("data", ""))}
 		client := NewConn(sink)
-		client.Capabilities = mysql.CLIENT_SESSION_TRACK
+		client.Capabilities, client.AllReports = mysql.CLIENT_SESSION_TRACK, true
 		if relay(client) != nil || command == mysql.COM_STMT_PREPARE {
 			return
 		}

@@ -66,6 +66,9 @@ func (s *session) await(attempt func(*view) error) error {
 		if s.socket.gone.Load() { // a client that has given up does not expect its statement to run
 			return net.ErrClosed
 		}
+		if s.canceled.Load() {
+			return errCanceled
+		}
 		if why != heldBack { // a hold has its own deadline
 			waited += clock() - began
 		}
@@ -85,6 +88,8 @@ func (s *session) ready(e *sqlscan.Effects) error {
 		}
 		v = s.proxy.routing.view() // a switchover may have begun during a move
 		switch b = s.backend.Load(); {
+		case b != s.arrivedOn && s.socket.gone.Load(): // the client has given up during the move
+			return net.ErrClosed
 		case b.replaced(v):
 			return heldBack
 		case v.steady() || b.Address != v.primaryAddress:

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 
@@ -35,6 +36,9 @@ func (s *session) handle(packet []byte) error {
 	default:
 		err = s.otherCommand(packet)
 	}
+	if errors.Is(err, errCanceled) && packet[0] != mysql.COM_STMT_SEND_LONG_DATA { // which has no answer
+		return s.client.SendError(errCanceled)
+	}
 	if err != nil {
 		return err
 	}
@@ -62,6 +66,7 @@ func (s *session) admit(e *sqlscan.Effects) error {
 	if e.Has(sqlscan.ReadsConnectionID) {
 		s.readIDs.add(b.greeting.ConnectionID)
 	}
+	s.client.AllReports = s.client.AllReports || e.Has(sqlscan.WantsAllReports)
 	return s.state.Admit(b.conn, e)
 }
 
@@ -74,15 +79,17 @@ func (s *session) query(packet []byte) error {
 		packet = protocol.Query(string(state.KeepTrackers(packet[1:], &e)))
 	}
 	if e.Kill != 0 {
-		var err error
-		if packet, err = s.translateKill(packet, &e); packet == nil {
-			return err
-		}
+		return s.kill(packet, &e)
 	}
+	return s.run(packet, &e)
+}
+
+// run forwards a statement and records its effects.
+func (s *session) run(packet []byte, e *sqlscan.Effects) error {
 	if err := s.forward(packet, 0); err != nil {
 		return err
 	}
-	s.state.RecordStatement(&e, &s.reply)
+	s.state.RecordStatement(e, &s.reply)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -63,6 +64,23 @@ func testKill(t *testing.T, servers pair) {
 	r.SetRoutes(proxy.Routes{Epoch: r.epoch, Primary: new(r.server(1)), Replicas: []proxy.Server{r.server(0)}})
 	reader := connect(t, r.read)
 	interrupt(reader, 0, reader.GetConnectionID())
+
+	// A reader and a direct client of the primary get the same ID.
+	other, direct := connect(t, r.read), connect(t, servers.address(1))
+	for range 5000 {
+		id, _ := strconv.Atoi(run(other, "SELECT CONNECTION_ID()"))
+		if uint32(id) == direct.GetConnectionID() {
+			break
+		} else if uint32(id) < direct.GetConnectionID() {
+			other.Quit()
+			other = connect(t, r.read)
+		} else {
+			direct.Quit()
+			direct = connect(t, servers.address(1))
+		}
+	}
+	contains(t, run(killer, fmt.Sprint("KILL ", direct.GetConnectionID())), "ambiguous")
+	must(t, other.Quit())
 
 	// Sessions that the server ends on purpose must not come back.
 	expect(t, killer, fmt.Sprint("KILL ", greeted), "")

@@ -14,3 +14,8 @@ func (p *Proxy) HoldWithoutDrain(ctx context.Context) {
 
 // Holding reports whether a hold has begun.
 func (p *Proxy) Holding() bool { return p.routing.view().gate != gateOpen }
+
+// HasClients reports whether any client is still connected.
+func (p *Proxy) HasClients() bool {
+	return len(p.sessions.filter(func(s *session, _ *backend) bool { return !s.socket.gone.Load() })) > 0
+}

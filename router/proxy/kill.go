@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,37 +35,50 @@ func (r *recentIDs) has(id uint32) bool {
 	return false
 }
 
-// translateKill returns a KILL statement with the number that its victim has on the server. It returns nil if it has
-// answered the client itself.
-func (s *session) translateKill(packet []byte, e *sqlscan.Effects) ([]byte, error) {
-	own := s.backend.Load()
+// errCanceled answers a statement that was killed while the router held it back.
+var errCanceled = protocol.Errorf(mysql.ER_QUERY_INTERRUPTED, "query execution was interrupted")
+
+// kill runs a KILL statement with the number that its victim has now, on the victim's server.
+func (s *session) kill(packet []byte, e *sqlscan.Effects) error {
 	victims := s.victims(e.Kill)
-	switch len(victims) {
-	case 0:
-		return packet, nil
-	case 1:
-	default:
-		return nil, s.client.SendError(protocol.Errorf(mysql.ER_NO_SUCH_THREAD,
+	if len(victims) == 0 {
+		return s.run(packet, e)
+	}
+	victim := victims[0]
+	own, b, sql := s.backend.Load(), victim.backend.Load(), packet[1:]
+	former := victim.id != e.Kill && (b.Address != own.Address || b.greeting.ConnectionID != e.Kill)
+	if len(victims) > 1 || former && own.mayHaveThread(e.Kill) {
+		return s.client.SendError(protocol.Errorf(mysql.ER_NO_SUCH_THREAD,
 			"thread id %d is ambiguous, because a session had it on another server: connect to the server directly", e.Kill))
 	}
-	b, sql := victims[0].backend.Load(), packet[1:]
 	packet = protocol.Query(fmt.Sprintf("%s%d%s", sql[:e.KillAt.Start], b.greeting.ConnectionID, sql[e.KillAt.End:]))
 	var err error
 	switch {
 	case b.socket.gone.Load():
 		err = errors.New("it is being moved")
 	case b.Address == own.Address:
-		return packet, nil
+		if err = s.run(packet, e); err == nil && s.reply.Err == nil {
+			victim.canceled.Store(true)
+		}
+		return err
 	default:
 		err = s.runElsewhere(b.target, packet)
 	}
 	if err == nil {
-		return nil, s.client.Send(protocol.OKPacket(s.state.Status()))
+		victim.canceled.Store(true)
+		return s.client.Send(protocol.OKPacket(s.state.Status()))
 	}
-	if refused := refusal(err); refused != nil {
-		return nil, s.client.SendError(refused)
-	}
-	return nil, s.client.SendError(protocol.Errorf(mysql.ER_NO_SUCH_THREAD, "cannot reach thread %d on %s: %v", e.Kill, b.Name, err))
+	return s.client.SendError(cmp.Or(refusal(err), protocol.Errorf(mysql.ER_NO_SUCH_THREAD, "cannot reach thread %d on %s: %v", e.Kill, b.Name, err)))
+}
+
+// mayHaveThread reports whether the session can see a thread with this ID on its server, or cannot tell.
+func (b *backend) mayHaveThread(id uint32) bool {
+	var replies []protocol.Reply
+	err := b.timed(func() (err error) {
+		replies, err = b.conn.Do(protocol.Query(fmt.Sprintf("SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %d LIMIT 1", id)))
+		return err
+	})
+	return err != nil || len(replies[0].Rows) > 0
 }
 
 // victims returns the sessions that a client may mean by a connection ID: the one that was greeted with it, those of the

@@ -33,7 +33,10 @@ type session struct {
 	port   Port
 	id     uint32
 	socket *socket
-	client *protocol.Conn // only for the session's goroutine
+
+	// Only the session's goroutine uses these.
+	client    *protocol.Conn
+	arrivedOn *backend // the backend when the current command arrived
 
 	// These may be read without mu.
 	backend    atomic.Pointer[backend]
@@ -41,6 +44,7 @@ type session struct {
 	lastActive atomic.Int64            // when the last command began or ended, by clock
 	readIDs    recentIDs
 	standby    atomic.Pointer[standby]
+	canceled   atomic.Bool // KILL has named the session since its command arrived
 	waiting    atomic.Bool
 	moving     atomic.Bool // the mover has taken the session
 	ended      atomic.Bool
@@ -81,6 +85,8 @@ func (s *session) serve() {
 	for more := true; more; s.client.Shrink() {
 		limit := s.proxy.config.MaxPacket
 		packet, err := s.client.ReadPacket(limit)
+		s.arrivedOn = s.backend.Load()
+		s.canceled.Store(false)
 		more = s.work(func() error {
 			switch {
 			case errors.Is(err, protocol.ErrTooLarge):

@@ -84,6 +84,7 @@ var stateCases = map[string]stateCase{
 	"failed DEALLOCATE":      {setup: "!DEALLOCATE PREPARE s|CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
 	"procedure's found rows": {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "CALL two()", always: state.ValueLost},
 	"trigger's insert ID":    {setup: "INSERT INTO t (v) VALUES ('')", read: "INSERT INTO audited VALUES (3)|SELECT @parent > 0"},
+	"trigger, then error":    {setup: "!INSERT INTO audited VALUES (4), ((SELECT 1 UNION SELECT 2))|SET lc_time_names = 'de_DE'", read: "SELECT @audited", crash: state.NotClean},
 	"function's lock":        {setup: "SELECT take()", always: state.NamedLock, crash: state.NotClean},
 	"view's lock":            {setup: "SELECT @unset, v FROM taking", always: state.NamedLock, crash: state.NotClean},
 	"trigger's variable":     {setup: "INSERT INTO audited VALUES (3)", read: "SELECT @audited", crash: state.NotClean},

@@ -36,6 +36,8 @@ const (
 	BindsToServer
 	// ChangesTrackers means that the statement changes a session tracker in a place that is not in Effects.Trackers.
 	ChangesTrackers
+	// WantsAllReports means that the statement sets the tracker of state changes or of transactions.
+	WantsAllReports
 
 	// These mean that the statement reads a value that an earlier command has left.
 	ReadsInsertID
@@ -219,7 +221,9 @@ func (s *scanner) assignment(l *lexer, global *bool) bool {
 		}
 	}
 	name.kind = word
-	if session && name.is("session_track_system_variables", "session_track_schema", "session_track_state_change", "session_track_transaction_info") {
+	unusual := name.is("session_track_state_change", "session_track_transaction_info")
+	if session && (unusual || name.is("session_track_system_variables", "session_track_schema")) {
+		s.flagIf(unusual, WantsAllReports)
 		if s.Has(OnlySettings) && !l.sawConditional && !l.unsure { // otherwise this may be the body of a stored program
 			s.Trackers = append(s.Trackers, span)
 		} else {

@@ -68,6 +68,8 @@ type Session struct {
 	unclean bool
 	// suspect is true if code that the router cannot see may have created objects on this server.
 	suspect bool
+	// reportsDue is true if a trigger may have run in a statement that failed. Its reports come with a later answer.
+	reportsDue bool
 	// roleChanged is true if the session may have left its default roles.
 	roleChanged bool
 	counts
@@ -139,7 +141,9 @@ func (s *Session) Obstacle() Reason {
 
 // RecordCommand notes the answer to a command that runs no statement.
 func (s *Session) RecordCommand(r *protocol.Reply) {
-	s.track(r, "")
+	if changed, _ := s.track(r, ""); changed && s.reportsDue {
+		s.suspect, s.unclean = true, true
+	}
 	s.leftovers.warned = s.leftovers.warned || r.Warned || r.Err != nil
 }
 
@@ -150,9 +154,10 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) {
 	if r.Err != nil && s.status&mysql.SERVER_STATUS_AUTOCOMMIT == 0 {
 		s.status |= mysql.SERVER_STATUS_IN_TRANS // an error has no status, but the statement may have begun a transaction
 	}
-	if e.Has(sqlscan.Opaque) || changed && !e.Has(sqlscan.OnlySettings) || r.Unreported && s.Unfinished() == "" {
+	if e.Has(sqlscan.Opaque) || changed && (s.reportsDue || !e.Has(sqlscan.OnlySettings)) || r.Unreported && s.Unfinished() == "" {
 		s.suspect, s.unclean = true, true
 	}
+	s.reportsDue = r.Err != nil && e.Has(sqlscan.UsesTables) || s.reportsDue && (r.Err != nil || r.ResultSet)
 	partial := r.Err != nil && e.Has(sqlscan.OnlySettings) // a failed SET may have changed some variables
 	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || charset && e.Has(sqlscan.Conditional) || partial {
 		s.unclean = true
