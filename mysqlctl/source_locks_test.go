@@ -1,8 +1,12 @@
 package mysqlctl_test
 
 import (
+	"context"
+	"sync"
 	"testing"
+	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -36,5 +40,28 @@ func TestKillReadLocks(t *testing.T) {
 		must(t, err)
 		_, _ = dump.ExecContext(ctx, "ROLLBACK") // takes an ended session out of the pool
 		_ = dump.Close()
+	}
+}
+
+// Clients are already working when a promotion looks for read locks.
+func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
+	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	p.Exec("INSERT INTO app.t (v) VALUES ('x')")
+	ctx, stop := context.WithCancel(mysqltest.Ctx(t, 2*time.Minute))
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for range 8 {
+		c := p.Session(mysqltest.AppUser, mysqltest.AppPassword)
+		clients.Go(func() {
+			for wait.Sleep(ctx, 2*time.Millisecond) {
+				c.ExecContext(ctx, "SELECT SLEEP(0.002) FROM app.t")
+			}
+		})
+	}
+	for range 200 {
+		if ids, err := p.KillReadLocks(ctx); len(ids) > 0 || err != nil {
+			t.Fatalf("killed %v, %v", ids, err)
+		}
 	}
 }
