@@ -22,7 +22,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-const routerPatience = 30 * time.Second
+const routerTimeout = 30 * time.Second
 
 // testRouter is an `ha router` process that is told of the first agent only.
 type testRouter struct {
@@ -66,7 +66,7 @@ func (r *testRouter) start() {
 		"--credential-file", filepath.Join(r.dir, "credential"), "--listen", r.write, "--read-listen", r.read, "--max-lag", "2s", "--http", r.http)
 	r.cmd.Stderr = log
 	r.e.must(r.cmd.Start())
-	r.e.eventually(routerPatience, "the router listens", func() (bool, string) {
+	r.e.eventually(routerTimeout, "the router listens", func() (bool, string) {
 		c, err := new(net.Dialer).DialContext(r.e.Context(), "tcp", r.read)
 		return err == nil && c.Close() == nil, r.log()
 	})
@@ -84,15 +84,15 @@ func (r *testRouter) log() string {
 
 func (r *testRouter) awaitLog(text string) {
 	r.e.Helper()
-	r.e.eventually(routerPatience, "the router logs "+text, func() (bool, string) { return strings.Contains(r.log(), text), "" })
+	r.e.eventually(routerTimeout, "the router logs "+text, func() (bool, string) { return strings.Contains(r.log(), text), "" })
 }
 
 func (r *testRouter) awaitHealth(want string) {
 	r.e.Helper()
-	req, err := http.NewRequestWithContext(mysqltest.Ctx(r.e, routerPatience), http.MethodGet, "http://"+r.http+"/health", nil)
+	req, err := http.NewRequestWithContext(mysqltest.Ctx(r.e, routerTimeout), http.MethodGet, "http://"+r.http+"/health", nil)
 	r.e.must(err)
 	req.Close = true
-	r.e.eventually(routerPatience, fmt.Sprint("/health answers ", want), func() (bool, string) {
+	r.e.eventually(routerTimeout, fmt.Sprint("/health answers ", want), func() (bool, string) {
 		resp, err := new(http.Transport).RoundTrip(req)
 		r.e.must(err)
 		defer resp.Body.Close()
@@ -105,7 +105,7 @@ func (r *testRouter) awaitHealth(want string) {
 // await waits until the cluster's status lists the router in a state that ok accepts.
 func (r *testRouter) await(what string, ok func(api.RouterStatus) bool) {
 	r.e.Helper()
-	r.e.eventually(routerPatience, r.name+": "+what, func() (bool, string) {
+	r.e.eventually(routerTimeout, r.name+": "+what, func() (bool, string) {
 		all := r.e.status().Routers
 		return slices.ContainsFunc(all, func(st api.RouterStatus) bool { return st.Name == r.name && ok(st) }), fmt.Sprintf("%+v", all)
 	})
@@ -121,7 +121,7 @@ func (e *e2e) sessionAt(addr string, statements ...string) routedSession {
 	e.Helper()
 	db, err := sql.Open("mysql", stage.App(addr).DSN())
 	e.must(err)
-	conn, err := db.Conn(mysqltest.Ctx(e, routerPatience))
+	conn, err := db.Conn(mysqltest.Ctx(e, routerTimeout))
 	e.must(err)
 	e.Cleanup(func() { conn.Close(); db.Close() })
 	s := routedSession{e, conn}
@@ -130,7 +130,7 @@ func (e *e2e) sessionAt(addr string, statements ...string) routedSession {
 }
 
 func (s routedSession) run(statements ...string) error {
-	ctx, cancel := context.WithTimeout(s.e.Context(), routerPatience)
+	ctx, cancel := context.WithTimeout(s.e.Context(), routerTimeout)
 	defer cancel()
 	for _, statement := range statements {
 		if _, err := s.conn.ExecContext(ctx, statement); err != nil {
@@ -142,7 +142,7 @@ func (s routedSession) run(statements ...string) error {
 
 func (s routedSession) number(query string) (n int64) {
 	s.e.Helper()
-	s.e.must(s.conn.QueryRowContext(mysqltest.Ctx(s.e, routerPatience), query).Scan(&n))
+	s.e.must(s.conn.QueryRowContext(mysqltest.Ctx(s.e, routerTimeout), query).Scan(&n))
 	return n
 }
 

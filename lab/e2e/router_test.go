@@ -116,7 +116,7 @@ func TestRouterFrozen(t *testing.T) {
 	e.sessionAt(other.write, "BEGIN", routedInsert)
 	held := strings.Count(other.log(), "holding transactions")
 	e.background(e.Binary, "switchover", "--timeout", "3m", "--config", e.ClientConfig())
-	e.eventually(routerPatience, "the hold begins", func() (bool, string) { return strings.Count(other.log(), "holding transactions") > held, "" })
+	e.eventually(routerTimeout, "the hold begins", func() (bool, string) { return strings.Count(other.log(), "holding transactions") > held, "" })
 	e.must(frozen.cmd.Process.Signal(syscall.SIGSTOP))
 	at := time.Now()
 	e.kill(before.Primary, sandbox.KillMysqld)
@@ -195,7 +195,7 @@ func TestRouterCredential(t *testing.T) {
 		t.Fatalf("exit code %d: %s", exit, said)
 	}
 	r.awaitLog("the credential is not valid")
-	e.eventually(routerPatience, "the router is not listed", func() (bool, string) {
+	e.eventually(routerTimeout, "the router is not listed", func() (bool, string) {
 		st := e.healthy()
 		return len(st.Routers) == 0, fmt.Sprint(st.Routers)
 	})
@@ -246,7 +246,7 @@ func (e *e2e) certificateOf(node string) string {
 	e.must(err)
 	defer client.HTTP.CloseIdleConnections()
 	var c struct{ Chain string }
-	_, err = client.Get(mysqltest.Ctx(e, routerPatience), api.PathCertificates, &c)
+	_, err = client.Get(mysqltest.Ctx(e, routerTimeout), api.PathCertificates, &c)
 	e.must(err)
 	return c.Chain
 }

@@ -48,6 +48,8 @@ func (s *session) handle(packet []byte) error {
 // forward sends a command to the server exactly once, and copies the answer to the client.
 func (s *session) forward(packet []byte, statementID uint32) error {
 	b := s.backend.Load()
+	s.relaying.Store(b)
+	defer s.relaying.Store(nil)
 	b.conn.WriteCommand(packet)
 	b.conn.Flush() // if this fails, the server may have said why before it disconnected
 	err := s.reply.Relay(packet[0], b.conn, s.client, statementID)

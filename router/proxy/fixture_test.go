@@ -23,7 +23,7 @@ import (
 
 const (
 	password = "a password of more than 20 bytes"
-	patience = 30 * time.Second
+	timeout  = 30 * time.Second
 )
 
 // TestOnServers runs all tests that share a pair of servers.
@@ -112,7 +112,7 @@ type router struct {
 }
 
 func startRouter(t *testing.T, servers pair, edit ...func(*proxy.Config)) *router {
-	config := proxy.Config{Wait: patience, MaxConnections: 1000, MaxPacket: 1 << 30, ClientTLS: clientTLS(), Survey: servers.survey, Log: mysqltest.Logger(t)}
+	config := proxy.Config{Wait: timeout, MaxConnections: 1000, MaxPacket: 1 << 30, ClientTLS: clientTLS(), Survey: servers.survey, Log: mysqltest.Logger(t)}
 	for _, f := range edit {
 		f(&config)
 	}
@@ -145,14 +145,14 @@ func (r *router) failOver(t *testing.T) string {
 	t.Helper()
 	r.promote(1 - r.primary)
 	r.Release()
-	mysqltest.Eventually(t, patience, "all sessions are moved or closed", func() bool { return r.Stats().LastChange.Pending == 0 })
+	mysqltest.Eventually(t, timeout, "all sessions are moved or closed", func() bool { return r.Stats().LastChange.Pending == 0 })
 	return strings.Join(slices.Sorted(maps.Keys(r.Stats().LastChange.Closed)), ", ")
 }
 
 func (r *router) switchOver(t *testing.T) string {
 	t.Helper()
-	r.Prepare(mysqltest.Ctx(t, patience), new(r.server(1-r.primary)))
-	r.Hold(mysqltest.Ctx(t, patience))
+	r.Prepare(mysqltest.Ctx(t, timeout), new(r.server(1-r.primary)))
+	r.Hold(mysqltest.Ctx(t, timeout))
 	return r.failOver(t)
 }
 
@@ -173,7 +173,7 @@ func newProtocol(c *client.Conn) error { return c.SetCapability(mysql.CLIENT_SES
 
 func logIn(t *testing.T, address, user, password string, options ...client.Option) (*client.Conn, error) {
 	c, err := client.Connect(address, user, password, "a", append(options, func(c *client.Conn) error {
-		c.ReadTimeout = patience
+		c.ReadTimeout = timeout
 		c.SetCapability(mysql.CLIENT_MULTI_STATEMENTS)
 		c.SetCapability(mysql.CLIENT_MULTI_RESULTS)
 		c.UnsetCapability(mysql.CLIENT_QUERY_ATTRIBUTES)
@@ -233,14 +233,14 @@ func inBackground(c *client.Conn, sql string) <-chan string {
 // awaitRunning waits until a server runs the statement.
 func awaitRunning(t *testing.T, n *mysqltest.Node, sql string) {
 	t.Helper()
-	mysqltest.Eventually(t, patience, sql+" runs", func() bool {
+	mysqltest.Eventually(t, timeout, sql+" runs", func() bool {
 		return n.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO = ?", sql) == "1"
 	})
 }
 
 func (r *router) awaitWaiting(t *testing.T, sessions int) {
 	t.Helper()
-	mysqltest.Eventually(t, patience, "sessions wait", func() bool { return r.Stats().Waiting == sessions })
+	mysqltest.Eventually(t, timeout, "sessions wait", func() bool { return r.Stats().Waiting == sessions })
 }
 
 // send writes a command that the client library has no method for.

@@ -68,7 +68,8 @@ func activeFirst(sessions []*session) []*session {
 // rescue moves or closes a session on behalf of its goroutine.
 func (s *session) rescue() {
 	b, v := s.backend.Load(), s.proxy.routing.view()
-	if !b.socket.gone.Load() && !b.replaced(v) {
+	wasGone := b.socket.gone.Load()
+	if !wasGone && !b.replaced(v) {
 		if b.fromEarlierTerm(v) { // its server was promoted again
 			b.term.Store(v.term)
 		}
@@ -85,6 +86,10 @@ func (s *session) rescue() {
 		}
 	})
 	if !idle && b.replaced(v) {
-		b.socket.Close() // if the host is gone, nothing else ends the wait for its answer
+		b.socket.Close()                                                   // if the host is gone, nothing else ends the wait for its answer
+		if s.relaying.Load() == b && s.idleFor() > lingerTime && wasGone { // it waits for a client that does not read
+			s.countFailure(inFlight)
+			s.abort()
+		}
 	}
 }

@@ -25,7 +25,7 @@ type Proxy struct {
 
 	wakeMover chan struct{}
 	stop      context.CancelFunc
-	running   sync.WaitGroup // the mover
+	running   sync.WaitGroup // the background work
 }
 
 // New returns a proxy without routes. The caller must call [Proxy.Shutdown].

@@ -44,7 +44,8 @@ type session struct {
 	lastActive atomic.Int64            // when the last command began or ended, by clock
 	readIDs    recentIDs
 	standby    atomic.Pointer[standby]
-	canceled   atomic.Bool // KILL has named the session since its command arrived
+	canceled   atomic.Bool             // KILL has named the session since its command arrived
+	relaying   atomic.Pointer[backend] // the one whose answer is being copied
 	waiting    atomic.Bool
 	moving     atomic.Bool // the mover has taken the session
 	ended      atomic.Bool

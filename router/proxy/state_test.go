@@ -126,14 +126,14 @@ func moveAllCases(t *testing.T, servers pair, protocol client.Option, crash bool
 	if crash {
 		r.HoldWithoutInspection()
 	} else {
-		r.HoldWithoutDrain(mysqltest.Ctx(t, patience))
+		r.HoldWithoutDrain(mysqltest.Ctx(t, timeout))
 	}
 	for name, c := range stateCases { // a waiting client is told why it is closed
 		result := make(chan string, 1)
 		results[name] = result
 		go func() { result <- runAll(conns[name], cmp.Or(c.read, "DO 0")+"|"+settings) }()
 	}
-	mysqltest.Eventually(t, patience, "all sessions wait", func() bool { s := r.Stats(); return s.Waiting == s.Sessions["write"] })
+	mysqltest.Eventually(t, timeout, "all sessions wait", func() bool { s := r.Stats(); return s.Waiting == s.Sessions["write"] })
 	r.failOver(t)
 	for name, c := range stateCases {
 		t.Run(name, func(t *testing.T) {
@@ -284,7 +284,7 @@ func testRandomSessions(t *testing.T, servers pair) {
 		}
 		moved.Close()
 		direct.Close()
-		mysqltest.Eventually(t, patience, "the session ends", func() bool { return r.Stats().Sessions["write"] == 0 })
+		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions["write"] == 0 })
 	}
 	if stats := r.Stats(); stats.Moved < uint64(*seeds) {
 		t.Errorf("too few sessions were moved to show anything: %+v", stats)

@@ -70,7 +70,7 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 	case !b.socket.gone.Load() || disturbed(v):
 		count()
 	default:
-		go func() {
+		p.running.Go(func() {
 			for timeout := time.After(newsDelay); !disturbed(v); v = p.routing.view() {
 				select {
 				case <-v.outdated:
@@ -79,7 +79,7 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 				}
 			}
 			count()
-		}()
+		})
 	}
 }
 

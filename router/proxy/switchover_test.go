@@ -24,10 +24,10 @@ func testSwitchover(t *testing.T, servers pair) {
 		expect(t, open, "BEGIN", "")
 		held := make(chan struct{})
 		go func() {
-			r.Hold(mysqltest.Ctx(t, patience))
+			r.Hold(mysqltest.Ctx(t, timeout))
 			close(held)
 		}()
-		mysqltest.Eventually(t, patience, "the hold begins", r.Holding)
+		mysqltest.Eventually(t, timeout, "the hold begins", r.Holding)
 		result := inBackground(next, "INSERT INTO t (v) VALUES ('held')")
 		r.awaitWaiting(t, 1)
 		id := run(open, "INSERT INTO t (v) VALUES ('open'); SELECT LAST_INSERT_ID()")
@@ -47,7 +47,7 @@ func testSwitchover(t *testing.T, servers pair) {
 		must(t, err)
 		for _, kill := range []bool{false, true} {
 			next := servers[1-r.primary]
-			r.Prepare(mysqltest.Ctx(t, patience), new(r.server(1-r.primary)))
+			r.Prepare(mysqltest.Ctx(t, timeout), new(r.server(1-r.primary)))
 			id := next.Value("SELECT MAX(ID) FROM information_schema.PROCESSLIST WHERE USER = 'early'")
 			if kill {
 				next.Exec("KILL " + id)
@@ -73,27 +73,27 @@ func testSwitchover(t *testing.T, servers pair) {
 	t.Run("a client that has given up", func(t *testing.T) {
 		r := startRouter(t, servers)
 		c := connect(t, r.write)
-		r.Hold(mysqltest.Ctx(t, patience))
+		r.Hold(mysqltest.Ctx(t, timeout))
 		send(t, c, protocol.Query("INSERT INTO t (v) VALUES ('late')")...)
 		r.awaitWaiting(t, 1)
 		c.Close()
-		mysqltest.Eventually(t, patience, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 		r.failOver(t)
 		equal(t, "rows", servers[1].Value("SELECT COUNT(*) FROM a.t WHERE v = 'late'"), "0")
 	})
 	t.Run("a session that is killed during the hold", func(t *testing.T) {
 		r := startRouter(t, servers)
 		id := run(connect(t, r.write), "SELECT CONNECTION_ID()")
-		r.Hold(mysqltest.Ctx(t, patience))
+		r.Hold(mysqltest.Ctx(t, timeout))
 		servers[0].Exec("KILL " + id)
-		mysqltest.Eventually(t, patience, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 	})
 	t.Run("a statement that is killed during the hold", func(t *testing.T) {
 		r := startRouter(t, servers)
 		killer, c := connect(t, r.write), connect(t, r.write)
 		expect(t, killer, "BEGIN", "")
-		go r.Hold(mysqltest.Ctx(t, patience))
-		mysqltest.Eventually(t, patience, "the hold begins", r.Holding)
+		go r.Hold(mysqltest.Ctx(t, timeout))
+		mysqltest.Eventually(t, timeout, "the hold begins", r.Holding)
 		result := inBackground(c, "DO 0")
 		r.awaitWaiting(t, 1)
 		expect(t, killer, fmt.Sprint("KILL QUERY ", c.GetConnectionID()), "")
@@ -104,16 +104,16 @@ func testSwitchover(t *testing.T, servers pair) {
 		c := connect(t, r.write)
 		servers[1].Freeze()
 		defer servers[1].Thaw()
-		r.Hold(mysqltest.Ctx(t, patience))
+		r.Hold(mysqltest.Ctx(t, timeout))
 		send(t, c, protocol.Query("INSERT INTO t (v) VALUES ('late')")...)
 		r.awaitWaiting(t, 1)
 		r.promote(1)
 		r.Release()
 		r.awaitWaiting(t, 0) // it is connecting
 		c.Close()
-		mysqltest.Eventually(t, patience, "the router notices", func() bool { return !r.HasClients() })
+		mysqltest.Eventually(t, timeout, "the router notices", func() bool { return !r.HasClients() })
 		servers[1].Thaw()
-		mysqltest.Eventually(t, patience, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 		equal(t, "rows", servers[1].Value("SELECT COUNT(*) FROM a.t WHERE v = 'late'"), "0")
 	})
 	t.Run("without a survey only clean sessions move", func(t *testing.T) {
@@ -139,8 +139,10 @@ func testSwitchover(t *testing.T, servers pair) {
 			fmt.Fprint(connect(t, r.write).Conn.Conn, garbage)
 		}
 		const unread = "SELECT REPEAT('x', 50000000)"
-		send(t, connect(t, r.write), protocol.Query(unread)...)
-		awaitRunning(t, servers[0], unread)
+		slow := connect(t, r.write)
+		send(t, slow, protocol.Query(unread)...)
+		_, err := slow.ReadPacket()
+		must(t, err)
 		c := connect(t, r.write)
 		r.Hold(mysqltest.Ctx(t, 200*time.Millisecond))
 		equal(t, "closed", r.failOver(t), "statement in flight")
@@ -169,7 +171,7 @@ func testLimits(t *testing.T, servers pair) {
 		expect(t, open, "BEGIN", "")
 		go r.Shutdown(mysqltest.Ctx(t, time.Minute))
 		for _, left := range []int{1, 0} {
-			mysqltest.Eventually(t, patience, "sessions end", func() bool { return r.Stats().Sessions[proxy.Write] == left })
+			mysqltest.Eventually(t, timeout, "sessions end", func() bool { return r.Stats().Sessions[proxy.Write] == left })
 			equal(t, "COMMIT succeeds", run(open, "COMMIT") == "", left == 1)
 		}
 	})
