@@ -262,6 +262,7 @@ stage_older() {
 		if [[ -x $mysqld ]]; then
 			echo "== MySQL $series"
 			jobs_of older | HA_MYSQLD=$mysqld run_jobs 1 || status=1
+			if [[ $series == 8.4 ]]; then jobs_of only_84 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
 		else
 			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
 		fi
