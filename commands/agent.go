@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 	"log/slog"
+	"maps"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -24,13 +25,14 @@ func agentCommand() *cli.Command {
 		Usage: "run the agent for this host's mysqld, or as a witness",
 		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N. They bootstrap a cluster\n" +
 			"once all N are running and none belongs to a cluster. Without --bootstrap-expect, an agent\n" +
-			"bootstraps a cluster only if it has no --join list. Flags override the configuration\n" +
-			"file (see docs/reference/configuration.md). SIGTERM stops the agent and leaves mysqld running.",
+			"bootstraps a cluster only if it has no --join list. Flags override HA_CFG_* environment variables,\n" +
+			"which override the configuration file (see docs/reference/configuration.md). SIGTERM stops the agent\n" +
+			"and, except in a container, leaves mysqld running.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringFlag{Name: "name", Usage: "name of this node (default: the host name)"},
-			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801)"},
-			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` that other agents connect to (default: same as --listen)"},
+			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801, or 0.0.0.0:8801 to join other hosts)"},
+			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` that other agents connect to (default: same as --listen, or the host name if that is 0.0.0.0)"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
 			&cli.StringFlag{Name: "bootstrap-expect", Usage: "bootstrap a cluster once all `N` initial hosts are running and none belongs to a cluster"},
 			&cli.BoolFlag{Name: "found", Usage: "bootstrap a cluster on a mysqld that already has data"},
@@ -83,12 +85,15 @@ func runAgent(c *cli.Context) error {
 	return nil // a requested shutdown is not an error
 }
 
-// agentConfig loads the configuration file and applies the flags to it.
+// agentConfig loads the configuration file and applies the environment and the flags to it.
 func agentConfig(c *cli.Context) (config.Config, error) {
-	cfg, err := loadConfig(c.String("config"))
+	cfg, err := config.LoadWithEnvironment(c.String("config"))
 	if err != nil {
-		return cfg, err
+		return config.Config{}, err
 	}
+	maps.DeleteFunc(cfg.Origin, func(key, _ string) bool { // an error in a flag must not name the variable that it overrides
+		return c.IsSet(strings.NewReplacer("mysql.mysqld", "mysqld", ".", "-", "_", "-").Replace(key))
+	})
 	for flag, field := range map[string]*string{
 		"name": &cfg.Name, "listen": &cfg.Listen, "advertise": &cfg.Advertise,
 		"secret-file": &cfg.SecretFile, "data-dir": &cfg.DataDir, "runtime-dir": &cfg.RuntimeDir,

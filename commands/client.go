@@ -82,22 +82,15 @@ func configPath(c *cli.Context) string {
 	return path
 }
 
-// loadConfig loads the configuration file at path. An empty path gives an empty configuration.
-func loadConfig(path string) (config.Config, error) {
-	if path == "" {
-		return config.Config{}, nil
-	}
-	return config.Load(path)
-}
-
 // hostConfig returns the configuration of this host's agent, with its defaults. If there is no
 // configuration file, it uses the settings that a running agent has written for clients.
 func hostConfig(c *cli.Context) (config.Config, error) {
-	cfg, err := loadConfig(cmp.Or(configPath(c), locate.Note()))
-	if err == nil {
-		cfg.SetDefaults()
+	cfg, err := config.LoadWithEnvironment(cmp.Or(configPath(c), locate.Note()))
+	if err != nil {
+		return config.Config{}, err
 	}
-	return cfg, err
+	cfg.SetDefaults()
+	return cfg, nil
 }
 
 func checkTimeout(c *cli.Context) error {

@@ -18,11 +18,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/coded"
+	"ha/config"
 	"ha/wire"
 )
 
 // Main runs the process's command line and returns the exit code.
 func Main() int {
+	config.HideCredentials()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// Restore default signal handling, so that a second signal kills the process at once.
 	context.AfterFunc(ctx, stop)

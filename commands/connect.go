@@ -103,7 +103,7 @@ func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error)
 // configured returns the readable agent configurations on this host.
 func configured(source string) (own []config.Config) {
 	for _, path := range []string{source, locate.Note()} {
-		if c, err := config.Load(path); path != "" && err == nil {
+		if c, err := config.LoadWithEnvironment(path); (path != "" || config.InEnvironment()) && err == nil {
 			c.SetDefaults()
 			own = append(own, c)
 		}

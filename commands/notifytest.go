@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"ha/agent/notify"
 	"ha/coded"
+	"ha/config"
 )
 
 func notifyTestCommand() *cli.Command {
@@ -23,7 +25,7 @@ func notifyTestCommand() *cli.Command {
 
 func notifyTest(c *cli.Context) error {
 	path := configPath(c)
-	if path == "" {
+	if path == "" && !config.InEnvironment() {
 		return coded.Usage("no configuration file was found in the default locations").WithHint("Name the agent's configuration file with --config.")
 	}
 	cfg, err := hostConfig(c)
@@ -34,7 +36,7 @@ func notifyTest(c *cli.Context) error {
 		return err
 	}
 	if !cfg.Notify.Enabled() {
-		return coded.Usage("%s has no [notify] section, so no notifications are sent", path).WithHint("See docs/guides/monitoring.md for an example.")
+		return coded.Usage("%s has no [notify] section, so no notifications are sent", cmp.Or(path, "the configuration")).WithHint("See docs/guides/monitoring.md for an example.")
 	}
 	var failed []string
 	for _, w := range notify.Channels(&cfg.Notify) {

@@ -13,6 +13,7 @@ import (
 	"ha/api/locate"
 	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/config"
 )
 
 func sandboxCommand() *cli.Command {
@@ -29,6 +30,10 @@ func sandboxCommand() *cli.Command {
 		Usage: "run a real cluster on this machine",
 		Description: "Real agents and servers, each on its own loopback address, with example configuration\n" +
 			"files. Everything is in one directory.",
+		Before: func(*cli.Context) error {
+			config.IgnoreEnvironment() // the variables would point the sandbox's agents at this host's real data
+			return nil
+		},
 		Subcommands: []*cli.Command{
 			{
 				Name:  "up",

@@ -35,13 +35,10 @@ func stepDown(c *cli.Context) error {
 	if err := checkTimeout(c); err != nil {
 		return err
 	}
-	var cfg config.Config
-	path := configPath(c)
-	var faulty error // an invalid file must not prevent the switchover, as the agent still runs with the configuration it loaded earlier
-	if path != "" {
-		if cfg, faulty = config.LoadPartial(path); faulty != nil {
-			fmt.Fprintln(c.App.ErrWriter, "ha:", faulty)
-		}
+	// An invalid file must not prevent the switchover, as the agent still runs with the configuration it loaded earlier.
+	cfg, faulty := config.LoadWithEnvironment(configPath(c))
+	if faulty != nil {
+		fmt.Fprintln(c.App.ErrWriter, "ha:", faulty)
 	}
 	cfg.SetDefaults()
 	stop := c.Bool("stop-mysqld") && !cfg.Witness

@@ -37,7 +37,7 @@ func takeoverCommand() *cli.Command {
 }
 
 func takeOver(c *cli.Context) error {
-	cfg, err := config.Load(c.String("config"))
+	cfg, err := config.LoadWithEnvironment(c.String("config"))
 	if err != nil {
 		return err
 	}

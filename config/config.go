@@ -24,7 +24,7 @@ const (
 	DefaultMySQLPort = 3306
 )
 
-// Config is an agent's configuration: the TOML file, overridden by flags.
+// Config is an agent's configuration: the TOML file, overridden by the environment and then by flags.
 // docs/reference/configuration.md and `ha agent --help` describe the same keys.
 //
 // Create a Config with [Load] or a literal. Then call [Config.SetDefaults], [Config.Validate]
@@ -33,7 +33,7 @@ type Config struct {
 	// Name identifies this node. Default: the host name.
 	Name string `toml:"name"`
 	// Listen is the agent's host:port, TCP and UDP. Other agents connect to it unless
-	// Advertise is set. Default 127.0.0.1:8801.
+	// Advertise is set. Default 127.0.0.1:8801, or all addresses if Join names another host.
 	Listen    string `toml:"listen"`
 	Advertise string `toml:"advertise"`
 	// Join lists addresses of other agents. If it is empty, this agent bootstraps a cluster.
@@ -90,6 +90,9 @@ type Config struct {
 
 	MySQL MySQL `toml:"mysql"`
 	Log   Log   `toml:"log"`
+
+	// Origin maps each key that the environment has set to its variable, for error messages.
+	Origin map[string]string `toml:"-"`
 }
 
 // RoleFollower is the role of a replica that never acknowledges and is never promoted,
@@ -138,15 +141,12 @@ func (c *Config) SetDefaults() {
 			c.Name, _, _ = strings.Cut(host, ".")
 		}
 	}
-	setDefault(&c.Listen, "127.0.0.1")
-	c.Listen = WithPort(c.Listen, DefaultPort)
-	setDefault(&c.Advertise, c.Listen)
-	c.Advertise = WithPort(c.Advertise, DefaultPort)
 	join := make([]string, len(c.Join))
 	for i, a := range c.Join {
 		join[i] = WithPort(a, DefaultPort)
 	}
 	c.Join = join
+	c.setListenDefaults()
 	setDefault(&c.DataDir, defaultDataDir())
 	c.DataDir = absolute(c.DataDir)
 	setDefault(&c.RuntimeDir, defaultRuntimeDir(c.DataDir))

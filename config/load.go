@@ -53,7 +53,7 @@ func LoadPartial(path string) (Config, error) {
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
 		return c, unknownKeys(path, unknown, positions(string(text)))
 	}
-	if info, err := os.Stat(path); err == nil && c.Secret != "" && info.Mode().Perm()&0o007 != 0 {
+	if info, err := os.Stat(path); err == nil && c.Secret != "" && exposed(path, info) {
 		return c, coded.Usage("configuration %s contains the secret and is readable by all users of this host", path).
 			WithHint("chmod 600 %s, or move the secret to a file of its own: secret_file = ...", path)
 	}

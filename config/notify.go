@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -150,20 +149,3 @@ func (n *Notify) Headers() (http.Header, error) {
 }
 
 const missingFileHint = "correct the path, or write the file"
-
-// ReadPrivate reads a file that holds a credential, and fails if all users may access it. If the file does
-// not exist, the error ends with the advice in missing.
-func ReadPrivate(path, missing string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", path, Cause(err), missing)
-	}
-	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("%s is readable by all users of this host: chmod 600 %s", path, path)
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: run ha as the file's owner, or change the file's permissions", path, Cause(err))
-	}
-	return b, nil
-}

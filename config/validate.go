@@ -13,6 +13,7 @@ import (
 
 	"ha/coded"
 	"ha/internal/size"
+	"ha/mysqlctl"
 )
 
 const (
@@ -64,6 +65,7 @@ func (c *Config) Validate() error {
 	c.checkAddresses(&f)
 	c.checkBackup(&f)
 	c.checkVariables(&f)
+	c.nameVariables(f)
 	switch len(f) {
 	case 0:
 		return nil
@@ -231,6 +233,9 @@ func (m *MySQL) checkOption(option string, f *problems) {
 	name, _, _ := strings.Cut(option, "=")
 	bare, ok := strings.CutPrefix(name, "--")
 	if !ok || bare == "" {
+		if mysqlctl.IsSecretOption("--" + option) {
+			option = name + "=(hidden)"
+		}
 		f.add("mysql.options", "%q is not of the form --name=value", option)
 		return
 	}

@@ -45,7 +45,7 @@ func Warnings(path string) []Warning {
 			warn(d.key, "is 0, and the default is used", "remove it, or give it a value")
 		}
 	}
-	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && info.Mode().Perm()&0o007 != 0 {
+	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && exposed(path, info) {
 		warn("notify.webhook", "is readable by all users of this host, so any of them can post to the webhook", "chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
 	c.Backup.warnings(warn)

@@ -4,6 +4,7 @@
 package locate
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -28,9 +29,10 @@ const PeersFile = "peers.json"
 // to connect to the agent.
 const NoteFile = "client.toml"
 
-// Note returns the path of NoteFile in the default runtime directory, or "" if no agent has written it there.
+// Note returns the path of NoteFile in the default or the environment's runtime directory, or "" if no agent has written it there.
 func Note() string {
-	c := config.Config{Witness: true} // skips the lookup of mysqld's defaults
+	c, _ := config.LoadWithEnvironment("") // callers report an invalid variable when they load the file
+	c.Witness = true                       // skips the lookup of mysqld's defaults
 	c.SetDefaults()
 	path := filepath.Join(c.RuntimeDir, NoteFile)
 	if _, err := os.Stat(path); err != nil {
@@ -80,7 +82,7 @@ func (c Cluster) Stream() (*http.Client, error) {
 //  1. at the file named by --config or HA_CONFIG, and nowhere else;
 //  2. for a sandbox on this machine that has the address given by --addr;
 //  3. at $XDG_CONFIG_HOME/ha/ha.toml (~/.config/ha/ha.toml), then
-//     /etc/ha/ha.toml;
+//     /etc/ha/ha.toml, then at the HA_CFG_ variables, which also override the files of 1 and 3;
 //  4. for a sandbox on this machine, if there is exactly one;
 //  5. for the agent that runs on this host, in its NoteFile;
 //  6. at the address itself (127.0.0.1:8801 without one), with no secret.
@@ -92,7 +94,7 @@ func Find(o Options) (Cluster, error) {
 		o.Addr = config.WithPort(o.Addr, config.DefaultPort)
 	}
 	if o.Config != "" {
-		return read(o.Config, o.Addr)
+		return readHost(o.Config, o.Addr)
 	}
 	sandboxes := Registered()
 	if o.Addr != "" {
@@ -106,8 +108,11 @@ func Find(o Options) (Cluster, error) {
 	}
 	for _, path := range DefaultPaths() {
 		if _, err := os.Stat(path); err == nil {
-			return read(path, o.Addr)
+			return readHost(path, o.Addr)
 		}
+	}
+	if config.InEnvironment() {
+		return readHost(Note(), o.Addr)
 	}
 	if o.Addr == "" && len(sandboxes) == 1 {
 		return read(sandboxes[0], "")
@@ -143,11 +148,24 @@ func read(path, addr string) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
+	return clusterOf(cfg, path, addr)
+}
+
+// readHost is like read, but applies the environment as the agent does. path may be empty.
+func readHost(path, addr string) (Cluster, error) {
+	cfg, err := config.LoadWithEnvironment(path)
+	if err != nil {
+		return Cluster{}, err
+	}
+	return clusterOf(cfg, cmp.Or(path, "the environment"), addr)
+}
+
+func clusterOf(cfg config.Config, source, addr string) (Cluster, error) {
 	if err := cfg.ReadSecret(); err != nil {
 		return Cluster{}, err
 	}
-	c := Cluster{Secret: cfg.Secret, Source: path}
-	if len(cfg.Join) == 0 || cfg.Listen != "" || cfg.Advertise != "" {
+	c := Cluster{Secret: cfg.Secret, Source: source}
+	if len(cfg.Join) == 0 || cfg.Listen != "" || cfg.Advertise != "" || cfg.BootstrapExpect > 0 {
 		cfg.SetDefaults() // an agent's configuration: include its own address
 		c.add(cfg.Advertise)
 	}
