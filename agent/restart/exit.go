@@ -1,0 +1,12 @@
+package restart
+
+import "context"
+
+// AnnounceStop makes the other agents see this node as stopping, because its container is about to exit.
+func (svc *Service) AnnounceStop() { svc.stopping.Store(true) }
+
+// Survey returns what the members' agents report now.
+func (svc *Service) Survey(ctx context.Context) Cluster { return svc.restartView(ctx) }
+
+// HandOver waits until another node is the primary and the local server is read-only.
+func (svc *Service) HandOver(ctx context.Context) error { return svc.handOver(ctx, svc.Node()) }
