@@ -71,6 +71,9 @@ func conflictingMember(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool
 	if old, taken := s.MemberByName(m.Name); taken && old.ID != m.ID {
 		return old, true
 	}
+	if _, known := s.Member(m.ID); known {
+		return raftfsm.Member{}, false // members can exchange addresses, and each announces its own
+	}
 	for _, old := range s.Members {
 		if old.Address == m.Address && old.ID != m.ID {
 			return old, true
