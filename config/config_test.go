@@ -170,7 +170,7 @@ func TestValidate(t *testing.T) {
 		{"no such secret file", func(c *Config) { c.SecretFile = "/nonexistent/secret" }, "secret_file: /nonexistent/secret"},
 		{"a secret that all may read", func(c *Config) { c.SecretFile = writeFile(t, "s", "0123456789abcdef\n", 0o644) }, "chmod 600"},
 		{"an empty secret file", func(c *Config) { c.SecretFile = writeFile(t, "s", "\n", 0o600) }, "is empty"},
-		{"every address", func(c *Config) { c.Listen, c.SecretFile = "0.0.0.0", secret }, "advertise: other agents cannot connect to 0.0.0.0:8801"},
+		{"every address", func(c *Config) { c.Advertise, c.SecretFile = "0.0.0.0", secret }, "advertise: other agents cannot connect to 0.0.0.0:8801"},
 		{"no port", func(c *Config) { c.Listen = "127.0.0.1:x" }, "listen: \"x\" is not a port"},
 		{"a bad seed", func(c *Config) { c.Join = []string{"[::1"} }, "join: \"[::1\" is not an address"},
 		{"joins itself", func(c *Config) { c.Join = []string{"127.0.0.1:8801"} }, "names this agent only"},
