@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -23,8 +24,8 @@ import (
 type Config struct {
 	// Meta is this agent's metadata. Meta.ID identifies the agent to its peers, and is never reused.
 	Meta Meta
-	// Advertise is the TCP and UDP address at which peers reach this agent. It must be given explicitly,
-	// because automatic detection could pick a virtual IP.
+	// Advertise is the TCP and UDP address at which peers reach this agent. If it is not set, the host
+	// name in Meta.Addr is resolved in the background. Detection by interface could pick a virtual IP.
 	Advertise netip.AddrPort
 	// Packets sends and receives the UDP packets. It stays open after [Gossip.Stop].
 	Packets net.PacketConn
@@ -41,8 +42,8 @@ type Config struct {
 	Seeds func() []string
 	// Logger logs changes in the state of peers at level info, and problems at level warn. May be nil.
 	Logger *slog.Logger
-
-	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error) // replaces DNS in tests
+	// Lookup resolves host names. May be nil.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
 const keySize = 32
@@ -55,12 +56,12 @@ const streamTimeout = 2 * time.Second
 
 // memberlistConfig returns settings that detect a dead peer in about 4 s instead of the default 6 s.
 // Faster settings would cost idle agents CPU time for no gain, because failover does not wait for gossip.
-func (c Config) memberlistConfig() *memberlist.Config {
+func (c Config) memberlistConfig(at netip.AddrPort) *memberlist.Config {
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = c.Meta.ID
 	mc.Label = label
-	mc.AdvertiseAddr = c.Advertise.Addr().String()
-	mc.AdvertisePort = int(c.Advertise.Port())
+	mc.AdvertiseAddr = at.Addr().String()
+	mc.AdvertisePort = int(at.Port())
 	mc.BindPort = mc.AdvertisePort
 	mc.TCPTimeout = streamTimeout
 	mc.ProbeInterval = time.Second
@@ -79,7 +80,7 @@ func (c Config) memberlistConfig() *memberlist.Config {
 // Gossip is one agent's view of its peers. Its methods may be used from any goroutine.
 type Gossip struct {
 	cfg      Config
-	list     *memberlist.Memberlist
+	session  atomic.Pointer[session] // nil until this agent's address is known
 	keys     *memberlist.Keyring
 	tr       *transport
 	conflict chan string
@@ -89,7 +90,7 @@ type Gossip struct {
 	stopOnce sync.Once
 	wg       sync.WaitGroup
 
-	update sync.Mutex // serializes calls to SetMeta
+	update sync.Mutex // serializes SetMeta and changes of the session
 
 	mu         sync.Mutex
 	meta       Meta
@@ -102,8 +103,8 @@ func Start(cfg Config) (*Gossip, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.lookup == nil {
-		cfg.lookup = net.DefaultResolver.LookupNetIP
+	if cfg.Lookup == nil {
+		cfg.Lookup = net.DefaultResolver.LookupNetIP
 	}
 	if err := cfg.Meta.Validate(); err != nil {
 		return nil, err
@@ -112,10 +113,9 @@ func Start(cfg Config) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !cfg.Advertise.IsValid() || cfg.Advertise.Addr().IsUnspecified() || cfg.Advertise.Port() == 0 {
-		return nil, fmt.Errorf("gossip: %s is not an address that peers can reach", cfg.Advertise)
+	if !cfg.Advertise.IsValid() && cfg.Meta.Addr == "" {
+		return nil, errors.New("gossip: no address to advertise")
 	}
-	cfg.Advertise = unmap(cfg.Advertise)
 	keyring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
 		return nil, fmt.Errorf("gossip key: %w", err)
@@ -131,16 +131,10 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.tr = startTransport(g.ctx, cfg)
-	mc := cfg.memberlistConfig()
-	mc.Keyring = keyring
-	mc.Transport = g.tr
-	mc.Delegate = delegate{g}
-	mc.Events = delegate{g}
-	mc.Conflict = delegate{g}
-	if g.list, err = memberlist.Create(mc); err != nil {
-		g.cancel()
-		g.tr.Shutdown()
-		return nil, fmt.Errorf("gossip: %w", err)
+	if !cfg.Advertise.IsValid() {
+		g.wg.Go(g.followName)
+	} else if err := g.advertise(unmap(cfg.Advertise)); err != nil {
+		return nil, errors.Join(err, g.Stop())
 	}
 	g.wg.Go(g.rejoin)
 	return g, nil
@@ -189,8 +183,8 @@ func (g *Gossip) SetMeta(m Meta) error {
 	same := g.meta == m
 	g.meta = m
 	g.mu.Unlock()
-	if !same && g.ctx.Err() == nil {
-		_ = g.list.UpdateNode(time.Millisecond) // an error only means that the update is not sent yet
+	if s := g.session.Load(); s != nil && !same && g.ctx.Err() == nil {
+		_ = s.list.UpdateNode(time.Millisecond) // an error only means that the update is not sent yet
 	}
 	return nil
 }
@@ -201,7 +195,10 @@ func (g *Gossip) Stop() error {
 	g.stopOnce.Do(func() {
 		g.cancel()
 		g.wg.Wait()
-		err = g.list.Shutdown() // closes the transport
+		err = g.tr.Shutdown()
+		if s := g.session.Load(); s != nil {
+			err = errors.Join(err, s.list.Shutdown())
+		}
 	})
 	return err
 }

@@ -258,7 +258,7 @@ func TestNameWithSeveralAddresses(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		mustStart(t, n.host(seedB).config("b"))
 		cfg := n.host(seedA).config("a", "name:8801")
-		cfg.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
+		cfg.Lookup = func(context.Context, string, string) ([]netip.Addr, error) {
 			return []netip.Addr{netip.MustParseAddr("10.0.0.3"), netip.MustParseAddr("10.0.0.2")}, nil
 		}
 		var log buffer
@@ -344,7 +344,7 @@ func TestStartRejectsInvalidConfig(t *testing.T) {
 		"no id":       func(c *Config) { c.Meta.ID = "" },
 		"huge meta":   func(c *Config) { c.Meta.Name = strings.Repeat("n", 512) },
 		"short key":   func(c *Config) { c.Key = c.Key[:16] },
-		"no address":  func(c *Config) { c.Advertise = netip.AddrPort{} },
+		"no address":  func(c *Config) { c.Advertise, c.Meta.Addr = netip.AddrPort{}, "" },
 		"unspecified": func(c *Config) { c.Advertise = netip.MustParseAddrPort("0.0.0.0:8801") },
 		"no port":     func(c *Config) { c.Advertise = netip.MustParseAddrPort("10.0.0.1:0") },
 	} {
@@ -385,7 +385,7 @@ func TestMetaLimits(t *testing.T) {
 func TestRealSockets(t *testing.T) {
 	t.Parallel()
 	t.Cleanup(func() { // let a running probe finish
-		mc := Config{}.memberlistConfig()
+		mc := Config{}.memberlistConfig(netip.AddrPort{})
 		time.Sleep(mc.ProbeInterval * time.Duration(mc.AwarenessMaxMultiplier))
 	})
 	start := func(id string, seeds ...string) *Gossip {

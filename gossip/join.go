@@ -46,6 +46,10 @@ func (g *Gossip) Join(ctx context.Context, addrs ...string) error {
 // contact exchanges state with all targets at the same time and returns their errors in the same order.
 // It stops waiting when ctx ends.
 func (g *Gossip) contact(ctx context.Context, targets []netip.AddrPort) []error {
+	s := g.session.Load()
+	if s == nil {
+		return slices.Repeat([]error{errors.New("this agent's own name does not resolve yet")}, len(targets))
+	}
 	type result struct {
 		i   int
 		err error
@@ -53,7 +57,7 @@ func (g *Gossip) contact(ctx context.Context, targets []netip.AddrPort) []error 
 	results := make(chan result, len(targets))
 	for i, t := range targets {
 		go func() {
-			_, err := g.list.Join([]string{t.String()}) // bounded by streamTimeout
+			_, err := s.list.Join([]string{t.String()}) // bounded by streamTimeout
 			if err != nil {
 				err = fmt.Errorf("join %s: %w", t, g.tr.cause(t.String(), err))
 			}
@@ -87,7 +91,7 @@ func (g *Gossip) resolve(ctx context.Context, hostport string) ([]netip.AddrPort
 	if err != nil {
 		return nil, fmt.Errorf("address %q: %w", hostport, err)
 	}
-	ips, err := g.cfg.lookup(ctx, "ip", host)
+	ips, err := g.cfg.Lookup(ctx, "ip", host)
 	if err != nil {
 		return nil, err // the error already names the host
 	}
@@ -113,15 +117,28 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// rejoiner holds the state of the loop that reconnects to seed agents. In a healthy cluster the loop sends nothing.
+// rejoiner holds the state of the loop that reconnects to seed agents. In a healthy cluster the loop contacts no agent.
 type rejoiner struct {
 	g        *Gossip
+	session  *session                     // of the last pass
+	cleared  time.Time                    // when resolved was last emptied
 	resolved map[string][]netip.AddrPort  // what a seed's name resolved to
 	skipped  map[netip.AddrPort]time.Time // when each address was found to be redundant; see skipFor
 	failing  map[string]bool              // seeds whose last join failed
 }
 
 func (r *rejoiner) pass() {
+	s := r.g.session.Load()
+	if s == nil {
+		return
+	}
+	if s != r.session {
+		clear(r.skipped)
+	}
+	if s != r.session || time.Since(r.cleared) > skipFor { // an outdated address can belong to another live peer
+		clear(r.resolved)
+		r.session, r.cleared = s, time.Now()
+	}
 	alive := r.g.aliveAddrs()
 	if due := r.g.duplicatesDue(); len(due) > 0 {
 		// Contact each address at which this agent's ID was seen, to check whether a duplicate is still there. Contact
@@ -202,7 +219,10 @@ func (r *rejoiner) logChange(seed string, ok bool, err error) {
 func (g *Gossip) aliveAddrs() map[netip.AddrPort]bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	alive := map[netip.AddrPort]bool{g.cfg.Advertise: true}
+	alive := map[netip.AddrPort]bool{}
+	if s := g.session.Load(); s != nil {
+		alive[s.at] = true
+	}
 	for _, p := range g.peers {
 		if p.Alive {
 			alive[p.at] = true

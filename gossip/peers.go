@@ -32,6 +32,16 @@ type peer struct {
 // Agents that belong to another cluster are returned by [Gossip.Foreign] instead.
 func (g *Gossip) Peers() []Peer { return g.listed(false) }
 
+// Peer returns the agent with the given ID, if [Gossip.Peers] lists it.
+func (g *Gossip) Peer(id string) (Peer, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.peers[id]; p != nil && !g.foreign(p.Meta) {
+		return p.Peer, true
+	}
+	return Peer{}, false
+}
+
 // Foreign returns the peers that share the secret but belong to another cluster, sorted by ID. It is
 // empty while this agent belongs to no cluster.
 func (g *Gossip) Foreign() []Peer { return g.listed(true) }
@@ -145,7 +155,10 @@ func nodeAddr(n *memberlist.Node) netip.AddrPort {
 }
 
 // delegate receives memberlist's callbacks. Its methods must not call memberlist, which holds its own locks during some callbacks.
-type delegate struct{ g *Gossip }
+type delegate struct {
+	g       *Gossip
+	session *session
+}
 
 func (d delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
@@ -154,9 +167,15 @@ func (d delegate) NodeMeta(int) []byte {
 	return b
 }
 
-func (d delegate) NotifyJoin(n *memberlist.Node)   { d.g.updatePeer(n, true) }
-func (d delegate) NotifyUpdate(n *memberlist.Node) { d.g.updatePeer(n, true) }
-func (d delegate) NotifyLeave(n *memberlist.Node)  { d.g.updatePeer(n, false) }
+func (d delegate) NotifyJoin(n *memberlist.Node)   { d.update(n, true) }
+func (d delegate) NotifyUpdate(n *memberlist.Node) { d.update(n, true) }
+func (d delegate) NotifyLeave(n *memberlist.Node)  { d.update(n, false) }
+
+func (d delegate) update(n *memberlist.Node, alive bool) {
+	if !d.session.replaced.Load() {
+		d.g.updatePeer(n, alive)
+	}
+}
 
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	if existing.Name == d.g.cfg.Meta.ID {

@@ -24,8 +24,6 @@ type transport struct {
 	failed map[string]error // the last dial error for each address
 }
 
-var _ memberlist.NodeAwareTransport = (*transport)(nil)
-
 func startTransport(ctx context.Context, cfg Config) *transport {
 	t := &transport{
 		cfg:     cfg,
@@ -113,10 +111,6 @@ func (t *transport) Shutdown() error {
 	t.cfg.Packets.SetReadDeadline(time.Now())
 	t.wg.Wait()
 	return nil
-}
-
-func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return t.cfg.Advertise.Addr().AsSlice(), int(t.cfg.Advertise.Port()), nil
 }
 
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }

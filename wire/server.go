@@ -51,10 +51,14 @@ type Server struct {
 }
 
 // Listen binds addr (host:port; port 0 lets the kernel choose) for TCP and UDP and starts to accept.
-// ctx applies only to binding. Failed handshakes are logged as warnings, at most one a
+// ctx applies only to binding, which includes [AwaitOwnName]. Failed handshakes are logged as warnings, at most one a
 // minute for each remote host. If the port is in use, the error names addr and wraps
 // syscall.EADDRINUSE.
 func Listen(ctx context.Context, addr string, id *Identity, log *slog.Logger) (*Server, error) {
+	host, _, _ := net.SplitHostPort(addr) // binding reports a malformed address
+	if err := AwaitOwnName(ctx, host, log); err != nil {
+		return nil, fmt.Errorf("listen on %s: %w", addr, err)
+	}
 	tcp, udp, err := id.network().Listen(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)

@@ -4,6 +4,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,9 +24,10 @@ import (
 type Conn struct {
 	*component.Env
 	FSM *state.FSM
-	// Raft and Coordinator are set by Open.
+	// Raft, Coordinator and Resolver are set by Open.
 	Raft        *raftnode.Node
 	Coordinator *coordinator.Coordinator
+	Resolver    wire.Resolver
 
 	wire      *wire.Server
 	routers   Routers
@@ -66,7 +68,10 @@ type Options struct {
 // Open starts Raft. If it succeeds, the caller has to shut Raft down.
 func (cn *Conn) Open(o Options) (err error) {
 	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
-	cn.routers = o.Routers
+	cn.routers, cn.Resolver = o.Routers, o.Identity.Resolver()
+	for _, client := range []*http.Client{cn.HTTP, cn.Streams} {
+		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, addressOf: cn.addressOf}
+	}
 	cn.Raft, err = raftnode.Open(raftnode.Config{Dir: cn.Config.DataDir, ID: string(cn.ID), Addr: cn.Config.Advertise, FSM: cn.FSM,
 		Listener: o.Wire.Raft(), Logger: cn.Log, Resolve: cn.addressOf, Fatal: o.Fail, Marks: cn.raftMarks(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
@@ -110,19 +115,17 @@ func (cn *Conn) Leader() (id, addr string) {
 	return id, addr
 }
 
-// addressOf returns the address of a node's agent, from the cluster's records or else from gossip.
+// addressOf returns the address of a node's agent. The address that a live agent announces by gossip comes before
+// the cluster's record: if a majority has moved, the records cannot change until the agents have elected a leader.
+// A wrong address does no harm, because Raft and orders check the node ID.
 func (cn *Conn) addressOf(id string) (string, bool) {
-	if m, ok := cn.FSM.Member(raftfsm.NodeID(id)); ok {
-		return m.Address, true
-	}
+	m, isMember := cn.FSM.Member(raftfsm.NodeID(id))
 	if g := cn.Gossip(); g != nil {
-		for _, p := range g.Peers() {
-			if p.ID == id {
-				return p.Addr, true
-			}
+		if p, ok := g.Peer(id); ok && (p.Alive || !isMember) {
+			return p.Addr, true
 		}
 	}
-	return "", false
+	return m.Address, isMember
 }
 
 // RaftServers returns the Raft configuration.
@@ -139,9 +142,9 @@ func (cn *Conn) Peers() []string {
 	var out []string
 	seen := map[string]bool{cn.Config.Advertise: true}
 	for _, m := range cn.State().Members {
-		if !seen[m.Address] {
-			seen[m.Address] = true
-			out = append(out, m.Address)
+		if addr, ok := cn.addressOf(string(m.ID)); ok && !seen[addr] {
+			seen[addr] = true
+			out = append(out, addr)
 		}
 	}
 	for _, addr := range cn.Seeds() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
@@ -54,15 +56,24 @@ func (cn *Conn) changeVoters(ctx context.Context, ch raftfsm.VoterChange, s raft
 	m, _ := s.Member(ch.Node)
 	switch ch.Kind {
 	case raftfsm.VoterAdd:
-		return cn.Raft.AddNonvoter(ctx, string(ch.Node), m.Address)
+		return cn.Raft.AddNonvoter(ctx, string(ch.Node), raftAddress(m, cn.Raft.Servers()))
 	case raftfsm.VoterPromote:
-		return cn.Raft.Promote(ctx, string(ch.Node), m.Address)
+		return cn.Raft.Promote(ctx, string(ch.Node), raftAddress(m, cn.Raft.Servers()))
 	case raftfsm.VoterDemote:
 		return cn.Raft.Demote(ctx, string(ch.Node))
 	case raftfsm.VoterRemove:
 		return cn.Raft.Remove(ctx, string(ch.Node))
 	}
 	return fmt.Errorf("unknown change %q", ch.Kind)
+}
+
+// raftAddress returns the address for a member's entry in the Raft configuration. Raft requires unique addresses, and
+// the entry of a member that has moved keeps its former one. Connections use [Conn.addressOf], not these entries.
+func raftAddress(m raftfsm.Member, servers []raftnode.Server) string {
+	if slices.ContainsFunc(servers, func(s raftnode.Server) bool { return s.Addr == m.Address && s.ID != string(m.ID) }) {
+		return m.Address + "/" + string(m.ID)
+	}
+	return m.Address
 }
 
 // responds reports whether an agent with the member's ID responds at the member's address.

@@ -13,14 +13,10 @@ import (
 // StartGossip starts announcing this agent to the members and the join addresses. macs returns this host's MAC
 // addresses, and dial connects to a peer.
 func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Context, string) (net.Conn, error)) (stop func(), err error) {
-	addr, err := net.ResolveUDPAddr("udp", cn.Config.Advertise)
-	if err != nil {
-		return nil, coded.Failed("advertise address %s: %w", cn.Config.Advertise, err)
-	}
 	cn.macs = macs
-	advertise := netip.AddrPortFrom(addr.AddrPort().Addr().Unmap(), addr.AddrPort().Port())
+	advertise, _ := netip.ParseAddrPort(cn.Config.Advertise) // gossip resolves a host name itself
 	g, err := gossip.Start(gossip.Config{Meta: cn.meta(), Advertise: advertise, Packets: cn.wire.Packets(), Streams: cn.wire.Gossip(),
-		Dial: dial, Key: key, Seeds: cn.Peers, Logger: cn.Log})
+		Dial: dial, Key: key, Seeds: cn.Peers, Lookup: cn.Resolver.LookupNetIP, Logger: cn.Log})
 	if err != nil {
 		return nil, coded.Failed("gossip: %w", err)
 	}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -113,7 +114,7 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 		case errors.Is(err, wire.ErrWrongSecret):
 			r.err = wrongSecret(addr)
 		case p.Cluster != "":
-			r.member = addr
+			r.member = cmp.Or(p.Address, addr) // prefer the name, which outlasts the IP address
 		case errors.Is(err, rpc.ErrNotFound): // the agent runs an earlier release, which lacks the route
 			r.answers, answered[i] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
 		case err == nil:
@@ -122,7 +123,7 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 	}
 	for i := range seeds {
 		wg.Go(func() {
-			for _, addr := range resolveAll(ctx, seeds[i:i+1]) {
+			for _, addr := range svc.resolve(ctx, seeds[i]) {
 				wg.Go(func() { ask(i, addr) })
 			}
 		})

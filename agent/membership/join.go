@@ -3,6 +3,8 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -63,9 +65,9 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	if named && dataOf == "" {
 		svc.Log.Warn("MySQL's data directory was used by an ha cluster, but that cluster's ID cannot be read until mysqld runs", "dir", svc.Config.MySQL.DataDir)
 	}
-	began, warned := time.Now(), false
+	warnAt := time.Now().Add(noBootstrapWarnAfter)
 	for {
-		var last error
+		replies := map[string]error{}
 		select {
 		case caller := <-svc.conn.Raft.Callers():
 			if len(known) > 0 && !slices.Contains(known, caller) {
@@ -73,27 +75,46 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 			}
 		default:
 		}
-		for _, seed := range resolveAll(ctx, slices.Concat(known, svc.conn.Seeds())) {
-			done, err := svc.askToJoin(ctx, seed, req)
-			if done {
-				return err
+		for _, entry := range slices.Concat(known, svc.conn.Seeds()) {
+			for _, seed := range svc.resolve(ctx, entry) {
+				done, err := svc.askToJoin(ctx, seed, req)
+				if done && !svc.reassigned(entry, err) {
+					return err
+				}
+				replies[entry] = err
 			}
-			last = err
 		}
-		if !warned && time.Since(began) > noBootstrapWarnAfter && len(known) > 0 {
-			warned = true
-			svc.Log.Warn("this host was a member of a cluster and is waiting to rejoin it; to bootstrap a new one instead, start the agent with --found",
-				"agents", strings.Join(known, " "), "err", last)
-		}
-		if !warned && time.Since(began) > noBootstrapWarnAfter {
-			warned = true
-			svc.Log.Warn("none of the agents named in --join belongs to a cluster yet: to create the cluster, start one agent without --join",
-				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
+		if time.Now().After(warnAt) {
+			warnAt = time.Now().Add(time.Minute)
+			svc.logWaiting(known, replies)
 		}
 		if err := wait.For(ctx, seedInterval); err != nil {
 			return err
 		}
 	}
+}
+
+// logWaiting explains why this node has not joined yet. replies holds the last error from each address.
+func (svc *Service) logWaiting(known []string, replies map[string]error) {
+	var reasons []string
+	for _, addr := range slices.Sorted(maps.Keys(replies)) {
+		reasons = append(reasons, fmt.Sprintf("%s: %s", addr, replies[addr]))
+	}
+	if len(known) == 0 {
+		svc.Log.Warn("none of the agents named in --join belongs to a cluster yet: to create the cluster, start one agent without --join",
+			"seeds", strings.Join(svc.Config.Join, " "), "err", strings.Join(reasons, "; "))
+		return
+	}
+	svc.Log.Warn("this host was a member of a cluster and is waiting to rejoin it; to bootstrap a new one instead, start the agent with --found",
+		"agents", strings.Join(known, " "), "err", strings.Join(reasons, "; "),
+		"next", "start the other members; if a majority of them has lost its data, run `ha recover` on a remaining member")
+}
+
+// reassigned reports whether err shows that a remembered address now belongs to an agent with another secret. If this
+// agent's own secret is wrong, the configured join addresses reveal that.
+func (svc *Service) reassigned(addr string, err error) bool {
+	seeds := svc.conn.Seeds()
+	return coded.Word(err) == coded.CodeWrongSecret && len(seeds) > 0 && !slices.Contains(seeds, addr)
 }
 
 // askToJoin sends a join request to one agent. done is true if the join succeeded or failed permanently.
@@ -124,23 +145,19 @@ func wrongSecret(seed string) error {
 		WithHint("give all agents of a cluster the same secret (secret_file)")
 }
 
-// resolveAll resolves names to all of their addresses.
-func resolveAll(ctx context.Context, seeds []string) []string {
+// resolve returns all addresses of a host:port, or the address itself if its name does not resolve yet.
+func (svc *Service) resolve(ctx context.Context, addr string) []string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || net.ParseIP(host) != nil {
+		return []string{addr}
+	}
+	ips, err := svc.conn.Resolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return []string{addr}
+	}
 	var out []string
-	for _, s := range seeds {
-		host, port, err := net.SplitHostPort(s)
-		if err != nil || net.ParseIP(host) != nil {
-			out = append(out, s)
-			continue
-		}
-		ips, err := net.DefaultResolver.LookupHost(ctx, host)
-		if err != nil {
-			out = append(out, s)
-			continue
-		}
-		for _, ip := range ips {
-			out = append(out, net.JoinHostPort(ip, port))
-		}
+	for _, ip := range ips {
+		out = append(out, net.JoinHostPort(ip.Unmap().String(), port))
 	}
 	return out
 }
@@ -193,14 +210,14 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 	var other error
 	ours := false
 	for _, entry := range svc.conn.Seeds() {
-		for _, seed := range resolveAll(ctx, []string{entry}) {
+		for _, seed := range svc.resolve(ctx, entry) {
 			p, err := rpc.CallWithin[api.Ping](ctx, seedTimeout, svc.HTTP, seed, api.PathPing, nil)
 			member := func(m raftfsm.Member) bool {
 				return m.ID != svc.ID && slices.Contains([]string{entry, seed, p.Address}, m.Address)
 			}
 			switch {
 			case errors.Is(err, wire.ErrWrongSecret):
-				return wrongSecret(seed)
+				other = wrongSecret(seed)
 			case err != nil || s.Cluster == "" || p.Cluster == "" || p.Node == svc.ID:
 			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
 				ours = true
@@ -226,7 +243,7 @@ func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 	}
 	for _, addr := range svc.conn.Peers() {
 		done, err := svc.askToJoin(ctx, addr, req)
-		if coded.Word(err) == coded.CodeOtherCluster {
+		if coded.Word(err) == coded.CodeOtherCluster || coded.Word(err) == coded.CodeWrongSecret && len(svc.conn.Seeds()) > 0 {
 			continue // checkSeeds decides whether this host's join addresses are wrong
 		}
 		if done {

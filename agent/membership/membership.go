@@ -22,6 +22,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // Service manages this node's membership.
@@ -66,6 +67,11 @@ func (svc *Service) RunAsMember(ctx context.Context) {
 // configured addresses, or bootstraps a new cluster. fresh is true if the node ID is new. An existing member
 // reconnects asynchronously, in a task that Join passes to background.
 func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
+	if c := svc.Config; c.Acknowledge || !c.Witness && svc.MysqldConfig("").BindAddress == "" { // the node listens on mysql.host
+		if err := wire.AwaitOwnName(ctx, c.MySQL.Host, svc.Log); err != nil {
+			return coded.Failed("mysql.host: %w", err)
+		}
+	}
 	servers := svc.conn.RaftServers()
 	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // bootstrap was interrupted
 	switch {

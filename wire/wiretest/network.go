@@ -20,13 +20,14 @@ type Network struct {
 	mu      sync.Mutex
 	cut     func(from, to string) bool
 	changed chan struct{} // closed and replaced at each partition, heal, bind or close
+	names   map[string]string
 	socks   map[string]*socket
 	conns   map[*conn]struct{} // open, or with data in flight
 }
 
 // New returns a network without partitions.
 func New() *Network {
-	return &Network{changed: make(chan struct{}), socks: map[string]*socket{}, conns: map[*conn]struct{}{}}
+	return &Network{changed: make(chan struct{}), names: map[string]string{}, socks: map[string]*socket{}, conns: map[*conn]struct{}{}}
 }
 
 // Cut sets which pairs of hosts are partitioned; nil heals the network.
@@ -137,10 +138,16 @@ func (p *Process) Listen(_ context.Context, addr string) (net.Listener, net.Pack
 
 // Dial connects to host:port. It is refused without a listener, and waits during a partition.
 func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	host, _, err := net.SplitHostPort(addr)
+	name, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
+	ips, err := p.LookupNetIP(ctx, "ip", name)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+	}
+	host := ips[0].String()
+	addr = net.JoinHostPort(host, port)
 	n := p.net
 	for {
 		n.mu.Lock()
