@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 	"ha/coded"
 	"ha/config"
 	"ha/config/host"
+	"ha/internal/porttest"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -37,18 +37,12 @@ type runningAgent struct {
 
 var testHosts atomic.Uint32
 
-// testAddr returns a free TCP and UDP address on a loopback IP of its own. On 127.0.0.1, an outgoing
-// connection could take the port before the test uses it.
+// testAddr returns a free TCP and UDP address on a loopback IP of its own.
 func testAddr(t *testing.T) string {
 	t.Helper()
 	i := testHosts.Add(1)
 	host := fmt.Sprintf("127.%d.%d.%d", 100+os.Getpid()%100, i/250, 1+i%250)
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return porttest.Address(t, host)
 }
 
 func voteOnly(t *testing.T, name, addr string, join ...string) config.Config {

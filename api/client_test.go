@@ -12,6 +12,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/internal/porttest"
 	"ha/wire"
 )
 
@@ -39,12 +40,7 @@ func agentAt(t *testing.T, secret string, h http.HandlerFunc) string {
 // closedPort returns an address that refuses connections.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return porttest.Address(t, "127.0.0.1")
 }
 
 // unresponsivePort accepts connections but never responds, like a frozen agent.

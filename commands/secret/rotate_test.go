@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/config"
+	"ha/internal/porttest"
 	"ha/wire"
 )
 
@@ -36,12 +36,7 @@ func start(t *testing.T, secret string) *cluster {
 	for i := range 3 {
 		dir := t.TempDir()
 		t.Cleanup(func() { stop(); agents.Wait() }) // before the directory is removed
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := l.Addr().String()
-		l.Close()
+		addr := porttest.Address(t, "127.0.0.1")
 		file := filepath.Join(dir, "secret")
 		if err := os.WriteFile(file, []byte(secret+"\n"), 0o600); err != nil {
 			t.Fatal(err)

@@ -14,11 +14,9 @@ import (
 	"io"
 	"log"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -27,6 +25,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/internal/porttest"
 	"ha/mysqlctl"
 )
 
@@ -165,7 +164,7 @@ func Config(t testing.TB, dir string) mysqlctl.Config {
 		Socket:  socket(t),
 		PidFile: filepath.Join(dir, "pid"),
 		LogFile: filepath.Join(dir, "error.log"),
-		Host:    host, Port: freePort(t, host), ServerID: 1000*uint32(os.Getpid()%1000000) + id,
+		Host:    host, Port: porttest.Reserve(t, host), ServerID: 1000*uint32(os.Getpid()%1000000) + id,
 		User:          "root",
 		Account:       agent,
 		DieWithParent: true,
@@ -191,18 +190,6 @@ func socket(t testing.TB) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return filepath.Join(dir, "s")
-}
-
-func freePort(t testing.TB, host string) int {
-	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	n, _ := strconv.Atoi(port)
-	return n
 }
 
 func open(t testing.TB, user, password, socket string) *sql.DB {
