@@ -111,6 +111,9 @@ type NodeStatus struct {
 	Attached     bool                `json:"attached"`          // the node is connected to the primary and acknowledges its commits
 	Doing        string              `json:"doing,omitempty"`   // the node's current activity, such as the progress of a rebuild
 	Leaving      bool                `json:"leaving,omitempty"` // being removed from the cluster
+	Zone         string              `json:"zone,omitempty"`
+	// Spare is true for a healthy replica that does not acknowledge only because the ack set has no place for it.
+	Spare bool `json:"spare,omitempty"`
 	// DonorOf names the node that is being rebuilt from this one.
 	DonorOf string `json:"donor_of,omitempty"`
 	// RebuildPercent is the progress of this node's rebuild, if that is known.

@@ -10,6 +10,8 @@ type Verdict struct {
 	// now. They are absent while there is no primary.
 	MysqldDies *Outlook `json:"mysqld_dies,omitempty"`
 	HostDies   *Outlook `json:"host_dies,omitempty"`
+	// Zones describes what would happen if a zone were lost now. It is absent if no member has a zone.
+	Zones []ZoneOutlook `json:"zones,omitempty"`
 	// Summary describes in one sentence what would happen if the primary's host failed.
 	Summary string `json:"summary,omitempty"`
 	// Blocked is true if there is no primary and automatic failover cannot proceed.

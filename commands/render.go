@@ -26,6 +26,9 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	if v := st.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not != "" && st.Health == api.HealthDegraded {
 		b.WriteString(v.Summary + "\n")
 	}
+	if st.Verdict != nil {
+		b.WriteString(zoneLines(st.Verdict.Zones))
+	}
 	b.WriteString(recoveryPointLine(st.RecoveryPoint))
 	b.WriteString(vipTable(st))
 	b.WriteString(routerTable(st.Routers, wide))

@@ -45,7 +45,7 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 // start acknowledging is sent by a later decision.
 func (d ackPlanner) addAcker(p *NodeView) bool {
 	for _, m := range d.entrants(p) {
-		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) || !d.hasPlaceFor(p, m.ID) {
+		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) || !d.hasPlaceFor(p, m.ID) || !d.zoneAdmits(p, m.ID) {
 			continue
 		}
 		d.commit(Command{Kind: CmdAcks, K: d.s.K, Why: m.Name + " enters the ack set",
@@ -72,7 +72,7 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	}
 	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
 	// there are too few. (An async primary can outrun its replicas' appliers forever.)
-	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() {
+	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.onlyRemote(p, m.ID) {
 		return false
 	}
 	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Beyond(r.Position()).Count() <= maxEntryBacklog
@@ -117,7 +117,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if m, ok := d.s.Member(a.Node); ok && m.barredFromAcks() {
 		return true
 	}
-	if d.s.RebuildRequested(a.Node) || d.displaced(p, a.Node) {
+	if d.s.RebuildRequested(a.Node) || d.displaced(p, a.Node) || d.zoneDisplaces(p, a.Node) {
 		return true
 	}
 	// Remove an acker whose agent is gone. Its mysqld still acknowledges, but a failover could not seal it
@@ -134,7 +134,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	c := n.Report.Replica
 	// A lagging acker stays in the ack set if there are too few others. Otherwise it would be removed and
 	// added again in an endless loop.
-	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy()
+	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.onlyRemote(p, a.Node)
 	return !c.SQLRunning && c.SQLError != "" || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
 }
 

@@ -22,12 +22,21 @@ func (s *State) AckersWanted(eligible int) int {
 	return eligible
 }
 
-// AckSetFull reports whether the ack set has reached its limit, so that a healthy replica outside it is a spare.
-func (s *State) AckSetFull() bool { return s.Flavor.OneAck && len(s.Ackers) >= limitedAckers }
+// ackSetFull reports whether the ack set has reached the flavor's limit.
+func (s *State) ackSetFull() bool { return s.Flavor.OneAck && len(s.Ackers) >= limitedAckers }
 
-// Spare reports whether a member is outside the ack set only because that is full.
+// keepsSpares reports whether healthy replicas may be left out of the ack set, because of the flavor or the zones.
+func keepsSpares(s *State) bool { return s.Flavor.OneAck || WantsTwoZones(s, s.Primary) }
+
+// NoPlaceFor reports whether a member stays outside the ack set even if it is healthy, because the set or the share
+// of the primary's zone in it is full.
+func (s *State) NoPlaceFor(id NodeID) bool {
+	return id != s.Primary && !s.IsAcker(id) && (s.ackSetFull() || zoneFull(s, id))
+}
+
+// Spare reports whether a member is outside the ack set only because that has no place for it.
 func Spare(s *State, v *View, id NodeID) bool {
-	return s.AckSetFull() && !s.IsAcker(id) && Fitness(s, v, id, UseAck).Code == ""
+	return s.NoPlaceFor(id) && Fitness(s, v, id, UseAck).Code == ""
 }
 
 // drawback ranks the members that compete for a place in a limited ack set. Lower is better.
@@ -42,11 +51,10 @@ const (
 
 // drawbackUnder returns the drawback that a working member has as an acker of the given primary.
 func (d *judge) drawbackUnder(primary, id NodeID) drawback {
-	p, _ := d.s.Member(primary)
-	switch m, _ := d.s.Member(id); {
+	switch p, _ := d.s.Member(primary); {
 	case d.grade(id, UseAck) != fit:
 		return defective
-	case m.Zone != "" && m.Zone == p.Zone:
+	case p.Zone != "" && !apart(d.s, primary, id):
 		return sameZone
 	}
 	return noDrawback
@@ -54,21 +62,28 @@ func (d *judge) drawbackUnder(primary, id NodeID) drawback {
 
 // drawbackOf returns a member's drawback as an acker of the current primary.
 func (d ackPlanner) drawbackOf(p *NodeView, id NodeID) drawback {
-	m, _ := d.s.Member(id)
-	n, policy := d.v.Node(id), &d.s.Policy
-	if m.barredFromAcks() || d.s.RebuildRequested(id) || n.Detached >= policy.AckerGone || n.Age > policy.Lease || d.unreliableAcks(id) {
-		return failing
-	}
-	if r := n.Report; r != nil && (d.needsRebuild(p, n) || r.Replica != nil && (r.Replica.SQLError != "" || r.Replica.Lag > policy.MaxAckerLag)) {
+	r := d.v.Node(id).Report
+	if d.broken(p, id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.onlyRemote(p, id) {
 		return failing
 	}
 	return d.drawbackUnder(d.s.Primary, id)
 }
 
+// broken reports whether a member has to leave the ack set as soon as another one can replace it.
+func (d ackPlanner) broken(p *NodeView, id NodeID) bool {
+	m, _ := d.s.Member(id)
+	n, policy := d.v.Node(id), &d.s.Policy
+	if m.barredFromAcks() || d.s.RebuildRequested(id) || n.Detached >= policy.AckerGone || n.Age > policy.Lease || d.unreliableAcks(id) {
+		return true
+	}
+	r := n.Report
+	return r != nil && (d.needsRebuild(p, n) || r.Replica != nil && r.Replica.SQLError != "")
+}
+
 // entrants returns the members in the order in which they are considered for the ack set.
 func (d ackPlanner) entrants(p *NodeView) []Member {
 	members := d.s.LogMembers()
-	if d.s.Flavor.OneAck {
+	if keepsSpares(d.s) {
 		slices.SortStableFunc(members, func(a, b Member) int {
 			return cmp.Or(cmp.Compare(d.drawbackOf(p, a.ID), d.drawbackOf(p, b.ID)), compareAsSuccessors(a, b))
 		})
@@ -81,14 +96,15 @@ func compareAsSuccessors(a, b Member) int {
 	return cmp.Or(trueFirst(!a.NoPromote, !b.NoPromote), cmp.Compare(b.Priority, a.Priority), strings.Compare(a.Name, b.Name))
 }
 
-// hasPlaceFor reports whether the ack set has a free place for a member, or an acker that is worse than it.
+// hasPlaceFor reports whether the ack set has a free place for a member, or an acker that is worse than it. If all
+// ackers are lost together, as with their zone, a spare does not wait until they count as gone.
 func (d ackPlanner) hasPlaceFor(p *NodeView, id NodeID) bool {
-	return !d.s.AckSetFull() || d.countAsGood(p, d.s.Ackers, id) < limitedAckers
+	return !d.s.ackSetFull() || len(d.attached()) == 0 && d.holdsLease(p) || d.countAsGood(p, d.s.Ackers, id) < limitedAckers
 }
 
 // displaced reports whether an acker has lost its place, because enough others that are as good acknowledge.
 func (d ackPlanner) displaced(p *NodeView, id NodeID) bool {
-	return d.s.AckSetFull() && d.countAsGood(p, d.acknowledging(), id) >= limitedAckers
+	return d.s.ackSetFull() && d.countAsGood(p, d.acknowledging(), id) >= limitedAckers
 }
 
 // countAsGood counts the ackers other than id whose drawback is no greater than that of id.

@@ -20,6 +20,8 @@ const (
 	// sealGrace is how long a failover that could proceed still waits for the final positions of the remaining
 	// members. The delay may yield a more advanced candidate and more ackers for the new primary.
 	sealGrace = 50 * time.Millisecond
+	// sealGraceZones is used instead of sealGrace in a cluster with several zones, whose members answer later.
+	sealGraceZones = 250 * time.Millisecond
 	// sealGraceLong is used instead of sealGrace if the new primary would otherwise have too few ackers.
 	sealGraceLong = time.Second
 	// FenceSlack is how long to wait beyond the end of a lease to be sure that the primary has stopped serving.
@@ -224,7 +226,10 @@ func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, w
 		return 0
 	}
 	limit := sealGrace
-	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() {
+	if len(d.s.Zones()) > 1 && slices.ContainsFunc(waitFor, func(id NodeID) bool { return id != d.s.Primary }) {
+		limit = sealGraceZones
+	}
+	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() || d.zoneLimitNeeds(cands[0], f, waitFor) {
 		limit = sealGraceLong
 	}
 	// Starting the old primary takes longer than a slow seal, and commits the transactions that nobody acknowledged.

@@ -16,7 +16,7 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 	if c.m.ID == d.target() {
 		chained = d.chainedAckers(f)
 	}
-	ackers = append(d.bestAckers(c.m.ID, ackers, len(chained)), chained...)
+	ackers = append(d.bestAckers(c.m.ID, d.withinZoneLimit(c.m.ID, ackers, chained), len(chained)), chained...)
 	k := min(d.s.KPolicy(), len(ackers))
 	if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {
 		ackers = d.bestAckers(c.m.ID, d.fallbackAckers(c.m.ID, executed, f), 0)

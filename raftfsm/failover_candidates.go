@@ -59,7 +59,7 @@ func (d failoverPlanner) promoteFirstReady() {
 	late := d.slow(cands[0], required)
 	for _, c := range cands[1:] {
 		// A candidate with a drawback is not considered while a better one will soon be ready.
-		if !late && (d.beingReplaced(c) || d.diskUnhealthy(c) || d.secondChoice(c, required)) {
+		if !late && (d.beingReplaced(c) || d.diskUnhealthy(c) || d.secondChoice(c, required) || d.zoneRank(c, required) > d.zoneRank(cands[0], required)) {
 			continue
 		}
 		if d.prepared(c, required) {
@@ -160,6 +160,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 			trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
 			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
 			cmp.Compare(b.a.Position().Count(), a.a.Position().Count()),
+			cmp.Compare(d.zoneRank(a, required), d.zoneRank(b, required)),
 			cmp.Compare(b.a.Executed.Count(), a.a.Executed.Count()),
 			cmp.Compare(b.m.Priority, a.m.Priority),
 			cmp.Compare(d.strandedBy(a.m.ID), d.strandedBy(b.m.ID)),
@@ -168,6 +169,15 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 		)
 	})
 	return out
+}
+
+// zoneRank returns a candidate's position in primary_zones. A slow candidate gains nothing from its zone.
+func (d failoverPlanner) zoneRank(c sealed, required requirement) int {
+	zones := d.s.Policy.PrimaryZones
+	if zones == "" || d.slow(c, required) {
+		return zones.Rank("")
+	}
+	return zones.Rank(c.m.Zone)
 }
 
 // beingReplaced reports whether x is the primary and an operator has requested a failover.

@@ -86,6 +86,9 @@ func TestLimitedAckSet(t *testing.T) {
 	}{
 		{"spares stay out", "     ", func(*decisionLoop) {}, "b c"},
 		{"a spare replaces a dead acker", "     ", func(p *decisionLoop) { p.v.Node("b").Age, p.v.Node("b").Detached = time.Minute, time.Minute }, "c d"},
+		{"a spare steps in before commits stop waiting", "    ", func(p *decisionLoop) {
+			p.v.Node("b").Detached, p.v.Node("c").Detached = time.Second, time.Second
+		}, "b c d"},
 		{"a spare replaces a diverged acker", "     ", func(p *decisionLoop) {
 			p.m.State.Policy.RebuildDiverged = false
 			p.v.Node("c").Report.Executed = gtid.MustParse("0-9-100,0-1-5000,0-3-5001")
@@ -94,7 +97,7 @@ func TestLimitedAckSet(t *testing.T) {
 			p.m.State.Members[1].Follower, p.m.State.Members[4].Priority = true, 1
 		}, "c e"},
 		{"ackers are outside the primary's zone", "xxyyz", func(*decisionLoop) {}, "c d"},
-		{"the primary's zone is better than no acker", "xxxy", func(*decisionLoop) {}, "c d"},
+		{"without spread_zones, the primary's zone fills a free place", "xxxy", func(p *decisionLoop) { p.m.State.Policy.SpreadZones = false }, "c d"},
 		{"a spare that is a few transactions behind a new primary", "    ", func(p *decisionLoop) {
 			p.m.State.Members[1].Follower = true
 			p.v.Node("a").Report.Executed, p.v.Node("c").Report.Executed = gtid.MustParse("0-9-9000,0-1-9005"), gtid.MustParse("0-9-9000")

@@ -29,7 +29,7 @@ const (
 
 // DecideVoters returns the next single change to the Raft configuration. The goal is that every member is a
 // server, and that the number of voters is odd and at most max_voters. A voter that has been dead for
-// forget_after is first replaced and then demoted.
+// forget_after is first replaced and then demoted. Zones take precedence (membership_zones.go).
 func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (VoterChange, bool) {
 	// Remove former members first: a node that came back with a new ID has its old address, and Raft rejects
 	// duplicate addresses.
@@ -56,6 +56,9 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 		case live && n.Report.LastIndex+maxRaftLag >= lastIndex:
 			ready = append(ready, r.ID)
 		}
+	}
+	if wanted := votersByZone(&s, &v, voters, dead, ready); wanted != nil {
+		return stepToVoters(&s, &v, voters, wanted)
 	}
 	want := min(s.Policy.MaxVoters, len(voters)+len(ready))
 	if want%2 == 0 {

@@ -86,6 +86,10 @@ type Policy struct {
 	SourceTLS SourceTLS `json:"source_tls,omitempty" level:"2"`
 	// RouterDrain is how long a switchover waits for routers, at each of its two steps. Zero selects the default.
 	RouterDrain time.Duration `json:"router_drain,omitempty" level:"3"`
+	// SpreadZones makes each commit reach two zones, and spreads the Raft votes over the zones, where that is possible.
+	SpreadZones bool `json:"spread_zones,omitempty" level:"3"`
+	// PrimaryZones are the zones that are preferred for the next primary.
+	PrimaryZones ZoneList `json:"primary_zones,omitempty" level:"3"`
 }
 
 // DefaultPolicy returns the policy of a new cluster. The documentation gives the reasons for each value.
@@ -106,6 +110,7 @@ func DefaultPolicy() Policy {
 		RebuildDiverged: true,
 		RebuildBroken:   10 * time.Minute,
 		MaxRebuilds:     2,
+		SpreadZones:     true,
 	}
 }
 
@@ -182,6 +187,11 @@ var PolicyFields = []PolicyField{
 		if p.RouterDrain == defaultRouterDrain {
 			p.RouterDrain = 0
 		}
+		return err
+	}},
+	boolField("spread_zones", func(p *Policy) *bool { return &p.SpreadZones }),
+	{"primary_zones", func(p *Policy) string { return cmp.Or(string(p.PrimaryZones), anyZone) }, func(p *Policy, v string) (err error) {
+		p.PrimaryZones, err = parseZoneList(v)
 		return err
 	}},
 	boolField("paused", func(p *Policy) *bool { return &p.Paused }),

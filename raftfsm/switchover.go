@@ -70,7 +70,8 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	acknowledges := func(m Member) bool { return d.s.IsAcker(m.ID) || Spare(d.s, d.v, m.ID) }
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
-			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority),
+			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)),
+			cmp.Compare(d.s.Policy.PrimaryZones.Rank(a.Zone), d.s.Policy.PrimaryZones.Rank(b.Zone)), cmp.Compare(b.Priority, a.Priority),
 			trueFirst(d.keepsUp(a.ID), d.keepsUp(b.ID)), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
 			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
@@ -89,6 +90,9 @@ func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID
 	for _, a := range ackers {
+		if WantsTwoZones(d.s, target) && !apart(d.s, target, a.Node) {
+			continue // it may have no place in the target's ack set (R11)
+		}
 		movable := !d.s.Flavor.DropsRelayLog || d.keepsUp(a.Node) // such a server must apply its relay log before it changes its source
 		if a.Node != target && movable && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
 			out = append(out, a.Node)

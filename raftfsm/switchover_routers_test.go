@@ -39,7 +39,7 @@ func TestSwitchoverDrainsRouters(t *testing.T) {
 
 func TestRouterDrainNeedsLevel3(t *testing.T) {
 	for value, want := range map[string]bool{"2s": false, "1s": true} {
-		p, err := DefaultPolicy().With("router_drain=" + value)
+		p, err := DefaultPolicy().With("spread_zones=false", "router_drain="+value)
 		if c := (Command{Kind: CmdPolicy, Policy: &p}); err != nil || (c.MinLevel() == 3) != want {
 			t.Errorf("%s: level %d, %v", value, c.MinLevel(), err)
 		}

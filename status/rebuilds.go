@@ -86,7 +86,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	m, _ := s.Member(r.Recipient)
 	switch {
 	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // a follower never acknowledges, so its rebuild is done once it replicates
-	case s.AckSetFull() && !stopped && !behind && v.Node(r.Recipient).Report != nil: // the node is a spare
+	case s.NoPlaceFor(r.Recipient) && !stopped && !behind && v.Node(r.Recipient).Report != nil: // the node is a spare
 	case since <= rejoinTimeout || behind:
 		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
 			doing = "it is starting to replicate"

@@ -43,7 +43,8 @@ type Seen struct {
 //   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
 //     left, the epoch could not be closed, the last commits could be only on unfit replicas, or no node
 //     could take over within seconds), fewer ackers are attached than the policy wants, a member is down,
-//     not replicating, writable or errant, clients may not reach the primary, or the epoch is not settled.
+//     not replicating, writable or errant, clients may not reach the primary, commits stay in one zone
+//     against the policy, or the epoch is not settled.
 //   - ok: none of the above. This includes clusters that are not set up for failover: one data node, two
 //     nodes without a witness, one voter, no replica that may be promoted, acks=0, or paused failover.
 func Build(in Input) api.Status {
@@ -62,6 +63,7 @@ func Build(in Input) api.Status {
 	b.seriesIssue()
 	b.primaryIssues()
 	b.successorIssue()
+	b.zoneIssues()
 	b.vipIssues()
 	for _, m := range b.members {
 		b.memberIssues(m)
@@ -214,7 +216,7 @@ func (b *statusBuilder) addNode(m raftfsm.Member) {
 		ID: string(m.ID), Name: m.Name, Address: m.Address,
 		Role: b.role(m), Raft: b.raftRole(m.ID), Agent: "down", SeenMS: -1,
 		Mysqld: raftfsm.MysqldDown, ReadOnly: true,
-		Attached: b.attached(m.ID), Leaving: m.Leaving, Maintenance: m.Maintenance,
+		Attached: b.attached(m.ID), Leaving: m.Leaving, Maintenance: m.Maintenance, Zone: m.Zone,
 	}
 	_, n.Acker = b.State.Acker(m.ID)
 	if m.Witness {
@@ -229,6 +231,7 @@ func (b *statusBuilder) addNode(m raftfsm.Member) {
 	switch {
 	case b.up(m.ID):
 		n.Agent = "up"
+		n.Spare = b.external == nil && Replicates(seen.Report.Replica) && raftfsm.Spare(&b.State, b.View, m.ID)
 		b.fromReport(&n, m, seen.Report)
 	case seen.Report != nil && !m.Witness:
 		// The agent is unreachable. Show its last report, but show mysqld as running only if other nodes confirm that.

@@ -86,16 +86,16 @@ func (b *statusBuilder) survivalIssue() {
 	if successors == 0 {
 		return
 	}
-	f := b.forecast()
+	f, lost := b.forecast(), []string{b.st.Primary}
 	var no api.Outlook
 	if staying >= 3 && s.Policy.MaxVoters >= 3 {
-		no = f.noQuorum()
+		no = f.noQuorum(lost)
 	}
 	if no.Not == "" && s.K > 0 {
-		no = f.noClosing()
+		no = f.noClosing(lost)
 	}
 	if no.Not == "" {
-		no = f.noUsableCopy()
+		no = f.noUsableCopy(lost)
 	}
 	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
 		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}

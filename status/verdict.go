@@ -67,6 +67,7 @@ func (f forecast) verdict() *api.Verdict {
 	}
 	mysqld, host := f.mysqldDies(), f.hostDies()
 	v.MysqldDies, v.HostDies = &mysqld, &host
+	v.Zones = f.zoneOutlooks()
 	v.Summary = "if the host of " + f.st.Primary + " is lost, "
 	switch {
 	case len(host.LastResort) > 0:
@@ -146,21 +147,30 @@ func (f forecast) mysqldDies() api.Outlook {
 	if no := f.noFailover(); no.Not != "" {
 		return no
 	}
-	next := f.successors()
+	next := f.successors(nil)
 	return api.Outlook{Next: next.Next, After: next.After, Restart: f.s.K == 0 || len(next.Next) == 0}
 }
 
 // hostDies predicts the failover after the loss of the primary's host, which then can neither vote nor report
 // its transactions.
 func (f forecast) hostDies() api.Outlook {
-	next := f.successors()
-	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next, f.noUsableCopy()} {
-		if no.Not != "" {
-			return no
-		}
+	lost := []string{f.st.Primary}
+	next := f.successors(lost)
+	if no := firstObstacle(f.noFailover(), f.noOtherData(), f.noQuorum(lost), f.noClosing(lost), next, f.noUsableCopy(lost)); no.Not != "" {
+		return no
 	}
 	next.After += (f.s.Policy.DeadAfter + f.s.Flavor.SealDelay()).Seconds()
 	return next
+}
+
+// firstObstacle returns the first of the outlooks that gives a reason why writes would stop.
+func firstObstacle(outlooks ...api.Outlook) api.Outlook {
+	for _, o := range outlooks {
+		if o.Not != "" {
+			return o
+		}
+	}
+	return api.Outlook{}
 }
 
 // noFailover returns the reason, if any, why no failover can start at all: there is no quorum, or failover is paused.
@@ -181,17 +191,16 @@ func (f forecast) noOtherData() api.Outlook {
 	return api.Outlook{}
 }
 
-// noQuorum returns an explanation if the loss of the primary's host would leave the voters without a majority.
-func (f forecast) noQuorum() api.Outlook {
-	voters, left := 0, 0
-	var cures []string
+// votes counts all voters, and those that could vote after the loss of the named hosts. cures has a remedy for each
+// remaining voter that could not.
+func (f forecast) votes(lost []string) (voters, left int, cures []string) {
 	for _, n := range f.st.Nodes {
 		if n.Raft != "leader" && n.Raft != "voter" {
 			continue
 		}
 		voters++
 		switch {
-		case n.Name == f.st.Primary:
+		case slices.Contains(lost, n.Name):
 		case n.Agent != "up":
 			cures = append(cures, "start the agent on "+n.Name)
 		case f.find(func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == n.Name }) != nil:
@@ -200,6 +209,12 @@ func (f forecast) noQuorum() api.Outlook {
 			left++
 		}
 	}
+	return voters, left, cures
+}
+
+// noQuorum returns an explanation if the loss of the named hosts would leave the voters without a majority.
+func (f forecast) noQuorum(lost []string) api.Outlook {
+	voters, left, cures := f.votes(lost)
 	if left > voters/2 {
 		return api.Outlook{}
 	}
@@ -216,8 +231,8 @@ func (f forecast) noQuorum() api.Outlook {
 	return api.Outlook{Not: fmt.Sprintf("%d of %d voting agents would be left, and %d are needed", left, voters, voters/2+1), Do: do}
 }
 
-// noClosing returns an explanation if the loss of the primary's host would leave too few ackers to close the epoch.
-func (f forecast) noClosing() api.Outlook {
+// noClosing returns an explanation if the loss of the named hosts would leave too few ackers to close the epoch.
+func (f forecast) noClosing(lost []string) api.Outlook {
 	if f.s.K == 0 {
 		return api.Outlook{Not: "commits wait for no replica, so acknowledged rows could be lost",
 			Do: "bring the replicas back; if `ha config show` shows acks=0: ha config set acks=half"}
@@ -226,7 +241,7 @@ func (f forecast) noClosing() api.Outlook {
 	var absent []string
 	for _, n := range f.st.Nodes {
 		switch {
-		case !n.Acker || n.Name == f.st.Primary:
+		case !n.Acker || slices.Contains(lost, n.Name):
 		case n.Agent != "up":
 			absent = append(absent, n.Name+" does not answer")
 		case f.cannotSeal[n.Name] != "":
@@ -243,9 +258,16 @@ func (f forecast) noClosing() api.Outlook {
 		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
 }
 
-// noUsableCopy returns an explanation if a commit can get all its acknowledgements from replicas whose data are unfit.
-func (f forecast) noUsableCopy() api.Outlook {
-	if f.s.K == 0 || len(f.stranding) < f.s.K {
+// noUsableCopy returns an explanation if a commit can get all its acknowledgements from replicas whose data are unfit,
+// or whose hosts are lost.
+func (f forecast) noUsableCopy(lost []string) api.Outlook {
+	unusable := 0
+	for _, name := range f.st.AckSet {
+		if slices.Contains(f.stranding, name) || slices.Contains(lost, name) {
+			unusable++
+		}
+	}
+	if f.s.K == 0 || unusable < f.s.K {
 		return api.Outlook{}
 	}
 	names := strings.Join(slices.Sorted(slices.Values(f.stranding)), ", ")
@@ -255,19 +277,20 @@ func (f forecast) noUsableCopy() api.Outlook {
 
 // successors returns the nodes that a failover would most likely promote. There can be several, because the choice
 // depends on which node has received the most transactions when the primary fails.
-func (f forecast) successors() api.Outlook {
+func (f forecast) successors(lost []string) api.Outlook {
 	type candidate struct {
 		name     string
 		after    float64
+		zoneRank int
 		priority int
 	}
 	var able []candidate
 	for _, n := range f.st.Nodes {
-		if n.TakeoverSeconds == nil || n.TakeoverNot != "" {
+		if n.TakeoverSeconds == nil || n.TakeoverNot != "" || slices.Contains(lost, n.Name) {
 			continue
 		}
 		m, _ := f.s.Member(raftfsm.NodeID(n.ID))
-		c := candidate{n.Name, *n.TakeoverSeconds, m.Priority}
+		c := candidate{n.Name, *n.TakeoverSeconds, f.s.Policy.PrimaryZones.Rank(m.Zone), m.Priority}
 		if c.after < immediateSeconds {
 			c.after = 0
 		}
@@ -280,7 +303,7 @@ func (f forecast) successors() api.Outlook {
 		return api.Outlook{Not: "no other node could take over", Do: "see the reason listed for each node"}
 	}
 	order := func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.priority, a.priority))
+		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(a.zoneRank, b.zoneRank), cmp.Compare(b.priority, a.priority))
 	}
 	first := slices.MinFunc(able, order)
 	out := api.Outlook{After: first.after}

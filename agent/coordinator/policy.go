@@ -35,6 +35,9 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 			return nil, err
 		}
 		p, err := s.Policy.With(in.Set...)
+		if err == nil {
+			err = raftfsm.CheckPrimaryZones(s, p.PrimaryZones)
+		}
 		if err != nil {
 			return nil, coded.Usage("%w", err)
 		}

@@ -259,6 +259,8 @@ var Groups = []Group{
 	}},
 	{"Readiness for a failover", []Code{
 		{coded.CodeNoFailover, "No failover would be possible if the primary's host were lost now: too few voters or too few ackers would be left, or the last commits could be only on replicas whose data are unfit. This code is shown only if no other issue degrades the cluster.", "Follow `next:` in the status. `ha explain` shows details."},
+		{coded.CodeOneZone, "No replica outside the primary's [zone](../guides/zones.md) can acknowledge commits, so replicas in that zone do. The last commits may be lost with the zone.", "See the issues of the replicas in the other zones. The ack set changes back by itself when one of them has caught up."},
+		{coded.CodePrimaryZone, "A replica in a zone that `primary_zones` prefers could take over. The primary is never moved for this reason alone.", "`ha switchover`, at a time that suits you."},
 		{coded.CodeFailoverBlocked, "The primary has failed, and no node that has every acknowledged row can be promoted. Waiting does not help.", "Repair the node named in the message, or bring the former primary back. `ha failover --allow-data-loss --dry-run` shows what a failover without those nodes would lose."},
 		{coded.CodeProblem, "An agent reports a problem without a code.", "See the log of the agent on NODE."},
 	}},
@@ -269,6 +271,7 @@ var Groups = []Group{
 	}},
 	{"Addresses and variables", []Code{
 		{coded.CodeAddressNotMoved, "The configured command that points an address at the primary failed, so clients that use the address do not reach the primary.", "Fix the cause given in the message. The agent tries again by itself ([routing.md](../guides/routing.md))."},
+		{coded.CodeFirstStart, "The database or accounts that `MYSQL_DATABASE` and related variables name have not been created.", "Correct the cause in the message. The primary's agent keeps trying."},
 		{coded.CodeVariable, "A system variable of `mysql.primary_variables` or `mysql.replica_variables` is not set.", "Correct its name or value in the agent's configuration, then restart the agent."},
 		{coded.CodeWritesLocked, "Writes on the primary have waited for several seconds for a session's `FLUSH TABLES WITH READ LOCK` or, on MariaDB, `BACKUP STAGE BLOCK_COMMIT`. This does not cause a failover.", "Wait if a backup is about to finish. Otherwise end the session named in the message with `KILL`."},
 		{coded.CodeRefusesWrites, "`transaction_read_only` or `innodb_force_recovery` is set, so clients cannot write even while the node is the primary. A switchover to it is refused.", "Run `SET GLOBAL transaction_read_only=OFF` and reconnect the clients, or remove `innodb_force_recovery` and restart mysqld."},

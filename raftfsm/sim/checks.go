@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ func (w *World) checkAcknowledged(r *Row, m *Mysqld) {
 	}
 	w.happened("ok", "", r.Node)
 	w.checkDelay(r)
+	w.checkSpread(r)
 	if w.trace != nil {
 		w.tracef("  OK %s from %s", r.Body, r.Node)
 	}
@@ -227,7 +229,7 @@ func (w *World) Unhealthy() string {
 	if x := w.agents[s.Primary].watcher; x != nil && (x.found != nil || len(x.unseen) > 0) {
 		return "a break has not been recorded, or its load has not ended"
 	}
-	if why := w.unhealthyWitness(p); why != "" {
+	if why := cmp.Or(w.unhealthyWitness(p), w.unspread()); why != "" {
 		return why
 	}
 	for _, m := range s.DataMembers() {
@@ -250,7 +252,7 @@ func (w *World) Unhealthy() string {
 			}
 			continue
 		}
-		switch spare := s.Flavor.OneAck && len(s.Ackers) == 2 && !s.IsAcker(m.ID); {
+		switch spare := s.Flavor.OneAck && len(s.Ackers) == 2 && !s.IsAcker(m.ID) || w.zoneSpare(m.ID); {
 		case spare && d.link.ack:
 			return fmt.Sprintf("%s acknowledges, and is a spare", m.ID)
 		case !spare && (!s.IsAcker(m.ID) || !d.link.ack):

@@ -49,7 +49,7 @@ func (w *World) decide(c *coordinator) {
 	if len(d.Commit) > 0 {
 		if c.state == nil {
 			c.busy = true
-			w.after(w.jitter(1, 8), func() { w.commit(c, d.Commit) })
+			w.after(w.jitter(1, 8)+2*w.zones.Latency, func() { w.commit(c, d.Commit) })
 		}
 		return
 	}
@@ -144,7 +144,7 @@ func (w *World) send(c *coordinator, o raftfsm.Order) {
 	if f.lost {
 		return // the coordinator notices at the deadline
 	}
-	w.schedule(w.agentOf(o.To), w.transit()+f.late, deliver)
+	w.schedule(w.agentOf(o.To), w.transit(c.id, o.To)+f.late, deliver)
 	if f.again > 0 {
 		a := w.agents[o.To]
 		run := a.run
@@ -160,7 +160,7 @@ func (w *World) deliver(c *coordinator, o raftfsm.Order) {
 	a := w.agents[o.To]
 	answer := func(ans raftfsm.Answer) {
 		f := w.fate("answer", string(o.Op), o.To)
-		w.schedule(w.agentOf(c.id), w.transit()+f.late, func() {
+		w.schedule(w.agentOf(c.id), w.transit(o.To, c.id)+f.late, func() {
 			if c.gone(w) || !w.passes(o.To, c.id) || f.lost {
 				return
 			}
@@ -203,11 +203,11 @@ func answerText(o raftfsm.Order, a raftfsm.Answer) string {
 func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant, bool)) {
 	c := w.leader
 	if c == nil {
-		w.after(w.transit(), func() { then(raftfsm.Grant{}, false) })
+		w.after(w.transit(a.id, a.id), func() { then(raftfsm.Grant{}, false) })
 		return
 	}
 	f := w.fate("report", "any", a.id)
-	w.schedule(w.agentOf(c.id), w.transit()+f.late, func() {
+	w.schedule(w.agentOf(c.id), w.transit(a.id, c.id)+f.late, func() {
 		if f.lost || c.gone(w) || !w.passes(a.id, c.id) {
 			w.schedule(w.agentOf(a.id), 0, func() { then(raftfsm.Grant{}, false) })
 			return
@@ -220,7 +220,7 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 		g := raftfsm.GrantFor(&w.machine.State, r.Node)
 		g.IdleInterval = c.observations.IdleInterval(&w.machine.State, r.Node)
 		f := w.fate("grant", "any", a.id)
-		w.schedule(w.agentOf(a.id), w.transit()+f.late, func() {
+		w.schedule(w.agentOf(a.id), w.transit(c.id, a.id)+f.late, func() {
 			if w.passes(c.id, a.id) && !f.lost {
 				then(g, true)
 			}
@@ -231,7 +231,7 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 // ask makes a node report immediately.
 func (w *World) ask(c *coordinator, id raftfsm.NodeID) {
 	if a := w.agents[id]; a != nil && w.passes(c.id, id) {
-		w.schedule(w.agentOf(id), w.transit(), a.ask)
+		w.schedule(w.agentOf(id), w.transit(c.id, id), a.ask)
 	}
 }
 
@@ -245,9 +245,9 @@ func (w *World) heartbeats(c *coordinator) {
 		if id == c.id || !w.linked(c.id, id) {
 			continue
 		}
-		w.schedule(w.agentOf(id), w.transit(), func() {
+		w.schedule(w.agentOf(id), w.transit(c.id, id), func() {
 			if a.up {
-				w.schedule(w.agentOf(c.id), w.transit(), func() {
+				w.schedule(w.agentOf(c.id), w.transit(id, c.id), func() {
 					if !c.gone(w) {
 						c.tick(w).Alive(id)
 					}

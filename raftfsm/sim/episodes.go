@@ -86,6 +86,9 @@ func choose(seed uint64, name string, flavor Flavor) (profile, Flavor) {
 // chooses it.
 func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	p, flavor := choose(seed, profile, flavor)
+	if profile == zoneLossProfile || profile == "" && seed%53 == 0 {
+		return zoneLoss(seed, flavor), zoneLossProfile
+	}
 	h := fnv.New64a()
 	h.Write([]byte(p.name))
 	g := &generator{rng: rand.New(rand.NewPCG(seed, h.Sum64())), s: &Schedule{Seed: seed, Flavor: flavor, Acks: -1}}
@@ -128,6 +131,9 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 				break
 			}
 		}
+	}
+	if seed%11 >= 9 && !g.s.Steady {
+		g.placeInZones()
 	}
 	g.s.sort()
 	return *g.s, p.name

@@ -32,6 +32,10 @@ type mutant struct {
 type change struct{ file, old, new string }
 
 var mutants = []mutant{
+	// R11, zones.
+	{name: "zones ignored", profile: zoneLossProfile, changes: []change{{"zones.go", "!s.Policy.SpreadZones ||", "true ||"}}},
+	{name: "zones ignored in a promotion", profile: zoneLossProfile, changes: []change{
+		{"failover_ackers.go", "d.withinZoneLimit(c.m.ID, ackers, chained)", "ackers"}}},
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
 		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},

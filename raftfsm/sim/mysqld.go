@@ -14,9 +14,10 @@ import (
 // Txn is a transaction with its content. Two with the same GTID and different bodies are a divergence that no
 // GTID comparison can detect.
 type Txn struct {
-	key  string // GTID
-	set  gtid.Set
-	Body string
+	key     string // GTID
+	set     gtid.Set
+	Body    string
+	written int64 // when it was committed
 	// nonTransactional means that its effect is not rolled back when it is truncated from the log.
 	nonTransactional bool
 	// numbering is the GTID numbering of the server that wrote it.
@@ -311,7 +312,7 @@ func (m *Mysqld) commit(body string, done func(ok bool)) *Txn {
 
 // commitAs is commit with a given GTID.
 func (m *Mysqld) commitAs(key, body string, done func(ok bool)) *Txn {
-	t := &Txn{key: key, Body: body, nonTransactional: m.w.writing, numbering: m.numbering}
+	t := &Txn{key: key, Body: body, written: m.w.now, nonTransactional: m.w.writing, numbering: m.numbering}
 	t.set = gtid.MustParse(t.key)
 	m.log(t)
 	x := waiter{at: len(m.binlog), t: t, async: !m.sourceOn || m.k == 0, done: done}
@@ -618,6 +619,10 @@ func (m *Mysqld) pump(n int) (busy bool) {
 		m.lastReceived = m.w.now
 		for i := 0; i < n && m.link == d && d.next < len(m.linkTo.binlog); {
 			t := m.linkTo.binlog[d.next]
+			if m.w.now < t.written+m.w.zones.delay(m.linkTo.node, m.node) {
+				busy = true
+				break
+			}
 			d.next++
 			if !m.flavor.receive(t) {
 				continue // skipped, and not acknowledged by itself
@@ -672,7 +677,7 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 		m.w.checkOlder(m, "acknowledges")
 	}
 	run, numbering := src.run, src.numbering
-	m.w.schedule(m.w.mysqldOf(src.node), m.w.ackDelay()+f.late+held, func() {
+	m.w.schedule(m.w.mysqldOf(src.node), m.w.ackDelay()+m.w.zones.delay(m.node, src.node)+f.late+held, func() {
 		if held > 0 && m.link != d {
 			return // it was never sent
 		}

@@ -23,6 +23,7 @@ type Schedule struct {
 	Watched        bool             // the agents watch for imports and resets
 	Steady         bool             // no entry may remove an acker or delay a commit for long
 	Spare          []raftfsm.NodeID // hosts that are not members at first
+	Zones          Zones
 	Strict         bool
 	RebuildsBroken bool // a member is rebuilt soon after its applier has broken
 	Acks           int  // the policy's acks; negative means half
@@ -86,6 +87,7 @@ func (s *Schedule) String() string {
 		b.WriteString("steady\n")
 	}
 	list("spare", s.Spare)
+	b.WriteString(s.Zones.String())
 	if s.Strict {
 		b.WriteString("strict\n")
 	}
@@ -136,6 +138,14 @@ func ParseSchedule(text string) (Schedule, error) {
 			s.Steady = true
 		case "spare":
 			s.Spare = nodeIDs(f[1:])
+		case "zones":
+			s.Zones.Hosts = f[1:]
+		case "latency":
+			s.Zones.Latency, err = strconv.ParseInt(f[1], 10, 64)
+		case "prefer":
+			s.Zones.Preferred = raftfsm.ZoneList(f[1])
+		case "spread":
+			s.Zones.Spread = true
 		case "strict":
 			s.Strict = true
 		case "mends":
@@ -340,6 +350,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				w.Cut(id(1), o)
 			}
 		}
+	case "lose": // NODE MS: its zone is cut off, and loses power that much later
+		w.loseZone(id(1), number(2))
 	case "isolate":
 		w.Isolate(id(1))
 	case "heal": // [NODE]

@@ -23,10 +23,10 @@ type Sim struct {
 func NewSim(s *Schedule) *Sim {
 	sim := &Sim{World: New(s.Seed), s: s}
 	sim.World.flavor = cmp.Or(s.Flavor, MySQL)
-	if s.Seed%8 == 3 && !s.Keeps && s.Flavor != MariaDB {
+	if s.Seed%8 == 3 && !s.Keeps && s.Flavor != MariaDB && len(s.Zones.Hosts) == 0 {
 		sim.World.level = 0 // bootstrapped by the first release, and upgraded since
 	}
-	sim.World.watched = s.Watched
+	sim.World.watched, sim.World.zones = s.Watched, s.Zones
 	for _, m := range s.Mutants {
 		sim.World.mutants[m] = true
 	}
@@ -44,7 +44,7 @@ func (s *Sim) Play(safetyOnly bool) error {
 	if s.s.RebuildsBroken {
 		p.RebuildBroken = time.Second
 	}
-	p.Acks = s.s.Acks
+	p.Acks, p.PrimaryZones, p.SpreadZones = s.s.Acks, s.s.Zones.Preferred, w.level == raftfsm.LevelCurrent
 	for _, id := range slices.Concat(s.s.Nodes, s.s.Spare) {
 		w.AddNode(id, false)
 		if s.s.Agents {
@@ -57,7 +57,7 @@ func (s *Sim) Play(safetyOnly bool) error {
 			w.keepLog(id)
 		}
 	}
-	if s.s.Seed%8 == 5 && len(s.s.Nodes) > 2 {
+	if s.s.Seed%8 == 5 && len(s.s.Nodes) > 2 && !s.s.Zones.Spread {
 		w.follower = s.s.Nodes[len(s.s.Nodes)-1]
 	}
 	if s.s.Seed%8 == 3 && len(s.s.Nodes) > 2 {
@@ -76,12 +76,15 @@ func (s *Sim) Play(safetyOnly bool) error {
 			return err
 		}
 	}
+	if s.s.Zones.Spread {
+		w.Run(2000) // members that joined early may still have to leave the ack set
+	}
 	s.idle = true // the schedule does the writing
 	w.tracef("--- begin")
 	w.begin(s.s)
-	w.steady = s.s.Steady
+	w.steady, w.spread = s.s.Steady, s.s.Zones.Spread
 	w.Run(s.s.For)
-	w.steady = false
+	w.steady, w.spread = false, false
 	if w.violation != nil {
 		return w.violation
 	}

@@ -24,7 +24,7 @@ var (
 	simMutant  = flag.String("sim.mutant", "", "comma-separated rules of the agents to disable")
 	simProfile = flag.String("sim.profile", "", "fault profile; by default the seed chooses")
 	simFlavor  = flag.String("sim.flavor", "", "mysql or mariadb; by default the seed chooses")
-	simSafety  = flag.Bool("sim.safety", false, "look for violations of S1 to S7 only, and stop at the first")
+	simSafety  = flag.Bool("sim.safety", false, "look for violations of S1 to S8 only, and stop at the first")
 	simBlunt   = flag.Bool("sim.blunt", false, "report the loss of a row only when it occurs, not when it becomes possible")
 	simTrace   = flag.Bool("sim.trace", false, "print what happens")
 	simReplay  = flag.String("sim.replay", "", "play the schedule in this file")

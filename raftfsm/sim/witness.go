@@ -205,7 +205,7 @@ func (m *Mysqld) positionHas(r *Row) bool {
 func (w *World) unhealthyWitness(p *Mysqld) string {
 	s := &w.machine.State
 	for _, m := range s.LogMembers() {
-		if !m.Witness {
+		if !m.Witness || w.zoneSpare(m.ID) {
 			continue
 		}
 		d := w.mysqld(m.ID)

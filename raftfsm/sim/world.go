@@ -77,6 +77,9 @@ type World struct {
 	steady  bool // the only faults are handovers and throttling
 	watched bool // agents watch for imports and resets
 
+	zones  Zones
+	spread bool // every acknowledged row must be in two zones
+
 	// Imports and resets.
 	bypassed   int       // how many there have been
 	bypasses   []*bypass // those that the primary's data have
@@ -190,11 +193,11 @@ func (w *World) jitter(lo, hi int64) int64 {
 func (w *World) chance(percent int) bool { return w.rng != nil && w.rng.IntN(100) < percent }
 
 // transit returns the network delay of a message.
-func (w *World) transit() int64 {
+func (w *World) transit(from, to raftfsm.NodeID) int64 {
 	if w.rng == nil {
 		return 1
 	}
-	return w.rng.Int64N(4)
+	return w.rng.Int64N(4) + w.zones.delay(from, to)
 }
 
 func (w *World) newUUID(id raftfsm.NodeID) string {
@@ -352,7 +355,7 @@ func (w *World) Join(id raftfsm.NodeID) {
 		m.KeepsLog = a.md.witness != nil
 		m.Witness = m.KeepsLog
 	}
-	m.NoPromote = id == w.noPromote
+	m.NoPromote, m.Zone = id == w.noPromote, w.zones.of(id)
 	if id == w.follower {
 		m.NoPromote, m.Follower = true, true
 	}

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -35,6 +36,8 @@ type SealedNode struct {
 	// Error is the reason why the node did not answer, or its applier error.
 	Error    string `json:"error,omitempty"`
 	Priority int    `json:"priority"`
+	// ZoneRank is the position of the node's zone in primary_zones. Lower is better.
+	ZoneRank int `json:"zone_rank,omitempty"`
 	// Barred is the reason why the node cannot be promoted, or can be promoted only as a last resort.
 	Barred string `json:"barred,omitempty"`
 }
@@ -54,7 +57,7 @@ func Observe(s *raftfsm.State, v *raftfsm.View) Seen {
 }
 
 func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) SealedNode {
-	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: promotionObstacle(s, v, m)}
+	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, ZoneRank: s.Policy.PrimaryZones.Rank(m.Zone), Barred: promotionObstacle(s, v, m)}
 	a := o.Answer
 	switch {
 	case a == nil:
@@ -123,7 +126,7 @@ func (s *Seen) choiceReason(name string, loss bool) string {
 			rivals = append(rivals, n)
 		}
 	}
-	slices.SortStableFunc(rivals, func(a, b SealedNode) int { return b.Priority - a.Priority })
+	slices.SortStableFunc(rivals, func(a, b SealedNode) int { return cmp.Or(a.ZoneRank-b.ZoneRank, b.Priority-a.Priority) })
 	switch {
 	case answered == 0:
 		return "no other node answered"
@@ -131,6 +134,8 @@ func (s *Seen) choiceReason(name string, loss bool) string {
 		return "it had received the most transactions"
 	case len(rivals) == 0:
 		return "no other node that answered could be promoted"
+	case rivals[0].ZoneRank > chosen.ZoneRank:
+		return "among the nodes with as many rows, it is in the most preferred zone"
 	case rivals[0].ToApply > chosen.ToApply:
 		return "it had applied the most"
 	case rivals[0].Priority < chosen.Priority && loss:

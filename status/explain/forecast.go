@@ -19,6 +19,8 @@ type Forecast struct {
 	// Mysqld predicts the outcome if the primary's mysqld fails. Host predicts the outcome if its whole host fails.
 	Mysqld Outlook `json:"mysqld_dies"`
 	Host   Outlook `json:"host_dies"`
+	// Zones predicts the outcome if all hosts of a zone fail.
+	Zones []api.ZoneOutlook `json:"zones,omitempty"`
 	// HangWait is how many seconds remain of the cool_down period after the primary's promotion. A failover for a
 	// hung mysqld waits until that period ends.
 	HangWait float64     `json:"hang_wait_seconds,omitempty"`
@@ -55,7 +57,7 @@ func forecastOf(s *raftfsm.State, st api.Status, now time.Time) Forecast {
 		}
 		return a
 	}
-	a.Mysqld, a.Host = *verdict.MysqldDies, *verdict.HostDies
+	a.Mysqld, a.Host, a.Zones = *verdict.MysqldDies, *verdict.HostDies, verdict.Zones
 	if promoted := promotedAt(s); len(s.History) > 1 && !promoted.IsZero() {
 		since := max(0, now.Sub(promoted)) // promoted comes from another host's clock
 		a.HangWait = max(0, s.Policy.CoolDown-since).Seconds()
