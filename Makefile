@@ -143,6 +143,9 @@ backup-guide: deps-tests deps-mysql ## run the backup guides and kill -9 backups
 lab-fast: deps ## inject a few host and network faults (root)
 	go test ./lab -count=1 -v -timeout 15m
 
+zones: deps ## lose each zone of a 2+2+1 and a 1+1+1 layout (root)
+	go test ./lab -count=1 -v -timeout 1h -run '^TestZone' -args -all
+
 # FAULT is a regular expression that selects faults by name.
 FAULT ?= .
 lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS

@@ -134,7 +134,7 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 			}
 		}
 		db.Close()
-		acker := !primary && !s.isSpare(st, server.Name)
+		acker := !primary && !isSpare(st, server.Name)
 		if err != nil || ro == primary || source != primary || replica != acker || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
 			errs = append(errs, fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
 				server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))

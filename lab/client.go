@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -176,7 +177,7 @@ func (l *Lab) missing(st api.Status) string {
 		}
 		if !h.Witness {
 			data++
-			if h.Name != st.Primary && (!n.Acker || !n.Attached) && !l.isSpare(st, h.Name) {
+			if h.Name != st.Primary && (!n.Acker || !n.Attached) && !isSpare(st, h.Name) {
 				detached = append(detached, h.Name)
 			}
 		}
@@ -201,11 +202,13 @@ func (l *Lab) missing(st api.Status) string {
 }
 
 // isSpare reports whether a replica need not acknowledge.
-func (l *Lab) isSpare(st api.Status, host string) bool { return sandbox.IsSpare(l.Flavor, st, host) }
+func isSpare(st api.Status, host string) bool {
+	return slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == host && n.Spare })
+}
 
-// acksFor returns the number of acknowledgements that commits wait for by default.
+// acksFor returns the number of acknowledgements that commits should wait for.
 func (l *Lab) acksFor(dataHosts int) int {
-	if !l.Flavor.Has(flavor.SeveralAcks) {
+	if l.oneAck || !l.Flavor.Has(flavor.SeveralAcks) {
 		return min(dataHosts/2, 1)
 	}
 	return dataHosts / 2

@@ -23,7 +23,8 @@ import (
 type Host struct {
 	Name    string
 	Addr    string // IPv4
-	Witness bool   // a witness has no mysqld
+	Zone    string
+	Witness bool // a witness has no mysqld
 
 	lab    *Lab
 	mac    net.HardwareAddr

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,6 +38,10 @@ type Options struct {
 	Clients   int    // on the network
 	Dir       string // for logs and the binary; not removed
 	Mysqld    string
+	// Zones has the zone of each host, or is empty.
+	Zones []string
+	// Policy has name=value settings for the cluster.
+	Policy []string
 	// Faulty runs lab/faulty as the agent. See [Lab.FaultFile].
 	Faulty bool
 	// Config is added to each agent's configuration.
@@ -55,11 +60,13 @@ type Lab struct {
 	Routers []*Router // see [Lab.AddRouter]
 
 	byAgents bool // agents acknowledge
+	oneAck   bool // the policy has acks=1
 
-	number int64
-	net    *fabric
-	secret string
-	api    *api.Client
+	number     int64
+	net        *fabric
+	zoneRelays map[string]*relay // see [Lab.DelayZones]
+	secret     string
+	api        *api.Client
 }
 
 var labs atomic.Int64
@@ -162,9 +169,10 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	}
 	pctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if err := l.api.Post(pctx, api.PathPolicy, api.SetPolicy{Set: []string{"acks_by=" + string(by)}}, new(api.Policy)); err != nil {
+	if err := l.api.Post(pctx, api.PathPolicy, api.SetPolicy{Set: append([]string{"acks_by=" + string(by)}, o.Policy...)}, new(api.Policy)); err != nil {
 		return err
 	}
+	l.oneAck = slices.Contains(o.Policy, "acks=1")
 	return l.createAccount(ctx, st.Primary)
 }
 
@@ -179,6 +187,9 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 	h := &Host{lab: l, Name: fmt.Sprintf("n%d", i+1), Addr: fmt.Sprintf("%s%d", network, i+1), mac: macOf(i + 1), Witness: i >= o.Hosts}
 	if h.Witness {
 		h.Name = fmt.Sprintf("w%d", i-o.Hosts+1)
+	}
+	if len(o.Zones) > 0 {
+		h.Zone = o.Zones[i]
 	}
 	image := func(what string) string { return fmt.Sprintf("lab-%d-%d-%s-%s", os.Getpid(), l.number, h.Name, what) }
 	room := int64(agentDiskSize)
@@ -221,6 +232,7 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 func (l *Lab) config(o Options, h *Host) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "name = %q\nlisten = %q\nsecret_file = %q\ndata_dir = %q\nruntime_dir = \"/run/ha\"\n", h.Name, h.Addr, secretFile, AgentDisk+"/agent")
+	fmt.Fprintf(&b, "zone = %q\n", h.Zone)
 	if h.Name != "n1" {
 		var seeds []string
 		for i := range o.Hosts + o.Witnesses {
@@ -296,6 +308,7 @@ func (l *Lab) Down() {
 		_ = c.ns.Close()
 	}
 	if l.net != nil {
+		l.closeZoneRelays()
 		_ = l.net.close()
 	}
 }

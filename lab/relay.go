@@ -47,9 +47,13 @@ func (h *Host) Delay(delay time.Duration, reordered float64) error {
 		return fmt.Errorf("relay of %s: %w", h.Name, err)
 	}
 	h.relay = r
+	r.start(delay, reordered)
+	return nil
+}
+
+func (r *relay) start(delay time.Duration, reordered float64) {
 	go forward(r.near, r.far, delay, reordered)
 	go forward(r.far, r.near, delay, reordered)
-	return nil
 }
 
 func (r *relay) open(name string) (err error) {

@@ -13,7 +13,6 @@ import (
 	"ha/coded"
 	"ha/config"
 	"ha/internal/wait"
-	"ha/mysqlctl/flavor"
 )
 
 var crashBegins = regexp.MustCompile(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
@@ -48,10 +47,6 @@ func (s *Sandbox) await(ctx context.Context, nodes, joining []Node, progress fun
 	if progress == nil {
 		progress = func(string) {}
 	}
-	fl, err := FlavorOf(ctx, s.Mysqld)
-	if err != nil {
-		fl = flavor.Default() // the agents report what is wrong with their mysqld
-	}
 	last := "no agent answers"
 	for {
 		st, err := s.Status(ctx)
@@ -64,7 +59,7 @@ func (s *Sandbox) await(ctx context.Context, nodes, joining []Node, progress fun
 				last = err.Error()
 			}
 		default:
-			if last = missing(fl, expected, st); last == "" {
+			if last = missing(expected, st); last == "" {
 				return st, nil
 			}
 		}
@@ -85,7 +80,7 @@ func (s *Sandbox) await(ctx context.Context, nodes, joining []Node, progress fun
 }
 
 // missing describes what a cluster of the given nodes still lacks to be healthy, or returns "".
-func missing(fl flavor.Flavor, nodes []Node, st api.Status) string {
+func missing(nodes []Node, st api.Status) string {
 	voters := 0
 	for _, n := range st.Nodes {
 		if n.Raft == "leader" || n.Raft == "voter" {
@@ -102,10 +97,7 @@ func missing(fl flavor.Flavor, nodes []Node, st api.Status) string {
 			silent = append(silent, n.Name)
 			continue
 		}
-		if st.Nodes[i].Role == config.RoleFollower || st.Nodes[i].Maintenance != "" {
-			continue
-		}
-		if !n.Witness && IsSpare(fl, st, n.Name) {
+		if st.Nodes[i].Role == config.RoleFollower || st.Nodes[i].Maintenance != "" || st.Nodes[i].Spare {
 			continue
 		}
 		if !n.Witness {
@@ -130,15 +122,6 @@ func missing(fl flavor.Flavor, nodes []Node, st api.Status) string {
 		return "health is " + string(st.Health)
 	}
 	return ""
-}
-
-// IsSpare reports whether a node is a working replica for which the ack set has no place. That happens only
-// with a flavor whose commits wait for a single acknowledgement.
-func IsSpare(fl flavor.Flavor, st api.Status, node string) bool {
-	const maxAckers = 2
-	return !fl.Has(flavor.SeveralAcks) && len(st.AckSet) >= maxAckers && slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool {
-		return n.Name == node && n.Role == "replica" && !n.Acker && n.LagSeconds != nil
-	})
 }
 
 // waitsFor describes the state of a replica that does not acknowledge.
