@@ -63,16 +63,25 @@ func (s *session) await(attempt func(*view) error) error {
 		}
 		s.mu.Lock()
 		s.waiting.Store(false)
-		if s.socket.gone.Load() { // a client that has given up does not expect its statement to run
-			return net.ErrClosed
-		}
-		if s.canceled.Load() {
-			return errCanceled
+		if err := s.withdrawn(); err != nil {
+			return err
 		}
 		if why != heldBack { // a hold has its own deadline
 			waited += clock() - began
 		}
 	}
+}
+
+// withdrawn returns an error if a statement that was delayed must no longer run, because its client has given up or it
+// was killed.
+func (s *session) withdrawn() error {
+	switch {
+	case s.socket.gone.Load():
+		return net.ErrClosed
+	case s.canceled.Load():
+		return errCanceled
+	}
+	return nil
 }
 
 // ready returns once the session has a server to which it may send a command with the given effects.
@@ -88,8 +97,8 @@ func (s *session) ready(e *sqlscan.Effects) error {
 		}
 		v = s.proxy.routing.view() // a switchover may have begun during a move
 		switch b = s.backend.Load(); {
-		case b != s.arrivedOn && s.socket.gone.Load(): // the client has given up during the move
-			return net.ErrClosed
+		case b != s.arrivedOn && s.withdrawn() != nil:
+			return s.withdrawn()
 		case b.replaced(v):
 			return heldBack
 		case v.steady() || b.Address != v.primaryAddress:
