@@ -12,6 +12,6 @@
 // failover, switchover, ackset, replication, rebuild, accounts and membership, each with its own planner,
 // and promotion and external, which combine those planners.
 //
-// Comments refer to the rules R1 to R10 and the promises S1 to S7 of docs/design/safety.md. A is the ack set, and k
+// Comments refer to the rules R1 to R11 and the promises S1 to S8 of docs/design/safety.md. A is the ack set, and k
 // is the number of acknowledgements that a commit waits for.
 package raftfsm
