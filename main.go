@@ -6,6 +6,12 @@ import (
 	"os"
 
 	"ha/commands"
+	"ha/internal/pid1"
 )
 
-func main() { os.Exit(commands.Main()) }
+func main() {
+	if os.Getpid() == 1 && len(os.Args) > 1 && os.Args[1] == "agent" {
+		os.Exit(pid1.Run())
+	}
+	os.Exit(commands.Main())
+}

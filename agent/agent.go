@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"os/signal"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -15,13 +17,16 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
+	"ha/agent/container"
 	"ha/agent/endpoint"
+	"ha/agent/firststart"
 	"ha/agent/localdb"
 	"ha/agent/recovery"
 	"ha/agent/shutdown"
 	"ha/coded"
 	"ha/config"
 	"ha/config/host"
+	"ha/mysqlctl"
 	"ha/raftnode"
 	"ha/wire"
 )
@@ -42,6 +47,8 @@ type Agent struct {
 	conn  *cluster.Conn
 	ids   *localdb.ServerIDs
 	fatal chan error
+	// firstStart is empty outside a container.
+	firstStart mysqlctl.FirstStart
 
 	// Run sets the following fields before it starts any component.
 	notifyInit func(state string)
@@ -179,16 +186,52 @@ func (a *Agent) stopWith(err error) {
 // Run runs an agent until ctx ends or the agent fails. After `ha recover` it starts a new agent, which
 // forms a new Raft group.
 func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version string) error {
+	mode, err := container.Detect()
+	if err != nil {
+		return err
+	}
+	var first mysqlctl.FirstStart
+	if mode.Enabled {
+		if first, err = firststart.FromEnvironment(log); err != nil {
+			return err
+		}
+		if err := mode.Prepare(&cfg, log); err != nil {
+			return err
+		}
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) // a second SIGTERM must not interrupt the stop
+	}
 	for {
 		a, err := New(cfg, log, version)
 		if err != nil {
 			return err
 		}
-		if err = a.Run(ctx); !errors.Is(err, recovery.ErrRestart) {
+		a.firstStart = first
+		if err = a.runIn(ctx, mode); !errors.Is(err, recovery.ErrRestart) {
 			return a.afterGivenUp(err)
 		}
 		log.Warn("restarting the agent to form a new Raft group, as `ha recover` requested")
 	}
+}
+
+// runIn is like [Agent.Run]. In a container, the agent goes on after ctx ends until it has stopped mysqld.
+func (a *Agent) runIn(ctx context.Context, mode container.Mode) error {
+	if !mode.Enabled {
+		return a.Run(ctx)
+	}
+	running, exit := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer exit(nil)
+	defer context.AfterFunc(ctx, func() {
+		var err error
+		if a.env.Node() != nil { // mysqld starts only after the node has joined
+			err = container.Stopper{Env: a.env, Peers: a.early.restart, Raft: a.conn, Grace: mode.Grace}.Stop(running)
+		}
+		exit(err)
+	})()
+	err := a.Run(running)
+	if cause := context.Cause(running); errors.Is(cause, shutdown.ErrNotStopped) {
+		return cause
+	}
+	return err
 }
 
 // afterGivenUp kills a primary's mysqld if `ha recover` has excluded this node from the cluster. The previous

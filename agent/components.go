@@ -7,6 +7,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/cutover"
 	"ha/agent/endpoint"
+	"ha/agent/firststart"
 	"ha/agent/integrity"
 	"ha/agent/localdb"
 	"ha/agent/membership"
@@ -36,6 +37,7 @@ type earlyComponents struct {
 	monitor   *monitor.Service
 	comparer  *integrity.Comparer
 	routers   *routers.Service
+	restart   *restart.Service
 }
 
 // buildEarly creates the components that start before the node has joined. They are notified of role changes
@@ -50,6 +52,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
 	e.comparer = integrity.NewComparer(env)
 	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp})
+	e.restart = restart.NewService(env, conn)
 	e.all = configured(
 		vip,
 		e.routers,
@@ -57,7 +60,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
 		cutover.New(env, conn),
 		notify.NewService(env, conn),
-		restart.NewService(env, conn),
+		e.restart,
 		transfer.NewMemoryDonor(env),
 		localdb.NewDoctor(env, e.members.Status),
 		localdb.NewRelay(env),
@@ -86,6 +89,7 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 		endpoint.NewAddresses(env),
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
+		firststart.New(env, db.admin, a.firstStart),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
 		component.Loop(e.members.RunAsMember),
 		transfer.New(env, s),

@@ -98,13 +98,23 @@ func UnloggedHistory(dataDir string) bool {
 // untouched reports whether the server is still freshly initialized: apart from ha's own objects it has
 // no schemas, no accounts and no root password. All its future data will then be in the binary log.
 func (s *tableData) untouched(ctx context.Context) bool {
-	names, err := datadir.Contents(s.cfg.DataDir)
-	if err != nil || slices.ContainsFunc(names, func(name string) bool {
-		info, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
-		return err == nil && info.IsDir() && !strings.HasPrefix(name, "#") && !slices.Contains([]string{"mysql", "sys", "performance_schema", "ha"}, name)
-	}) {
-		return false
+	has, err := s.hasUserData(ctx)
+	return err == nil && !has
+}
+
+// hasUserData is the opposite of untouched, for callers that must recognize a failed query.
+func (s *tableData) hasUserData(ctx context.Context) (bool, error) {
+	if !hasOnlySchemas(s.cfg.DataDir, "mysql", "sys", "performance_schema", "ha") {
+		return true, nil
 	}
-	others, err := s.conn.flavor().HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
-	return err == nil && !others
+	return s.conn.flavor().HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
+}
+
+// hasOnlySchemas reports whether a data directory can be read and has no schemas but the given ones.
+func hasOnlySchemas(dir string, schemas ...string) bool {
+	names, err := datadir.Contents(dir)
+	return err == nil && !slices.ContainsFunc(names, func(name string) bool {
+		info, err := os.Stat(filepath.Join(dir, name))
+		return err == nil && info.IsDir() && !strings.HasPrefix(name, "#") && !slices.Contains(schemas, name)
+	})
 }

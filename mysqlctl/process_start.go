@@ -25,6 +25,9 @@ const readyPoll = 15 * time.Millisecond
 // It takes about 3 s and leaves root@localhost without a password, for the operator to set. If it fails
 // or ctx ends, it removes what it has written.
 func (s *Server) Initialize(ctx context.Context) error {
+	if err := s.discardUnfinished(); err != nil {
+		return err
+	}
 	names, err := datadir.Contents(s.cfg.DataDir)
 	if err != nil {
 		return err
@@ -52,6 +55,11 @@ func (s *Server) Initialize(ctx context.Context) error {
 		return err
 	}
 	defer cleanUp()
+	marker := s.inDir(initializingFile)
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+		return err
+	}
+	defer os.Remove(marker)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
@@ -60,10 +68,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 		if logged == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
 			logged = process.LastErrors(bytes.NewReader(out))
 		}
-		left, _ := datadir.Contents(s.cfg.DataDir)
-		for _, name := range left {
-			_ = os.RemoveAll(filepath.Join(s.cfg.DataDir, name))
-		}
+		_ = removeContents(s.cfg.DataDir)
 		return fmt.Errorf("initialise %s: %w: %s", s.cfg.DataDir, errors.Join(ctx.Err(), err), logged)
 	}
 	return s.beginSettings(ctx)

@@ -39,6 +39,7 @@ type Node interface {
 	KillAndKeepDown(ctx context.Context, reason supervisor.KillReason, cause error) error
 	StopMysqld(ctx context.Context, by string) error
 	StopForShutdown(ctx context.Context) error
+	StopForExit(ctx context.Context, ready func()) error
 	StartMysqld(ctx context.Context) error
 }
 

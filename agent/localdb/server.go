@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"os/user"
 	"slices"
 
 	"ha/agent/component"
@@ -59,7 +60,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 		return err
 	}
 	statements, err := host.RootStatements(ctx, s.run.Mysqld)
-	if errors.Is(err, mysqlctl.ErrUnsupported) {
+	if errors.Is(err, mysqlctl.ErrUnsupported) || errors.As(err, new(user.UnknownUserIdError)) { // a container's user may have no name
 		return s.initializeOpen(ctx, err)
 	}
 	if err != nil {

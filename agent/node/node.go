@@ -17,6 +17,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -127,6 +128,8 @@ type Node struct {
 	id    string // random ID of this run of the agent
 	place xtra.Place
 	exec  *executor
+	// closedForExit is true once StopForExit has made a primary read-only with no commit waiting.
+	closedForExit atomic.Bool
 }
 
 // parts holds what a Node shares with its executor.
@@ -235,8 +238,8 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.sup.Run(ctx) })
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {
-			// Kill a primary that begins to shut down, unless it is the only server: then no commit waits for a replica.
-			return n.sup.WatchShutdown(ctx, n.awaitStop, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
+			// Kill a primary that begins to shut down, unless no commit can wait for a replica.
+			return n.sup.WatchShutdown(ctx, n.awaitStop, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() && !n.closedForExit.Load() })
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
 		group.Go(func() error { return n.obs.RunPolls(ctx) })

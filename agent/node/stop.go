@@ -41,6 +41,11 @@ func (n *Node) StopMysqld(ctx context.Context, by string) error {
 		return fmt.Errorf("another order is in progress: %w", ctx.Err())
 	}
 	defer n.exec.unlockOrders()
+	return n.stopLocked(ctx, by)
+}
+
+// stopLocked is StopMysqld for a caller that holds the order lock.
+func (n *Node) stopLocked(ctx context.Context, by string) error {
 	var gen uint64
 	if err := n.sup.Stop(ctx, by, func() { gen = n.fence.Armed() }); err != nil {
 		return err

@@ -30,6 +30,9 @@ const (
 	CleanStopTimeout = 5 * time.Minute
 )
 
+// ErrNotStopped means that a container's agent exits although mysqld is still running.
+var ErrNotStopped = errors.New("mysqld was not stopped, and ends with its container")
+
 // StepDown asks the agent to prepare this host for a shutdown. If the agent fails or does not answer,
 // StepDown kills a primary's mysqld itself, so that no client is told that an unreplicated commit succeeded.
 func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (api.StepDownReply, error) {

@@ -26,6 +26,8 @@ type Accounts interface {
 	ReplicationPrivileges() (privileges, grants []string)
 	// SetPassword returns the statement that creates an account or changes its password.
 	SetPassword(Login, AccountOptions) string
+	// UserAccount returns the statements that create an account of the operator's, or set its password.
+	UserAccount(l Login, host string) []string
 	// SetLocked returns the statement that locks or unlocks an account.
 	SetLocked(user string, locked bool) string
 	// Account reports whether an account exists and whether it is locked.

@@ -126,6 +126,11 @@ func (d mysqlAccounts) SetPassword(l Login, o AccountOptions) string {
 	return statement
 }
 
+func (d mysqlAccounts) UserAccount(l Login, host string) []string {
+	account := Quote(l.User) + "@" + Quote(host) + " " + d.identified(l)
+	return []string{"CREATE USER IF NOT EXISTS " + account, "ALTER USER " + account}
+}
+
 func (mysqlAccounts) SetLocked(user string, locked bool) string {
 	word := "UNLOCK"
 	if locked {

@@ -164,7 +164,7 @@ func procStat(pid int) (start string, state byte, err error) {
 // as its working directory, as a mysqld that serves that data directory does.
 func IsServer(pid int, dataDir string) bool {
 	_, state, err := procStat(pid)
-	if err != nil || state == 'Z' {
+	if err != nil || state == 'Z' || pid == os.Getpid() || isThread(pid) {
 		return false
 	}
 	proc := fmt.Sprintf("/proc/%d/", pid)
@@ -183,6 +183,13 @@ func IsServer(pid int, dataDir string) bool {
 	cwd, err1 := os.Stat(proc + "cwd")
 	dir, err2 := os.Stat(dataDir)
 	return err1 == nil && err2 == nil && os.SameFile(cwd, dir)
+}
+
+// isThread reports whether id belongs to a thread other than the first of its process. Threads and processes share
+// their numbers, and in a restarted container an old pid file often names a thread of the agent or the new mysqld.
+func isThread(id int) bool {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", id))
+	return err == nil && !bytes.Contains(status, fmt.Appendf(nil, "\nTgid:\t%d\n", id))
 }
 
 func isMysqld(path string) bool {

@@ -95,3 +95,28 @@ func TestProcessIDWhenAPidIsReused(t *testing.T) {
 		t.Errorf("two processes have the ids %q and %q", first, second)
 	}
 }
+
+// An old pid file may name a thread of a process that is named like mysqld.
+func TestThreadIsNoServer(t *testing.T) {
+	if os.Args[0] == "mysqld" {
+		time.Sleep(time.Minute)
+		return
+	}
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestThreadIsNoServer$")
+	cmd.Args[0] = "mysqld"
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	var threads []os.DirEntry
+	for end := time.Now().Add(time.Minute); len(threads) < 2; time.Sleep(time.Millisecond) {
+		if threads, _ = os.ReadDir("/proc/" + strconv.Itoa(cmd.Process.Pid) + "/task"); time.Now().After(end) {
+			t.Fatal("the process has no second thread")
+		}
+	}
+	for _, thread := range threads {
+		if id, _ := strconv.Atoi(thread.Name()); IsServer(id, "") != (id == cmd.Process.Pid) {
+			t.Errorf("wrong result for thread %d of process %d", id, cmd.Process.Pid)
+		}
+	}
+}

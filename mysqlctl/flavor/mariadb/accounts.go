@@ -115,6 +115,11 @@ func (accounts) SetPassword(l flavor.Login, o flavor.AccountOptions) string {
 	return allowHash(statement)
 }
 
+func (accounts) UserAccount(l flavor.Login, host string) []string {
+	account := flavor.Quote(l.User) + "@" + flavor.Quote(host) + " " + identified(l)
+	return []string{allowHash("CREATE USER IF NOT EXISTS " + account), allowHash("ALTER USER " + account)}
+}
+
 func (accounts) SetLocked(user string, locked bool) string {
 	return flavor.Default().SetLocked(user, locked) // the same as in MySQL
 }

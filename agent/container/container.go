@@ -1,0 +1,45 @@
+// Package container adapts an agent that is the main process of a container. mysqld cannot outlive such an agent,
+// so the agent hands the primary role over and stops mysqld before it exits.
+package container
+
+import (
+	"os"
+	"strconv"
+	"time"
+
+	"ha/coded"
+	"ha/internal/pid1"
+)
+
+const (
+	modeVariable  = "HA_CONTAINER"
+	graceVariable = "HA_GRACE_PERIOD"
+	// defaultGrace is the grace period of Docker and Podman. A process cannot ask its runtime for the real one.
+	defaultGrace = 10 * time.Second
+)
+
+// Mode describes the agent's container. The zero value means that the agent is not a container's main process.
+type Mode struct {
+	Enabled bool
+	// Grace is the time between the runtime's SIGTERM and its SIGKILL.
+	Grace time.Duration
+}
+
+// Detect returns the mode of this process.
+func Detect() (m Mode, err error) {
+	if text := os.Getenv(modeVariable); text == "" {
+		m.Enabled = pid1.IsMain()
+	} else if m.Enabled, err = strconv.ParseBool(text); err != nil {
+		return m, coded.Usage("%s: %q is neither true nor false", modeVariable, text).WithHint("Correct the variable, or remove it to let ha detect a container.")
+	}
+	if !m.Enabled {
+		return m, nil
+	}
+	m.Grace = defaultGrace
+	if text := os.Getenv(graceVariable); text != "" {
+		if m.Grace, err = time.ParseDuration(text); err != nil || m.Grace <= 0 {
+			return m, coded.Usage("%s: %q is not a positive duration", graceVariable, text).WithHint("Give the container's stop timeout with a unit, such as 60s.")
+		}
+	}
+	return m, nil
+}

@@ -1,0 +1,85 @@
+package container
+
+import (
+	"slices"
+	"time"
+
+	"ha/agent/restart"
+	"ha/raftfsm"
+)
+
+const (
+	// signalSpread is how long a node waits for others to announce that they are stopping too. A runtime that stops
+	// several containers signals them at slightly different times.
+	signalSpread = 300 * time.Millisecond
+	// neededDelay replaces signalSpread for a node whose stop would leave commits waiting.
+	neededDelay = 2 * time.Second
+)
+
+// step is what a stopping node does next.
+type step string
+
+const (
+	stepWait     step = "wait"
+	stepHandOver step = "hand over"
+	stepStop     step = "stop"
+)
+
+// view is the cluster as a stopping node sees it.
+type view struct {
+	restart.Cluster
+	self    raftfsm.NodeID
+	servers []raftfsm.RaftServer
+}
+
+// next returns the next step of a node that received SIGTERM the given time ago.
+func (v view) next(elapsed time.Duration) step {
+	s := &v.State
+	switch {
+	case elapsed < signalSpread:
+		return stepWait
+	case s.Primary == v.self && v.runs(v.self) && v.hasSuccessor():
+		return stepHandOver
+	case v.primaryLeaving() && v.hasSuccessor(): // the switchover may need this node
+		return stepWait
+	case elapsed >= neededDelay:
+		return stepStop
+	case s.Phase != raftfsm.PhaseSettled, s.Request != nil:
+		return stepWait
+	case s.Primary != v.self && !v.Stopping[s.Primary] && v.MayStop(v.self).Warning != "":
+		return stepWait
+	}
+	return stepStop
+}
+
+func (v view) runs(id raftfsm.NodeID) bool {
+	return v.Reports[id] != nil && v.Reports[id].Mysqld == raftfsm.MysqldRunning
+}
+
+func (v view) stays(id raftfsm.NodeID) bool {
+	_, answered := v.Reports[id]
+	return id != v.self && answered && !v.Stopping[id]
+}
+
+func (v view) majorityStays() bool {
+	margin := 0
+	for _, s := range v.servers {
+		if s.Voter && v.stays(s.ID) {
+			margin++
+		} else if s.Voter {
+			margin--
+		}
+	}
+	return margin > 0
+}
+
+// hasSuccessor reports whether a switchover is worth requesting. The coordinator decides whether it is allowed.
+func (v view) hasSuccessor() bool {
+	return v.majorityStays() && slices.ContainsFunc(v.State.DataMembers(), func(m raftfsm.Member) bool { return v.stays(m.ID) && v.runs(m.ID) })
+}
+
+// primaryLeaving reports whether another node is the primary, is stopping, and still needs acknowledgements.
+func (v view) primaryLeaving() bool {
+	p := v.State.Primary
+	return p != v.self && v.Stopping[p] && v.runs(p) && !v.Reports[p].SuperReadOnly
+}
