@@ -107,6 +107,9 @@ func (a *Agent) writeClientInfo() error {
 		text += "witness = true\n"
 	} else {
 		text += fmt.Sprintf("\n[mysql]\ndata_dir = %q\n", a.cfg.MySQL.DataDir)
+		if bind := a.cfg.MySQL.BindAddress; bind != "" {
+			text += fmt.Sprintf("bind_address = %q\n", bind)
+		}
 	}
 	if to := a.cfg.Backup.Recipients; len(to) > 0 { // otherwise `ha backup` would not encrypt
 		text += fmt.Sprintf("\n[backup]\nrecipients = [\"%s\"]\n", strings.Join(to, `", "`))
