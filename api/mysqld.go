@@ -13,6 +13,8 @@ type AskMysqld struct {
 	Do   string `json:"do"`   // stop, start, restart
 	ID   string `json:"id"`   // random request id
 	By   string `json:"by"`   // who made the request
+	// Process is set by a rolling restart, to the [NextStart.Process] that is to be replaced.
+	Process string `json:"process,omitempty"`
 }
 
 // MysqldDone is the progress or result of AskMysqld.

@@ -34,6 +34,15 @@ const (
 	PathRebuildCancel = "/v1/rebuild/cancel" // POST AskRebuild (Node, By) → RebuildBegun
 )
 
+// Paths of rolling restarts and of the comparison of settings.
+const (
+	PathRolling       = "/v1/rolling"          // GET → the latest Rolling; POST a planned Rolling → Rolling, which has then begun
+	PathRollingPlan   = "/v1/rolling/plan"     // GET ?pending=BOOL → Rolling
+	PathRollingCancel = "/v1/rolling/cancel"   // POST CancelRolling → Rolling
+	PathNextStart     = "/v1/mysqld/next"      // GET → NextStart; refused if the agent's mysqld rejects its configuration
+	PathVariables     = "/v1/mysqld/variables" // GET → the global variables that `ha doctor` compares, by name
+)
+
 // Operator requests for one node, sent to that node's agent.
 const (
 	// POST AskMysqld → MysqldDone. Repeating the request returns its progress. GET → MysqldStopping.

@@ -45,6 +45,8 @@ var problemKinds = map[string]problemKind{
 	coded.CodeVersionedByID:    {losesRows: true},
 	coded.CodeUnloggedSequence: {losesRows: true},
 
+	coded.CodeRestartPending: {severity: api.Info},
+
 	coded.CodeDelay:      {allowedOnFollower: true},
 	coded.CodeFilter:     {allowedOnFollower: true},
 	coded.CodeSyncBinlog: {allowedOnFollower: true},

@@ -1,0 +1,102 @@
+package pending
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"sync"
+
+	"ha/agent/node"
+	"ha/internal/fsutil"
+	"ha/mysqlctl"
+)
+
+// baseline is what the running mysqld was started with.
+type baseline struct {
+	snapshot
+	// Process is empty until the process that was started has been seen.
+	Process string `json:"process"`
+	// Modified lists the option files that were changed between the start and the snapshot.
+	Modified []string `json:"modified,omitempty"`
+}
+
+// baselineStore keeps the baseline in a file, because mysqld outlives the agent.
+type baselineStore struct {
+	server *mysqlctl.Server
+	file   string
+	log    *slog.Logger
+
+	mu      sync.Mutex
+	current baseline
+}
+
+func openBaseline(server *mysqlctl.Server, file string, log *slog.Logger) *baselineStore {
+	s := &baselineStore{server: server, file: file, log: log}
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &s.current) != nil {
+		s.current = baseline{}
+	}
+	return s
+}
+
+func (s *baselineStore) saveLocked(b baseline) {
+	s.current = b
+	text, err := json.Marshal(b)
+	if err == nil {
+		err = fsutil.Replace(s.file, text, 0o600)
+	}
+	if err != nil {
+		s.log.Warn("cannot save the options that mysqld was started with", "err", err)
+	}
+}
+
+// beforeStart records what mysqld is about to be started with.
+func (s *baselineStore) beforeStart(ctx context.Context) {
+	if s.server.Alive() {
+		return
+	}
+	next, _ := takeSnapshot(ctx, s.server.Config()) // the start reports the same error
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.saveLocked(baseline{snapshot: next})
+}
+
+// running returns the baseline of the running mysqld. If its start was not recorded, now becomes the baseline.
+func (s *baselineStore) running(now snapshot) (baseline, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch process := s.server.ProcessID(); {
+	case process == "":
+		return baseline{}, mysqlctl.ErrNotRunning
+	case process == s.current.Process:
+	case s.current.Process == "" && s.current.Options != nil && s.server.StartedByAgent():
+		s.saveLocked(baseline{snapshot: s.current.snapshot, Process: process})
+	default:
+		s.saveLocked(baseline{snapshot: now, Process: process, Modified: modifiedSinceStart(s.server.Config())})
+	}
+	return s.current, nil
+}
+
+func modifiedSinceStart(c mysqlctl.Config) (paths []string) {
+	started, err := os.Stat(c.PidFile)
+	if err != nil {
+		return nil
+	}
+	for _, path := range mysqlctl.OptionFiles(c) {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(started.ModTime()) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// recording is a mysqld whose starts are recorded.
+type recording struct {
+	node.Mysqld
+	store *baselineStore
+}
+
+func (r recording) Start(ctx context.Context) error {
+	r.store.beforeStart(ctx)
+	return r.Mysqld.Start(ctx)
+}

@@ -1,0 +1,53 @@
+package mysqlctl
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// maxIncludeDepth is how deeply mysqld follows !include and !includedir.
+const maxIncludeDepth = 10
+
+// optionFiles lists an option file and what it includes. Their meaning is left to mysqld --print-defaults.
+type optionFiles struct {
+	paths  []string // files and directories, including missing ones
+	masked []string // options such as password_history, which --print-defaults hides
+}
+
+// OptionFiles returns my.cnf and the files and directories that it includes.
+func OptionFiles(c Config) []string {
+	var files optionFiles
+	files.read(c.DefaultsFile, 0)
+	return files.paths
+}
+
+func (f *optionFiles) read(path string, depth int) {
+	if path == "" || depth > maxIncludeDepth || slices.Contains(f.paths, path) {
+		return
+	}
+	f.paths = append(f.paths, path)
+	text, _ := os.ReadFile(path) // mysqld reports an unreadable file
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if dir, ok := strings.CutPrefix(line, "!includedir"); ok {
+			f.readDir(strings.TrimSpace(dir), depth+1)
+		} else if file, ok := strings.CutPrefix(line, "!include"); ok {
+			f.read(strings.TrimSpace(file), depth+1)
+		} else if strings.HasPrefix(line, "password_") || strings.HasPrefix(line, "password-") {
+			option, _, _ := strings.Cut(line, "#")
+			f.masked = append(f.masked, "--"+strings.Join(strings.Fields(option), ""))
+		}
+	}
+}
+
+func (f *optionFiles) readDir(dir string, depth int) {
+	f.paths = append(f.paths, dir)
+	entries, _ := os.ReadDir(dir) // mysqld reports an unreadable directory
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".cnf" {
+			f.read(filepath.Join(dir, e.Name()), depth)
+		}
+	}
+}
