@@ -45,6 +45,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	if n := svc.Node(); n != nil && n.Admin != nil {
 		d.Advice = doctor.Advise(&s, n.Admin.SyncTime())
 	}
+	svc.addDifferences(ctx, &s, &d)
 	st, err := svc.clusterStatus(ctx)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "the cluster's status: "+err.Error())
