@@ -13,8 +13,10 @@ import (
 	"ha/agent/membership"
 	"ha/agent/monitor"
 	"ha/agent/notify"
+	"ha/agent/pending"
 	"ha/agent/recovery"
 	"ha/agent/restart"
+	"ha/agent/rolling"
 	"ha/agent/routers"
 	"ha/agent/secrets"
 	"ha/agent/transfer"
@@ -89,6 +91,8 @@ func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 		endpoint.NewAddresses(env),
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
+		pending.New(env, db.admin),
+		rolling.New(env, a.conn.Coordinator),
 		firststart.New(env, db.admin, a.firstStart),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
 		component.Loop(e.members.RunAsMember),

@@ -14,14 +14,6 @@ import (
 // limitedAckers is the size of the ack set if a commit waits for only one acknowledgement.
 const limitedAckers = 2
 
-// AckersWanted returns how many of the given number of eligible replicas belong in the ack set.
-func (s *State) AckersWanted(eligible int) int {
-	if s.Flavor.OneAck {
-		return min(eligible, limitedAckers)
-	}
-	return eligible
-}
-
 // ackSetFull reports whether the ack set has reached the flavor's limit.
 func (s *State) ackSetFull() bool { return s.Flavor.OneAck && len(s.Ackers) >= limitedAckers }
 

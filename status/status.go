@@ -61,6 +61,7 @@ func Build(in Input) api.Status {
 	b.clusterIssues()
 	b.levelIssues()
 	b.seriesIssue()
+	b.rollingIssue()
 	b.primaryIssues()
 	b.successorIssue()
 	b.zoneIssues()

@@ -159,7 +159,7 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 	switch {
 	case !member:
 	case s.Primary != id:
-		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained()
+		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id)
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
 			// Keep an acknowledging replica in service during a switchover, although its source changes temporarily.

@@ -19,12 +19,22 @@ type Cluster struct {
 	Stopping map[raftfsm.NodeID]bool
 }
 
-func (c Cluster) fitToAcknowledge(id raftfsm.NodeID) raftfsm.Refusal {
+func (c Cluster) view() *raftfsm.View {
 	var v raftfsm.View
 	for _, m := range c.State.Members {
 		v.Nodes = append(v.Nodes, raftfsm.NodeView{ID: m.ID, Report: c.Reports[m.ID]})
 	}
-	return raftfsm.Fitness(&c.State, &v, id, raftfsm.UseAck)
+	return &v
+}
+
+// Fitness applies [raftfsm.Fitness] to the reports.
+func (c Cluster) Fitness(id raftfsm.NodeID, use raftfsm.Use) raftfsm.Refusal {
+	return raftfsm.Fitness(&c.State, c.view(), id, use)
+}
+
+// spare reports whether a member replicates, and would enter the ack set if an acker stopped.
+func (c Cluster) spare(id raftfsm.NodeID) bool {
+	return c.replicates(id) && raftfsm.Spare(&c.State, c.view(), id)
 }
 
 // primary returns the primary's report if it accepts writes, or nil.
@@ -67,7 +77,7 @@ func (c Cluster) returning(id raftfsm.NodeID) bool {
 	if r == nil || raftfsm.HasProblem(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
 		return false
 	}
-	no := c.fitToAcknowledge(id)
+	no := c.Fitness(id, raftfsm.UseAck)
 	return no.Code == "" || no.Code == coded.CodeSilent && r.Mysqld != raftfsm.MysqldHung
 }
 
@@ -85,7 +95,7 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	s := &c.State
 	wanted, primary := s.KPolicy(), id == s.Primary
 	// A member of the ack set is needed even if it has not connected to the primary yet, as after a switchover.
-	_, acker := s.Acker(id)
+	acker := s.IsAcker(id) || c.spare(id)
 	if own := c.Reports[id]; c.primary() == nil || wanted == 0 || !primary && (!acker || own != nil && own.Mysqld != raftfsm.MysqldRunning) {
 		return Verdict{}
 	}
@@ -99,7 +109,7 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 			if m.ID == s.Primary {
 				left-- // one acknowledging replica will become the primary
 			}
-		case c.acknowledges(m.ID):
+		case c.Protects(m.ID):
 			left++
 		case c.returning(m.ID):
 			v.WaitFor = m.Name
@@ -155,8 +165,8 @@ func (c Cluster) Missing(d Duties) string {
 	switch {
 	case d.serves && !primary && !c.replicates(d.id):
 		return name + " does not replicate yet"
-	case d.ackers > 0 && !primary && !c.acknowledges(d.id) && c.ackers() < d.ackers:
-		if no := c.fitToAcknowledge(d.id); no.Code != "" {
+	case d.ackers > 0 && !primary && !c.Protects(d.id) && c.ackers() < d.ackers:
+		if no := c.Fitness(d.id, raftfsm.UseAck); no.Code != "" {
 			return name + " does not acknowledge yet: " + no.Text
 		}
 		return name + " does not acknowledge yet"
@@ -181,7 +191,7 @@ func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
 	}
 	d := Duties{id: id, serves: true, k: c.State.KPolicy()}
 	if d.k > 0 && c.returning(id) {
-		d.ackers = c.State.AckersWanted(len(c.State.Members))
+		d.ackers = len(c.State.Members)
 	}
 	return c.Missing(d)
 }

@@ -6,7 +6,7 @@ import "context"
 func (svc *Service) AnnounceStop() { svc.stopping.Store(true) }
 
 // Survey returns what the members' agents report now.
-func (svc *Service) Survey(ctx context.Context) Cluster { return svc.restartView(ctx) }
+func (svc *Service) Survey(ctx context.Context) Cluster { return Survey(ctx, svc.Env) }
 
 // HandOver waits until another node is the primary and the local server is read-only.
 func (svc *Service) HandOver(ctx context.Context) error { return svc.handOver(ctx, svc.Node()) }

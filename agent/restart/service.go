@@ -174,6 +174,9 @@ func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 }
 
 func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld) error {
+	if ask.Do == api.MysqldRestart && ask.Process != "" {
+		return svc.replace(ctx, ask)
+	}
 	if ask.Do == api.MysqldStart {
 		if err := svc.start(ctx, n); err != nil {
 			return err
@@ -233,20 +236,24 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 			return duties, err
 		}
 	}
-	svc.doing("stopping mysqld")
 	by := ask.By
 	if ask.Do == api.MysqldRestart {
 		by = ""
 	}
+	return duties, svc.shutDown(ctx, n, by)
+}
+
+func (svc *Service) shutDown(ctx context.Context, n component.Node, by string) error {
+	svc.doing("stopping mysqld")
 	sctx, cancel := context.WithTimeout(ctx, shutdown.CleanStopTimeout)
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {
 		if errors.Is(err, supervisor.ErrStillRunning) {
-			return duties, coded.Busy("%w", err)
+			return coded.Busy("%w", err)
 		}
-		return duties, fmt.Errorf("stop mysqld: %w", err)
+		return fmt.Errorf("stop mysqld: %w", err)
 	}
-	return duties, nil
+	return nil
 }
 
 // started returns the options with which this node's mysqld is started.

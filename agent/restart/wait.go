@@ -32,18 +32,18 @@ const (
 	restartPoll = 300 * time.Millisecond
 )
 
-// restartView asks every member's agent for its report and whether it is stopping its mysqld.
-func (svc *Service) restartView(ctx context.Context) Cluster {
+// Survey asks every member's agent for its report and whether it is stopping its mysqld.
+func Survey(ctx context.Context, env *component.Env) Cluster {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	c := Cluster{Reports: map[raftfsm.NodeID]*raftfsm.Report{}, Stopping: map[raftfsm.NodeID]bool{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, m := range svc.Cluster.State().Members {
+	for _, m := range env.Cluster.State().Members {
 		wg.Go(func() {
 			// Fetch the report last, so that it shows a stop that just finished. Older agents fail the first call.
-			stopping, _ := rpc.Call[api.MysqldStopping](ctx, svc.HTTP, m.Address, api.PathMysqld, nil)
-			self, err := rpc.Call[api.Self](ctx, svc.HTTP, m.Address, api.PathSelf, nil)
+			stopping, _ := rpc.Call[api.MysqldStopping](ctx, env.HTTP, m.Address, api.PathMysqld, nil)
+			self, err := rpc.Call[api.Self](ctx, env.HTTP, m.Address, api.PathSelf, nil)
 			if err != nil || self.Node != m.ID {
 				return
 			}
@@ -53,7 +53,7 @@ func (svc *Service) restartView(ctx context.Context) Cluster {
 		})
 	}
 	wg.Wait()
-	c.State = svc.Cluster.State()
+	c.State = env.Cluster.State()
 	return c
 }
 
@@ -86,7 +86,7 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 	var awaitedAt time.Time
 	for end := time.Now().Add(ackerTimeout); ; {
 		svc.stopping.Store(true)
-		c := svc.restartView(ctx)
+		c := svc.Survey(ctx)
 		v, late := c.MayStop(svc.ID), time.Now().After(end)
 		if v.WaitFor != "" {
 			awaited, awaitedAt = v.WaitFor, time.Now()
@@ -119,7 +119,7 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 	svc.interrupt = cancel
 	svc.mu.Unlock()
 	for {
-		missing := lacks(svc.restartView(ctx))
+		missing := lacks(svc.Survey(ctx))
 		if missing == "" {
 			return nil
 		}
@@ -139,5 +139,5 @@ func (svc *Service) mayRestart(ctx context.Context) bool {
 	if len(data) == 0 || data[slot%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {
 		return false
 	}
-	return svc.restartView(ctx).MayStop(svc.ID).WaitFor == ""
+	return svc.Survey(ctx).MayStop(svc.ID).WaitFor == ""
 }
