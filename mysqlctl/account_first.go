@@ -32,7 +32,7 @@ func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err err
 	if begun {
 		err = s.readOne(ctx, []any{&done}, "SELECT COUNT(*) > 0 FROM ha.first_start")
 	} else {
-		done, err = s.hasUserData(ctx)
+		done, err = s.hasUserData(ctx, "root") // a login by socket is stored like a password
 	}
 	if done || err != nil {
 		return false, err
@@ -43,11 +43,11 @@ func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err err
 	}
 	defer root.Close()
 	for _, statement := range f.statements(s.connections.flavor()) {
-		var fenced bool // MariaDB lets root write on a read-only server
+		var fenced string // MariaDB lets root write on a read-only server
 		if err := root.QueryRowContext(ctx, "SELECT @@global.read_only").Scan(&fenced); err != nil {
 			return false, err
 		}
-		if fenced {
+		if fenced != "0" && fenced != "OFF" {
 			return false, ErrReadOnly
 		}
 		if _, err := root.ExecContext(ctx, statement); err != nil {

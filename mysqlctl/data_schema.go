@@ -102,12 +102,12 @@ func (s *tableData) untouched(ctx context.Context) bool {
 	return err == nil && !has
 }
 
-// hasUserData is the opposite of untouched, for callers that must recognize a failed query.
-func (s *tableData) hasUserData(ctx context.Context) (bool, error) {
+// hasUserData reports whether there are schemas or accounts other than the server's, ha's, and the given local users.
+func (s *tableData) hasUserData(ctx context.Context, except ...string) (bool, error) {
 	if !hasOnlySchemas(s.cfg.DataDir, "mysql", "sys", "performance_schema", "ha") {
 		return true, nil
 	}
-	return s.conn.flavor().HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
+	return s.conn.flavor().HasUserAccounts(ctx, s.conn.read, append(except, s.cfg.Account.User)...)
 }
 
 // hasOnlySchemas reports whether a data directory can be read and has no schemas but the given ones.

@@ -57,9 +57,6 @@ func (s Stopper) Stop(ctx context.Context) error {
 	})()
 	s.Peers.AnnounceStop()
 	v := s.leaveRole(ctx)
-	if v.majorityStays() {
-		s.Raft.LeaveLeadership(ctx)
-	}
 	err := s.Env.Node().StopForExit(ctx, func() {
 		for end := time.Now().Add(primaryTimeout); v.primaryLeaving() && time.Now().Before(end) && wait.Sleep(ctx, surveyInterval); {
 			v = s.survey(ctx)
@@ -68,6 +65,9 @@ func (s Stopper) Stop(ctx context.Context) error {
 	if err != nil {
 		log.Error("cannot stop mysqld", "err", err)
 		return fmt.Errorf("%w: %w", shutdown.ErrNotStopped, err)
+	}
+	if v.majorityStays() { // last, because the new primary's agent may pass the leadership to this one meanwhile
+		s.Raft.LeaveLeadership(ctx)
 	}
 	log.Info("stopped", "took", time.Since(began).Round(time.Millisecond))
 	return nil

@@ -343,7 +343,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	if err := e.skipBacklog(ctx, o); err != nil {
 		return err
 	}
-	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
+	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password, UUID: o.Source.UUID}
 	e.sealed = false
 	if err := e.md.Follow(ctx, src, o.Ack); err != nil {
 		return err

@@ -37,8 +37,8 @@ type Accounts interface {
 	// ReplicationAccounts returns the names of the members' replication accounts that match a filter.
 	ReplicationAccounts(ctx context.Context, q Querier, filter AccountFilter) ([]string, error)
 	// HasUserAccounts reports whether root has a password, or an account exists that was created neither by
-	// MySQL's initialization nor by ha.
-	HasUserAccounts(ctx context.Context, q Querier, agent string) (bool, error)
+	// MySQL's initialization nor by ha. It ignores the users at localhost in except, which must include the agent's.
+	HasUserAccounts(ctx context.Context, q Querier, except ...string) (bool, error)
 	// LockedOutAccounts returns the unlocked accounts whose authentication plugin is not active, grouped by plugin.
 	LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error)
 	// PluginUsers maps each authentication plugin that is in use to one user@host that uses it.

@@ -172,10 +172,10 @@ func (d mysqlAccounts) ReplicationAccounts(ctx context.Context, q Querier, filte
 	return Column[string](ctx, q, query)
 }
 
-func (mysqlAccounts) HasUserAccounts(ctx context.Context, q Querier, agent string) (bool, error) {
+func (mysqlAccounts) HasUserAccounts(ctx context.Context, q Querier, except ...string) (bool, error) {
 	var others int
-	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', `+
-		Quote(agent)+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
+	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema')
+ OR FIND_IN_SET(User, `+Quote(strings.Join(except, ","))+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
 	return others > 0, err
 }
 

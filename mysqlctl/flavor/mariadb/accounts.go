@@ -153,11 +153,11 @@ func (accounts) ReplicationAccounts(ctx context.Context, q flavor.Querier, filte
 
 // HasUserAccounts does not count the accounts root and mysql that log in through the socket and have no valid
 // password, as Debian's package creates them.
-func (accounts) HasUserAccounts(ctx context.Context, q flavor.Querier, agent string) (bool, error) {
+func (accounts) HasUserAccounts(ctx context.Context, q flavor.Querier, except ...string) (bool, error) {
 	var others int
 	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.global_priv WHERE NOT (`+isReplicationAccount+`)
- AND NOT (Host = '' AND User IN ('PUBLIC', '`+adminRole+`')) AND NOT (Host = 'localhost' AND User IN ('mariadb.sys', ?))
- AND NOT (Host IN `+flavor.LocalHosts+` AND User IN ('root', 'mysql') AND COALESCE(JSON_VALUE(Priv, '$.authentication_string'), '') IN ('', 'invalid'))`, agent)
+ AND NOT (Host = '' AND User IN ('PUBLIC', '`+adminRole+`')) AND NOT (Host = 'localhost' AND (User = 'mariadb.sys' OR FIND_IN_SET(User, ?)))
+ AND NOT (Host IN `+flavor.LocalHosts+` AND User IN ('root', 'mysql') AND COALESCE(JSON_VALUE(Priv, '$.authentication_string'), '') IN ('', 'invalid'))`, strings.Join(except, ","))
 	return others > 0, err
 }
 
