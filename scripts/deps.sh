@@ -13,6 +13,7 @@
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
 #   deps.sh debian [mariadb]  a root directory of Debian unstable with mysql-server, or of Debian 12
 #                         with mariadb-server, for the installation test (needs root)
+#   deps.sh container     Podman, Docker Compose, and the parts of the container test's images (needs root)
 #
 #   HA_DEPS_DIR       where to install (default: .deps in the repository); clones can share it
 #   HA_MYSQLD         the path of your own mysqld; MySQL is then not downloaded
@@ -652,6 +653,22 @@ get_debian() { # DIR, suite, packages with the server first
 	chroot "$dir/root" dpkg-query -W -f '${Version}\n' "${packages[0]}" >"$dir/version"
 }
 
+# --- A container runtime, on request ------------------------------------------
+
+get_podman() {
+	local package absent=() root=$deps/compose log=$deps/compose.log
+	for package in podman crun netavark aardvark-dns catatonit; do
+		[[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] || absent+=("$package")
+	done
+	((${#absent[@]} == 0)) || install_packages "${absent[@]}"
+	[[ ! -x $root/bin/docker-compose ]] || return 0
+	say "getting Docker Compose from conda-forge into $root"
+	if ! conda create -y -q -p "$root" --override-channels -c conda-forge docker-compose >"$log" 2>&1; then
+		tail -n 20 "$log" >&2
+		lack docker-compose "it could not be installed (log: $log)"
+	fi
+}
+
 # --- Go modules -------------------------------------------------------------
 
 get_modules() {
@@ -726,6 +743,16 @@ if [[ ${1:-} == debian ]]; then
 	get_debian "${system[@]}"
 	((${#missing[@]} == 0)) || exit 1
 	say "a Debian with ${system[2]} $(cat "${system[0]}/version") in ${system[0]}/root"
+	exit 0
+fi
+
+if [[ ${1:-} == container ]]; then
+	exec 9>"$deps/.lock"
+	flock 9
+	get_podman
+	get_debian "$deps/debian-mariadb" bookworm mariadb-server mariadb-backup
+	get_series 8.4
+	((${#missing[@]} == 0)) || exit 1
 	exit 0
 fi
 
