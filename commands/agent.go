@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
+	"ha/agent/shutdown"
 	"ha/api"
 	"ha/coded"
 	"ha/config"
@@ -79,7 +81,7 @@ func runAgent(c *cli.Context) error {
 	for _, d := range config.Warnings(c.String("config")) {
 		log.Warn("suspicious configuration value", "where", d.Where, "what", d.Text, "next", d.Do)
 	}
-	if err := agent.Run(c.Context, cfg, log, version); err != nil && c.Context.Err() == nil {
+	if err := agent.Run(c.Context, cfg, log, version); err != nil && (c.Context.Err() == nil || errors.Is(err, shutdown.ErrNotStopped)) {
 		return err
 	}
 	return nil // a requested shutdown is not an error
