@@ -116,3 +116,16 @@ func TestFindReportsWhatIsMissing(t *testing.T) {
 		t.Errorf("two sandboxes: %v", err)
 	}
 }
+
+func TestFindUsesEnvironment(t *testing.T) {
+	t.Setenv("HA_CFG_RUNTIME_DIR", t.TempDir())
+	t.Setenv("HA_CFG_DATA_DIR", t.TempDir())
+	t.Setenv("HA_CFG_SECRET", "from the environment")
+	t.Setenv("HA_CFG_NAME", "db2")
+	t.Setenv("HA_CFG_JOIN", "db1,db2")
+	t.Setenv("HA_CFG_BOOTSTRAP_EXPECT", "2")
+	c, err := Find(Options{})
+	if err != nil || c.Secret != "from the environment" || len(c.Addrs) != 2 || c.Addrs[0] != "db2:8801" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
