@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,10 +15,15 @@ import (
 // linkTo returns a proxy to a server. there copies what is sent to the server, and back its replies.
 func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn)) mysqlctl.Source {
 	t.Helper()
+	return linkToCurrent(t, func() mysqlctl.Source { return to }, there, back)
+}
+
+// linkToCurrent is like linkTo, and asks for the server at each connection.
+func linkToCurrent(t *testing.T, current func() mysqlctl.Source, there, back func(to, from net.Conn)) mysqlctl.Source {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.3.251:0")
 	must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
-	addr := net.JoinHostPort(to.Host, strconv.Itoa(to.Port))
 	go func() {
 		for {
 			client, err := l.Accept()
@@ -26,7 +32,8 @@ func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn
 			}
 			go func() {
 				defer client.Close()
-				server, err := net.Dial("tcp", addr)
+				to := current()
+				server, err := net.Dial("tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)))
 				if err != nil {
 					return
 				}
@@ -36,11 +43,29 @@ func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn
 			}()
 		}
 	}()
+	to := current()
 	to.Host, to.Port = "127.0.3.251", l.Addr().(*net.TCPAddr).Port
 	return to
 }
 
 func copyAll(to, from net.Conn) { _, _ = io.Copy(to, from) }
+
+// The primary's address led to a replica at first, as with outdated DNS.
+func TestFollowLeavesTheWrongServer(t *testing.T) {
+	nodes := mysqltest.Start(t, 3)
+	p, r := mysqltest.Primary(t, 0, nodes[:2]...), nodes[2]
+	var reached atomic.Pointer[mysqltest.Node]
+	reached.Store(nodes[1])
+	src := linkToCurrent(t, func() mysqlctl.Source { return reached.Load().Source() }, copyAll, copyAll)
+	src.UUID = p.MustStatus().ServerUUID
+	for _, n := range []*mysqltest.Node{nodes[1], p} {
+		reached.Store(n)
+		must(t, r.Follow(mysqltest.Ctx(t, time.Minute), src, false))
+		mysqltest.Eventually(t, 20*time.Second, "the replica receives from "+n.Config.Host, func() bool {
+			return r.MustStatus().Replica.SourceUUID == n.MustStatus().ServerUUID
+		})
+	}
+}
 
 // A replica that takes in one large event over a slow link is not silent.
 func TestLargeEventIsNotSilence(t *testing.T) {

@@ -164,7 +164,9 @@ func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 // channel whose login is denied counts as not configured.
 func follows(r *ReplicaStatus, src Source) bool {
 	denied := r.IOState != "Yes" && r.IOError.Class() == flavor.AccessDenied
-	return r.SourceHost == src.Host && r.SourcePort == src.Port && r.User == src.User && !denied
+	// Outdated DNS can lead the receiver to another server, where it would stay for as long as the connection lasts.
+	misdirected := r.IOState == "Yes" && src.UUID != "" && r.SourceUUID != "" && r.SourceUUID != src.UUID
+	return r.SourceHost == src.Host && r.SourcePort == src.Port && r.User == src.User && !denied && !misdirected
 }
 
 // changeSource points the channel at src, with the TLS verification that src.Trust asks for.

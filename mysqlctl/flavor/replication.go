@@ -45,6 +45,8 @@ type Source struct {
 	Port     int
 	User     string
 	Password string
+	// UUID is the server_uuid that the source should have, or empty if it is not known.
+	UUID string `json:"-"`
 	// NoTLS means that the source has no TLS. The password is then encrypted with the source's RSA key, which is not verified.
 	NoTLS bool
 	// Trust makes a replica verify the source's certificate. If it is nil, a new channel uses TLS without verification.
