@@ -177,12 +177,12 @@ func (a *agent) report(status *api.RouterStatus) {
 	})
 }
 
-// refuse ends the connection to an agent of another cluster, whose switchovers must not wait for this router.
-func (a *agent) refuse() {
+// refuse ends the connection to the wrong agent. The switchovers of another cluster must not wait for this router.
+func (a *agent) refuse(why error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.hangUp != nil {
-		a.hangUp(errOtherCluster)
+		a.hangUp(why)
 	}
 }
 

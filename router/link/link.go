@@ -16,6 +16,7 @@ import (
 	"ha/coded"
 	"ha/config"
 	"ha/router/proxy"
+	"ha/wire"
 )
 
 const (
@@ -189,7 +190,9 @@ func (l *Link) learn(e event) {
 		l.topology.disconnected(e.from.addr, e.err)
 	case e.View != nil:
 		if !l.topology.update(e.from.addr, *e.View, time.Now()) {
-			e.from.refuse()
+			e.from.refuse(errOtherCluster)
+		} else if l.topology.misdirected(e.from.addr) {
+			e.from.refuse(wire.ErrOtherNode)
 		}
 	default:
 		l.topology.heard(e.from.addr, time.Now())

@@ -152,6 +152,13 @@ func (t *topology) awaits(addr string, step routing.Step) bool {
 	return reached && t.Cluster.Planned == step.Request && t.Cluster.Epoch == step.Epoch && t.Opened.Epoch <= step.Epoch
 }
 
+// misdirected reports whether one member's address has led to another member, as outdated DNS can.
+func (t *topology) misdirected(addr string) bool {
+	v, connected := t.views[addr]
+	m, isMember := t.member(v.Node)
+	return connected && isMember && m.Agent != addr && slices.ContainsFunc(t.Cluster.Members, func(o routing.Member) bool { return o.Agent == addr })
+}
+
 func (t *topology) knowsEpoch(v routing.View) bool { return v.Cluster.Epoch >= t.Cluster.Epoch }
 
 func (t *topology) isLost(id raftfsm.NodeID) bool { return slices.Contains(t.Lost, id) }

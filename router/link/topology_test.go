@@ -138,3 +138,12 @@ func TestStateFile(t *testing.T) {
 		t.Errorf("a damaged file was used: %v", err)
 	}
 }
+
+func TestMisdirected(t *testing.T) {
+	top := newTopology(knowledge{}, false)
+	for addr, want := range map[string]bool{"a": false, "a load balancer": false, "b": true} {
+		if top.update(addr, from("a", onA, 1), time.Now()); top.misdirected(addr) != want {
+			t.Errorf("the agent of a answers at %q: misdirected is %t", addr, !want)
+		}
+	}
+}
