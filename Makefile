@@ -95,6 +95,9 @@ test-mariadb: ## run all tests on real servers with MariaDB 10.11, or MARIADB=11
 upgrade-mysql: deps ## upgrade a cluster from MySQL 8.0 to 8.4 under load (after make deps-older)
 	go test ./lab/series -count=1 -v -timeout 20m -run TestUpgradeMySQL -args -all
 
+rolling: deps deps-older ## change a setting, and upgrade from 8.0 to 8.4, by rolling restarts under load
+	HA_ROLLING=1 go test ./lab/e2e -count=1 -v -timeout 40m -run '^TestRolling'
+
 takeover: deps ## take over three running servers with DATA=300 MB, under load
 	go test ./lab/takeover -count=1 -v -args -data=$(or $(DATA),300)
 
@@ -182,6 +185,10 @@ packages-test: deps ## install, upgrade and remove the packages under load (root
 install-test: deps ## follow the installation guide on three fresh hosts (root; downloads 350 MB); option: FLAVOR
 	@scripts/deps.sh debian $(FLAVOR)
 	go test ./lab/install -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/debian$(if $(filter mariadb,$(FLAVOR)),-mariadb)/root
+
+container-test: deps ## follow the container guide in Podman, on MySQL 8.4 (root; downloads 350 MB); option: FLAVOR
+	@scripts/deps.sh container
+	go test ./lab/container -count=1 -v -timeout 30m -args -server $(or $(FLAVOR),mysql)
 
 ##@ Benchmarks
 

@@ -117,9 +117,11 @@ var rules = map[string]rule{
 	"agent/acks":      {layer: 5, also: "agent/witness"},
 	"agent/address":   {layer: 5, also: "agent/hook"},
 	"agent/binlogs":   {layer: 5, also: "agent/purge"},
+	"agent/container": {layer: 5, also: "agent/restart"},
 	"agent/endpoint":  {layer: 5, also: "agent/address agent/hook"},
 	"agent/integrity": {layer: 5, also: "agent/localdb"},
 	"agent/localdb":   {layer: 5, also: "agent/sysvar"},
+	"agent/rolling":   {layer: 5, also: "agent/restart"},
 	"agent/transfer":  {layer: 5, also: "agent/localdb"},
 
 	// Wiring and the command line.
