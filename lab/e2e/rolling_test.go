@@ -21,7 +21,8 @@ import (
 	"ha/raftfsm"
 )
 
-const rollingTimeout = 6 * time.Minute
+// rollingTimeout allows for a busy machine, where upgrading one data dictionary takes two minutes.
+const rollingTimeout = 14 * time.Minute
 
 // rollingCluster is three data hosts under load, each with a my.cnf of its own.
 type rollingCluster struct{ *e2e }
