@@ -131,7 +131,7 @@ func (c *cluster) stopPrimary(node string) {
 	failed := c.writes.Failed()
 	c.cleanStep("stop "+node, strings.ReplaceAll(c.guide("Stop a node"), "db1", node))
 	if failed = c.writes.Failed() - failed; failed > 0 || c.status(node).Primary == node {
-		c.Fatalf("%s did not hand its role over: %d writes failed", node, failed)
+		c.Fatalf("after the stop of %s, %d writes have failed and %s is the primary", node, failed, c.status(node).Primary)
 	}
 }
 
