@@ -17,10 +17,11 @@ const (
 func TestProcess(t *testing.T) {
 	s := newShell(t)
 	t.Log("a user without a name, killed while the data directory is initialized")
+	s.giveVolume("12345")
 	s.run("docker run -d --name one --user 12345:12345 --passwd=false -v sockets:/run/mysqld --tmpfs /tmp:mode=1777" + restricted + first + "localhost/ha")
 	s.run(`data=$(docker volume inspect -f '{{.Mountpoint}}' one)/data pid=$(docker inspect -f '{{.State.Pid}}' one)
-		until [ -e $data/ibdata1 ]; do kill -0 $pid; sleep 0.02; done
-		kill -9 $pid; docker wait one; test -e $data/.ha_initializing; docker start one`)
+		until [ -e $data/ibdata1 ]; do test -e /proc/$pid; sleep 0.02; done
+		test $pid != 0; kill -9 $pid; docker wait one; test -e $data/.ha_initializing; docker start one`)
 	s.await("docker logs one 2>&1 | grep 'created the first database'")
 	s.run(asUser + "'CREATE TABLE t (id INT PRIMARY KEY)'")
 	s.refused(asUser+"'CREATE DATABASE myXapp'", "Access denied")
@@ -40,6 +41,7 @@ func TestProcess(t *testing.T) {
 	s.run("docker rm -f -t 0 one; docker volume rm one")
 
 	t.Log("root without capabilities under --init; existing data are left alone")
+	s.giveVolume("0")
 	s.run("docker run -d --name one --init --user 0" + restricted + tmpfs + first + "localhost/ha")
 	s.await("docker logs one 2>&1 | grep 'created the first database'")
 	s.run(asRoot + "'DROP USER me; DROP TABLE ha.first_start'")
@@ -51,6 +53,11 @@ func TestProcess(t *testing.T) {
 	s.refused("docker run --rm -e MYSQL_RANDOM_ROOT_PASSWORD=1"+restricted+tmpfs+"localhost/ha", "exit status 2")
 	s.run("touch $(docker volume inspect -f '{{.Mountpoint}}' one)/ibdata1")
 	s.refused("docker run --rm"+restricted+tmpfs+"localhost/ha", "holds the data of a server")
+}
+
+func (s shell) giveVolume(uid string) {
+	s.Helper()
+	s.run(strings.NewReplacer("ha_db1", "one", "12345", uid).Replace(s.guide("Users and privileges")))
 }
 
 // restartUnchanged checks that the node stops cleanly, and does not create the dropped account again.
