@@ -39,20 +39,20 @@ func (d ackPlanner) raiseK() bool {
 // prefers availability. The new number is recorded in the state before the primary is reconfigured (R5).
 func (d ackPlanner) lowerK() bool {
 	have := len(d.attached())
-	if p := d.v.Node(d.s.Primary); have < d.s.K && keepsSpares(d.s) && d.holdsLease(p) && d.addAcker(p) {
-		return true // a spare is better than fewer acknowledgements
-	}
 	if d.s.K > 0 && d.stalled() {
 		have = min(have, d.s.K-1) // the ackers are attached but do not acknowledge
 	}
 	if have >= d.s.K {
 		return false
 	}
+	if p := d.v.Node(d.s.Primary); keepsSpares(d.s) && d.holdsLease(p) && d.addAcker(p) {
+		return true // a spare is better than fewer acknowledgements
+	}
 	if d.s.Policy.Availability == Strict {
 		d.explainBlockedWrites(have, d.s.K)
 		return false
 	}
-	if !d.holdsLease(d.v.Node(d.s.Primary)) {
+	if !d.holdsLease(d.v.Node(d.s.Primary)) || d.awaitsConnection() {
 		d.recheck(retryStep)
 		return false
 	}

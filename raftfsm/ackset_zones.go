@@ -18,10 +18,14 @@ func zoneFull(s *State, id NodeID) bool {
 
 // usableAckers returns the attached ackers other than except that are fit and can stay in the ack set.
 func (d ackPlanner) usableAckers(p *NodeView, except NodeID) (local, remote []Acker) {
+	if d.s.K > 0 && d.stalled() {
+		return nil, nil
+	}
 	for _, a := range d.attached() {
 		n := d.v.Node(a.Node)
 		switch {
-		case a.Node == except || d.broken(p, a.Node) || d.grade(a.Node, UseAck) != fit || d.fresh(n) && n.Report.Mysqld == MysqldDown:
+		case a.Node == except || d.broken(p, a.Node) || d.grade(a.Node, UseAck) != fit:
+		case d.fresh(n) && (n.Report.Stopping || n.Report.Mysqld == MysqldDown):
 		case apart(d.s, d.s.Primary, a.Node):
 			remote = append(remote, a)
 		default:
@@ -59,6 +63,25 @@ func (d ackPlanner) zoneDisplaces(p *NodeView, id NodeID) bool {
 		n := d.v.Node(a.Node)
 		return d.running(n) && IsAttached(d.s, d.v, a) && d.isReceiving(a.Node)
 	})
+}
+
+// awaitsConnection reports whether an acker is just starting to acknowledge. With zones, commits often depend on a single
+// such acker, so it gets more time than acks_short before they wait for fewer acknowledgements.
+func (d ackPlanner) awaitsConnection() bool {
+	return WantsTwoZones(d.s, d.s.Primary) && slices.ContainsFunc(d.s.Ackers, func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		if !d.running(n) || n.Detached >= d.s.Policy.AckStalled/2 {
+			return false
+		}
+		c, o := n.Report.Replica, n.lastOrder(OpFollow)
+		return c != nil && !c.AckWanted || o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
+	})
+}
+
+// mayChain reports whether a member may start to acknowledge to the next primary before its promotion. A local one may
+// have no place in that ack set.
+func mayChain(s *State, target, id NodeID) bool {
+	return !WantsTwoZones(s, target) || apart(s, target, id)
 }
 
 // onlyRemote reports whether commits can reach a second zone only through this member. It then acknowledges even if

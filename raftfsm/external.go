@@ -182,7 +182,7 @@ func PlanCutover(s *State, v *View, to NodeID, floor gtid.Set) Command {
 	with := s.Clone()
 	with.Request = &Request{Kind: RequestCutover, Target: to}
 	for _, m := range s.DataMembers() {
-		if m.ID != to && !m.Follower {
+		if m.ID != to && !m.Follower && mayChain(s, to, m.ID) {
 			with.Request.Chain = append(with.Request.Chain, m.ID)
 		}
 	}

@@ -94,6 +94,8 @@ type Report struct {
 	OldWhy   string `json:"old_why,omitempty"`
 	// NoCopy says why this node's data directory cannot be replaced in a rebuild.
 	NoCopy string `json:"no_copy,omitempty"`
+	// Stopping is true from shortly before the agent shuts mysqld down on request until mysqld has exited.
+	Stopping bool `json:"stopping,omitempty"`
 	// BackupRunning is true while mysqld is being copied for a backup, and so cannot be a donor.
 	BackupRunning bool `json:"giving,omitempty"`
 	// Engines lists the copy tools that the agent knows, and why any of them cannot be used on this host.

@@ -90,8 +90,8 @@ func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID
 	for _, a := range ackers {
-		if WantsTwoZones(d.s, target) && !apart(d.s, target, a.Node) {
-			continue // it may have no place in the target's ack set (R11)
+		if !mayChain(d.s, target, a.Node) {
+			continue
 		}
 		movable := !d.s.Flavor.DropsRelayLog || d.keepsUp(a.Node) // such a server must apply its relay log before it changes its source
 		if a.Node != target && movable && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"ha/coded"
 )
 
 // The primary a and the spare b are in one zone, and the acker c is in another.
@@ -19,6 +21,14 @@ func TestAckSetOfTwoZones(t *testing.T) {
 		{"the policy is off", func(p *decisionLoop) { p.m.State.Policy.SpreadZones = false }, "b c"},
 		{"the other zone is lost", func(p *decisionLoop) { p.v.Node("c").Age, p.v.Node("c").Detached = time.Minute, time.Minute }, "b"},
 		{"the other zone is under maintenance", func(p *decisionLoop) { p.m.State.Members[2].Maintenance = "disks" }, "b"},
+		{"the other zone is about to stop", func(p *decisionLoop) { p.v.Node("c").Report.Stopping = true }, "b c"},
+		{"the other zone is to be rebuilt", func(p *decisionLoop) {
+			req := RebuildRequest{Recipient: "c"}
+			if _, _, no := PlanRebuild(&p.m.State, &p.v, req); no.Code == coded.CodeNeeded {
+				p.Error(no.Text)
+			}
+			p.m.State.RebuildRequests = []RebuildRequest{req}
+		}, "b"},
 		{"the other zone lags", func(p *decisionLoop) { p.v.Node("c").Report.Replica.Lag = time.Hour }, "c"},
 		{"the spare has no zone", func(p *decisionLoop) { p.m.State.Members[1].Zone = "" }, "c"},
 		{"the primary's zone may just have been lost", func(p *decisionLoop) {
@@ -36,6 +46,24 @@ func TestAckSetOfTwoZones(t *testing.T) {
 				t.Errorf("the ack set is %q after %d changes, want %q", got, p.m.State.Version-before, tt.want)
 			}
 		})
+	}
+}
+
+// The spare enters when the only acker stalls, and has a limited time to connect before commits stop waiting.
+func TestSpareGetsTimeToConnect(t *testing.T) {
+	p := mariaCluster(t, "xxy")
+	p.converge()
+	primary := p.v.Node("a").Report
+	primary.Waiting, primary.WaitingFor = 1, time.Minute
+	p.apply(Decide(p.m.State, p.v).Commit[0])
+	if s := p.m.State; !s.IsAcker("b") || s.K != 1 {
+		t.Fatalf("k is %d with the ackers %v", s.K, s.AckerIDs())
+	}
+	for detached, want := range map[time.Duration]bool{1500 * time.Millisecond: false, 5 * time.Second: true} {
+		p.v.Node("b").Detached = detached
+		if d := Decide(p.m.State, p.v); lowersK(d) != want {
+			t.Errorf("after %s: %+v", detached, d.Commit)
+		}
 	}
 }
 

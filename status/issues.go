@@ -333,6 +333,10 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	case raftfsm.MysqldHung:
 		b.degraded = true
+		if r.Stopping {
+			b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
+			return
+		}
 		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
 			"mysqld of %s is running but has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
 		return

@@ -80,6 +80,9 @@ func TestStatus(t *testing.T) {
 		issues []string // HA- codes, in order
 	}{
 		{"healthy", nil, api.HealthOK, nil},
+		{"a replica shuts down on request", func(in *Input) {
+			in.Reports["a3"].Report.Mysqld, in.Reports["a3"].Report.Stopping = raftfsm.MysqldHung, true
+		}, api.HealthDegraded, []string{coded.CodeMysqldDown}},
 		{"never founded", func(in *Input) { *in = Input{Self: "a1"} }, api.HealthNoQuorum, []string{coded.CodeNoQuorum}},
 		{"majority silent", func(in *Input) {
 			in.Quorum, in.Leader = false, ""

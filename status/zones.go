@@ -18,7 +18,13 @@ func (b *statusBuilder) zoneIssues() {
 	if !b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled {
 		return
 	}
-	if s.K > 0 && raftfsm.WantsTwoZones(s, s.Primary) && !raftfsm.InTwoZones(s) {
+	switch {
+	case s.K == 0 || raftfsm.InTwoZones(s):
+	case s.Policy.SpreadZones && b.primary.Zone == "" && len(s.Zones()) > 1:
+		b.degraded = true
+		b.issue(api.Warning, coded.CodeOneZone, "", "set zone in the configuration of "+b.primary.Name+", and restart its agent",
+			"the primary %s has no zone, so its commits may stay in one zone", b.primary.Name)
+	case raftfsm.WantsTwoZones(s, s.Primary):
 		b.degraded = true
 		b.issue(api.Warning, coded.CodeOneZone, "", "", "commits may be acknowledged only within zone %s, so the loss of that zone could lose rows", b.primary.Zone)
 	}
@@ -50,12 +56,13 @@ func (f forecast) zoneOutlooks() []api.ZoneOutlook {
 	unknown := f.membersOf("")
 	for _, zone := range f.s.Zones() {
 		nodes := f.membersOf(zone)
-		o := zoneLoss{f, zone, slices.Concat(nodes, unknown)}.outlook()
+		loss := zoneLoss{f, zone, slices.Concat(nodes, unknown)}
+		o := loss.outlook()
 		if o.Not != "" && len(unknown) > 0 {
 			o.Do = "set zone in the configuration of " + strings.Join(unknown, ", ") + ": a node without a zone counts as lost with every zone"
 		}
 		all = append(all, api.ZoneOutlook{Zone: zone, Nodes: nodes, Survived: o.Not == "", Next: o.Next, Not: o.Not, Do: o.Do,
-			RowsAtRisk: !raftfsm.InTwoZones(f.s) && slices.Contains(slices.Concat(nodes, unknown), f.st.Primary)})
+			RowsAtRisk: o.Not != "" && loss.risksRows()})
 	}
 	return all
 }
@@ -79,6 +86,15 @@ func (z zoneLoss) outlook() api.Outlook {
 		return no
 	}
 	return z.successors(z.lost)
+}
+
+// risksRows reports whether the other zones may lack acknowledged rows. They need both the last commits and a fit copy of
+// the data, which a witness does not have.
+func (z zoneLoss) risksRows() bool {
+	hasCopy := slices.ContainsFunc(z.st.Nodes, func(n api.NodeStatus) bool {
+		return n.Role == "replica" && (n.Acker || n.Spare) && !slices.Contains(z.lost, n.Name) && !slices.Contains(z.stranding, n.Name)
+	})
+	return slices.Contains(z.lost, z.st.Primary) && (!hasCopy || !raftfsm.InTwoZones(z.s) || z.noUsableCopy(z.lost).Not != "")
 }
 
 func (z zoneLoss) noReplica() api.Outlook {

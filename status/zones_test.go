@@ -32,6 +32,11 @@ func TestZoneOutlooks(t *testing.T) {
 		{"a local acker", "aab", func(*Input) {}, api.HealthDegraded, coded.CodeOneZone, []string{"false true [] see the issues", "true"}},
 		{"the policy is off", "aab", func(in *Input) { in.State.Policy.SpreadZones = false }, api.HealthOK, "", []string{"false true [] " + enableSpread, "true"}},
 		{"a node without a zone", "a b", onlyN3Acknowledges, api.HealthOK, "", []string{"false false [] set zone in the configuration of n2", "false"}},
+		{"a primary without a zone", " ab", func(*Input) {}, api.HealthDegraded, coded.CodeOneZone, []string{"false true [] set zone", "false true"}},
+		{"only a witness in the other zone", "aab", func(in *Input) {
+			onlyN3Acknowledges(in)
+			in.State.Members[2].Witness, in.State.Members[2].KeepsLog = true, true
+		}, api.HealthOK, "", []string{"false true [] add a data host in another zone", "true"}},
 		{"strict with every replica required", "abc", func(in *Input) {
 			in.State.Policy.Availability, in.State.Policy.Acks, in.State.K, in.Reports["a1"].Report.WaitFor = raftfsm.Strict, 2, 2, 2
 		}, api.HealthOK, "", []string{"true", "false false [] add a data host outside zone b", "false"}},

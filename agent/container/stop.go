@@ -25,6 +25,7 @@ const (
 // Peers coordinates a stop with the other agents. [restart.Service] implements it.
 type Peers interface {
 	AnnounceStop()
+	BeginShutdown(ctx context.Context) (end func())
 	Survey(ctx context.Context) restart.Cluster
 	HandOver(ctx context.Context) error
 }
@@ -57,6 +58,11 @@ func (s Stopper) Stop(ctx context.Context) error {
 	})()
 	s.Peers.AnnounceStop()
 	v := s.leaveRole(ctx)
+	if v.majorityStays() {
+		limited, cancel := context.WithDeadline(ctx, began.Add(s.Grace/2))
+		defer cancel()
+		defer s.Peers.BeginShutdown(limited)()
+	}
 	err := s.Env.Node().StopForExit(ctx, func() {
 		for end := time.Now().Add(primaryTimeout); v.primaryLeaving() && time.Now().Before(end) && wait.Sleep(ctx, surveyInterval); {
 			v = s.survey(ctx)

@@ -103,7 +103,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 			attached++
 		}
 	}
-	if s.IsAcker(m.ID) && attached < min(s.K, after.KPolicy()) {
+	if s.IsAcker(m.ID) && attached+raftfsm.ReadySpares(s, v) < min(s.K, after.KPolicy()) {
 		return needed("commits need acknowledgements from %s: no other replica can acknowledge now", m.Name)
 	}
 	return nil

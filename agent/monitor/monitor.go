@@ -162,9 +162,9 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id)
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
-			// Keep an acknowledging replica in service during a switchover, although its source changes temporarily.
-			_, acker := s.Acker(id)
-			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
+			// Keep an acker or a spare in service during a switchover, although its source changes temporarily.
+			kept := s.IsAcker(id) || s.NoPlaceFor(id) && !m.Follower && !s.Rebuilding(id) && !s.Outdated(id)
+			out.Replicates = out.Replicates || kept && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
 			out.Lag = c.Lag
 		}
 	case !r.ReadOnly && !r.SuperReadOnly && (s.Phase != raftfsm.PhaseRevoke || open && handsOver(s)):

@@ -66,6 +66,8 @@ type Config struct {
 	MayRestart func(ctx context.Context) bool
 	// BackingUp, if set, reports whether a backup is reading the data.
 	BackingUp func() bool
+	// Stopping, if set, reports whether mysqld is being shut down on request.
+	Stopping func() bool
 	// NoCopy, if set, returns why the agent must refuse to rebuild this node, or "" if it has no objection.
 	NoCopy func() string
 	// InMaintenance, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
@@ -308,6 +310,7 @@ func (n *Node) newReport() raftfsm.Report {
 		r.Engines = n.cfg.Engines()
 	}
 	r.BackupRunning = n.cfg.BackingUp != nil && n.cfg.BackingUp()
+	r.Stopping = n.cfg.Stopping != nil && n.cfg.Stopping()
 	n.rebuild.FillSpace(&r)
 	n.exec.examined.fill(&r)
 	return r

@@ -33,7 +33,8 @@ type Service struct {
 	component.Defaults
 	conn Coordinator
 
-	stopping atomic.Bool // mysqld is about to stop, or its restart is not over yet
+	stopping     atomic.Bool // mysqld is about to stop, or its restart is not over yet
+	shuttingDown atomic.Bool // see BeginShutdown
 
 	mu    sync.Mutex
 	jobID string
@@ -83,7 +84,11 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 }
 
 // ConfigureNode lets the node ask whether it may restart its mysqld.
-func (svc *Service) ConfigureNode(c *node.Config) { c.MayRestart = svc.mayRestart }
+// It also makes the reports show a requested shutdown.
+func (svc *Service) ConfigureNode(c *node.Config) {
+	c.MayRestart = svc.mayRestart
+	c.Stopping = svc.shuttingDown.Load
+}
 
 func (svc *Service) isStopping(context.Context) (api.MysqldStopping, error) {
 	return api.MysqldStopping{Stopping: svc.stopping.Load()}, nil
@@ -245,6 +250,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 
 func (svc *Service) shutDown(ctx context.Context, n component.Node, by string) error {
 	svc.doing("stopping mysqld")
+	defer svc.BeginShutdown(ctx)()
 	sctx, cancel := context.WithTimeout(ctx, shutdown.CleanStopTimeout)
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {

@@ -96,5 +96,6 @@ func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, 
 	svc.Log.Info("stopping mysqld for a shutdown of this host")
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.CleanStopTimeout)
 	defer cancel()
+	defer svc.BeginShutdown(ctx)()
 	return struct{}{}, n.StopForShutdown(ctx)
 }

@@ -129,7 +129,7 @@ func checkNode(c restart.Cluster, m raftfsm.Member, starts map[raftfsm.NodeID]ap
 	}
 	switch v := c.MayStop(m.ID); {
 	case v.WaitFor != "":
-		return coded.Busy("%s does not acknowledge commits yet", v.WaitFor).WithHint("Try again when `ha status` shows that it does.")
+		return coded.Busy("%s does not acknowledge commits yet", v.WaitFor).WithHint("Try again when `ha status` shows no issue for it.")
 	case v.Warning != "":
 		return coded.Refused(coded.CodeRollingRefused, "%s", v.Warning).
 			WithHint("Add a replica or a witness that acknowledges. To accept the risk, run `ha mysqld restart NODE` for one node at a time.")
