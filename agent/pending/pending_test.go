@@ -49,6 +49,11 @@ func TestPendingChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("sort_buffer_size=2M", "")
+	expect("sync_binlog=0", "sync_binlog (not set) -> 0 (but ha overrides it)")
+	if mysqltest.ByFlavor(t, true, false) {
+		n.Exec("SET PERSIST wait_timeout = 120")
+		expect("wait_timeout=150", "wait_timeout (not set) -> 150 (but SET PERSIST overrides it)")
+	}
 	if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "first-secret") {
 		t.Errorf("the baseline is %s, %v", text, err)
 	}

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +22,7 @@ import (
 	"ha/coded/codes"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
 
@@ -43,6 +47,7 @@ type service struct {
 type installed struct {
 	snapshot
 	version, fingerprint string
+	overridden           [][2]string // see [mysqlctl.Server.Overridden]
 }
 
 // finding is a problem that lasts at most as long as one mysqld process.
@@ -138,7 +143,8 @@ func (s *service) readInstalled(ctx context.Context) (*installed, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := &installed{next, versionNumber.FindString(version), files}
+	overridden, _ := s.server.Overridden(ctx) // they only add a remark
+	now := &installed{next, versionNumber.FindString(version), files, overridden}
 	s.installed.Store(now)
 	return now, nil
 }
@@ -162,7 +168,10 @@ func (s *service) compare(ctx context.Context, version string) (api.NextStart, e
 	for _, path := range old.Modified {
 		changes = append(changes, api.Change{Name: path, From: "(not recorded)", To: "(modified since mysqld started)"})
 	}
-	changes = append(changes, s.unapplied(ctx, old.Options, next.Options)...)
+	for _, change := range s.unapplied(ctx, old.Options, next.Options) {
+		change.To += s.overriddenBy(change.Name, next)
+		changes = append(changes, change)
+	}
 	if more := len(changes) - maxChanges; more > 1 {
 		changes = append(changes[:maxChanges], api.Change{Name: fmt.Sprint(more, " more options"), From: "...", To: "..."})
 	}
@@ -182,4 +191,17 @@ func (s *service) unapplied(ctx context.Context, old, next map[string]string) (c
 		}
 	}
 	return changes
+}
+
+// overriddenBy returns a remark if a restart would not give an option its configured value, or "".
+func (s *service) overriddenBy(name string, next *installed) string {
+	if slices.ContainsFunc(next.overridden, func(o [2]string) bool { return strings.HasPrefix(o[0], name+"=") }) {
+		return " (but ha overrides it)"
+	}
+	text, _ := os.ReadFile(filepath.Join(s.server.Config().DataDir, datadir.PersistedFile))
+	persisted, _ := datadir.ParsePersisted(text)
+	if value, found := datadir.PersistedValue(persisted, name); found && !agree(name, map[string]string{name: value}, next.Options) {
+		return " (but SET PERSIST overrides it)"
+	}
+	return ""
 }

@@ -259,7 +259,7 @@ var Groups = []Group{
 		{coded.CodeRolling, "A rolling restart is in progress.", "Follow it with `ha mysqld restart --watch`, or end it with `ha mysqld restart --cancel`."},
 		{coded.CodeRollingRefused, "A rolling restart could not finish, or would leave too few replicas to acknowledge commits. Nothing was stopped.", "Correct the cause in the message, or restart single nodes with `ha mysqld restart NODE`."},
 		{coded.CodeRollingStopped, "A rolling restart stopped before all nodes were restarted.", "Correct the cause and continue with `ha mysqld restart --pending`, or dismiss this warning with `ha mysqld restart --cancel`."},
-		{coded.CodeSettingsDiffer, "`ha doctor`: a system variable differs between nodes that can be the primary, so a failover would change it for clients.", "Set the same value in my.cnf on every host, then run `SET GLOBAL` or `ha mysqld restart --pending`."},
+		{coded.CodeSettingsDiffer, "`ha doctor`: a system variable differs between nodes that can be the primary, so a failover would change it for clients.", "Set the same value in my.cnf on every host, then run `SET GLOBAL` or `ha mysqld restart --pending`. A value from `SET PERSIST` overrides my.cnf until you run `RESET PERSIST` for that variable."},
 		{coded.CodeRaftDamaged, "The agent's Raft store is corrupt, so the agent does not start.", "Check the disk. Then move everything except MySQL's data out of the agent's `data_dir` and start the agent with `--join`. The node comes back under its old name."},
 	}},
 	{"Readiness for a failover", []Code{

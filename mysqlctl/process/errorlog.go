@@ -256,7 +256,7 @@ func LastErrorsSince(path string, from int64) string {
 	return LastErrors(f)
 }
 
-// LastErrors returns the last few [ERROR] lines of an error log, or its last line if it has no errors.
+// LastErrors returns the first and the last few [ERROR] lines of an error log, or its last line if it has no errors.
 func LastErrors(r io.Reader) string {
 	const most, tail = 3, 1 << 20
 	text, _ := io.ReadAll(io.LimitReader(r, tail))
@@ -275,5 +275,8 @@ func LastErrors(r io.Reader) string {
 	if len(found) == 0 {
 		found = []string{last}
 	}
-	return strings.Join(found[max(0, len(found)-most):], "; ")
+	if len(found) > most+1 { // the first error is often the cause of the others
+		found = append(found[:1], found[len(found)-most:]...)
+	}
+	return strings.Join(found, "; ")
 }

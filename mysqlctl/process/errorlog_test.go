@@ -56,13 +56,14 @@ func TestShortStopLineNeedsProof(t *testing.T) {
 
 func TestLastErrors(t *testing.T) {
 	log := `2026 0 [Warning] [MY-1] careful
+2026 0 [ERROR] [MY-0] cause
 2026 0 [ERROR] [MY-2] first
 2026 0 [ERROR] [MY-3] second
 2026 0 [ERROR] [MY-4] third
 2026 0 [ERROR] [MY-5] fourth
 2026 0 [System] bye
 `
-	if got := LastErrors(strings.NewReader(log)); got != "[MY-3] second; [MY-4] third; [MY-5] fourth" {
+	if got := LastErrors(strings.NewReader(log)); got != "[MY-0] cause; [MY-3] second; [MY-4] third; [MY-5] fourth" {
 		t.Error(got)
 	}
 	if got := LastErrors(strings.NewReader("ld.so: no such file\n\n")); got != "ld.so: no such file" {
