@@ -69,6 +69,11 @@ func TestBubbleNamesResolveLate(t *testing.T) {
 		for _, h := range b.hosts {
 			b.net.SetName(h.name, "")
 		}
+		for _, h := range b.hosts {
+			h.env.HTTP.CloseIdleConnections()
+		}
+		b.within(10*time.Second, "new connections without DNS", b.allReachable)
+
 		b.restartAt(4, 5, 6)
 		time.Sleep(10 * time.Second)
 		b.publishNames()

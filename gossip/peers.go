@@ -42,6 +42,24 @@ func (g *Gossip) Peer(id string) (Peer, bool) {
 	return Peer{}, false
 }
 
+// Locate returns the IP address of the live agent that advertises addr, which may be this one. g may be nil.
+func (g *Gossip) Locate(addr string) (netip.AddrPort, bool) {
+	if g == nil {
+		return netip.AddrPort{}, false
+	}
+	if s := g.session.Load(); s != nil && addr == g.cfg.Meta.Addr {
+		return s.at, true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.peers {
+		if p.Alive && p.Addr == addr && !g.foreign(p.Meta) {
+			return p.at, true
+		}
+	}
+	return netip.AddrPort{}, false
+}
+
 // Foreign returns the peers that share the secret but belong to another cluster, sorted by ID. It is
 // empty while this agent belongs to no cluster.
 func (g *Gossip) Foreign() []Peer { return g.listed(true) }

@@ -8,6 +8,7 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"math/big"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -31,6 +32,8 @@ type Identity struct {
 	Network Network
 
 	name string
+	// fallback is set by [Identity.SetDNSFallback].
+	fallback func(addr string) (netip.AddrPort, bool)
 
 	mu   sync.Mutex
 	leaf tls.Certificate

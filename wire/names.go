@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 const (
 	nameTimeout     = 5 * time.Minute // how long a host waits for its own name
 	nameRetry       = 500 * time.Millisecond
+	lookupTimeout   = 300 * time.Millisecond // how long DNS may take if there is a fallback
 	nameLogInterval = 10 * time.Second
 )
 
@@ -30,6 +32,29 @@ func (id *Identity) Resolver() Resolver {
 		return r
 	}
 	return net.DefaultResolver
+}
+
+// SetDNSFallback names a source of IP addresses for the times when DNS fails or is slow. Without one, an outage of DNS
+// during an election would cost the primary its lease. It must be called before the first connection.
+func (id *Identity) SetDNSFallback(lookUp func(addr string) (netip.AddrPort, bool)) {
+	id.fallback = lookUp
+}
+
+// connect opens a TCP connection.
+func (id *Identity) connect(ctx context.Context, addr string) (net.Conn, error) {
+	host, _, _ := net.SplitHostPort(addr)
+	if id.fallback == nil || net.ParseIP(host) != nil {
+		return id.network().Dial(ctx, addr)
+	}
+	if known, ok := id.fallback(addr); ok {
+		limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+		ips, err := id.Resolver().LookupNetIP(limited, "ip", host)
+		cancel()
+		if err != nil || slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap() == known.Addr() }) {
+			addr = known.String()
+		}
+	}
+	return id.network().Dial(ctx, addr)
 }
 
 // AwaitOwnName waits until host resolves to an address that this host can listen on. The name of a new container

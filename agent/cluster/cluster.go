@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -69,6 +70,7 @@ type Options struct {
 func (cn *Conn) Open(o Options) (err error) {
 	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
 	cn.routers, cn.Resolver = o.Routers, o.Identity.Resolver()
+	o.Identity.SetDNSFallback(func(addr string) (netip.AddrPort, bool) { return cn.Gossip().Locate(addr) })
 	for _, client := range []*http.Client{cn.HTTP, cn.Streams} {
 		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, addressOf: cn.addressOf}
 	}
