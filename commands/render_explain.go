@@ -156,10 +156,10 @@ func renderForecast(a *explain.Forecast) string {
 	} else {
 		printf("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary, inTime))
 		printf("if its host died: %s", outlook(a.Host, a.Primary, atLatest))
-		b.WriteString(zoneLines(a.Zones))
 		if a.HangWait > 0 {
 			printf("if its mysqld hung: no node would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
 		}
+		b.WriteString(zoneLines(a.Zones))
 	}
 	if len(a.Nodes) == 0 {
 		return b.String()

@@ -39,6 +39,11 @@ func localAckers(s *State, primary NodeID, ackers []Acker) (n int) {
 // InTwoZones reports whether every commit needs an acknowledgement from outside the primary's zone (R11).
 func InTwoZones(s *State) bool { return localAckers(s, s.Primary, s.Ackers) < s.K }
 
+// SoleRemoteAcker reports whether commits reach a second zone, and do so only through the given member.
+func SoleRemoteAcker(s *State, id NodeID) bool {
+	return InTwoZones(s) && s.IsAcker(id) && apart(s, s.Primary, id) && localAckers(s, s.Primary, s.Ackers) == len(s.Ackers)-1
+}
+
 // WantsTwoZones reports whether the policy asks for each commit of the given primary to reach another zone, and a
 // member there is set up to acknowledge commits.
 func WantsTwoZones(s *State, primary NodeID) bool {

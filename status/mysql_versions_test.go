@@ -12,7 +12,7 @@ func TestStatusDuringMySQLUpgrade(t *testing.T) {
 	for versions, want := range map[[3]string]string{ // of the primary n1, and of n2 and n3
 		{"8.0.33", "8.0.33", "8.0.33"}: "",
 		{"8.0.33", "8.0.40", ""}:       "",
-		{"8.0.33", "8.4.2", "8.0.33"}:  "upgrade n3, one at a time; upgrade n1 last",
+		{"8.0.33", "8.4.2", "8.0.33"}:  "upgrade n3, one at a time; upgrade n1 last (`ha mysqld restart --pending` keeps that order)",
 		{"8.0.33", "8.4.2", "8.4.2"}:   "ha switchover, then upgrade n1",
 		{"8.4.2", "8.4.2", "8.0.33"}:   "upgrade n3 now: replication from a newer source to an older replica can fail",
 	} {

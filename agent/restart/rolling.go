@@ -95,6 +95,8 @@ func (c Cluster) OutOfService(id raftfsm.NodeID, acknowledge bool) string {
 	switch r := c.Reports[id]; {
 	case r == nil:
 		return "the agent of " + name + " does not answer"
+	case r.Mysqld == "":
+		return "the agent of " + name + " is starting"
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "mysqld of " + name + " is " + string(r.Mysqld)
 	case id == c.State.Primary:

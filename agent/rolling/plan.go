@@ -12,19 +12,22 @@ import (
 	"ha/agent/rpc"
 	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
 const (
 	// requiredLevel is the first level at which every agent, and so every future coordinator, can continue the restart.
 	requiredLevel = 3
+	// steadyTimeout is how long a plan waits for a passing condition, such as an agent that has just been restarted.
+	steadyTimeout = 10 * time.Second
 	// validateTimeout is how long an agent may take to check its mysqld's configuration.
 	validateTimeout = 35 * time.Second
 )
 
 // plan checks the cluster and every node's configuration, and changes nothing.
 func (s *service) plan(ctx context.Context, onlyPending bool) (api.Rolling, error) {
-	c := restart.Survey(ctx, s.env)
+	c := s.surveyWhenSteady(ctx)
 	if err := checkCluster(c); err != nil {
 		return api.Rolling{}, err
 	}
@@ -51,6 +54,17 @@ func (s *service) plan(ctx context.Context, onlyPending bool) (api.Rolling, erro
 		return api.Rolling{}, err
 	}
 	return newPlan(c, starts, onlyPending)
+}
+
+// surveyWhenSteady returns the cluster once a rolling restart could begin, or as it is after steadyTimeout.
+func (s *service) surveyWhenSteady(ctx context.Context) restart.Cluster {
+	for end := time.Now().Add(steadyTimeout); ; {
+		c := restart.Survey(ctx, s.env)
+		steady := checkCluster(c) == nil && c.State.Intent == nil && c.MayStop(c.State.Primary).WaitFor == ""
+		if steady || api.RollingOf(&c.State).State == api.RollingRunning || time.Now().After(end) || !wait.Sleep(ctx, stepInterval) {
+			return c
+		}
+	}
 }
 
 func skipped(m raftfsm.Member) bool { return m.Maintained() || m.Leaving }
@@ -102,6 +116,9 @@ func newPlan(c restart.Cluster, starts map[raftfsm.NodeID]api.NextStart, onlyPen
 		}
 		if err := checkNode(c, m, starts); err != nil {
 			return api.Rolling{}, err
+		}
+		if raftfsm.SoleRemoteAcker(s, m.ID) {
+			r.Warnings = append(r.Warnings, "commits stay in one zone while "+m.Name+" restarts")
 		}
 		acknowledges := s.KPolicy() > 0 && !m.Follower && (m.ID == s.Primary || s.IsAcker(m.ID) || c.Protects(m.ID))
 		r.Nodes = append(r.Nodes, api.RollingNode{ID: m.ID, Name: m.Name, State: api.RollingPlanned, NextStart: next, Acknowledges: acknowledges})
