@@ -54,8 +54,7 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 	if d := t.distrust.Load(); d != nil && d.config == t.TLS && time.Since(d.at) < loginTimeout {
 		return nil, d.err
 	}
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
-	conn, err := dialer.DialContext(t.listed, "tcp", t.Address)
+	conn, err := p.dialer.dial(t.listed, t.Address)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ type Proxy struct {
 	vault    *auth.Vault
 	hangups  *hangups
 	routing  routing
+	dialer   dialer
 	sessions registry
 	counters counters
 
