@@ -317,6 +317,11 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, b.adviceFor(startAdvice, e.Class, m.Name, e.Subject), "mysqld of %s does not start: %s", m.Name, e.Text)
 		return
 	}
+	if r.Stopping && r.Mysqld != raftfsm.MysqldDown {
+		b.degraded = true
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
+		return
+	}
 	switch r.Mysqld {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
 		b.degraded = true
@@ -333,10 +338,6 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	case raftfsm.MysqldHung:
 		b.degraded = true
-		if r.Stopping {
-			b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
-			return
-		}
 		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
 			"mysqld of %s is running but has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
 		return

@@ -80,6 +80,7 @@ func TestStatus(t *testing.T) {
 		issues []string // HA- codes, in order
 	}{
 		{"healthy", nil, api.HealthOK, nil},
+		{"a replica is about to stop", func(in *Input) { in.Reports["a3"].Report.Stopping = true }, api.HealthDegraded, []string{coded.CodeMysqldDown}},
 		{"a replica shuts down on request", func(in *Input) {
 			in.Reports["a3"].Report.Mysqld, in.Reports["a3"].Report.Stopping = raftfsm.MysqldHung, true
 		}, api.HealthDegraded, []string{coded.CodeMysqldDown}},
