@@ -23,7 +23,7 @@
 #   slow           the tests that real leaves out
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
-#   older          takeover on MySQL 8.0 and 8.4
+#   older          the router, takeover and backups on MySQL 8.0 and 8.4
 #   mariadb        the core journeys on MariaDB 10.11
 #   lab            the packages in lab/, except lab/e2e
 #   e2e            all of lab/e2e
@@ -262,6 +262,7 @@ stage_older() {
 		if [[ -x $mysqld ]]; then
 			echo "== MySQL $series"
 			jobs_of older | HA_MYSQLD=$mysqld run_jobs 1 || status=1
+			if [[ $series == 8.0 ]]; then jobs_of only_80 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
 			if [[ $series == 8.4 ]]; then jobs_of only_84 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
 		else
 			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
