@@ -657,7 +657,7 @@ get_debian() { # DIR, suite, packages with the server first
 
 get_podman() {
 	local package absent=() root=$deps/compose log=$deps/compose.log
-	for package in podman crun netavark aardvark-dns catatonit; do
+	for package in podman crun netavark aardvark-dns catatonit dnsmasq-base; do
 		[[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] || absent+=("$package")
 	done
 	((${#absent[@]} == 0)) || install_packages "${absent[@]}"

@@ -18,7 +18,10 @@ export CONTAINERS_CONF=$dir/containers.conf CONTAINERS_STORAGE_CONF=$dir/storage
 echo '{}' >"$dir/config.json"
 
 ip link set lo up
-echo 'nameserver 127.0.0.1' >"$dir/resolv.conf"
+# The upstream DNS server knows no names. Podman would replace a loopback address with those of public servers.
+ip address add 192.0.2.53/32 dev lo
+dnsmasq --conf-file=/dev/null --pid-file --no-resolv --no-hosts --bind-interfaces --listen-address=192.0.2.53 --address=/#/
+echo 'nameserver 192.0.2.53' >"$dir/resolv.conf"
 mount --bind "$dir/resolv.conf" /etc/resolv.conf
 for path in /run /dev/shm /var/lib; do mount -t tmpfs tmpfs "$path"; done
 # crun supports cgroup v1 or v2, but not both at once. The containers stay in the caller's cgroups.
