@@ -50,8 +50,11 @@ type zoneLoss struct {
 	lost []string // the names of the zone's members, and of the members that have no zone and so may be in it
 }
 
-// zoneOutlooks predicts the loss of each zone.
+// zoneOutlooks predicts the loss of each zone. Without a quorum it predicts nothing, because the state may be outdated.
 func (f forecast) zoneOutlooks() []api.ZoneOutlook {
+	if f.st.Health == api.HealthNoQuorum {
+		return nil
+	}
 	var all []api.ZoneOutlook
 	unknown := f.membersOf("")
 	for _, zone := range f.s.Zones() {

@@ -23,6 +23,7 @@ func TestZoneOutlooks(t *testing.T) {
 		want        []string // for each zone, the start of: survived, rows at risk, successors, advice
 	}{
 		{"no zones", "   ", func(*Input) {}, api.HealthOK, "", nil},
+		{"no quorum", "abc", func(in *Input) { in.Quorum = false }, api.HealthNoQuorum, "", nil},
 		{"three zones", "abc", func(*Input) {}, api.HealthOK, "", []string{"true false [n2 n3]", "true false []", "true false []"}},
 		{"a preferred zone", "abc", func(in *Input) { in.State.Policy.PrimaryZones = "c" }, api.HealthOK, coded.CodePrimaryZone, []string{"true false [n3]", "true", "true"}},
 		{"a zone is down", "abc", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, "",

@@ -359,7 +359,7 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	case r.isUp(r.lastEpoch().primary):
 		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again", doc.Primary, doc.Epoch))
 	case doc.Closes:
-		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed without losing acknowledged commits: the best replica becomes the primary", doc.Epoch, doc.Primary))
+		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed: the best replica becomes the primary, with the commits that were acknowledged while the survivors were still in contact", doc.Epoch, doc.Primary))
 	}
 	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` continues without those rows", doc.Epoch))
 }
