@@ -72,7 +72,7 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	}
 	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
 	// there are too few. (An async primary can outrun its replicas' appliers forever.)
-	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.onlyRemote(p, m.ID) {
+	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.neededDespiteLag(p, m.ID) {
 		return false
 	}
 	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Beyond(r.Position()).Count() <= maxEntryBacklog
@@ -134,7 +134,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	c := n.Report.Replica
 	// A lagging acker stays in the ack set if there are too few others. Otherwise it would be removed and
 	// added again in an endless loop.
-	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.onlyRemote(p, a.Node)
+	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.neededDespiteLag(p, a.Node)
 	return !c.SQLRunning && c.SQLError != "" || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
 }
 

@@ -66,7 +66,7 @@ func (d *judge) drawbackUnder(primary, id NodeID) drawback {
 // drawbackOf returns a member's drawback as an acker of the current primary.
 func (d ackPlanner) drawbackOf(p *NodeView, id NodeID) drawback {
 	r := d.v.Node(id).Report
-	if d.broken(p, id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.onlyRemote(p, id) {
+	if d.broken(p, id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.neededDespiteLag(p, id) {
 		return failing
 	}
 	return d.drawbackUnder(d.s.Primary, id)

@@ -65,16 +65,21 @@ func (d ackPlanner) zoneDisplaces(p *NodeView, id NodeID) bool {
 	})
 }
 
-// awaitsConnection reports whether an acker is just starting to acknowledge. With zones, commits often depend on a single
-// such acker, so it gets more time than acks_short before they wait for fewer acknowledgements.
+// awaitsConnection reports whether an acker is just starting to acknowledge, or a spare is connecting to a new primary.
+// With zones, commits often depend on a single such member, so it gets more time than acks_short.
 func (d ackPlanner) awaitsConnection() bool {
-	return WantsTwoZones(d.s, d.s.Primary) && slices.ContainsFunc(d.s.Ackers, func(a Acker) bool {
-		n := d.v.Node(a.Node)
-		if !d.running(n) || n.Detached >= d.s.Policy.AckStalled/2 {
-			return false
+	limit := d.s.Policy.AckStalled / 2
+	if !WantsTwoZones(d.s, d.s.Primary) || d.v.Node(d.s.Primary).Report.WaitingFor >= d.s.Policy.AckStalled+limit {
+		return false
+	}
+	return slices.ContainsFunc(d.s.Members, func(m Member) bool {
+		n := d.v.Node(m.ID)
+		o := n.lastOrder(OpFollow)
+		ordered := o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
+		if !d.s.IsAcker(m.ID) {
+			return ordered && d.v.PhaseAge < limit && Spare(d.s, d.v, m.ID)
 		}
-		c, o := n.Report.Replica, n.lastOrder(OpFollow)
-		return c != nil && !c.AckWanted || o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
+		return d.running(n) && n.Detached < limit && (ordered || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
 	})
 }
 
@@ -84,14 +89,14 @@ func mayChain(s *State, target, id NodeID) bool {
 	return !WantsTwoZones(s, target) || apart(s, target, id)
 }
 
-// onlyRemote reports whether commits can reach a second zone only through this member. It then acknowledges even if
-// its applier lags.
-func (d ackPlanner) onlyRemote(p *NodeView, id NodeID) bool {
-	if !WantsTwoZones(d.s, d.s.Primary) || !apart(d.s, d.s.Primary, id) {
+// neededDespiteLag reports whether a member has to acknowledge even if its applier lags: commits can reach a second zone
+// only through it, or it replaces an acker that is about to go.
+func (d ackPlanner) neededDespiteLag(p *NodeView, id NodeID) bool {
+	if !WantsTwoZones(d.s, d.s.Primary) {
 		return false
 	}
-	_, remote := d.usableAckers(p, id)
-	return len(remote) == 0
+	local, remote := d.usableAckers(p, id)
+	return len(remote) == 0 && apart(d.s, d.s.Primary, id) || len(local)+len(remote) < d.s.KPolicy()
 }
 
 // withinZoneLimit returns the members of able that may be in the first ack set of a new primary, along with chained.

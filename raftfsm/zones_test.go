@@ -29,6 +29,9 @@ func TestAckSetOfTwoZones(t *testing.T) {
 			}
 			p.m.State.RebuildRequests = []RebuildRequest{req}
 		}, "b"},
+		{"a lagging spare is needed", func(p *decisionLoop) {
+			p.v.Node("c").Report.Stopping, p.v.Node("b").Report.Replica.Lag = true, time.Hour
+		}, "b c"},
 		{"the other zone lags", func(p *decisionLoop) { p.v.Node("c").Report.Replica.Lag = time.Hour }, "c"},
 		{"the spare has no zone", func(p *decisionLoop) { p.m.State.Members[1].Zone = "" }, "c"},
 		{"the primary's zone may just have been lost", func(p *decisionLoop) {
@@ -54,7 +57,7 @@ func TestSpareGetsTimeToConnect(t *testing.T) {
 	p := mariaCluster(t, "xxy")
 	p.converge()
 	primary := p.v.Node("a").Report
-	primary.Waiting, primary.WaitingFor = 1, time.Minute
+	primary.Waiting, primary.WaitingFor = 1, p.m.State.Policy.AckStalled
 	p.apply(Decide(p.m.State, p.v).Commit[0])
 	if s := p.m.State; !s.IsAcker("b") || s.K != 1 {
 		t.Fatalf("k is %d with the ackers %v", s.K, s.AckerIDs())
