@@ -66,7 +66,7 @@ func (s shell) restartUnchanged() {
 	before := s.recoveries("one")
 	s.run("docker stop -t 60 one; test $(docker wait one) = 0; docker start one")
 	s.await("docker logs one 2>&1 | grep 'the cluster is not new'")
-	s.refused(asUser+"'SELECT 1'", "Access denied")
+	s.run(asRoot + `"SELECT COUNT(*) FROM mysql.user WHERE user = 'me'" | grep -x 0`) // 8.4 rejects unknown users with varying errors
 	if s.recoveries("one") != before {
 		s.Fatal("a normal stop caused a crash recovery")
 	}
