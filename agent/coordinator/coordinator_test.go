@@ -76,7 +76,7 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 	t.Helper()
 	f := state.New()
 	g := &oneNodeGroup{fsm: f}
-	policy := raftfsm.DefaultPolicy()
+	policy := firstLevelPolicy()
 	cmds := []raftfsm.Command{{Kind: raftfsm.CmdBootstrap, Cluster: "c1", Policy: &policy, AgentPassword: "p"}}
 	for _, m := range members {
 		cmds = append(cmds, raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID(m), Name: m, Address: m + ":8801", MySQLHost: m, MySQLPort: 3306}})
@@ -284,4 +284,11 @@ func TestLeaseRenewalIsRateLimited(t *testing.T) {
 			}
 		})
 	})
+}
+
+// firstLevelPolicy returns the policy of the tests' clusters, which are at level 1 like those of the first release.
+func firstLevelPolicy() raftfsm.Policy {
+	p := raftfsm.DefaultPolicy()
+	p.SpreadZones = false
+	return p
 }

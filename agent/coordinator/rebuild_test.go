@@ -53,7 +53,7 @@ func TestRebuildRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
-				policy := raftfsm.DefaultPolicy()
+				policy := firstLevelPolicy()
 				if policy.RebuildDiverged = false; len(tc.members) > len(only) {
 					policy.Acks = 0 // no acker is needed
 				}

@@ -296,7 +296,7 @@ func TestSwitchoverRefused(t *testing.T) {
 		wantCode(t, ask(api.Ask{Node: "bb"}), coded.ExitUsage, "")
 		wantCode(t, ask(api.Ask{Node: "w"}), coded.ExitRefused, coded.CodeNoData)
 		time.Sleep(followGrace)
-		policy := raftfsm.DefaultPolicy()
+		policy := firstLevelPolicy()
 		policy.RebuildDiverged = false
 		srv.commit(t, raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &policy})
 		srv.mu.Lock()
@@ -390,7 +390,7 @@ func TestManualFailover(t *testing.T) {
 }
 
 func paused() *raftfsm.Policy {
-	p := raftfsm.DefaultPolicy()
+	p := firstLevelPolicy()
 	p.Paused = true
 	return &p
 }
