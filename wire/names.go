@@ -46,15 +46,18 @@ func (id *Identity) connect(ctx context.Context, addr string) (net.Conn, error) 
 	if id.fallback == nil || net.ParseIP(host) != nil {
 		return id.network().Dial(ctx, addr)
 	}
-	if known, ok := id.fallback(addr); ok {
-		limited, cancel := context.WithTimeout(ctx, lookupTimeout)
-		ips, err := id.Resolver().LookupNetIP(limited, "ip", host)
-		cancel()
-		if err != nil || slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap() == known.Addr() }) {
-			addr = known.String()
-		}
+	if known, ok := id.fallback(addr); ok && !HostMoved(ctx, id.Resolver(), host, known.Addr()) {
+		addr = known.String()
 	}
 	return id.network().Dial(ctx, addr)
+}
+
+// HostMoved reports whether DNS answers quickly, and no longer lists the known address for host.
+func HostMoved(ctx context.Context, r Resolver, host string, known netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	ips, err := r.LookupNetIP(ctx, "ip", host)
+	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap() == known.Unmap() })
 }
 
 // AwaitOwnName waits until host resolves to an address that this host can listen on. The name of a new container

@@ -4,13 +4,11 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
-)
 
-// lookupTimeout is how long DNS may take for a server that has been reached before.
-const lookupTimeout = 300 * time.Millisecond
+	"ha/wire"
+)
 
 // dialer connects to servers. While DNS fails, it uses the IP address at which a server was last reached.
 type dialer struct {
@@ -21,7 +19,7 @@ type dialer struct {
 func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	to := address
-	if last, known := d.last.Load(address); known && !d.moved(ctx, host, last.(netip.AddrPort).Addr()) {
+	if last, known := d.last.Load(address); known && !wire.HostMoved(ctx, d.resolver, host, last.(netip.AddrPort).Addr()) {
 		to = last.(netip.AddrPort).String()
 	}
 	tcp := net.Dialer{Resolver: d.resolver, Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
@@ -34,12 +32,4 @@ func (d *dialer) dial(ctx context.Context, address string) (net.Conn, error) {
 		d.last.Store(address, conn.RemoteAddr().(*net.TCPAddr).AddrPort())
 	}
 	return conn, nil
-}
-
-// moved reports whether DNS answers in time, and no longer has the given address for a host.
-func (d *dialer) moved(ctx context.Context, host string, last netip.Addr) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	ips, err := d.resolver.LookupNetIP(ctx, "ip", host)
-	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap() == last.Unmap() })
 }
