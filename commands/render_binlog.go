@@ -12,6 +12,7 @@ import (
 	"ha/backup/search"
 	"ha/internal/size"
 	"ha/mysqlctl/binlog/summary"
+	"ha/mysqlctl/flavor"
 )
 
 // maxChangeLines is how many changes of one transaction the table shows.
@@ -95,7 +96,7 @@ func changedName(c summary.Change) string {
 		if plainName.MatchString(name) {
 			return name
 		}
-		return "`" + strings.ReplaceAll(name, "`", "``") + "`"
+		return flavor.QuoteName(name)
 	}
 	switch {
 	case c.Schema == "":

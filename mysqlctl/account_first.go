@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/mysqlctl/compare"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -60,14 +59,14 @@ func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err err
 func (f FirstStart) statements(fl flavor.Flavor) []string {
 	all := []string{"CREATE TABLE IF NOT EXISTS ha.first_start (done INT UNSIGNED NOT NULL PRIMARY KEY) ENGINE=InnoDB"}
 	if f.Database != "" {
-		all = append(all, "CREATE DATABASE IF NOT EXISTS "+compare.QuoteName(f.Database))
+		all = append(all, "CREATE DATABASE IF NOT EXISTS "+flavor.QuoteName(f.Database))
 	}
 	if f.User != "" {
 		all = append(all, fl.UserAccount(hashedLogin(fl, f.User, f.Password), "%")...)
 	}
 	if f.User != "" && f.Database != "" {
 		pattern := strings.NewReplacer(`\`, `\\`, "_", `\_`, "%", `\%`).Replace(f.Database)
-		all = append(all, "GRANT ALL ON "+compare.QuoteName(pattern)+".* TO "+flavor.Quote(f.User)+"@'%'")
+		all = append(all, "GRANT ALL ON "+flavor.QuoteName(pattern)+".* TO "+flavor.Quote(f.User)+"@'%'")
 	}
 	if f.RootPassword != "" {
 		root := hashedLogin(fl, "root", f.RootPassword)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -40,7 +39,7 @@ type MemoryTable struct {
 }
 
 func (t MemoryTable) quoted() string {
-	return compare.QuoteName(t.Schema) + "." + compare.QuoteName(t.Name)
+	return flavor.QuoteName(t.Schema) + "." + flavor.QuoteName(t.Name)
 }
 
 // RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.

@@ -115,14 +115,14 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	if err := r.Rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
 		return size, err
 	}
-	t.Statements = append(t.Statements, "USE "+compare.QuoteName(t.Schema), create)
+	t.Statements = append(t.Statements, "USE "+flavor.QuoteName(t.Schema), create)
 	described, err := r.Describe(ctx, compare.Table{Schema: t.Schema, Name: t.Name})
 	if err != nil {
 		return size, err
 	}
 	var columns, values []string
 	for _, c := range described.Columns {
-		columns, values = append(columns, compare.QuoteName(c.Name)), append(values, literalExpr(c))
+		columns, values = append(columns, flavor.QuoteName(c.Name)), append(values, literalExpr(c))
 	}
 	begin := "INSERT INTO " + t.quoted() + " (" + strings.Join(columns, ", ") + ") VALUES "
 	var b strings.Builder
@@ -182,7 +182,7 @@ func (t *MemoryTable) inParts(row string) string {
 
 // literalExpr returns an SQL expression that formats a column's value as an ASCII literal.
 func literalExpr(c compare.Column) string {
-	n := compare.QuoteName(c.Name)
+	n := flavor.QuoteName(c.Name)
 	switch {
 	case c.IsNumber():
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
@@ -207,7 +207,7 @@ func triggers(ctx context.Context, r *compare.Reader, t *MemoryTable) error {
 			set += ", character_set_client = " + v[6] + ", collation_connection = " + v[7]
 		}
 		t.Statements = append(t.Statements, set,
-			"CREATE DEFINER = "+flavor.Definer(v[0])+" TRIGGER "+compare.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
+			"CREATE DEFINER = "+flavor.Definer(v[0])+" TRIGGER "+flavor.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
 			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+flavor.Quote(refillMode))
 	}, `SELECT DEFINER, TRIGGER_NAME, ACTION_TIMING, EVENT_MANIPULATION, ACTION_STATEMENT, SQL_MODE, CHARACTER_SET_CLIENT, COLLATION_CONNECTION
  FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ? ORDER BY EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER`, t.Schema, t.Name)

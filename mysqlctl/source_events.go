@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"ha/internal/fsutil"
-	"ha/mysqlctl/compare"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
@@ -56,7 +55,7 @@ func (e EventState) key() eventName { return eventName{e.Schema, e.Name} }
 
 type eventName struct{ db, name string }
 
-func (n eventName) quoted() string { return compare.QuoteName(n.db) + "." + compare.QuoteName(n.name) }
+func (n eventName) quoted() string { return flavor.QuoteName(n.db) + "." + flavor.QuoteName(n.name) }
 
 type scheduledEvent struct {
 	eventName

@@ -71,7 +71,7 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 			if statement = v[1]; m[0] != "table" {
 				statement = v[1] + "\x00" + v[2] // SHOW CREATE for a routine returns its sql_mode, then its definition
 			}
-		}, "SHOW CREATE "+strings.ToUpper(m[0])+" "+QuoteName(schema)+"."+QuoteName(m[1]))
+		}, "SHOW CREATE "+strings.ToUpper(m[0])+" "+flavor.QuoteName(schema)+"."+flavor.QuoteName(m[1]))
 		var my *mysql.MySQLError
 		switch {
 		case flavor.Is(err, flavor.NoSuchTable, flavor.NoSuchRoutine):
@@ -132,9 +132,6 @@ func (r *Reader) normalize(ctx context.Context, schema string, text map[string]s
 	}
 	return nil
 }
-
-// QuoteName quotes an identifier.
-func QuoteName(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`" }
 
 // Rows runs a query and calls f with each row as strings. A NULL is passed as "\x00".
 func (r *Reader) Rows(ctx context.Context, f func([]string), query string, args ...any) error {

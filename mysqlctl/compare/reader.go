@@ -104,12 +104,12 @@ func (t Table) SupportsSnapshots() bool {
 func (t Table) String() string { return t.Schema + "." + t.Name }
 
 func (t Table) from() string {
-	text := " FROM " + QuoteName(t.Schema) + "." + QuoteName(t.Name)
+	text := " FROM " + flavor.QuoteName(t.Schema) + "." + flavor.QuoteName(t.Name)
 	if t.Kind == Versioned {
 		text += " FOR SYSTEM_TIME ALL"
 	}
 	if t.Index != "" {
-		text += " FORCE INDEX (" + QuoteName(t.Index) + ")"
+		text += " FORCE INDEX (" + flavor.QuoteName(t.Index) + ")"
 	}
 	return text
 }
@@ -181,9 +181,9 @@ func (c Column) ordered() bool {
 // value returns the SQL expression that selects a key column as text, which Column.literal can turn back into SQL.
 func (c Column) value() string {
 	if slices.Contains(texts, c.Type) {
-		return "HEX(" + QuoteName(c.Name) + ")"
+		return "HEX(" + flavor.QuoteName(c.Name) + ")"
 	}
-	return "CAST(" + QuoteName(c.Name) + " AS CHAR)"
+	return "CAST(" + flavor.QuoteName(c.Name) + " AS CHAR)"
 }
 
 var word, number10 = regexp.MustCompile(`^\w+$`), regexp.MustCompile(`^-?[0-9.]+$`)
@@ -213,7 +213,7 @@ func (c Column) literal(value string) (string, error) {
 
 // digest returns the SQL expression that represents the column in a row's checksum, as ASCII text.
 func (c Column) digest() string {
-	n := QuoteName(c.Name)
+	n := flavor.QuoteName(c.Name)
 	switch {
 	case slices.Contains(numbers, c.Type), slices.Contains(times, c.Type):
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
@@ -268,8 +268,8 @@ func (t Table) where(g Range) (string, error) {
 			if i == len(t.Key)-1 {
 				op = side.last
 			}
-			any = append(any, "("+equal+QuoteName(c.Name)+op+v+")")
-			equal += QuoteName(c.Name) + " = " + v + " AND "
+			any = append(any, "("+equal+flavor.QuoteName(c.Name)+op+v+")")
+			equal += flavor.QuoteName(c.Name) + " = " + v + " AND "
 		}
 		both = append(both, "("+strings.Join(any, " OR ")+")")
 	}
@@ -290,7 +290,7 @@ func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, e
 	}
 	var values, order []string
 	for _, c := range t.Key {
-		values, order = append(values, c.value()), append(order, QuoteName(c.Name))
+		values, order = append(values, c.value()), append(order, flavor.QuoteName(c.Name))
 	}
 	var at Bound
 	err = r.Rows(ctx, func(v []string) { at = v }, fmt.Sprintf("SELECT %s%s%s ORDER BY %s LIMIT %d, 1", strings.Join(values, ", "), t.from(), where, strings.Join(order, ", "), max(n-1, 0)))
@@ -334,7 +334,7 @@ func (r *Reader) Snapshot(ctx context.Context) error {
 // the table has no key or its engine has no row locks.
 func (r *Reader) LockRange(ctx context.Context, t Table, g Range) error {
 	if !t.SupportsSnapshots() || len(t.Key) == 0 {
-		return r.Exec(ctx, "LOCK TABLES "+QuoteName(t.Schema)+"."+QuoteName(t.Name)+" READ")
+		return r.Exec(ctx, "LOCK TABLES "+flavor.QuoteName(t.Schema)+"."+flavor.QuoteName(t.Name)+" READ")
 	}
 	where, err := t.where(g)
 	if err != nil {

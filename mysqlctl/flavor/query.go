@@ -162,14 +162,16 @@ func Quote(s string) string {
 	return "'" + r.Replace(s) + "'"
 }
 
+// QuoteName quotes an identifier.
+func QuoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
 // Definer converts a DEFINER column to the value of a DEFINER clause. In MariaDB, a definer without a host is a
 // role. MariaDB skips the version comment, and would otherwise take the role for an account at any host.
 func Definer(column string) string {
-	quote := func(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 	at := max(strings.LastIndexByte(column, '@'), 0) // use the last @, because a user name may contain an @ but a host name may not
 	user, host := column[:at], strings.TrimPrefix(column[at:], "@")
 	if host == "" {
-		return quote(user) + " /*!50700 @`` */"
+		return QuoteName(user) + " /*!50700 @`` */"
 	}
-	return quote(user) + "@" + quote(host)
+	return QuoteName(user) + "@" + QuoteName(host)
 }

@@ -38,7 +38,7 @@ func (n Name) where() string {
 	return " WHERE TABLE_SCHEMA = " + flavor.Quote(n.Schema) + " AND TABLE_NAME = " + flavor.Quote(n.Table)
 }
 
-func quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+func quote(name string) string { return flavor.QuoteName(name) }
 
 // IsSystemSchema reports whether a schema belongs to MySQL or to ha.
 func IsSystemSchema(name string) bool {

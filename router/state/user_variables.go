@@ -3,10 +3,10 @@ package state
 import (
 	"bytes"
 	"fmt"
-	"strings"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/mysqlctl/flavor"
 	"ha/router/protocol"
 )
 
@@ -26,7 +26,7 @@ func readUserVariables(server *protocol.Conn, names []string) (assignments []str
 		if !isASCII(name) {
 			return nil, UserVariables, nil
 		}
-		name = "@`" + strings.ReplaceAll(name, "`", "``") + "`"
+		name = "@" + flavor.QuoteName(name)
 		replies, err := server.Do(protocol.Query("SELECT "+name+" LIMIT 0"), protocol.Query(fmt.Sprintf(
 			"SELECT LEFT(CAST(%s AS BINARY),%d),%s LIMIT 1", name, left+1, asBinary("CHARSET("+name+")", "COLLATION("+name+")"))))
 		row, err := onlyRow(replies, 1, err)

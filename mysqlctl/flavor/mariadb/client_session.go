@@ -1,8 +1,6 @@
 package mariadb
 
 import (
-	"strings"
-
 	"ha/mysqlctl/flavor"
 )
 
@@ -18,7 +16,7 @@ var clientSession = flavor.ClientSession{
 		if current == "" {
 			return ""
 		}
-		return "SET ROLE `" + strings.ReplaceAll(current, "`", "``") + "`"
+		return "SET ROLE " + flavor.QuoteName(current)
 	},
 }
 
