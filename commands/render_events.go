@@ -7,10 +7,12 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"ha/api"
+	"ha/raftfsm"
 )
 
 // eventText returns an event's text, followed by how long writes were blocked, if they were.
 func eventText(text string, outageMS int64) string {
+	text = raftfsm.Reworded(text)
 	if outageMS == 0 {
 		return text
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"ha/raftfsm"
 	"ha/status"
 	"ha/status/explain"
 )
@@ -22,7 +23,7 @@ func renderExplanation(s explain.Explanation) string {
 		}
 		b.WriteString(renderForecast(s.Now))
 	}
-	return b.String()
+	return raftfsm.Reworded(b.String())
 }
 
 func renderChange(c *explain.Change) string {
@@ -110,7 +111,7 @@ func closingOf(c *explain.Change) string {
 
 func sealedNodeText(n explain.SealedNode, c *explain.Change) string {
 	if !n.Answered {
-		return "nothing" + status.Colon(n.Error)
+		return "unknown" + status.Colon(n.Error)
 	}
 	text, promoted := "every row", n.Name == c.Primary
 	switch {

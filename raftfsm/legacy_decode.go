@@ -88,6 +88,17 @@ func DecodeCause(cause Cause, why string) Cause {
 	return ""
 }
 
+var reworded = strings.NewReplacer(
+	textSilent, "no message arrived from ",
+	textNeither, ", not even at its replicas",
+	textAnswered, ", and had confirmed commits that no replica acknowledged",
+	textDiskFailed, " has a fault (",
+)
+
+// Reworded returns text with clearer wording for the reasons of a failover. The result is only for display,
+// because older releases parse the stored wording.
+func Reworded(text string) string { return reworded.Replace(text) }
+
 func decodeTarget(why string) string {
 	if name, ok := strings.CutPrefix(why, textSwitchover); ok {
 		return name

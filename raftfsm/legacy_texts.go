@@ -28,6 +28,7 @@ const (
 	textAnswered   = ", and answered commits that nobody had acknowledged"
 	textFenced     = " is read-only: its agent fenced it"
 	textDiskOf     = "the disk of "
+	textDiskFailed = " is not well ("
 	textSilent     = "nothing was heard of "
 	textNeither    = ", by its replicas neither"
 	textLost       = " was lost while it was being promoted"
@@ -132,7 +133,7 @@ func leaseExpired(name string) reason {
 }
 
 func diskFailed(name, code string) reason {
-	return reason{CauseDisk, textDiskOf + name + " is not well (" + code + ")"}
+	return reason{CauseDisk, textDiskOf + name + textDiskFailed + code + ")"}
 }
 
 func mysqldHangs(name string, promoting bool) reason {

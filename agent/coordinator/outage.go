@@ -38,7 +38,7 @@ func (g *outageTracker) answered(o raftfsm.Order, now time.Time) {
 	case o.Op == raftfsm.OpPrepare:
 		g.steps = append(g.steps, step{"the new primary has applied everything", now})
 	case o.Op == raftfsm.OpPromote:
-		g.steps = append(g.steps, step{"the new primary is open", now})
+		g.steps = append(g.steps, step{"the new primary is writable", now})
 	case o.Op == raftfsm.OpBarrier && len(g.steps) > 0:
 		g.steps = append(g.steps, step{"its first row is acknowledged", now})
 	}
@@ -192,7 +192,7 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 	case cmd.Kind == raftfsm.CmdPromote:
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.tracker.steps = append(c.tracker.steps, step{"the next reign is recorded", c.Now()})
+		c.tracker.steps = append(c.tracker.steps, step{"the new epoch is recorded", c.Now()})
 	case cmd.Kind == raftfsm.CmdRevoke:
 		s, v, _ := c.Snapshot()
 		c.mu.Lock()

@@ -61,6 +61,8 @@ func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.
 	a := o.Answer
 	switch {
 	case a == nil:
+	case a.Code == coded.CodeUnreachable:
+		n.Error = "its agent did not answer"
 	case !a.OK:
 		n.Error = a.Err
 	default:
