@@ -60,7 +60,7 @@ func backupCommand() *cli.Command {
 				Name: "verify", Usage: "check a backup against its manifest", ArgsUsage: "DIR/NAME",
 				Description: "Reads the whole backup, and the backups that it builds on. DIR may be s3://BUCKET/PREFIX.\n" +
 					"An encrypted backup is decrypted if there is a private key; otherwise only its checksums are compared.\n" +
-					"Exit codes: 0 intact, 1 damaged (the output names the damaged file), 3 the key does not fit.",
+					"Exit codes: 0 intact, 1 damaged (the output names the damaged file), 3 wrong key.",
 				Flags:  []cli.Flag{agentConfigFlag(), identityFlag()},
 				Action: verifyBackup,
 			},

@@ -39,7 +39,7 @@ func routerTable(routers []api.RouterStatus, wide bool) string {
 	return "\n" + plainTable(header, rows) + "\n" + notes.String()
 }
 
-// sessionsLine says what the routers did with their sessions, or returns "" without routers.
+// sessionsLine describes what the routers did with their sessions, or returns "" without routers.
 func sessionsLine(r *api.SessionReport) string {
 	if r == nil {
 		return ""

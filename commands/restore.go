@@ -84,7 +84,7 @@ func restore(c *cli.Context) error {
 		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
 	}
-	if job != nil || c.Bool("rescue") { // both run beside a cluster that may still be archiving
+	if job != nil || c.Bool("rescue") { // both run alongside a cluster that may still be archiving
 		logs := archive.Open(r.Logs, "")
 		if len(found) > 0 && found[0].logs != nil {
 			logs = found[0].logs

@@ -17,7 +17,7 @@ func routerCommand() *cli.Command {
 	env := func(name string) []string { return []string{"HA_ROUTER_" + name} }
 	return &cli.Command{
 		Name:  "router",
-		Usage: "lead this host's applications to the primary, and keep their sessions when it changes",
+		Usage: "route this host's applications to the primary, and keep their sessions when it changes",
 		Description: "Run it on the application's host, and connect to it as if it were MySQL (see docs/guides/router.md).\n" +
 			"An address that contains a slash is a Unix socket. Each flag has an environment variable, such as\n" +
 			"HA_ROUTER_READ_LISTEN for --read-listen, in which commas separate several addresses.\n" +
@@ -25,14 +25,14 @@ func routerCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "agent", EnvVars: env("AGENT"), Usage: "`ADDRESS` of an agent, host[:port]; may be repeated"},
 			&cli.StringFlag{Name: "credential-file", EnvVars: env("CREDENTIAL_FILE"), Usage: "`FILE` with the output of ha router credential"},
-			&cli.StringSliceFlag{Name: "listen", EnvVars: env("LISTEN"), Usage: "`ADDRESS` that leads to the primary; may be repeated (default: " + router.DefaultListen + ")"},
-			&cli.StringSliceFlag{Name: "read-listen", EnvVars: env("READ_LISTEN"), Usage: "`ADDRESS` that leads to the replicas; may be repeated"},
+			&cli.StringSliceFlag{Name: "listen", EnvVars: env("LISTEN"), Usage: "`ADDRESS` to listen on for connections to the primary; may be repeated (default: " + router.DefaultListen + ")"},
+			&cli.StringSliceFlag{Name: "read-listen", EnvVars: env("READ_LISTEN"), Usage: "`ADDRESS` to listen on for connections to the replicas; may be repeated"},
 			&cli.StringFlag{Name: "http", EnvVars: env("HTTP"), Usage: "`ADDRESS` that serves /health and /metrics"},
 			&cli.BoolFlag{Name: "allow-remote", EnvVars: env("ALLOW_REMOTE"), Usage: "allow listening on addresses other than loopback, as in a container"},
 			&cli.DurationFlag{Name: "max-lag", EnvVars: env("MAX_LAG"), Value: router.DefaultMaxLag, Usage: "use only replicas that are at most `TIME` behind"},
-			&cli.BoolFlag{Name: "read-fallback", EnvVars: env("READ_FALLBACK"), Usage: "lead the read port to the primary while no replica can be used"},
+			&cli.BoolFlag{Name: "read-fallback", EnvVars: env("READ_FALLBACK"), Usage: "route the read port to the primary while no replica can be used"},
 			&cli.DurationFlag{Name: "wait", EnvVars: env("WAIT"), Value: router.DefaultWait, Usage: "`TIME` that a client waits for a server before it gets an error"},
-			&cli.IntFlag{Name: "max-connections", EnvVars: env("MAX_CONNECTIONS"), Value: router.DefaultMaxConnections, Usage: "largest `NUMBER` of client connections"},
+			&cli.IntFlag{Name: "max-connections", EnvVars: env("MAX_CONNECTIONS"), Value: router.DefaultMaxConnections, Usage: "maximum `NUMBER` of client connections"},
 			&cli.StringFlag{Name: "max-packet", EnvVars: env("MAX_PACKET"), Value: "1GiB", Usage: "`SIZE` of the largest command that a client may send"},
 			&cli.StringFlag{Name: "server-tls", EnvVars: env("SERVER_TLS"), Value: "verify", Usage: "`MODE` of TLS to the servers: verify or off"},
 			&cli.StringFlag{Name: "tls-cert", EnvVars: env("TLS_CERT"), Usage: "PEM `FILE` with the certificate that clients see (default: a self-signed one)"},

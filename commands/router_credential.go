@@ -16,7 +16,7 @@ func routerCredentialCommand() *cli.Command {
 		Name:  "credential",
 		Usage: "print the credential with which routers connect to the agents",
 		Description: "Run it on a host that has the cluster's secret, and copy the output to the routers' hosts.\n" +
-			"The credential does not reveal the secret. It ends with `ha secret rotate`.",
+			"The credential does not reveal the secret. `ha secret rotate` invalidates it.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret; default: the secret of the configuration"},
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` with the cluster's secret", EnvVars: []string{"HA_CONFIG"}},

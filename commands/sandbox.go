@@ -39,7 +39,7 @@ func sandboxCommand() *cli.Command {
 				Name:  "up",
 				Usage: "create a sandbox and start it",
 				Description: "The first node is n1 at 127.0.1.1, agent port 8801, MySQL port 3306. The MySQL account app\n" +
-					"(password app) has all rights in the schema app. A router at n1's address leads port 6446 to the\n" +
+					"(password app) has all rights in the schema app. A router at n1's address routes port 6446 to the\n" +
 					"primary and port 6447 to the replicas. Returns when every replica acknowledges.",
 				Flags: []cli.Flag{
 					&cli.IntFlag{Name: "nodes", Usage: "`NUMBER` of nodes with a mysqld", Value: sandbox.DefaultNodes},

@@ -55,7 +55,7 @@ func (s *statusMonitor) acknowledgeHeld(ctx context.Context, fl flavor.Flavor) e
 	last := files[len(files)-1]
 	end := fileSize(last)
 	if end == 0 || end > math.MaxUint32 {
-		return fmt.Errorf("%s has %d bytes, which is no position in the replication protocol", last, end)
+		return fmt.Errorf("%s has %d bytes, which is out of range for a replication position", last, end)
 	}
 	setup, held, err := fl.HeldByReplica(ctx, s.conn.read)
 	if err != nil || !held {

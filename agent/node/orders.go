@@ -489,7 +489,7 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 	case err != nil:
 		return err
 	case done.AtStart: // only a start within this order does it, so ctx must last until then
-		e.log.Info("mysqld will cut off the unacknowledged transactions when it starts", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
+		e.log.Info("mysqld will truncate the unacknowledged transactions when it starts", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
 	case done.Transactions > 0:
 		e.log.Info("unacknowledged transactions cut off", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
 	}

@@ -1,4 +1,4 @@
-// Package routers serves the routers that are connected to this agent. It tells them where sessions belong, and
+// Package routers serves the routers that are connected to this agent. It sends them the routes, and
 // drains them before a switchover.
 package routers
 
@@ -74,7 +74,7 @@ func (s *Service) serve(conn net.Conn) {
 	defer conn.Close()
 	r, err := greet(conn)
 	if err != nil {
-		s.env.Log.Debug("a router did not introduce itself", "remote", conn.RemoteAddr(), "err", err)
+		s.env.Log.Debug("a router sent no valid first message", "remote", conn.RemoteAddr(), "err", err)
 		return
 	}
 	s.mu.Lock()

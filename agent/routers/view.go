@@ -15,7 +15,7 @@ import (
 	"ha/raftfsm"
 )
 
-// startGrace is how long a starting agent may say nothing about its mysqld, so that routers keep using the server.
+// startGrace is how long a starting agent may report nothing about its mysqld, so that routers keep using the server.
 const startGrace = 5 * time.Second
 
 // Sources are the facts that other components own. None of the functions may block.
@@ -28,7 +28,7 @@ type Sources struct {
 	Lost func() []raftfsm.NodeID
 }
 
-// Viewer tells routers what this agent knows.
+// Viewer sends this agent's view of the cluster to the routers.
 type Viewer struct {
 	env     *component.Env
 	sources Sources

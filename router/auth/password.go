@@ -20,7 +20,7 @@ const passwordAdvice = "connect through the router's Unix socket or with TLS, or
 // keyRequests holds the message with which each plugin asks for the other side's public key.
 var keyRequests = map[string][]byte{sha256: {1}, cachingSHA2: {2}}
 
-// canAsk reports whether the client waits to hear if caching_sha2_password needs its password.
+// canAsk reports whether the client waits to learn whether caching_sha2_password needs its password.
 func (e *Exchange) canAsk() bool {
 	return e.client != nil && !e.asked && e.credential.proof.plugin == cachingSHA2 && !e.credential.proof.empty()
 }

@@ -35,7 +35,7 @@ type Vault struct {
 	asking   map[clientKind]chan struct{}
 }
 
-// clientKind stands for clients that are probably configured alike.
+// clientKind groups clients that are probably configured alike.
 type clientKind struct{ user, driver string }
 
 // NewVault returns an empty vault.

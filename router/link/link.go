@@ -98,7 +98,7 @@ func (l *Link) Survey(ctx context.Context, server string, sessions []uint32) (ma
 	a := l.reached[server]
 	l.mu.Unlock()
 	if a == nil {
-		return nil, fmt.Errorf("the agent of %s is not reached", server)
+		return nil, fmt.Errorf("the agent of %s is unreachable", server)
 	}
 	found, err := a.survey(ctx, sessions)
 	if err != nil {
@@ -195,7 +195,7 @@ func (l *Link) learn(e event) {
 			e.from.refuse(wire.ErrOtherNode)
 		}
 	default:
-		l.topology.heard(e.from.addr, time.Now())
+		l.topology.confirm(e.from.addr, time.Now())
 		return
 	}
 	reached := map[string]*agent{}

@@ -62,7 +62,7 @@ func (t *topology) primary() (p primary, why string) {
 	case c.External != "":
 		return p, "the cluster follows the external source " + c.External + ", and accepts writes only after `ha cutover`"
 	case t.isLost(p.Node):
-		return p, "`ha recover` has given up the primary, and no other has been promoted yet"
+		return p, "`ha recover` has excluded the primary, and no other has been promoted yet"
 	case c.Phase == raftfsm.PhaseRevoke && c.Planned == 0: // a planned change can still be given up
 		return p, "the cluster is choosing a primary: " + c.Why
 	case !member:

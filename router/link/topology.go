@@ -15,7 +15,7 @@ type knowledge struct {
 	Cluster routing.Cluster `json:"cluster"`
 	// Opened is the latest primary that has accepted writes. It may be ahead of Cluster.
 	Opened primary `json:"opened"`
-	// Lost lists the nodes that `ha recover` has given up. They may still run, and believe in an earlier state.
+	// Lost lists the nodes that `ha recover` has given up. They may still run, with an earlier state.
 	Lost    []raftfsm.NodeID                  `json:"lost,omitempty"`
 	Servers map[raftfsm.NodeID]routing.Server `json:"servers"`
 }
@@ -75,7 +75,7 @@ func (t *topology) update(addr string, v routing.View, now time.Time) bool {
 		t.Opened = primary{v.Writable, v.Node}
 	}
 	t.updateServers(v)
-	t.heard(addr, now)
+	t.confirm(addr, now)
 	return true
 }
 
@@ -114,8 +114,8 @@ func (t *topology) updateServers(v routing.View) {
 	})
 }
 
-// heard records that the view from addr still holds.
-func (t *topology) heard(addr string, now time.Time) {
+// confirm records that the view from addr still holds.
+func (t *topology) confirm(addr string, now time.Time) {
 	if v, ok := t.views[addr]; ok && t.knowsEpoch(v) {
 		t.confirmed[v.Node] = now
 		if s, known := t.Servers[v.Node]; known && v.Server != nil {
@@ -128,7 +128,7 @@ func (t *topology) heard(addr string, now time.Time) {
 func (t *topology) disconnected(addr string, why error) {
 	delete(t.views, addr)
 	if t.Cluster.ID == "" {
-		t.unreached = "the router reaches no agent: " + why.Error()
+		t.unreached = "the router cannot reach any agent: " + why.Error()
 	}
 }
 

@@ -88,7 +88,7 @@ func TestReplicas(t *testing.T) {
 		t.Helper()
 		now = now.Add(d)
 		for addr := range top.views {
-			top.heard(addr, now)
+			top.confirm(addr, now)
 		}
 		if got := strings.Join(names(top.routes(now).Replicas), ""); got != want {
 			t.Errorf("%s: %q, want %q", what, got, want)

@@ -6,7 +6,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 )
 
-// nullColumn stands for NULL in a row of the text protocol.
+// nullColumn encodes NULL in a row of the text protocol.
 const nullColumn = 0xfb
 
 // decoder reads the fields of a packet. After the packet has ended too early, it returns zero values and sets err.

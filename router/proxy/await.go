@@ -27,7 +27,7 @@ func unreachable(t target, err error) notYet {
 	return notYet(fmt.Sprintf("cannot use %s: %v", t.Name, err))
 }
 
-// unavailable says why a port has no server.
+// unavailable returns why a port has no server.
 func unavailable(v *view, port Port) notYet {
 	if port == Read && v.Primary != nil {
 		return "no replica is within the lag limit (see --max-lag and --read-fallback)"

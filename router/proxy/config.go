@@ -35,7 +35,7 @@ type HiddenState struct {
 	Variables []string
 }
 
-// Port says which servers a listener leads to.
+// Port selects the servers for the clients of a listener.
 type Port string
 
 // The kinds of listeners.
@@ -52,7 +52,7 @@ type Server struct {
 	TLS *tls.Config
 }
 
-// Routes says where sessions belong.
+// Routes lists the servers that sessions are sent to.
 type Routes struct {
 	// Epoch changes with every promotion.
 	Epoch uint64

@@ -46,7 +46,7 @@ func New(config Config) (*Proxy, error) {
 	return p, nil
 }
 
-// SetRoutes says where sessions belong from now on. It does not end a hold.
+// SetRoutes replaces the routes. It does not end a hold.
 func (p *Proxy) SetRoutes(r Routes) {
 	if p.routing.setRoutes(r) {
 		wait.Signal(p.wakeMover)

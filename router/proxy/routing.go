@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// gate says which commands may reach the primary.
+// gate determines which commands may reach the primary.
 type gate int
 
 const (
@@ -70,7 +70,7 @@ type routing struct {
 
 func (r *routing) init(readFallback bool) {
 	r.readFallback = readFallback
-	r.current.Store(&view{Routes: Routes{Why: "the router has not heard from an agent yet"}, outdated: make(chan struct{})})
+	r.current.Store(&view{Routes: Routes{Why: "the router has not reached an agent yet"}, outdated: make(chan struct{})})
 }
 
 func (r *routing) view() *view { return r.current.Load() }

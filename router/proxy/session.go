@@ -27,7 +27,7 @@ const lingerTime = time.Second
 
 // session is one client connection. Its goroutine holds mu while it works, and releases it while it waits for the client's
 // next command or for a server. Other goroutines then inspect or move the session. They never wait for mu, so a slow client
-// delays nobody.
+// delays no other session.
 type session struct {
 	proxy  *Proxy
 	port   Port

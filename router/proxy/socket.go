@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// socket is a connection that notices when the other end closes it, even while nobody reads from it.
+// socket is a connection that notices when the other end closes it, even while it is not being read.
 type socket struct {
 	net.Conn
 	raw syscall.RawConn

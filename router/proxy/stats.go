@@ -9,7 +9,7 @@ import (
 	"ha/router/state"
 )
 
-// newsDelay is how long after losing a connection the proxy may hear that its server has failed.
+// newsDelay is how long after losing a connection the proxy may learn that its server has failed.
 const newsDelay = 2 * time.Second
 
 type counters struct {
@@ -44,7 +44,7 @@ func (c *counters) count(term uint64, why state.Reason) {
 	}
 }
 
-// countClosed records a session that could not be moved. If the connection is lost while all seems well, it counts only
+// countClosed records a session that could not be moved. If the connection is lost while the server seems healthy, it counts only
 // once the server turns out to have failed, because KILL and wait_timeout look the same.
 func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 	b, account, port := s.backend.Load(), s.account.Load(), s.port

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Flags say what a statement may do.
+// Flags describe what a statement may do.
 type Flags uint32
 
 // The flags of a statement.
@@ -69,7 +69,7 @@ type Effects struct {
 	Collation string
 	// Trackers are the assignments that change the session trackers.
 	Trackers []Span
-	// Kill is the connection ID in a KILL statement, which stands at KillAt.
+	// Kill is the connection ID in a KILL statement, and KillAt is its position.
 	Kill   uint32
 	KillAt Span
 }
@@ -113,7 +113,7 @@ type scanner struct {
 	statements int // before the current one
 }
 
-// statement notes what follows from the kind of a statement. l stands behind its first word.
+// statement records the effects that the kind of a statement implies. l is positioned after its first word.
 func (s *scanner) statement(first token, l lexer) {
 	var buffer [40]byte
 	switch string(first.upper(&buffer)) {

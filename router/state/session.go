@@ -17,7 +17,7 @@ import (
 	"ha/router/sqlscan"
 )
 
-// Reason says why a session cannot be moved.
+// Reason is why a session cannot be moved.
 type Reason string
 
 func (r Reason) Error() string { return string(r) }

@@ -8,7 +8,7 @@ import (
 // maxColumns is MySQL's limit on the columns of a table.
 const maxColumns = 4096
 
-// column says how many bytes a value takes: size bytes, or as many as a length of prefix bytes says.
+// column describes the size of a value: either size bytes, or a length that is stored in prefix bytes.
 type column struct{ size, prefix int }
 
 // table is the content of a Table_map event.

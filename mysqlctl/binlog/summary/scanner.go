@@ -167,7 +167,7 @@ func (s *Scanner) ends(header []byte, size int64) bool {
 	return binlog.EndsDomainTransaction(s.first, event, s.checksums)
 }
 
-// sizeLimit returns the largest valid size of the next event. It tells a damaged size from a torn end.
+// sizeLimit returns the largest valid size of the next event. It distinguishes a damaged size from a torn end.
 func (s *Scanner) sizeLimit(kind replication.EventType) int64 {
 	switch {
 	case s.header != nil && s.header.Length == 0:
