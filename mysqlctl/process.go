@@ -28,7 +28,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	proc := s.current.Load()
 	if proc == nil || proc.PID != pid || !proc.Alive() {
 		var err error
-		if proc, err = process.Watch(pid, nil); errors.Is(err, os.ErrProcessDone) {
+		if proc, err = process.Adopt(pid); errors.Is(err, os.ErrProcessDone) {
 			return false, nil
 		} else if err != nil {
 			return false, err

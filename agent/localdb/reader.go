@@ -21,8 +21,8 @@ type Reader struct {
 	*component.Env
 
 	mu     sync.Mutex
-	server *mysqlctl.Server // reused, because each Server keeps watching mysqld until mysqld exits
-	up     bool             // whether server is connected
+	server *mysqlctl.Server
+	up     bool // whether server is connected
 	users  int
 	idle   *time.Timer
 }

@@ -75,17 +75,19 @@ func (p *Process) wait() {
 	defer close(p.Exited)
 	defer p.markDead()
 	if p.fd == nil || !awaitPidfd(p.fd) {
-		for {
-			start, state, err := procStat(p.PID)
-			if err != nil || start != p.start || state == 'Z' {
-				break
-			}
+		for !p.hasEnded() {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
 	if p.child != nil {
 		_ = p.child.Wait()
 	}
+}
+
+// hasEnded reports whether /proc shows that the process is gone or a zombie.
+func (p *Process) hasEnded() bool {
+	start, state, err := procStat(p.PID)
+	return err != nil || start != p.start || state == 'Z'
 }
 
 // awaitPidfd blocks until the process or thread of a pidfd exits, without tying up an OS thread.
