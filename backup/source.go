@@ -9,8 +9,6 @@ import (
 	"path"
 	"path/filepath"
 
-	"golang.org/x/sync/errgroup"
-
 	"ha/backup/objects"
 	"ha/backup/pack"
 	"ha/internal/crypt"
@@ -75,7 +73,7 @@ func (s Source) copyPlain(ctx context.Context, m *xtra.Manifest, dir string, pro
 			return err
 		}
 	}
-	return InParallel(ctx, m.Files, func(ctx context.Context, f xtra.File) error {
+	return pack.InParallel(ctx, m.Files, func(ctx context.Context, f xtra.File) error {
 		in, err := s.Store.Open(ctx, path.Join(s.Name, xtra.BackupData, f.Path))
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s %w: it is missing", f.Path, xtra.ErrDiffers)
@@ -90,21 +88,6 @@ func (s Source) copyPlain(ctx context.Context, m *xtra.Manifest, dir string, pro
 		}
 		return xtra.CopyChecked(ctx, to, in, f, progress)
 	})
-}
-
-// InParallel calls do for all items, pack.Workers at a time, and stops at the first error.
-func InParallel[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
-	g, running := errgroup.WithContext(ctx)
-	g.SetLimit(pack.Workers)
-	for _, item := range items {
-		if running.Err() == nil {
-			g.Go(func() error { return do(running, item) })
-		}
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
 }
 
 // Verified is the result of verifying a backup.

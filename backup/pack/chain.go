@@ -11,8 +11,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"ha/backup/objects"
 	"ha/coded"
 	"ha/xtra"
@@ -101,19 +99,17 @@ func (c Chain) each(ctx context.Context, names func(*xtra.Packed) []string, do f
 			return err
 		}
 	}
-	g, running := errgroup.WithContext(ctx)
-	g.SetLimit(Workers)
+	type object struct {
+		of   *Member
+		name string
+	}
+	var all []object
 	for _, b := range c {
 		for _, name := range names(b.Packed) {
-			if running.Err() == nil {
-				g.Go(func() error { return do(running, b, name) })
-			}
+			all = append(all, object{b, name})
 		}
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
+	return InParallel(ctx, all, func(ctx context.Context, o object) error { return do(ctx, o.of, o.name) })
 }
 
 // NewMember returns the packed backup with the given name and manifest, without its base.

@@ -13,8 +13,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"ha/internal/crypt"
 )
 
@@ -114,25 +112,21 @@ func (p *Packer) stores(block int64) bool { return p.changed == nil || p.changed
 
 // sumAll computes the checksums of all blocks.
 func (p *Packer) sumAll(ctx context.Context, progress func(n int64)) error {
-	g, running := errgroup.WithContext(ctx)
-	g.SetLimit(Workers)
-	for from := int64(0); from < p.blocks && running.Err() == nil; from += partBlocks {
-		g.Go(func() error {
-			buf := chunks.Get().(*chunk)
-			defer chunks.Put(buf)
-			for _, r := range p.runs(from, min(from+partBlocks, p.blocks)) {
-				if err := p.read(running, r, buf, true, io.Discard); err != nil {
-					return err
-				}
-				progress(r.Length)
+	var starts []int64
+	for from := int64(0); from < p.blocks; from += partBlocks {
+		starts = append(starts, from)
+	}
+	return InParallel(ctx, starts, func(ctx context.Context, from int64) error {
+		buf := chunks.Get().(*chunk)
+		defer chunks.Put(buf)
+		for _, r := range p.runs(from, min(from+partBlocks, p.blocks)) {
+			if err := p.read(ctx, r, buf, true, io.Discard); err != nil {
+				return err
 			}
-			return nil
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
+			progress(r.Length)
+		}
+		return nil
+	})
 }
 
 // compare returns the blocks whose checksums differ from those in base.

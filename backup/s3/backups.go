@@ -109,7 +109,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return backup.InParallel(ctx, all, func(ctx context.Context, o object) error { return s.remove(ctx, o.name) })
+	return pack.InParallel(ctx, all, func(ctx context.Context, o object) error { return s.remove(ctx, o.name) })
 }
 
 // Tidy removes a cluster's abandoned uploads.

@@ -8,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 
-	"ha/backup"
 	"ha/backup/objects"
 	"ha/backup/pack"
 	"ha/coded"
@@ -35,7 +34,7 @@ func (s *Store) Copy(ctx context.Context, dir string, throttle int64) error {
 		sizes[o.name] = o.size
 	}
 	from := objects.Throttled(objects.Dir(dir), throttle)
-	err = backup.InParallel(ctx, files, func(ctx context.Context, f xtra.File) error {
+	err = pack.InParallel(ctx, files, func(ctx context.Context, f xtra.File) error {
 		name := path.Join(m.Name, f.Path)
 		if size, ok := sizes[name]; ok && size == f.Size {
 			if sum, err := s.metadata(ctx, name, sumKey); err != nil || sum == f.SHA256 {
