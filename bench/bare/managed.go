@@ -34,7 +34,7 @@ func (b *Cluster) Whole(ctx context.Context) (*Server, error) {
 			return nil, fmt.Errorf("%s does not replicate: %w", s.Name, err)
 		}
 		if from != primary.IP || receives != "ON" || applies != "ON" {
-			return nil, fmt.Errorf("%s replicates from %s (%s, %s), and %s is open", s.Name, from, receives, applies, primary.Name)
+			return nil, fmt.Errorf("%s replicates from %s (%s, %s), and %s is writable", s.Name, from, receives, applies, primary.Name)
 		}
 	}
 	return primary, nil
@@ -51,12 +51,12 @@ func (b *Cluster) Open(ctx context.Context) (*Server, error) {
 			continue
 		}
 		if open != nil {
-			return nil, fmt.Errorf("%s and %s are open", open.Name, s.Name)
+			return nil, fmt.Errorf("%s and %s are writable", open.Name, s.Name)
 		}
 		open = s
 	}
 	if open == nil {
-		return nil, errors.New("no server is open")
+		return nil, errors.New("no server is writable")
 	}
 	return open, nil
 }

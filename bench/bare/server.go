@@ -94,7 +94,7 @@ func (s *Server) Ended(ctx context.Context) error {
 	case <-s.exited:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("end of %s: %w", s.Name, ctx.Err())
+		return fmt.Errorf("stop %s: %w", s.Name, ctx.Err())
 	}
 }
 
@@ -117,7 +117,7 @@ func (s *Server) await(ctx context.Context, bound time.Duration, ok func(context
 			return fmt.Errorf("%s: %w", s.Name, ctx.Err())
 		case <-s.exited:
 			log, _ := os.ReadFile(filepath.Join(s.Dir, "log.err"))
-			return fmt.Errorf("%s has ended:\n%s", s.Name, log)
+			return fmt.Errorf("%s has exited:\n%s", s.Name, log)
 		case <-time.After(2 * time.Millisecond):
 		}
 	}

@@ -36,11 +36,11 @@ const (
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
-	rate := flag.Int("rate", 10000, "checks in a second")
+	rate := flag.Int("rate", 10000, "checks per second")
 	period := flag.Duration("for", 15*time.Second, "how long to measure")
-	base := flag.String("base-address", "127.0.63.0", "of the sandbox")
+	base := flag.String("base-address", "127.0.63.0", "base address of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
-	plain := flag.Bool("bare", false, "be the program that only answers")
+	plain := flag.Bool("bare", false, "run as the baseline HTTP server")
 	flag.Parse()
 	if *plain {
 		return serveBare()
@@ -77,8 +77,8 @@ func run(ctx context.Context) error {
 		pid  int
 		ask  func(context.Context) (int64, error)
 	}{
-		{"nobody asks the agent", agents[0], func(ctx context.Context) (int64, error) { <-ctx.Done(); return 0, nil }},
-		{"a program that only answers", alone, func(ctx context.Context) (int64, error) { return ask(ctx, at, *rate, false) }},
+		{"the agent, without checks", agents[0], func(ctx context.Context) (int64, error) { <-ctx.Done(); return 0, nil }},
+		{"a baseline HTTP server", alone, func(ctx context.Context) (int64, error) { return ask(ctx, at, *rate, false) }},
 		{"the agent", agents[0], func(ctx context.Context) (int64, error) { return ask(ctx, addr, *rate, false) }},
 		{"the agent, a connection for each check", agents[0], func(ctx context.Context) (int64, error) { return ask(ctx, addr, *rate/10, true) }},
 	} {
@@ -90,7 +90,7 @@ func run(ctx context.Context) error {
 		fmt.Printf("%-40s %6.0f checks/s: %4.1f %% of a core; %4.0f rows/s\n", doing.what, asked, cpu, rows)
 	}
 	ratio := (took[2] - took[0]) / took[1]
-	fmt.Printf("the agent takes %.2f times what the program takes\n", ratio)
+	fmt.Printf("the agent uses %.2f times the CPU of the baseline\n", ratio)
 	if ratio > maxRatio {
 		return fmt.Errorf("over %.1f times", maxRatio)
 	}
@@ -136,7 +136,7 @@ func listening(ctx context.Context, st *stage.Stage) (primary, addr string, err 
 			}
 		}
 		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
-			return "", "", fmt.Errorf("%s does not say that it is the primary: %w", addr, err)
+			return "", "", fmt.Errorf("%s does not report that it is the primary: %w", addr, err)
 		}
 	}
 }

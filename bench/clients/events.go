@@ -41,8 +41,8 @@ type series struct {
 	lastEnd time.Time
 }
 
-// run causes n events with strike. It uses the idle sessions after every probeEvery events, and after the last.
-func (s *series) run(ctx context.Context, name string, n, probeEvery int, strike func(context.Context, sandbox.Node, *event) error) ([]event, error) {
+// run causes n events with inject. It uses the idle sessions after every probeEvery events, and after the last.
+func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject func(context.Context, sandbox.Node, *event) error) ([]event, error) {
 	var events []event
 	for i := 1; i <= n; i++ {
 		primary, err := s.st.HealthyPrimary(ctx)
@@ -50,7 +50,7 @@ func (s *series) run(ctx context.Context, name string, n, probeEvery int, strike
 			return events, err
 		}
 		e := event{start: s.lastEnd}
-		if err := strike(ctx, primary, &e); err != nil {
+		if err := inject(ctx, primary, &e); err != nil {
 			return events, fmt.Errorf("%s %d: %w", name, i, err)
 		}
 		if err := s.clients.awaitCommits(ctx); err != nil {

@@ -17,7 +17,7 @@ var (
 	switchovers = flag.Int("switchovers", 100, "number of switchovers")
 	crashes     = flag.Int("crashes", 5, "how often the primary's mysqld is killed")
 	period      = flag.Duration("period", 400*time.Millisecond, "time between the transactions of an active session")
-	base        = flag.String("base-address", "127.0.62.0", "of the sandbox")
+	base        = flag.String("base-address", "127.0.62.0", "base address of the sandbox")
 	binary      = flag.String("ha", "", "path of ha; built if empty")
 )
 
@@ -35,19 +35,10 @@ func run(ctx context.Context) error {
 	case *period <= 0:
 		return errors.New("-period must be positive")
 	}
-	st, err := stage.Up(ctx, *binary, *base)
-	if err != nil {
-		return err
-	}
-	defer st.Down()
-	if err := st.PrintVersion(ctx); err != nil {
-		return err
-	}
-	haproxy, err := relay.HAProxy(ctx, st)
-	if err != nil {
-		return err
-	}
-	defer haproxy.Stop()
+	return relay.WithHAProxy(ctx, *binary, *base, comparePaths)
+}
+
+func comparePaths(ctx context.Context, st *stage.Stage, haproxy *relay.Relay) error {
 	router, err := relay.Router(ctx, st, 7446)
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ func awaitTurn(ctx context.Context, turn <-chan struct{}, timeout time.Duration)
 func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration) error {
 	first, err := netip.ParseAddr(base)
 	if err != nil || !first.Is4() {
-		return fmt.Errorf("-base-address %q is no IPv4 address", base)
+		return fmt.Errorf("-base-address %q is not an IPv4 address", base)
 	}
 	second := first.As4()
 	second[2]++

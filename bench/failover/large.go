@@ -47,7 +47,7 @@ func compareSizes(ctx context.Context, binary, base string, rounds int, has size
 	report(fmt.Sprintf("with %d GB more and %d idle clients", has.memoryGB, has.clients), large)
 	fmt.Printf("%s\nratio of p50: %s\n", verdict, stage.Compare(large, usual))
 	if p50 := stage.Percentile(large, 50); p50 > maxLargeGap {
-		return fmt.Errorf("too slow: clients of the large server wait for %s, and at most %s is promised", ms(p50), maxLargeGap)
+		return fmt.Errorf("too slow: clients of the large server wait for %s, and the goal is at most %s", ms(p50), maxLargeGap)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (s size) enlarge(ctx context.Context, st *stage.Stage, node string) (free f
 	}
 	if err != nil {
 		db.Close()
-		return nil, fmt.Errorf("have mysqld of %s hold %d GB and %d clients: %w", node, s.memoryGB, s.clients, err)
+		return nil, fmt.Errorf("load mysqld of %s with %d GB and %d clients: %w", node, s.memoryGB, s.clients, err)
 	}
 	return func() { idlers.Close(); db.Close() }, nil
 }

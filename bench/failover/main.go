@@ -34,18 +34,18 @@ func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 20, "how often the primary is killed")
-	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is killed; 0: not at all")
-	pace := flag.Duration("pace", time.Millisecond, "time between two rows that a writer wants to write")
+	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is killed; 0 skips this")
+	pace := flag.Duration("pace", time.Millisecond, "interval between a writer's rows")
 	logMB := flag.Int("log", 0, "MB that are written to each server's binary log first")
-	memory := flag.Int("memory", 0, "instead: GB of memory that the primary's mysqld holds in every other round")
-	clients := flag.Int("clients", 0, "instead: idle clients that it has in every other round")
-	base := flag.String("base-address", "127.0.60.0", "of the sandbox; the bare servers use the network after it")
+	memory := flag.Int("memory", 0, "separate benchmark: GB of memory that the primary's mysqld holds in every other round")
+	clients := flag.Int("clients", 0, "separate benchmark: idle clients of the primary in every other round")
+	base := flag.String("base-address", "127.0.60.0", "base address of the sandbox; the bare servers use the next network")
 	binary := flag.String("ha", "", "path of ha; built if empty")
-	stop := flag.Int("stop", 0, "instead: how often the primary's mysqld is killed, and shut down by somebody")
-	all := flag.Int("stop-all", 0, "and how often all servers are shut down at once after that")
-	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0: not at all")
+	stop := flag.Int("stop", 0, "separate benchmark: how often the primary's mysqld is killed, and how often it is shut down without ha")
+	all := flag.Int("stop-all", 0, "how often all servers are shut down at once, after the rounds of -stop")
+	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0 skips this")
 	hosts := flag.Int("hosts", 0, "how often the primary's host is lost, in a cluster of its own")
-	against := flag.String("against", "", "instead: path of another build of ha, whose cluster takes turns with this one's")
+	against := flag.String("against", "", "separate benchmark: path of another build of ha, whose cluster takes turns with this one's")
 	flag.Parse()
 	if *against != "" {
 		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace)
@@ -138,7 +138,7 @@ func judge(gaps, script []time.Duration) error {
 	err := ratio.AtMost(wantRatio, "the script's p50")
 	p95, usual := stage.Percentile(gaps, 95), stage.Percentile(script, 50)
 	if late := float64(p95) / float64(usual); len(gaps) >= enough && late > wantLate {
-		err = errors.Join(err, fmt.Errorf("too late at times: p95 is %.2f times the script's p50 (%s and %s), and at most %.1f is promised", late, ms(p95), ms(usual), wantLate))
+		err = errors.Join(err, fmt.Errorf("slow outliers: p95 is %.2f times the script's p50 (%s and %s), and the goal is at most %.1f", late, ms(p95), ms(usual), wantLate))
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	period := flag.Duration("for", time.Minute, "how long to measure")
-	base := flag.String("base-address", "127.0.62.0", "of the sandbox")
+	base := flag.String("base-address", "127.0.62.0", "base address of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	flag.Parse()
 	st, err := stage.Up(ctx, *binary, *base)

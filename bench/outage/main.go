@@ -68,15 +68,15 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 20, "how often each happens")
-	only := flag.String("only", "", "only what has this in its name: killed, switchover or power")
+	rounds := flag.Int("rounds", 20, "number of rounds for each event")
+	only := flag.String("only", "", "run only this event: killed, switchover or power")
 	flag.Parse()
 	events = slices.DeleteFunc(events, func(e event) bool { return !strings.Contains(e.name, *only) })
 	if len(events) == 0 {
 		return fmt.Errorf("-only %q: want killed, switchover or power", *only)
 	}
 	if m := lab.Missing(); m != "" {
-		return fmt.Errorf("no lab can be made here: %s", m)
+		return fmt.Errorf("cannot create the lab: %s", m)
 	}
 	here, err := filepath.Abs("ha")
 	if err != nil {
@@ -137,7 +137,7 @@ func measure(ctx context.Context, l *lab.Lab, rounds int) error {
 			}
 		}
 		fmt.Printf("%s: clients that try all servers: %s\n", e.name, summary(others))
-		errs = append(errs, e.judge("all clients of the virtual IP", all, others), e.judge("the one of them that waited longest", each, others))
+		errs = append(errs, e.judge("all clients of the virtual IP", all, others), e.judge("the slowest of them", each, others))
 	}
 	acks := slices.Concat(w.Stop(), direct.Stop())
 	slices.SortStableFunc(acks, func(a, b load.Ack) int { return a.At.Compare(b.At) })
@@ -165,7 +165,7 @@ func (e event) judge(who string, gaps, others []time.Duration) error {
 	if e.wantRatio == 0 {
 		return nil
 	}
-	if err := ratio.AtMost(e.wantRatio, "what those wait that try all servers"); err != nil {
+	if err := ratio.AtMost(e.wantRatio, "the outage of clients that try all servers"); err != nil {
 		return fmt.Errorf("%s: %s: %w", e.name, who, err)
 	}
 	return nil
@@ -229,12 +229,12 @@ func resumed(ctx context.Context, l *lab.Lab, w *load.Load, old string) error {
 		if moved.IsZero() {
 			st, err := l.Status(ctx)
 			if err != nil || st.Primary == "" || st.Primary == old {
-				return errors.Join(fmt.Errorf("no other primary than %s", old), err)
+				return errors.Join(fmt.Errorf("%s is still the primary", old), err)
 			}
 			moved = time.Now()
 		}
 		if time.Since(moved) <= after { // checking is expensive
-			return errors.New("there has just been another primary")
+			return errors.New("the primary has just changed")
 		}
 		return allWrite(l, w, moved.Add(after))
 	})

@@ -36,10 +36,10 @@ const (
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 20, "how often each is measured")
-	period := flag.Duration("for", 5*time.Second, "how long each time")
+	rounds := flag.Int("rounds", 20, "number of rounds")
+	period := flag.Duration("for", 5*time.Second, "duration of each measurement")
 	writers := flag.Int("writers", 16, "clients that write")
-	base := flag.String("base-address", "127.0.66.0", "of the sandbox")
+	base := flag.String("base-address", "127.0.66.0", "base address of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	flag.Parse()
 	if *rounds < enough || *writers < 1 || *writers > 90 || *period < time.Second || *period > lease/2 {
@@ -82,7 +82,7 @@ func run(ctx context.Context) error {
 	taken := stage.Median(m.taken)
 	fmt.Printf("all agents together take %.1f %% of a core meanwhile, %.1f %% of this machine\n", taken, taken/float64(runtime.NumCPU()))
 	if ratio.High < least {
-		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and at least %.2f is promised", ratio, least)
+		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and the goal is at least %.2f", ratio, least)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (m *meter) ready(ctx context.Context) error {
 		return err
 	}
 	if st.Primary != m.primary {
-		return fmt.Errorf("%s has taken over from %s: agents that were stopped are to disturb nothing", st.Primary, m.primary)
+		return fmt.Errorf("%s has taken over from %s: stopping the agents must not cause a failover", st.Primary, m.primary)
 	}
 	return load.AwaitCaughtUp(ctx, m.Servers, m.load)
 }

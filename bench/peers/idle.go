@@ -25,5 +25,5 @@ func (p *peer) idleUsage(ctx context.Context, period time.Duration) (string, err
 	for _, name := range slices.Sorted(maps.Keys(shares)) {
 		each = append(each, fmt.Sprintf("%s: %s", name, shares[name]))
 	}
-	return fmt.Sprintf("%s, at rest for %s\n- %s", p.name, period, strings.Join(each, "\n- ")), nil
+	return fmt.Sprintf("%s, idle for %s\n- %s", p.name, period, strings.Join(each, "\n- ")), nil
 }

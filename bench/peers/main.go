@@ -73,15 +73,15 @@ const (
 )
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 5, "how often each is struck in each way")
-	base := flag.String("base-address", "127.0.68.0", "of the sandbox; the others use the network after it")
-	only := flag.String("only", "", "only those whose names this regular expression finds")
-	by := flag.String("by", "", "strike in this way only: killed, frozen or switchover")
-	orchestratorPath := flag.String("orchestrator", "", "path of Orchestrator's program, which is compared then too")
-	xenonPath := flag.String("xenon", "", "path of Xenon's program, which is compared then too; it needs xenoncli beside it and MySQL 8.0 in HA_MYSQLD")
-	mysyncPath := flag.String("mysync", "", "path of mysync's program, which is compared then too; it needs ZooKeeper and MySQL 8.0 in HA_MYSQLD")
+	rounds := flag.Int("rounds", 5, "number of rounds for each tool and fault")
+	base := flag.String("base-address", "127.0.68.0", "base address of the sandbox; the others use the next network")
+	only := flag.String("only", "", "regular expression that selects tools by name")
+	by := flag.String("by", "", "inject only this fault: killed, frozen or switchover")
+	orchestratorPath := flag.String("orchestrator", "", "path of Orchestrator's binary, to include it")
+	xenonPath := flag.String("xenon", "", "path of Xenon's binary, to include it; it needs xenoncli in the same directory and MySQL 8.0 in HA_MYSQLD")
+	mysyncPath := flag.String("mysync", "", "path of mysync's binary, to include it; it needs ZooKeeper and MySQL 8.0 in HA_MYSQLD")
 	zkServer := flag.String("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh", "path of ZooKeeper's script zkServer.sh")
-	rest := flag.Duration("rest", 0, "how long to measure what the programs that look after the servers cost at rest")
+	rest := flag.Duration("rest", 0, "how long to measure the idle cost of each tool")
 	flag.Parse()
 	chosen, err := regexp.Compile(*only)
 	if err != nil {
@@ -147,24 +147,24 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	line := "| " + p.name + " |"
 	for _, way := range []struct {
 		name   string
-		strike func(*peer) fault
+		inject func(*peer) fault
 	}{{"killed", func(p *peer) fault { return p.kill }}, {"frozen", func(p *peer) fault { return p.freeze }}, {"switchover", func(p *peer) fault { return p.switchOver }}} {
-		if way.strike(p) == nil || by != "" && by != way.name {
+		if way.inject(p) == nil || by != "" && by != way.name {
 			line += " – |"
 			continue
 		}
 		var gaps []time.Duration
-		nobody := 0
+		timeouts := 0
 		for range rounds {
 			if err := p.renew(ctx); err != nil {
 				return err
 			}
-			gap, err := p.round(ctx, way.strike(p))
+			gap, err := p.round(ctx, way.inject(p))
 			switch {
 			case err == nil:
 				gaps = append(gaps, gap)
 			case p.again != nil && errors.Is(err, load.ErrNobody): // no failover is also a result
-				nobody++
+				timeouts++
 			default:
 				return err
 			}
@@ -172,8 +172,8 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 		if len(gaps) > 0 {
 			line += fmt.Sprintf(" %d ms, max %d", stage.Percentile(gaps, 50).Milliseconds(), stage.Percentile(gaps, 100).Milliseconds())
 		}
-		if nobody > 0 {
-			line += fmt.Sprintf(" (%d of %d times nobody served for 30 s)", nobody, rounds)
+		if timeouts > 0 {
+			line += fmt.Sprintf(" (%d of %d times no server accepted writes for 30 s)", timeouts, rounds)
 		}
 		line += " |"
 	}

@@ -78,7 +78,7 @@ func (b *bench) measureImpact(ctx context.Context, c copying) error {
 	gap, gapAt := load.LongestGap(acks, at, end)
 	quiet := load.Gap(acks, rested, rested.Add(took))
 	share := during / before
-	fmt.Printf("under load (%d writers, %s between two rows), %s: %s %s; longest time without an acknowledged row %d ms, %s after its start (%d ms in as long a time after it); %.0f rows/s, %.0f %% of the %.0f before\n",
+	fmt.Printf("under load (%d writers, %s between two rows), %s: %s %s; longest time without an acknowledged row %d ms, %s after its start (%d ms in an equal period afterwards); %.0f rows/s, %.0f %% of the %.0f before\n",
 		b.writers, b.pace, b.throttle, c.name, sec(took), gap.Milliseconds(), sec(gapAt.Sub(at)), quiet.Milliseconds(), during, 100*share, before)
 	if gap > wantGap {
 		b.st.Explain(at, gapAt.Add(-time.Second), gapAt.Add(gap+time.Second))
@@ -92,7 +92,7 @@ func (b *bench) measureImpact(ctx context.Context, c copying) error {
 	case !v.OK():
 		return fmt.Errorf("rows were lost: %s", v)
 	case quiet > wantGap:
-		return fmt.Errorf("the machine is too busy to tell: %d ms without a row, and without %s", quiet.Milliseconds(), c.name)
+		return fmt.Errorf("the machine is too busy for a result: %d ms without a row, even without %s", quiet.Milliseconds(), c.name)
 	case gap > wantGap || share < wantShare:
 		return fmt.Errorf("clients noticed %s: %d ms without a row (at most %d), %.0f %% of the rows (at least %.0f)",
 			c.name, gap.Milliseconds(), wantGap.Milliseconds(), 100*share, 100*wantShare)

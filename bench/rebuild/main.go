@@ -45,11 +45,11 @@ func main() { stage.Main(run) }
 func run(ctx context.Context) error {
 	var o options
 	flag.Float64Var(&o.size, "size", 5, "GB of data")
-	flag.IntVar(&o.rounds, "rounds", 3, "how often each is measured without load; 0: not at all")
-	flag.StringVar(&o.throttle, "throttle", "40MB", "of the rebuild and the backup under load; empty: they are not measured")
+	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds without load; 0 skips this")
+	flag.StringVar(&o.throttle, "throttle", "40MB", "rate limit of the rebuild and the backup under load; empty skips them")
 	flag.IntVar(&o.writers, "writers", 4, "writers, under load")
 	flag.DurationVar(&o.pace, "pace", 2*time.Millisecond, "time between two rows of a writer")
-	flag.StringVar(&o.base, "base-address", "127.0.64.0", "of the sandbox; the script's server uses the network after it")
+	flag.StringVar(&o.base, "base-address", "127.0.64.0", "base address of the sandbox; the script's server uses the next network")
 	flag.StringVar(&o.binary, "ha", "", "path of ha; built if empty")
 	flag.Parse()
 
@@ -78,7 +78,7 @@ func enoughRoom(dir string, need int64) error {
 		return err
 	}
 	if free := int64(fs.Bavail) * fs.Bsize; free < need {
-		return fmt.Errorf("%s has %d GB free, and this takes %d GB: make room, set TMPDIR, or use less data (SIZE=)", dir, free>>30, need>>30)
+		return fmt.Errorf("%s has %d GB free, and this takes %d GB: free some space, set TMPDIR, or use less data (SIZE=)", dir, free>>30, need>>30)
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func (b *bench) quiet(ctx context.Context) error {
 	fmt.Printf("from the start to lag 0, without load, median of %d: ha rebuild %s, script %s, files %s; ha has %.2f of the script's speed\n",
 		b.rounds, sec(h), sec(s), sec(f), ratio)
 	if ratio < want {
-		return fmt.Errorf("too slow: %.2f of the script's speed, and %.2f is wanted", ratio, want)
+		return fmt.Errorf("too slow: %.2f of the script's speed, and the goal is %.2f", ratio, want)
 	}
 	return nil
 }

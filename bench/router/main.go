@@ -17,7 +17,7 @@ var (
 	threads  = flag.Int("threads", 8, "throughput: number of connections")
 	sessions = flag.Int("sessions", 10000, "idle: number of idle sessions")
 	moves    = flag.Int("moves", 3, "idle: number of switchovers")
-	base     = flag.String("base-address", "127.0.62.0", "of the sandbox")
+	base     = flag.String("base-address", "127.0.62.0", "base address of the sandbox")
 	binary   = flag.String("ha", "", "path of ha; built if empty")
 )
 

@@ -30,19 +30,10 @@ type path struct {
 
 // throughput compares sysbench's point selects on each path.
 func throughput(ctx context.Context) error {
-	st, err := stage.Up(ctx, *binary, *base)
-	if err != nil {
-		return err
-	}
-	defer st.Down()
-	if err := st.PrintVersion(ctx); err != nil {
-		return err
-	}
-	haproxy, err := relay.HAProxy(ctx, st)
-	if err != nil {
-		return err
-	}
-	defer haproxy.Stop()
+	return relay.WithHAProxy(ctx, *binary, *base, comparePaths)
+}
+
+func comparePaths(ctx context.Context, st *stage.Stage, haproxy *relay.Relay) error {
 	plain, err := relay.Router(ctx, st, 7446, "--server-tls", "off")
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func (b *bench) measureClients(ctx context.Context) error {
 		}
 	}
 	b.count("connections", usualClients, b.clients)
-	b.took("a look at the server", look[0], look[1], maxPoll)
+	b.took("one poll of the server", look[0], look[1], maxPoll)
 	b.took("ending them", ended[0], ended[1], maxEnd)
 	return nil
 }
@@ -90,7 +90,7 @@ func (s *server) cutOff(ctx context.Context, c *load.Idlers) (time.Duration, err
 	cut.Wait()
 	took := time.Since(began)
 	if limited.Err() != nil {
-		err = errors.Join(err, errors.New("not all clients were cut off"))
+		err = errors.Join(err, errors.New("not all clients were disconnected"))
 	}
 	return took, err
 }

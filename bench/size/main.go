@@ -33,9 +33,9 @@ func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	var o options
-	flag.IntVar(&o.clients, "clients", 10_000, "connections of the large server; 0: that is not measured")
-	flag.IntVar(&o.tables, "tables", 10_000, "tablespaces of the large server: a table has one, or one for each partition; 0: that is not measured")
-	flag.DurationVar(&o.prepare, "prepare", 75*time.Second, "how long they may be made; what is there then is measured")
+	flag.IntVar(&o.clients, "clients", 10_000, "connections of the large server; 0 skips this")
+	flag.IntVar(&o.tables, "tables", 10_000, "tablespaces of the large server: a table has one, or one for each partition; 0 skips this")
+	flag.DurationVar(&o.prepare, "prepare", 75*time.Second, "time limit for creating the tablespaces; those created by then are measured")
 	flag.StringVar(&o.dir, "dir", os.TempDir(), "where the servers have their data: 120 kB for each tablespace, twice")
 	flag.Parse()
 	dir, err := os.MkdirTemp(o.dir, "ha-bench-size-")
@@ -70,7 +70,7 @@ func (b *bench) count(what string, usual, large int) {
 func (b *bench) took(what string, usual, large, limit time.Duration) {
 	fmt.Printf("  %-30s %12s %12s %8s\n", what, short(usual), short(large), ratio(float64(usual), float64(large)))
 	if limit > 0 && large > limit {
-		b.over = append(b.over, fmt.Sprintf("%s took %s, and may take %s", what, short(large), limit))
+		b.over = append(b.over, fmt.Sprintf("%s took %s, and the limit is %s", what, short(large), limit))
 	}
 }
 

@@ -80,7 +80,7 @@ func (s *server) end() {
 	ctx, cancel := context.WithTimeout(context.Background(), setupTimeout)
 	defer cancel()
 	if err := errors.Join(s.Kill(ctx), s.Close()); err != nil {
-		fmt.Fprintln(os.Stderr, "end a server:", err)
+		fmt.Fprintln(os.Stderr, "stop a server:", err)
 		return
 	}
 	_ = os.RemoveAll(filepath.Dir(s.Config().DataDir))

@@ -52,7 +52,7 @@ func (b *bench) measureTables(ctx context.Context) error {
 	b.count("tablespaces", count[0], count[1])
 	b.took("a start", start[0], start[1], 0)
 	b.took("a copy by CLONE", clone[0], clone[1], 0)
-	b.took("without a sign of life", quiet[0], quiet[1], maxQuiet)
+	b.took("longest time without progress", quiet[0], quiet[1], maxQuiet)
 	return nil
 }
 

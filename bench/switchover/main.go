@@ -33,15 +33,15 @@ const settleTime = 2 * time.Second
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 20, "how often the primary is switched over, of each kind; half as often with the second number of writers and those after it")
-	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is, at most; 0: not at all")
+	rounds := flag.Int("rounds", 20, "number of switchovers of each kind; halved for all but the first value of -writers")
+	bareRounds := flag.Int("bare", 20, "maximum number of switchovers by the script; 0 skips this")
 	list := flag.String("writers", "8,200", "numbers of clients that write, one after the other")
-	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows")
-	rate := flag.Int("rate", 200, "about how many rows a second more than 8 writers write together; with too many the target falls behind")
-	base := flag.String("base-address", "127.0.62.0", "of the sandbox; the bare servers use the network after it")
+	pace := flag.Duration("pace", 2*time.Millisecond, "pause of a writer between two rows")
+	rate := flag.Int("rate", 200, "total rows per second with more than 8 writers; if it is too high, the target falls behind")
+	base := flag.String("base-address", "127.0.62.0", "base address of the sandbox; the bare servers use the next network")
 	binary := flag.String("ha", "", "path of ha; built if empty")
-	by := flag.String("acks-by", string(raftfsm.AcksByMysqld), "who acknowledges: mysqld, as beside the script, or agent")
-	explained := flag.Duration("explain", 500*time.Millisecond, "the agents' logs are printed for a gap that is longer")
+	by := flag.String("acks-by", string(raftfsm.AcksByMysqld), "who acknowledges: mysqld, as with the script, or agent")
+	explained := flag.Duration("explain", 500*time.Millisecond, "print the agents' logs for any gap longer than this")
 	flag.Parse()
 	writers, err := numbers(*list)
 	if err != nil {
@@ -154,7 +154,7 @@ func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds 
 	if len(bare.gaps) > 0 {
 		ratio := stage.Compare(plain.gaps, bare.gaps)
 		fmt.Printf("the same by a script, with bare semi-sync: %s\n", &bare)
-		fmt.Printf("ratio of p50, %s: %s; of the unluckiest writer's: %s\n", with, ratio, stage.Compare(plain.worst, bare.worst))
+		fmt.Printf("ratio of p50, %s: %s; of the slowest writer's: %s\n", with, ratio, stage.Compare(plain.worst, bare.worst))
 		errs = append(errs, ratio.AtMost(wantRatio, "the script's p50"))
 	}
 	if err := errors.Join(errs...); err != nil {

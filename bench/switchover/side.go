@@ -124,7 +124,7 @@ type waits struct {
 
 func (w *waits) String() string {
 	ms := func(d []time.Duration, p int) int64 { return stage.Percentile(d, p).Milliseconds() }
-	text := fmt.Sprintf("%d times, client-seen gap p50 %d ms p95 %d ms max %d ms; the unluckiest writer p50 %d ms max %d ms (%d ms when nothing happens)",
+	text := fmt.Sprintf("%d times, client-seen gap p50 %d ms p95 %d ms max %d ms; the slowest writer p50 %d ms max %d ms (%d ms when nothing happens)",
 		len(w.gaps), ms(w.gaps, 50), ms(w.gaps, 95), ms(w.gaps, 100), ms(w.worst, 50), ms(w.worst, 100), ms(w.usual, 50))
 	if w.givenUp > 0 {
 		text += fmt.Sprintf("; %d were given up", w.givenUp)
@@ -194,7 +194,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	if gap > b.tooLong {
 		b.explain(at, to)
 	}
-	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
+	fmt.Printf("%s to %s: gap %d ms, slowest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
 	return b.note(ctx, &w.steps)
 }
 

@@ -58,7 +58,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("writer: %d rows acknowledged, %d rows lost (looked for on %d servers), errors: %d\n", v.Acked, v.Lost(), len(servers), l.Failed())
+	fmt.Printf("writer: %d rows acknowledged, %d rows lost (checked on %d servers), errors: %d\n", v.Acked, v.Lost(), len(servers), l.Failed())
 	if *noErrors && l.Failed() > 0 {
 		return fmt.Errorf("%d statements got an error", l.Failed())
 	}

@@ -46,9 +46,9 @@ const minHere, minSlow = 1.5, 5
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 5, "how often each is measured")
-	period := flag.Duration("for", 2*time.Second, "how long each time")
-	base := flag.String("base-address", "127.0.64.0", "of the sandbox")
+	rounds := flag.Int("rounds", 5, "number of rounds")
+	period := flag.Duration("for", 2*time.Second, "duration of each measurement")
+	base := flag.String("base-address", "127.0.64.0", "base address of the sandbox")
 	slow := flag.Bool("slow", false, "only where a sync takes 1 ms")
 	flag.Parse()
 	var errs []error
@@ -72,7 +72,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 		if ratio < least {
-			errs = append(errs, fmt.Errorf("%s the agents make commits %.1f times as fast with 16 writers, and are to make them %.1f times as fast", disk, ratio, least))
+			errs = append(errs, fmt.Errorf("%s the agents make commits %.1f times as fast with 16 writers, and the goal is %.1f", disk, ratio, least))
 		}
 	}
 	return errors.Join(errs...)

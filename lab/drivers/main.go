@@ -21,7 +21,7 @@ func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	tests := flag.String("run", ".", "regular expression that selects go-sql-driver's tests")
-	base := flag.String("base-address", "127.0.62.0", "of the sandbox")
+	base := flag.String("base-address", "127.0.62.0", "base address of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	flag.Parse()
 	if flag.NArg() > 0 {

@@ -153,7 +153,7 @@ func (g *Group) AwaitHealthy(ctx context.Context) error {
 			return nil
 		}
 		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("the group is not whole: %w", err)
+			return fmt.Errorf("the group is incomplete: %w", err)
 		}
 	}
 }

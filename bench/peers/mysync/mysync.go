@@ -114,7 +114,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err e
 		}
 		said, err := c.ask(ctx, primary, "info", "--short")
 		if err == nil && (!strings.Contains(said, active) || !strings.Contains(said, "\nmaster: "+primary.IP+"\n")) {
-			err = fmt.Errorf("%s is open, and mysync says %s", primary.Name, said)
+			err = fmt.Errorf("%s is writable, but mysync reports %s", primary.Name, said)
 		}
 		return err
 	})

@@ -33,7 +33,7 @@ func (c *Cluster) startZooKeeper(ctx context.Context, base, zkServer string) (st
 	}
 	p, err := c.Run(dir, zkServer, "start-foreground", file)
 	if err != nil {
-		return "", fmt.Errorf("start ZooKeeper, whose zkServer.sh -zookeeper names: %w", err)
+		return "", fmt.Errorf("start ZooKeeper (see -zookeeper): %w", err)
 	}
 	endpoint := net.JoinHostPort(ip, "2181")
 	var ended error

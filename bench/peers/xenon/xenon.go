@@ -134,7 +134,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err e
 		}
 		for _, s := range c.Servers {
 			if said, err := c.ask(ctx, s, "raft", "status"); err != nil || !strings.Contains(said, fmt.Sprintf("%q:%q", "leader", net.JoinHostPort(primary.IP, port))) {
-				return errors.Join(fmt.Errorf("%s is open, and %s says %s", primary.Name, s.Name, said), err)
+				return errors.Join(fmt.Errorf("%s is writable, but %s reports %s", primary.Name, s.Name, said), err)
 			}
 		}
 		return nil
@@ -164,7 +164,7 @@ func (c *Cluster) SwitchOver(ctx context.Context, old *bare.Server) error {
 			}
 		}
 		if i > switches {
-			return errors.Join(errors.New("xenon: nobody takes the role over"), refused)
+			return errors.Join(errors.New("xenon: no node has become the leader"), refused)
 		}
 	}
 }

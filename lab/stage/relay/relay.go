@@ -19,7 +19,7 @@ import (
 	"ha/lab/stage"
 )
 
-// guide has the configuration of HAProxy that users are told to use.
+// guide has the configuration of HAProxy that the manual recommends.
 const guide = "docs/guides/routing.md"
 
 // Relay is a process that forwards connections to the primary.
@@ -50,8 +50,26 @@ func Router(ctx context.Context, st *stage.Stage, port int, flags ...string) (*R
 	return r, r.start(ctx)
 }
 
-// HAProxy restarts the agents with health checks, and starts HAProxy with the guide's first configuration.
-func HAProxy(ctx context.Context, st *stage.Stage) (*Relay, error) {
+// WithHAProxy calls run with a new sandbox behind HAProxy, and then removes both.
+func WithHAProxy(ctx context.Context, binary, base string, run func(context.Context, *stage.Stage, *Relay) error) error {
+	st, err := stage.Up(ctx, binary, base)
+	if err != nil {
+		return err
+	}
+	defer st.Down()
+	if err := st.PrintVersion(ctx); err != nil {
+		return err
+	}
+	haproxy, err := startHAProxy(ctx, st)
+	if err != nil {
+		return err
+	}
+	defer haproxy.Stop()
+	return run(ctx, st, haproxy)
+}
+
+// startHAProxy restarts the agents with health checks, and starts HAProxy with the guide's first configuration.
+func startHAProxy(ctx context.Context, st *stage.Stage) (*Relay, error) {
 	page, err := os.ReadFile(guide)
 	if err != nil {
 		return nil, fmt.Errorf("%w: run this command at the top of the repository", err)
