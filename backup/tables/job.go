@@ -299,7 +299,7 @@ func (j *Job) abandon(ctx context.Context, primary *tablecopy.Session, stage *ta
 			break
 		}
 		if tablecopy.IsDenied(err) || !wait.Sleep(cleanup, time.Second) {
-			hint = append(hint, "the next table restore drops any tables named "+stage.ID+"_* that remain")
+			hint = append(hint, "the next table restore drops any tables named *"+stage.ID+"_* that remain")
 			break
 		}
 	}

@@ -212,11 +212,34 @@ func TestJob(t *testing.T) {
 		t.Errorf("interrupted: %v", err)
 	}
 	during("loading shop.types", func() {
-		name := strings.TrimSpace(live.mysql(`SHOW TABLES FROM shop LIKE '\_ha%'`))
+		name := strings.TrimSpace(live.mysql(`SHOW TABLES FROM shop LIKE 'types%\_ha\_restore%'`))
 		live.mysql("INSERT INTO shop." + name + " (id) VALUES (99)")
 	})
 	if _, err := run(t.Context(), "", "", "shop.types"); err == nil || !strings.Contains(err.Error(), "checksum") {
 		t.Errorf("a copy that differs: %v", err)
+	}
+	// Not even root may write to a server that a switchover has made read-only.
+	var fenced string
+	during("loading shop.users", func() {
+		if err := live.Fence(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		fenced = live.MustStatus().Executed.String()
+		attempts := 0
+		progress = func(step, _ string) {
+			if !strings.HasPrefix(step, "dropping") {
+				return
+			}
+			if attempts++; attempts == 2 {
+				if now := live.MustStatus().Executed.String(); now != fenced {
+					t.Errorf("the read-only server went from %s to %s", fenced, now)
+				}
+				live.mysql("SET GLOBAL read_only = OFF")
+			}
+		}
+	})
+	if _, err := run(t.Context(), "", "fenced", "shop.users"); err == nil || !strings.Contains(err.Error(), "read-only") {
+		t.Errorf("a load into a read-only server: %v", err)
 	}
 	if after := live.mysql(catalog); after != before {
 		t.Errorf("before:\n%safter:\n%s", before, after)

@@ -35,7 +35,7 @@ func TestRestoreTable(t *testing.T) {
 	tables := func(node, like string) int64 {
 		return e.number(node, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_NAME LIKE '"+like+"'")
 	}
-	const staged = `\\_ha\\_restore%`
+	const staged = `%\\_ha\\_restore%`
 	if code, out := e.local(args("--table", "app.items", "--as", "orders")...); code != coded.ExitRefused || !strings.Contains(out, coded.CodeTableExists) {
 		t.Errorf("a name that is taken: exit %d\n%s", code, out)
 	}

@@ -120,7 +120,7 @@ func (s *Session) Copy(ctx context.Context, source *Session, t *Table, to Name, 
 		}
 		ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 		defer cancel()
-		_, err := s.c.ExecContext(ctx, head+strings.Repeat(tuple, rows)[1:], values...)
+		err := s.insert(ctx, head+strings.Repeat(tuple, rows)[1:], values)
 		values, rows, bytes = nil, 0, 0
 		return err
 	}

@@ -92,12 +92,6 @@ func IsDenied(err error) bool {
 	return flavor.Is(err, flavor.AccessDenied, flavor.AccountLocked, flavor.AccountUnusable, flavor.PrivilegeMissing, flavor.TableDenied)
 }
 
-// Writable reports whether the session is still open and its server accepts writes.
-func (s *Session) Writable(ctx context.Context) bool {
-	n, err := s.count(ctx, "SELECT @@global.read_only")
-	return err == nil && n == 0
-}
-
 func (s *Session) exec(ctx context.Context, statements ...string) error {
 	for _, statement := range statements {
 		if _, err := s.c.ExecContext(ctx, statement); err != nil {

@@ -10,16 +10,20 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-const stagePrefix = "_ha_restore_"
+const (
+	stagePrefix = "_ha_restore_"
+	// keptName is how many characters of the final name begin a temporary name, which can have 64 in all.
+	keptName = 28
+)
 
-// stagedName matches a temporary name: the stage, "s" if the stage created the schema or else "t", and a number.
-var stagedName = regexp.MustCompile(`^(` + stagePrefix + `[a-z2-7]{16})_([st])\d+$`)
+// stagedName matches the end of a temporary name: the stage, "s" if the stage created the schema or else "t", and a number.
+var stagedName = regexp.MustCompile(`(` + stagePrefix + `[a-z2-7]{16})_([st])\d+$`)
 
-// Stage holds tables under temporary names until all of them are complete. They are in the schema of their final
-// names, so that replication filters and privileges apply to both names alike. The stage's session holds a
-// named lock, which tells its tables from those that a killed process has left.
+// Stage holds tables under temporary names until all of them are complete. These have the schema and the beginning
+// of the final names, so that replication filters and privileges apply to both alike. The stage's session holds a
+// named lock, which distinguishes its tables from those that a killed process has left.
 type Stage struct {
-	// ID begins the temporary names.
+	// ID is part of the temporary names.
 	ID string
 
 	s       *Session
@@ -40,7 +44,7 @@ func (g *Stage) Add(ctx context.Context, t *Table, final Name, schemaOptions str
 	schema := Name{Schema: final.Schema}
 	exists, err := g.s.Exists(ctx, schema)
 	if err == nil && !exists {
-		err = g.s.exec(ctx, "CREATE DATABASE "+schema.SQL()+schemaOptions)
+		err = g.s.write(ctx, "CREATE DATABASE "+schema.SQL()+schemaOptions)
 		g.created[final.Schema] = true
 	}
 	if err != nil {
@@ -50,9 +54,9 @@ func (g *Stage) Add(ctx context.Context, t *Table, final Name, schemaOptions str
 	if g.created[final.Schema] {
 		mark = "s"
 	}
-	staged := Name{final.Schema, fmt.Sprintf("%s_%s%d", g.ID, mark, len(g.renames))}
+	staged := Name{final.Schema, fmt.Sprintf("%.*s%s_%s%d", keptName, final.Table, g.ID, mark, len(g.renames))}
 	g.renames = append(g.renames, staged.SQL()+" TO "+final.SQL())
-	err = g.s.exec(ctx, "USE "+schema.SQL(), "CREATE TABLE "+staged.SQL()+t.body)
+	err = g.s.write(ctx, "USE "+schema.SQL(), "CREATE TABLE "+staged.SQL()+t.body)
 	if err != nil && !exists {
 		_ = g.s.dropIfEmpty(ctx, final.Schema) // no table marks the schema as ours; err is the error that matters
 	}
@@ -61,7 +65,7 @@ func (g *Stage) Add(ctx context.Context, t *Table, final Name, schemaOptions str
 
 // Publish gives all tables their final names in one atomic statement, which fails if a name is taken.
 func (g *Stage) Publish(ctx context.Context) error {
-	return g.s.exec(ctx, "RENAME TABLE "+strings.Join(g.renames, ", "))
+	return g.s.write(ctx, "RENAME TABLE "+strings.Join(g.renames, ", "))
 }
 
 // EndStage ends the session of the stage with the given ID, if this server has it. A server finishes a query
@@ -83,7 +87,7 @@ type Leftover struct {
 
 // Leftovers returns the tables of the stages that have no session, and those of the stage with the ID own.
 func (s *Session) Leftovers(ctx context.Context, own string) (left []Leftover, err error) {
-	rows, err := s.text(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_NAME LIKE '"+stagePrefix+"%'")
+	rows, err := s.text(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_NAME LIKE '%"+stagePrefix+"%'")
 	for _, r := range rows {
 		m := stagedName.FindStringSubmatch(r[1])
 		if m == nil {
@@ -102,7 +106,7 @@ func (s *Session) Leftovers(ctx context.Context, own string) (left []Leftover, e
 
 // Drop drops a leftover table, and then its schema if the stage created it and it is empty.
 func (s *Session) Drop(ctx context.Context, l Leftover) error {
-	if err := s.exec(ctx, "USE "+quote(l.Schema), "DROP TABLE IF EXISTS "+l.SQL()); err != nil || !l.OwnSchema {
+	if err := s.write(ctx, "USE "+quote(l.Schema), "DROP TABLE IF EXISTS "+l.SQL()); err != nil || !l.OwnSchema {
 		return err
 	}
 	return s.dropIfEmpty(ctx, l.Schema)
@@ -113,5 +117,5 @@ func (s *Session) dropIfEmpty(ctx context.Context, schema string) error {
 	if err != nil || len(tables)+len(others) > 0 {
 		return err
 	}
-	return s.exec(ctx, "DROP DATABASE "+quote(schema))
+	return s.write(ctx, "DROP DATABASE "+quote(schema))
 }
