@@ -87,6 +87,15 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 	return raftfsm.Member{}, "", coded.Usage("there is no node %q", from).WithHint("Nodes: %s; or use --from best to let ha choose.", strings.Join(names, ", "))
 }
 
+// ofNewestRelease drops the members whose agent is older than another's, because it may be unable to pack or encrypt.
+func ofNewestRelease(members []raftfsm.Member, v *raftfsm.View) []raftfsm.Member {
+	newest := 0
+	for _, m := range members {
+		newest = max(newest, v.Node(m.ID).Report.Level)
+	}
+	return slices.DeleteFunc(members, func(m raftfsm.Member) bool { return v.Node(m.ID).Report.Level < newest })
+}
+
 func chooseBest(s *raftfsm.State, v *raftfsm.View, usual string) (raftfsm.Member, string, error) {
 	var reasons []string
 	var replicas, others []raftfsm.Member // others are used only if no replica is eligible
@@ -99,12 +108,15 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View, usual string) (raftfsm.Member
 			others = slices.Insert(others, 0, m)
 		case r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
 			reasons = append(reasons, m.Name+" does not replicate")
+		case m.Maintained(): // its operator may stop or change the server at any time
+			others, reasons = append(others, m), append(reasons, m.Name+" is under maintenance")
 		case raftfsm.Avoided(s, v, m.ID, raftfsm.UseBackup):
 			others, reasons = append(others, m), append(reasons, m.Name+" is delayed on purpose")
 		default:
 			replicas = append(replicas, m)
 		}
 	}
+	replicas = ofNewestRelease(replicas, v)
 	slices.Sort(reasons)
 	because := cmp.Or(strings.Join(reasons, "; "), "the cluster has no replica")
 	lag := func(m raftfsm.Member) time.Duration { return v.Node(m.ID).Report.Replica.Lag }

@@ -39,6 +39,8 @@ func TestChoose(t *testing.T) {
 		"filtered, by name":   {"n2", "HA-NO-DONOR", says(coded.CodeFilter)},
 		"delayed":             {Best, "n1", says(coded.CodeDelay)},
 		"delayed, by name":    {"n2", "n2", says(coded.CodeDelay)},
+		"under maintenance":   {Best, "n3", func(s *raftfsm.State, _, _, _ *raftfsm.Report) { s.Members[1].Maintenance = "new disk" }},
+		"older agent":         {Best, "n3", func(_ *raftfsm.State, _, _, n3 *raftfsm.Report) { n3.Level = raftfsm.LevelCurrent }},
 		"does not replicate":  {Best, "n3", func(_ *raftfsm.State, _, n2, _ *raftfsm.Report) { n2.Replica.SQLRunning = false }},
 		"nobody": {Best, "HA-NO-DONOR", func(_ *raftfsm.State, n1, n2, n3 *raftfsm.Report) {
 			n1.Mysqld, n2.Mysqld, n3.Mysqld = raftfsm.MysqldDown, raftfsm.MysqldDown, raftfsm.MysqldDown
