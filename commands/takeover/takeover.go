@@ -462,7 +462,7 @@ func Progress(ctx context.Context, c *config.Config) (doing string, healthy bool
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	self, err := local.Ask[api.Self](ctx, c, http.MethodGet, api.PathSelf, nil)
-	if err != nil || self.Report == nil {
+	if err != nil || self.Report == nil || self.Report.Mysqld == "" {
 		return "the agent is starting", false
 	}
 	s, r := self.State, self.Report
