@@ -34,18 +34,18 @@ func TestPackedBackupKilled(t *testing.T) {
 	e.exec("n1", "CREATE TABLE app.steps (n INT AUTO_INCREMENT PRIMARY KEY)", "CREATE TABLE app.noise (id INT PRIMARY KEY, a VARBINARY(4096))")
 	key, public := e.backupKey()
 	g := newGate(t, direct.Endpoint)
-	// bucket returns a shelf in the bucket. The test reads it directly, and ha through the gate.
-	bucket := func(e *e2e, prefix string) *shelf {
+	// bucket returns a backupSite in the bucket. The test reads it directly, and ha through the gate.
+	bucket := func(e *e2e, prefix string) *backupSite {
 		c := direct
 		c.Place += prefix
 		store, err := s3.Open(c)
 		e.must(err)
 		c.Endpoint = g.url
-		return newShelf(e, store, g, key, public, bucketSettings(c))
+		return newBackupSite(e, store, g, key, public, bucketSettings(c))
 	}
 	t.Run("directory", func(t *testing.T) {
 		dir := t.TempDir()
-		s := newShelf(e.in(t), backup.Dir(dir), nil, key, public, fmt.Sprintf("to = %q\n", dir))
+		s := newBackupSite(e.in(t), backup.Dir(dir), nil, key, public, fmt.Sprintf("to = %q\n", dir))
 		s.killBackups()
 		s.killUploads(bucket(s.e2e, "-copy"))
 		s.killRestores()
@@ -62,7 +62,7 @@ func TestPackedBackupKilled(t *testing.T) {
 }
 
 // killBackups leaves a chain of four backups.
-func (s *shelf) killBackups() {
+func (s *backupSite) killBackups() {
 	for _, phase := range []string{"copy", "prepare"} {
 		s.backupUntil(phase, printed(phase)).kill()
 		s.intact(0)
@@ -127,7 +127,7 @@ func (s *shelf) killBackups() {
 }
 
 // killUploads has an agent copy the chain to a bucket, and kills it before a part and before each manifest.
-func (s *shelf) killUploads(to *shelf) {
+func (s *backupSite) killUploads(to *backupSite) {
 	file := filepath.Join(s.NodeDir("n3"), "ha.toml")
 	usual, err := os.ReadFile(file)
 	s.must(err)
@@ -154,7 +154,7 @@ func (s *shelf) killUploads(to *shelf) {
 	to.restores(to.intact(4)[3])
 }
 
-func (s *shelf) killRestores() {
+func (s *backupSite) killRestores() {
 	all := s.listed()
 	if out := s.succeeds("restore", "--identity", s.key, "--dry-run"); !strings.Contains(out, all[3].Name) || !strings.Contains(out, "4 backups") {
 		s.Errorf("--dry-run:\n%s", out)
@@ -175,7 +175,7 @@ func (s *shelf) killRestores() {
 	s.intact(4)
 }
 
-func (s *shelf) damage() {
+func (s *backupSite) damage() {
 	all := s.listed()
 	other, _ := s.backupKey()
 	s.fails(coded.CodeBackupKey, "", "restore")
@@ -205,7 +205,7 @@ func (s *shelf) damage() {
 }
 
 // killDeletions adds an increment and a full backup, and kills `ha backup delete` within each backup that it deletes.
-func (s *shelf) killDeletions() {
+func (s *backupSite) killDeletions() {
 	s.change()
 	s.completes("--incremental", "--from", "n2")
 	s.succeeds("backup", "delete", "--keep", "1", s.store.String())

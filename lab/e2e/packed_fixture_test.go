@@ -17,8 +17,8 @@ import (
 	"ha/xtra"
 )
 
-// shelf is a location of backups, and a spare host that takes and restores them.
-type shelf struct {
+// backupSite is a location of backups, and a spare host that takes and restores them.
+type backupSite struct {
 	*e2e
 	store        backup.Store
 	gate         *gate  // nil for a directory
@@ -29,13 +29,13 @@ type shelf struct {
 	rows         map[string]int64 // the same for each backup
 }
 
-func newShelf(e *e2e, store backup.Store, g *gate, key, public, location string) *shelf {
+func newBackupSite(e *e2e, store backup.Store, g *gate, key, public, location string) *backupSite {
 	e.Helper()
 	host, err := os.MkdirTemp(e.Sandbox.Dir, "spare")
 	e.must(err)
 	e.Cleanup(func() { _ = os.RemoveAll(host) })
 	e.must(os.Chmod(host, 0o755)) //nolint:gosec // mysqld's user needs access
-	s := &shelf{e2e: e, store: store, gate: g, key: key, host: host, config: filepath.Join(host, "ha.toml"), rows: map[string]int64{},
+	s := &backupSite{e2e: e, store: store, gate: g, key: key, host: host, config: filepath.Join(host, "ha.toml"), rows: map[string]int64{},
 		settings: fmt.Sprintf("[backup]\nrecipients = [%q]\n%s", public, location)}
 	text, err := os.ReadFile(filepath.Join(e.NodeDir("n1"), "ha.toml"))
 	e.must(err)
@@ -44,7 +44,7 @@ func newShelf(e *e2e, store backup.Store, g *gate, key, public, location string)
 }
 
 // change adds a row, and rewrites enough incompressible data for a throttled backup to take seconds.
-func (s *shelf) change() {
+func (s *backupSite) change() {
 	s.Helper()
 	s.exec("n1", "TRUNCATE app.noise", "INSERT INTO app.noise WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) "+
 		"SELECT i, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(1024), RANDOM_BYTES(1024), RANDOM_BYTES(1024)) FROM n", "INSERT INTO app.steps VALUES ()")
@@ -57,7 +57,7 @@ func printed(phase string) func(*started) bool {
 }
 
 // await waits until a program has reached a step. It returns false if the program was refused because the donor is busy.
-func (s *shelf) await(p *started, step string, reached func(*started) bool) (ok bool) {
+func (s *backupSite) await(p *started, step string, reached func(*started) bool) (ok bool) {
 	s.Helper()
 	s.eventually(2*time.Minute, step, func() (bool, string) {
 		ended := p.ended()
@@ -72,7 +72,7 @@ func (s *shelf) await(p *started, step string, reached func(*started) bool) (ok 
 }
 
 // backupUntil starts a slow backup and returns when it has reached a step.
-func (s *shelf) backupUntil(step string, reached func(*started) bool) (p *started) {
+func (s *backupSite) backupUntil(step string, reached func(*started) bool) (p *started) {
 	s.Helper()
 	s.healthy()
 	s.eventually(time.Minute, "a free donor", func() (bool, string) {
@@ -83,7 +83,7 @@ func (s *shelf) backupUntil(step string, reached func(*started) bool) (p *starte
 }
 
 // checkpointed returns the checksums of the parts that an unfinished backup has recorded as stored.
-func (s *shelf) checkpointed() pack.Sums {
+func (s *backupSite) checkpointed() pack.Sums {
 	all, _ := s.store.Objects().List(s.Context(), "")
 	var c struct{ Sums pack.Sums }
 	for _, o := range all {
@@ -95,19 +95,19 @@ func (s *shelf) checkpointed() pack.Sums {
 	return c.Sums
 }
 
-func (s *shelf) read(name string) []byte {
+func (s *backupSite) read(name string) []byte {
 	s.Helper()
 	data, err := objects.Read(s.Context(), s.store.Objects(), name)
 	s.must(err)
 	return data
 }
 
-func (s *shelf) run(args ...string) (int, string) {
+func (s *backupSite) run(args ...string) (int, string) {
 	s.Helper()
 	return s.local(append(args, "--config", s.config)...)
 }
 
-func (s *shelf) succeeds(args ...string) (out string) {
+func (s *backupSite) succeeds(args ...string) (out string) {
 	s.Helper()
 	code := 0
 	s.eventually(time.Minute, "a free donor", func() (bool, string) { code, out = s.run(args...); return code != coded.ExitBusy, out })
@@ -118,7 +118,7 @@ func (s *shelf) succeeds(args ...string) (out string) {
 }
 
 // fails checks that a command fails with the given error, names the culprit, and leaves nothing on the host.
-func (s *shelf) fails(with, names string, args ...string) {
+func (s *backupSite) fails(with, names string, args ...string) {
 	s.Helper()
 	code, out := s.run(args...)
 	if code == 0 || !strings.Contains(out, with) || !strings.Contains(out, names) {
@@ -128,7 +128,7 @@ func (s *shelf) fails(with, names string, args ...string) {
 	s.untouched()
 }
 
-func (s *shelf) untouched() {
+func (s *backupSite) untouched() {
 	s.Helper()
 	if left, _ := filepath.Glob(filepath.Join(s.host, "*data*")); len(left) > 0 {
 		s.Fatalf("left on the host: %v", left)
@@ -136,7 +136,7 @@ func (s *shelf) untouched() {
 }
 
 // completes runs `ha backup`, and returns the new backup.
-func (s *shelf) completes(flags ...string) backup.Stored {
+func (s *backupSite) completes(flags ...string) backup.Stored {
 	s.Helper()
 	before := len(s.listed())
 	s.Log(s.succeeds(append([]string{"backup"}, flags...)...))
@@ -147,7 +147,7 @@ func (s *shelf) completes(flags ...string) backup.Stored {
 }
 
 // listed returns the backups that are listed as whole.
-func (s *shelf) listed() []backup.Stored {
+func (s *backupSite) listed() []backup.Stored {
 	s.Helper()
 	all, err := s.store.Backups(s.Context())
 	s.must(err)
@@ -155,7 +155,7 @@ func (s *shelf) listed() []backup.Stored {
 }
 
 // intact checks that want backups are listed as whole, or any number if want is -1, and verifies each with the key.
-func (s *shelf) intact(want int) []backup.Stored {
+func (s *backupSite) intact(want int) []backup.Stored {
 	s.Helper()
 	all := s.listed()
 	if want >= 0 && len(all) != want {
@@ -170,14 +170,14 @@ func (s *shelf) intact(want int) []backup.Stored {
 }
 
 // restores checks that `ha restore` brings back the rows of want.
-func (s *shelf) restores(want backup.Stored, flags ...string) {
+func (s *backupSite) restores(want backup.Stored, flags ...string) {
 	s.Helper()
 	s.Log(s.succeeds(append([]string{"restore", "--identity", s.key}, flags...)...))
 	s.hasRows(want)
 }
 
 // hasRows starts mysqld on the restored data, checks its rows, and deletes the data.
-func (s *shelf) hasRows(want backup.Stored) {
+func (s *backupSite) hasRows(want backup.Stored) {
 	s.Helper()
 	data, socket := filepath.Join(s.host, "data"), filepath.Join(s.host, "check.sock")
 	server := s.background(os.Getenv("HA_MYSQLD"), append([]string{"--no-defaults", "--user=root", "--datadir=" + data, "--socket=" + socket,
