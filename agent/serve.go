@@ -38,7 +38,10 @@ func (a *Agent) components() []component.Component {
 // serve is the second phase of the agent's startup. It creates the node and the remaining components, and runs
 // them until ctx ends.
 func (a *Agent) serve(ctx context.Context) error {
-	a.notifyInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
+	ready := newReadiness(func() {
+		a.notifyInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
+	})
+	defer ready.announce() // an agent that restarts within this process cannot notify the init system
 	stopGossip, err := a.startGossip()
 	if err != nil {
 		return err
@@ -49,6 +52,7 @@ func (a *Agent) serve(ctx context.Context) error {
 		return nil //nolint:nilerr // the agent is being stopped
 	}
 	c := a.nodeConfig()
+	c.Send = ready.observe(c.Send)
 	db, err := a.openDatabase(&c, s.AgentPassword)
 	if err != nil {
 		return err

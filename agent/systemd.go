@@ -4,8 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"sync"
+	"time"
 
 	"ha/internal/sdnotify"
+	"ha/raftfsm"
 )
 
 // initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
@@ -27,4 +30,37 @@ func initNotifier(ctx context.Context, log *slog.Logger) (report func(state stri
 	}
 	report("STATUS=not a member of a cluster yet; see the log")
 	return report
+}
+
+const (
+	// leaseRenewedWithin is how long a primary needs to renew its lease once there is a coordinator.
+	leaseRenewedWithin = time.Second
+	// readyWithin limits the wait for a coordinator, because the other agents may be down.
+	readyWithin = 5 * time.Second
+)
+
+// readiness delays the end of `systemctl restart ha` until the next agent can be restarted. Every restart may
+// interrupt the renewal of the primary's lease, and without a renewal in between, the interruptions add up.
+type readiness struct {
+	announce func() // has an effect only once
+	answered sync.Once
+}
+
+func newReadiness(announce func()) *readiness {
+	r := &readiness{announce: sync.OnceFunc(announce)}
+	time.AfterFunc(readyWithin, r.announce)
+	return r
+}
+
+type sendReport = func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
+
+// observe wraps send, to detect the first report that a coordinator answers.
+func (r *readiness) observe(send sendReport) sendReport {
+	return func(ctx context.Context, report raftfsm.Report) (raftfsm.Grant, error) {
+		grant, err := send(ctx, report)
+		if err == nil {
+			r.answered.Do(func() { time.AfterFunc(leaseRenewedWithin, r.announce) })
+		}
+		return grant, err
+	}
 }

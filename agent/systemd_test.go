@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ha/internal/sdnotify"
+	"ha/raftfsm"
 )
 
 // The agent reports its progress to the init system, and its child processes cannot do so on its behalf.
@@ -77,5 +79,31 @@ func TestInitNotifierDuringRestart(t *testing.T) {
 	}
 	if len(received) != 1 || !strings.HasPrefix(received[0], "STATUS=") {
 		t.Errorf("received %q", received)
+	}
+}
+
+func TestReadyAfterTheLeaseIsRenewed(t *testing.T) {
+	for elected, want := range map[time.Duration]time.Duration{
+		0:               leaseRenewedWithin,
+		2 * time.Second: 2*time.Second + leaseRenewedWithin,
+		time.Hour:       readyWithin,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, announced := time.Now(), make(chan time.Duration, 2)
+			ready := newReadiness(func() { announced <- time.Since(began) })
+			send := ready.observe(func(context.Context, raftfsm.Report) (raftfsm.Grant, error) {
+				if time.Since(began) < elected {
+					return raftfsm.Grant{}, context.DeadlineExceeded
+				}
+				return raftfsm.Grant{}, nil
+			})
+			for range 100 {
+				_, _ = send(t.Context(), raftfsm.Report{})
+				time.Sleep(100 * time.Millisecond)
+			}
+			if got := <-announced; got != want || len(announced) > 0 {
+				t.Errorf("coordinator after %v: ready after %v and %d more times, want once after %v", elected, got, len(announced), want)
+			}
+		})
 	}
 }

@@ -25,6 +25,8 @@ mount -t tmpfs -o mode=755 run run
 mount -t tmpfs tmp tmp
 mount --bind "$mysql" opt/mysql
 mount -o remount,bind,ro opt/mysql
+mkdir -p ".$(dirname "$mysql")" # a server may have the path of its plugins compiled in
+[[ -e .$mysql ]] || ln -s /opt/mysql ".$mysql"
 ln -s /opt/mysql/bin/mysqld usr/sbin/mysqld
 ln -s /opt/mysql/bin/mysql usr/bin/mysql
 hostname "$name"

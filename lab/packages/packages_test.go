@@ -205,6 +205,13 @@ func TestPackages(t *testing.T) {
 			db1.healthy()
 		}
 	})
+	step(t, "restarts without a pause", func() {
+		for i := range 4 * len(hosts) { // for longer than the primary's lease
+			hosts[i%len(hosts)].run("systemctl restart ha")
+		}
+		db1.healthy()
+		db1.says("primary db1  epoch 1 ", "ha status")
+	})
 	step(t, "nothing new", func() {
 		agent, _ := db1.pids()
 		db1.run("dpkg -i /root/0.0.2.deb")
@@ -257,6 +264,20 @@ func TestPackages(t *testing.T) {
 		db1.healthy()
 		db1.run("ha switchover --to db2")
 		db2.until("the hook has started a service", time.Minute, func() bool { _, err := db2.try("test -e /run/told"); return err == nil })
+	})
+	step(t, "failover", func() {
+		db1.healthy()
+		query := `mysql -S ` + socket + ` -Ne "INSERT INTO shop.t (at) VALUES (NULL); SELECT COUNT(*) FROM shop.t WHERE at IS NULL"`
+		_, mysqld := db2.pids()
+		db2.run(query + " && kill -9 " + mysqld)
+		db1.until("db1 is the primary, and db2 has rejoined", patience, func() bool {
+			out, _ := db1.try("ha status")
+			return strings.HasPrefix(out, "ok  primary db1 ")
+		})
+		if rows := db1.run(query); rows != "2" {
+			t.Errorf("%s rows, want one from each primary", rows)
+		}
+		db1.run("ha switchover --to db2")
 	})
 	step(t, "shutdown of the primary's host", func() {
 		db1.healthy()
