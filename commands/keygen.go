@@ -20,7 +20,7 @@ func keygenCommand() *cli.Command {
 				return err
 			}
 			fmt.Fprintln(c.App.ErrWriter, "Keep the secret in a file that only the agent can read (chmod 600), the same on every host of the\n"+
-				"cluster, and give the agent its path: secret_file = \"/etc/ha/secret\", or --secret-file.")
+				"cluster, and give the agent its path: secret_file or --secret-file, or http.token_file for an HTTP token.")
 			return nil
 		},
 	}
