@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ha/api"
@@ -75,7 +76,7 @@ func New(input func() Input) *Exporter {
 	for _, kind := range []string{kindFailover, kindSwitchover} { // export zeros, so that the first change shows as an increase
 		e.outages.WithLabelValues(kind)
 	}
-	e.registry.MustRegister(e, e.outages)
+	e.registry.MustRegister(e, e.outages, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collectors.NewGoCollector())
 	return e
 }
 

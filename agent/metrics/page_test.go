@@ -65,13 +65,15 @@ rule_files: [alerts.yml]
 | ` + "`deploy/prometheus/alerts.yml`" + ` | alerts with advice on what to do; requires Prometheus 2.34 or later |
 | ` + "`deploy/grafana/ha.json`" + ` | a dashboard to import into Grafana |
 
-An agent responds from memory without contacting other hosts: a scrape takes 1 to 2 ms (median, on 2 cores
-that run three servers under load: ` + "`make deps`, `go test ./lab/e2e -v -run 'TestMetrics$'`" + `).
+The packages install these files in ` + "`/usr/share/doc/ha/examples`" + `.
+
+An agent responds from memory without contacting other hosts. It also exports the standard ` + "`process_*` and `go_*`" + `
+metrics, which show its own use of memory, CPU time and files.
 `
 
 // routerGroup describes the metrics of `ha router`, which share the page and the alerts with the agent's.
 func routerGroup() Group {
-	g := Group{Title: "Routers", Text: "Each router serves these at its `--http` address, along with the standard `process_*` metrics.\n" +
+	g := Group{Title: "Routers", Text: "Each router serves these at its `--http` address, along with the standard `process_*` and `go_*` metrics.\n" +
 		"See [Monitor routers](../guides/monitoring.md#monitor-routers)."}
 	for _, m := range router.Metrics {
 		kind := Gauge
