@@ -17,8 +17,8 @@ const limitedAckers = 2
 // ackSetFull reports whether the ack set has reached the flavor's limit.
 func (s *State) ackSetFull() bool { return s.Flavor.OneAck && len(s.Ackers) >= limitedAckers }
 
-// keepsSpares reports whether healthy replicas may be left out of the ack set, because of the flavor or the zones.
-func keepsSpares(s *State) bool { return s.Flavor.OneAck || WantsTwoZones(s, s.Primary) }
+// KeepsSpares reports whether healthy replicas may be left out of the ack set, because of the flavor or the zones.
+func KeepsSpares(s *State) bool { return s.Flavor.OneAck || WantsTwoZones(s, s.Primary) }
 
 // NoPlaceFor reports whether a member stays outside the ack set even if it is healthy, because the set or the share
 // of the primary's zone in it is full.
@@ -66,10 +66,19 @@ func (d *judge) drawbackUnder(primary, id NodeID) drawback {
 // drawbackOf returns a member's drawback as an acker of the current primary.
 func (d ackPlanner) drawbackOf(p *NodeView, id NodeID) drawback {
 	r := d.v.Node(id).Report
-	if d.broken(p, id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.neededDespiteLag(p, id) {
+	if d.broken(p, id) || d.lastToStop(id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.neededDespiteLag(p, id) {
 		return failing
 	}
 	return d.drawbackUnder(d.s.Primary, id)
+}
+
+// lastToStop reports whether a member's mysqld is shutting down, and that of another acker is too, or is down.
+func (d ackPlanner) lastToStop(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return r != nil && r.Stopping && slices.ContainsFunc(d.s.Ackers, func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return a.Node != id && (!d.running(n) || n.Report.Stopping)
+	})
 }
 
 // broken reports whether a member has to leave the ack set as soon as another one can replace it.
@@ -86,7 +95,7 @@ func (d ackPlanner) broken(p *NodeView, id NodeID) bool {
 // entrants returns the members in the order in which they are considered for the ack set.
 func (d ackPlanner) entrants(p *NodeView) []Member {
 	members := d.s.LogMembers()
-	if keepsSpares(d.s) {
+	if KeepsSpares(d.s) {
 		slices.SortStableFunc(members, func(a, b Member) int {
 			return cmp.Or(cmp.Compare(d.drawbackOf(p, a.ID), d.drawbackOf(p, b.ID)), compareAsSuccessors(a, b))
 		})

@@ -45,7 +45,7 @@ func (d ackPlanner) lowerK() bool {
 	if have >= d.s.K {
 		return false
 	}
-	if p := d.v.Node(d.s.Primary); keepsSpares(d.s) && d.holdsLease(p) && d.addAcker(p) {
+	if p := d.v.Node(d.s.Primary); KeepsSpares(d.s) && d.holdsLease(p) && d.addAcker(p) {
 		return true // a spare is better than fewer acknowledgements
 	}
 	if d.s.Policy.Availability == Strict {

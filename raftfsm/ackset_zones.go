@@ -66,10 +66,10 @@ func (d ackPlanner) zoneDisplaces(p *NodeView, id NodeID) bool {
 }
 
 // awaitsConnection reports whether an acker is just starting to acknowledge, or a spare is connecting to a new primary.
-// With zones, commits often depend on a single such member, so it gets more time than acks_short.
+// With spares, commits often depend on a single such member, so it gets more time than acks_short.
 func (d ackPlanner) awaitsConnection() bool {
 	limit := d.s.Policy.AckStalled / 2
-	if !WantsTwoZones(d.s, d.s.Primary) || d.v.Node(d.s.Primary).Report.WaitingFor >= d.s.Policy.AckStalled+limit {
+	if !KeepsSpares(d.s) || d.v.Node(d.s.Primary).Report.WaitingFor >= d.s.Policy.AckStalled+limit {
 		return false
 	}
 	return slices.ContainsFunc(d.s.Members, func(m Member) bool {

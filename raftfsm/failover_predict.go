@@ -66,7 +66,15 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	if len(reasons) == 0 {
 		reasons = []string{"none of " + names(s, ids(f)) + " both has every acknowledged transaction and may be promoted" + d.failover.whyUnfit(f)}
 	}
-	if absent := d.failover.unsealedMembers(f); len(absent) > 0 {
+	var absent []NodeID
+	for _, id := range d.failover.unsealedMembers(f) {
+		if m, _ := s.Member(id); m.Maintained() {
+			remedies = append(remedies, "run `ha maintenance "+m.Name+" off`")
+		} else {
+			absent = append(absent, id)
+		}
+	}
+	if len(absent) > 0 {
 		remedies = append(remedies, "bring back "+names(s, absent))
 	}
 	for i, x := range f {

@@ -329,9 +329,13 @@ func (d *judge) checkTarget(id NodeID) Refusal {
 	return Refusal{}
 }
 
-// olderMember returns a member of others whose MySQL series is too old to replicate from the member id, or "".
+// olderMember returns a member of others whose MySQL series is too old to replicate from the member id, or "". If the
+// primary already runs that member's series, a promotion makes nothing worse, and the result is "".
 func (d *judge) olderMember(id NodeID, others []NodeID) NodeID {
 	mine := d.v.Node(id).Report
+	if p := d.v.Node(d.s.Primary).Report; mine != nil && p != nil && CompareVersions(mine.Version, p.Version) == 0 {
+		return ""
+	}
 	for _, o := range others {
 		r := d.v.Node(o).Report
 		if o != id && o != d.s.Primary && mine != nil && r != nil && r.Version != "" && CompareVersions(mine.Version, r.Version) > 0 {

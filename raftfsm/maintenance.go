@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"slices"
+
 	"ha/coded"
 )
 
@@ -49,6 +51,24 @@ func RefuseMaintenance(s *State, m Member) Refusal {
 		return Refusal{Code: coded.CodeIsPrimary, Text: m.Name + " is the primary"}
 	case s.Rebuilding(m.ID) || s.RebuildRequested(m.ID):
 		return Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
+	case s.Policy.Availability == Strict && s.KPolicy() > 0 && acksWith(s, func(o Member) bool { return o.Maintained() || o.ID == m.ID }) == 0:
+		return Refusal{Code: coded.CodeNeeded, Text: "no replica would acknowledge commits without " + m.Name +
+			", and availability is strict; to accept that, run `ha config set availability=available`"}
 	}
 	return Refusal{}
+}
+
+// AsyncForMaintenance reports whether the policy asks for no acknowledgement only because of maintenance.
+func AsyncForMaintenance(s *State) bool {
+	return s.KPolicy() == 0 && acksWith(s, func(Member) bool { return false }) > 0
+}
+
+// acksWith returns what KPolicy would be if exactly the selected members were under maintenance.
+func acksWith(s *State, maintained func(Member) bool) int {
+	assumed := *s
+	assumed.Members = slices.DeleteFunc(slices.Clone(s.Members), maintained)
+	for i := range assumed.Members {
+		assumed.Members[i].Maintenance = ""
+	}
+	return assumed.KPolicy()
 }

@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"testing"
 	"time"
+
+	"ha/coded"
 )
 
 // A server under maintenance gets no orders in any phase, even if its acknowledgements still count because it
@@ -46,5 +48,30 @@ func TestMaintainedAckerCounts(t *testing.T) {
 	v.Nodes[0].Age = time.Hour
 	if d := newDecider(&s, &v); !d.fresh(&v.Nodes[1]) {
 		t.Error("it counts as silent")
+	}
+}
+
+func TestStrictPolicyKeepsItsLastAcker(t *testing.T) {
+	s := mariaCluster(t, "   ").m.State
+	s.Policy.Availability = Strict
+	b, _ := s.Member("b")
+	if no := RefuseMaintenance(&s, b); no.Code != "" {
+		t.Errorf("with another replica: %s", no.Text)
+	}
+	s.updateMember("c", func(m *Member) { m.Follower = true })
+	if no := RefuseMaintenance(&s, b); no.Code != coded.CodeNeeded {
+		t.Errorf("with only a follower: %+v", no)
+	}
+}
+
+// Like a node under maintenance, a follower that was not sealed is counted in the ack set, but does not acknowledge.
+func TestUnsealedFollowerDoesNotAcknowledge(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	s := &p.m.State
+	s.Phase, s.Floor, s.Members[2].Follower = PhasePromote, p.v.Node("a").Report.Executed, true
+	d := newDecider(s, &p.v)
+	d.replication.repointAll()
+	if orders := d.out.Do; len(orders) != 1 || orders[0].To != "b" || !orders[0].Ack {
+		t.Errorf("only b should acknowledge: %+v", orders)
 	}
 }

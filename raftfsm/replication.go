@@ -163,7 +163,8 @@ func (d replicationPlanner) repointAll() {
 			d.reconcileWitness(m)
 			continue
 		}
-		if d.s.Rebuilding(m.ID) || m.Maintained() {
+		// A follower is in a new ack set only as a precaution (unsealedAckers). It must not be ordered to acknowledge.
+		if d.s.Rebuilding(m.ID) || m.Maintained() || m.Follower && d.s.IsAcker(m.ID) {
 			continue
 		}
 		n := d.v.Node(m.ID)

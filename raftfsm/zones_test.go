@@ -70,6 +70,18 @@ func TestSpareGetsTimeToConnect(t *testing.T) {
 	}
 }
 
+func TestSpareEntersBeforeBothAckersStop(t *testing.T) {
+	p := mariaCluster(t, "    ")
+	p.v.Node("b").Report.Stopping = true
+	if got := p.converge(); got != "b c" {
+		t.Errorf("when one acker stops, the ack set is %q", got)
+	}
+	p.v.Node("c").Report.Stopping = true
+	if got := p.converge(); !strings.Contains(got, "d") {
+		t.Errorf("when both stop, the ack set is %q", got)
+	}
+}
+
 func TestPreferredZones(t *testing.T) {
 	const all, fewer = "0-9-100,0-1-5001", "0-9-100,0-1-5000"
 	for _, tt := range []struct {

@@ -156,7 +156,8 @@ func checkNode(c restart.Cluster, m raftfsm.Member, starts map[raftfsm.NodeID]ap
 	return nil
 }
 
-// checkSuccessor requires a replica that can be promoted, and that all others can replicate from after their restarts.
+// checkSuccessor requires a replica that can be promoted, and that all others can replicate from after their restarts,
+// unless they already replicate from its series.
 func checkSuccessor(c restart.Cluster, starts map[raftfsm.NodeID]api.NextStart) error {
 	s := &c.State
 	members := s.DataMembers()
@@ -175,7 +176,7 @@ func checkSuccessor(c restart.Cluster, starts map[raftfsm.NodeID]api.NextStart) 
 		i := slices.IndexFunc(members, func(o raftfsm.Member) bool {
 			return version(o.ID) != "" && raftfsm.CompareVersions(version(o.ID), version(m.ID)) < 0
 		})
-		if i < 0 {
+		if i < 0 || raftfsm.CompareVersions(version(m.ID), c.Reports[s.Primary].Version) == 0 {
 			return nil
 		}
 		older := members[i]

@@ -56,11 +56,17 @@ func TestPlan(t *testing.T) {
 		change func(*fixture)
 		want   string
 	}{
-		"all":                  {func(*fixture) {}, "b c a."},
-		"pending":              {func(f *fixture) { f.onlyPending, f.starts["c"] = true, upgraded }, "c."},
-		"follower":             {func(f *fixture) { f.addNonAcker().Follower = true }, "d b c a."},
-		"spare":                {func(f *fixture) { f.addNonAcker(); f.State.Flavor.OneAck = true }, "d b c a."},
-		"maintenance":          {func(f *fixture) { f.addNonAcker().Maintenance = "x"; delete(f.starts, "d") }, "b c a."},
+		"all":         {func(*fixture) {}, "b c a."},
+		"pending":     {func(f *fixture) { f.onlyPending, f.starts["c"] = true, upgraded }, "c."},
+		"follower":    {func(f *fixture) { f.addNonAcker().Follower = true }, "d b c a."},
+		"spare":       {func(f *fixture) { f.addNonAcker(); f.State.Flavor.OneAck = true }, "d b c a."},
+		"maintenance": {func(f *fixture) { f.addNonAcker().Maintenance = "x"; delete(f.starts, "d") }, "b c a."},
+		"older follower": {func(f *fixture) {
+			f.addNonAcker().Follower = true
+			for _, id := range []raftfsm.NodeID{"a", "b", "c"} {
+				f.starts[id], f.Reports[id].Version = upgraded, upgraded.Version
+			}
+		}, "d b c a."},
 		"witness with the log": {func(f *fixture) { f.State.Members[2].Witness, f.State.Members[2].KeepsLog = true, true }, "b a."},
 		"one host":             {func(f *fixture) { *f = *healthy("a") }, "no other node can take over"},
 		"two hosts":            {func(f *fixture) { *f = *healthy("a", "b") }, "no replica acknowledges"},
