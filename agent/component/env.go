@@ -26,7 +26,8 @@ type Env struct {
 	// HTTP is the client for short requests to other agents, and Streams is the client for long transfers.
 	HTTP, Streams *http.Client
 
-	node atomic.Pointer[LocalNode]
+	node     atomic.Pointer[LocalNode]
+	handsOff atomic.Bool // the last result of InMaintenance
 }
 
 // Node executes the coordinator's orders on this host. [node.Node] documents the methods.
@@ -87,10 +88,16 @@ func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 	return raftfsm.OwnFitness(&s, &r, use)
 }
 
-// InMaintenance reports whether an operator is working on this node, so that its mysqld must be left alone.
+// InMaintenance reports whether an operator is working on this node, so that its mysqld must be left alone. Once
+// true, it stays so until the maintenance ends, although a promotion may count the node in its ack set as a precaution.
 func (e *Env) InMaintenance() bool {
 	s := e.Cluster.State()
-	return s.HandsOff(e.ID)
+	if m, _ := s.Member(e.ID); m.Maintained() && s.IsAcker(e.ID) {
+		return e.handsOff.Load()
+	}
+	handsOff := s.HandsOff(e.ID)
+	e.handsOff.Store(handsOff)
+	return handsOff
 }
 
 // MysqldConfig returns the configuration for running this node's mysqld.

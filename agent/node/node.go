@@ -64,6 +64,8 @@ type Config struct {
 	Refill func(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error)
 	// MayRestart, if set, reports whether this replica's mysqld can be restarted now without harming the cluster.
 	MayRestart func(ctx context.Context) bool
+	// BeginShutdown, if set, prepares the cluster for such a restart. end is called when mysqld has stopped.
+	BeginShutdown func(ctx context.Context) (end func())
 	// BackingUp, if set, reports whether a backup is reading the data.
 	BackingUp func() bool
 	// Stopping, if set, reports whether mysqld is being shut down on request.

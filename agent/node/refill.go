@@ -47,9 +47,9 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	n.md.RefillNext(rows)
 }
 
-// mayRestart reports whether mysqld can restart without disturbing a rebuild, a backup or the primary's commits.
+// mayRestart reports whether mysqld can restart without disturbing maintenance, a rebuild, a backup or commits.
 func (n *Node) mayRestart(ctx context.Context) bool {
-	if n.rebuild.Active() || n.cfg.BackingUp != nil && n.cfg.BackingUp() {
+	if n.inMaintenance() || n.rebuild.Active() || n.cfg.BackingUp != nil && n.cfg.BackingUp() {
 		return false
 	}
 	return n.cfg.MayRestart == nil || n.cfg.MayRestart(ctx)
@@ -94,7 +94,13 @@ func (n *Node) runRefill(ctx context.Context) error {
 		restarts++
 		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.UnfilledReason())
 		limited, cancel := context.WithTimeout(ctx, restartTimeout)
-		if err = n.StopMysqld(limited, ""); err == nil {
+		end := func() {}
+		if n.cfg.BeginShutdown != nil {
+			end = n.cfg.BeginShutdown(limited)
+		}
+		err = n.StopMysqld(limited, "")
+		end()
+		if err == nil {
 			err = n.startAgain(limited)
 		}
 		cancel()

@@ -109,6 +109,8 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 			if m.ID == s.Primary {
 				left-- // one acknowledging replica will become the primary
 			}
+		case c.Reports[m.ID] == nil && c.acknowledges(m.ID): // the primary goes on listing a host that is lost
+			v.WaitFor = m.Name
 		case c.Protects(m.ID):
 			left++
 		case c.returning(m.ID):

@@ -55,6 +55,7 @@ func TestMayStop(t *testing.T) {
 		{"other is kept down", "b", problem(coded.CodeKeptDown), "", true},
 		{"other has a filter", "b", problem(coded.CodeFilter), "", true},
 		{"other's host is down", "b", func(c *Cluster) { c.detach("c"); delete(c.Reports, "c") }, "", true},
+		{"other's host has just fallen silent", "b", func(c *Cluster) { delete(c.Reports, "c") }, "c", true},
 		{"it does not acknowledge itself", "b", func(c *Cluster) { c.detach("b"); c.detach("c") }, "", false},
 		{"no primary", "b", func(c *Cluster) { delete(c.Reports, "a") }, "", false},
 		{"only replica", "b", func(c *Cluster) { *c = healthy("a", "b") }, "", true},
@@ -117,5 +118,27 @@ func TestMissingAfterStart(t *testing.T) {
 		if got := c.MissingAfterStart("b"); got != tt.want {
 			t.Errorf("%s: %q", tt.name, got)
 		}
+	}
+}
+
+func TestTwoStoppingAckersAwaitTheSpare(t *testing.T) {
+	c := healthy("a", "b", "c", "d")
+	c.State.Flavor.OneAck, c.State.K = true, 1
+	c.detach("d")
+	for _, both := range []bool{false, true} {
+		if c.Stopping["c"] = both; c.awaitsSpare("b") != both {
+			t.Errorf("the other acker stops: %t; b waits: %t", both, !both)
+		}
+	}
+}
+
+func TestOverlappingStops(t *testing.T) {
+	var s stops
+	endRestart, endShutdown := s.announced.add(), s.begun.add()
+	if endRestart(); !s.any() {
+		t.Error("the end of a restart hides the shutdown of the host")
+	}
+	if endShutdown(); s.any() {
+		t.Error("a stop is left")
 	}
 }

@@ -3,7 +3,7 @@ package restart
 import "context"
 
 // AnnounceStop makes the other agents see this node as stopping, because its container is about to exit.
-func (svc *Service) AnnounceStop() { svc.stopping.Store(true) }
+func (svc *Service) AnnounceStop() { svc.stops.announced.add() }
 
 // Survey returns what the members' agents report now.
 func (svc *Service) Survey(ctx context.Context) Cluster { return Survey(ctx, svc.Env) }

@@ -46,9 +46,7 @@ func (c Cluster) Obstacle(id raftfsm.NodeID) string {
 	}
 	m, _ := c.State.Member(id)
 	switch r := c.Reports[id]; {
-	case m.Maintained():
-		return m.Name + " is under maintenance"
-	case r == nil || r.Mysqld != raftfsm.MysqldRunning: // a former primary may be unable to replicate until it is upgraded
+	case m.Maintained() || r == nil || r.Mysqld != raftfsm.MysqldRunning: // a former primary may be unable to replicate until it is upgraded
 		return c.OutOfService(id, false)
 	case r.BackupRunning:
 		return m.Name + " is being backed up"
@@ -92,7 +90,10 @@ func (c Cluster) Protects(id raftfsm.NodeID) bool { return c.acknowledges(id) ||
 // must also satisfy [Cluster.Protects].
 func (c Cluster) OutOfService(id raftfsm.NodeID, acknowledge bool) string {
 	name := c.State.Name(id)
+	m, _ := c.State.Member(id)
 	switch r := c.Reports[id]; {
+	case m.Maintained():
+		return name + " is under maintenance"
 	case r == nil:
 		return "the agent of " + name + " does not answer"
 	case r.Mysqld == "":
@@ -132,7 +133,7 @@ func (svc *Service) replace(ctx context.Context, ask api.AskMysqld) error {
 	if err := svc.validate(ctx, n); err != nil {
 		return err
 	}
-	svc.stopping.Store(true) // before asking the others, as in awaitAckers
+	defer svc.stops.announced.add()() // before asking the others, as in awaitAckers
 	svc.doing("waiting for readers to move to other nodes")
 	policy := svc.Cluster.State().Policy
 	wait.Sleep(ctx, readerNotice+policy.DrainLimit())

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ha/agent/component"
@@ -33,8 +32,7 @@ type Service struct {
 	component.Defaults
 	conn Coordinator
 
-	stopping     atomic.Bool // mysqld is about to stop, or its restart is not over yet
-	shuttingDown atomic.Bool // see BeginShutdown
+	stops stops
 
 	mu    sync.Mutex
 	jobID string
@@ -87,11 +85,12 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 // It also makes the reports show a requested shutdown.
 func (svc *Service) ConfigureNode(c *node.Config) {
 	c.MayRestart = svc.mayRestart
-	c.Stopping = svc.shuttingDown.Load
+	c.BeginShutdown = svc.BeginShutdown
+	c.Stopping = svc.stops.begun.positive
 }
 
 func (svc *Service) isStopping(context.Context) (api.MysqldStopping, error) {
-	return api.MysqldStopping{Stopping: svc.stopping.Load()}, nil
+	return api.MysqldStopping{Stopping: svc.stops.any()}, nil
 }
 
 func (svc *Service) doing(what string) { svc.set(func(d *api.MysqldDone) { d.Doing = what }) }
@@ -162,7 +161,6 @@ func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.Mys
 // do starts, stops or restarts mysqld as requested. It continues even if the client disconnects.
 func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 	err := svc.run(context.Background(), n, ask)
-	svc.stopping.Store(false)
 	if err != nil {
 		svc.Log.Warn("the requested start, stop or restart of mysqld failed", "what", ask.Do, "err", err)
 	}
@@ -193,10 +191,14 @@ func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld
 		return nil
 	}
 	if ask.Do == api.MysqldRestart {
+		if svc.InMaintenance() {
+			return underMaintenance(svc.Config.Name, "restarted")
+		}
 		if err := svc.validate(ctx, n); err != nil {
 			return err
 		}
 	}
+	defer svc.stops.announced.add()()
 	duties, err := svc.stop(ctx, n, ask)
 	if err != nil || ask.Do == api.MysqldStop {
 		return err
@@ -211,7 +213,16 @@ func (svc *Service) start(ctx context.Context, n component.Node) error {
 	svc.doing("starting mysqld")
 	ctx, cancel := context.WithTimeout(ctx, svc.startTimeout())
 	defer cancel()
-	return n.StartMysqld(ctx)
+	err := n.StartMysqld(ctx)
+	if errors.Is(err, supervisor.ErrLeftDown) {
+		return underMaintenance(svc.Config.Name, "started")
+	}
+	return err
+}
+
+func underMaintenance(name, action string) error {
+	return coded.Refused(coded.CodeMaintenance, "%s is under maintenance, so its mysqld was not %s", name, action).
+		WithHint("The agent manages mysqld again after `ha maintenance %s off`.", name)
 }
 
 func (svc *Service) startTimeout() time.Duration {

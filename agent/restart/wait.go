@@ -79,13 +79,12 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 // awaitAckers delays a stop that would leave too few replicas to acknowledge commits, if another replica is about
 // to resume acknowledging. After ackerTimeout it refuses a restart, but lets a plain stop continue with a warning.
 //
-// Each agent announces its stop before it asks the others, so if two agents stop at once, at least one of
-// them notices. An agent withdraws its announcement while it waits.
+// The caller has announced the stop, so if two agents stop at once, at least one of them notices. An agent withdraws
+// its announcement while it waits.
 func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error) {
 	var awaited string
 	var awaitedAt time.Time
 	for end := time.Now().Add(ackerTimeout); ; {
-		svc.stopping.Store(true)
 		c := svc.Survey(ctx)
 		v, late := c.MayStop(svc.ID), time.Now().After(end)
 		if v.WaitFor != "" {
@@ -97,14 +96,14 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 			svc.warn(v.Warning)
 			return c, nil
 		}
-		svc.stopping.Store(false)
 		if late {
 			name := svc.Config.Name
 			return c, coded.Busy("%s was not restarted: %s does not acknowledge commits yet, and too few other replicas do", name, v.WaitFor).
 				WithHint("Try again when `ha status` shows that %s acknowledges. To restart regardless: `ha mysqld stop %s`, then `ha mysqld start %[2]s`.", v.WaitFor, name)
 		}
 		svc.doing("waiting until " + v.WaitFor + " acknowledges again")
-		if err := wait.For(ctx, restartPoll+rand.N(restartPoll)); err != nil {
+		svc.stops.announced.without(func() { wait.Sleep(ctx, restartPoll+rand.N(restartPoll)) })
+		if err := ctx.Err(); err != nil {
 			return c, err
 		}
 	}

@@ -27,6 +27,9 @@ const (
 // ErrStillRunning means that Stop failed and mysqld is still running.
 var ErrStillRunning = errors.New("mysqld is still running")
 
+// ErrLeftDown means that mysqld is not started before the node's maintenance ends.
+var ErrLeftDown = errors.New("mysqld is not started during maintenance")
+
 func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, stoppedFile) }
 
 // StoppedBy returns who stopped mysqld, or "" if it was not stopped.
@@ -96,7 +99,8 @@ func (s *Supervisor) AllowStart() (failed uint64) {
 	return failed
 }
 
-// AwaitUp waits until mysqld runs, or until two more starts have failed. before is the result of AllowStart.
+// AwaitUp waits until mysqld runs, two more starts have failed, or maintenance prevents the start. before is the
+// result of AllowStart.
 func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 	for {
 		s.mu.Lock()
@@ -110,6 +114,10 @@ func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 		}
 		select {
 		case <-changed:
+		case <-time.After(2 * ManualStartEvery): // by then, a mysqld that was started by hand has been adopted
+			if s.cfg.InMaintenance() && !s.md.Alive() {
+				return ErrLeftDown
+			}
 		case <-ctx.Done():
 			return errors.Join(context.Cause(ctx), err)
 		}
