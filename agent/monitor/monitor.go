@@ -143,6 +143,9 @@ func (svc *Service) publicNode(repointing bool) web.Node {
 	} else if n != nil {
 		s, r := svc.Cluster.State(), n.Report()
 		out = dataNode(&s, svc.ID, &r, svc.open.Load(), repointing)
+		if delay := svc.Config.Delay; delay > 0 && out.Lag == 0 && !r.Executed.Contains(s.Floor.Union(s.Checkpoint(s.Primary))) {
+			out.Lag = delay // after it has connected, mysqld shows no lag until it reads its next transaction
+		}
 	}
 	out.Name = svc.Config.Name
 	return out
@@ -163,7 +166,7 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
 			// Keep an acker or a spare in service during a switchover, although its source changes temporarily.
-			kept := s.IsAcker(id) || s.NoPlaceFor(id) && !m.Follower && !s.Rebuilding(id) && !s.Outdated(id)
+			kept := !m.Follower && (s.IsAcker(id) || s.NoPlaceFor(id) && !s.Rebuilding(id) && !s.Outdated(id))
 			out.Replicates = out.Replicates || kept && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
 			out.Lag = c.Lag
 		}

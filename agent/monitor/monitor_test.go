@@ -40,6 +40,10 @@ func TestBalancersDuringASwitchover(t *testing.T) {
 		if primary.Primary() != c.writes || chained.Replica(0) != c.reads || chained.Role != web.RoleReplica {
 			t.Errorf("%s: primary %+v, replica %+v", c.name, primary, chained)
 		}
+		s.Members[2].Follower = true // it is in the ack set because it was sealed too late, and its lag is unknown
+		if dataNode(&s, "c", &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: &raftfsm.ReplicaReport{}}, false, c.repointing).Replica(0) {
+			t.Errorf("%s: a follower that does not replicate gets reads", c.name)
+		}
 	}
 }
 
