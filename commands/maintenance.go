@@ -63,6 +63,11 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 		_, err := client.Get(ctx, api.PathStatus, &st)
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(b.Target) })
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
+			for _, issue := range st.Issues {
+				if issue.Code == coded.CodeAsync && issue.Severity != api.Info {
+					prog.line("warning: " + issue.Text)
+				}
+			}
 			return nil
 		}
 		prog.update("commits still depend on " + b.Name + " for acknowledgements")

@@ -228,6 +228,10 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		b.issue(api.Critical, coded.CodeAsync, "", "",
 			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
+	case s.K == 0 && raftfsm.AsyncForMaintenance(s):
+		b.degraded = true
+		b.issue(api.Warning, coded.CodeAsync, "", "end the maintenance as soon as possible",
+			"commits wait for no replica during the maintenance: if the host of %s is lost, rows may be lost", b.primary.Name)
 	case s.K == 0 && len(s.DataMembers()) > 1:
 		b.issue(api.Info, coded.CodeAsync, "", "",
 			"commits wait for no replica: the cluster is configured for asynchronous replication")
@@ -434,6 +438,8 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions"+Colon(rep.IOError))
+	case !rep.SQLRunning && r.SourceOn:
+		b.notReplicating(m, waitAdvice("wait: a former primary starts to apply within seconds"), "its replication SQL thread is stopped")
 	case !rep.SQLRunning:
 		b.notReplicating(m, advice{text: log}, "its replication SQL thread is stopped")
 	default:
@@ -474,7 +480,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	}
 	_, acker := b.State.Acker(m.ID)
 	switch {
-	case b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
+	case b.external != nil || b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
 	case !acker:
 		next := ""
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {

@@ -186,7 +186,8 @@ func (b *statusBuilder) mysqldSeenByOthers(m raftfsm.Member) bool {
 		return true
 	}
 	for id, seen := range b.Reports {
-		if id == m.ID || !b.up(id) || seen.Report.Replica == nil {
+		// The report of a mysqld that does not run repeats its last replication status.
+		if id == m.ID || !b.up(id) || seen.Report.Replica == nil || seen.Report.Mysqld != raftfsm.MysqldRunning {
 			continue
 		}
 		r := seen.Report.Replica

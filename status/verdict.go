@@ -41,6 +41,8 @@ type forecast struct {
 	lastResort []string
 	// stranding names the ackers from which a failover could not take any transactions.
 	stranding []string
+	// unfit names the members whose data cannot be counted on as a complete copy.
+	unfit []string
 }
 
 func (b *statusBuilder) forecast() forecast {
@@ -54,6 +56,9 @@ func (b *statusBuilder) forecast() forecast {
 	for _, m := range b.members {
 		if m.ID != b.State.Primary && raftfsm.LastResort(&b.State, b.View, m.ID) {
 			f.lastResort = append(f.lastResort, m.Name)
+		}
+		if raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck).Code != "" || raftfsm.Defect(&b.State, b.View, m.ID).Code != "" {
+			f.unfit = append(f.unfit, m.Name)
 		}
 	}
 	return f

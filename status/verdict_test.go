@@ -220,3 +220,36 @@ func TestNoWaitForARebuildThatWillNotBegin(t *testing.T) {
 		t.Errorf("next: %s", next)
 	}
 }
+
+func TestMaintenanceOfTheLastAckerIsNotOK(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		s := &in.State
+		s.Members[1].NoPromote, s.Members[1].Maintenance = true, "by root"
+		s.Members[2].NoPromote, s.Members[2].Follower = true, true
+		s.Ackers, s.K = nil, 0
+	})
+	if st.Health != api.HealthDegraded || issueOf(st, coded.CodeAsync).Severity != api.Warning {
+		t.Errorf("%s: %+v", st.Health, st.Issues)
+	}
+}
+
+// A replica is not refused for a series that the primary already runs.
+func TestSuccessorWhileTheLastServerIsUpgraded(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.Reports["a1"].Report.Version, in.Reports["a2"].Report.Version = "8.4.2", "8.4.2"
+		in.Reports["a3"].Report.Version, in.Reports["a3"].Report.Mysqld = "8.0.33", raftfsm.MysqldStarting
+	})
+	if issue := issueOf(st, coded.CodeNoSuccessor); issue.Code != "" {
+		t.Error(issue.Text)
+	}
+}
+
+func TestFormerPrimaryIsAboutToApply(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		r := in.Reports["a2"].Report
+		r.SourceOn, r.Replica.SQLRunning = true, false
+	})
+	if issue := issueOf(st, coded.CodeNotReplicating); !strings.HasPrefix(issue.Next, "wait") {
+		t.Errorf("%+v", issue)
+	}
+}

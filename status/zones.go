@@ -95,7 +95,7 @@ func (z zoneLoss) outlook() api.Outlook {
 // the data, which a witness does not have.
 func (z zoneLoss) risksRows() bool {
 	hasCopy := slices.ContainsFunc(z.st.Nodes, func(n api.NodeStatus) bool {
-		return n.Role == "replica" && (n.Acker || n.Spare) && !slices.Contains(z.lost, n.Name) && !slices.Contains(z.stranding, n.Name)
+		return n.Role == "replica" && (n.Acker || n.Spare) && !slices.Contains(z.lost, n.Name) && !slices.Contains(z.unfit, n.Name)
 	})
 	return slices.Contains(z.lost, z.st.Primary) && (!hasCopy || !raftfsm.InTwoZones(z.s) || z.noUsableCopy(z.lost).Not != "")
 }

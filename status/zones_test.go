@@ -30,6 +30,10 @@ func TestZoneOutlooks(t *testing.T) {
 			[]string{"false false [] start the agent on n3", "false false [] start the agent on n3", "true"}},
 		{"one zone", "aaa", func(*Input) {}, api.HealthOK, "", []string{"false true [] add a data host in another zone"}},
 		{"two zones", "aab", onlyN3Acknowledges, api.HealthOK, "", []string{"false false [] add a witness in a third zone", "true"}},
+		{"the other zone lacks a table", "aab", func(in *Input) {
+			onlyN3Acknowledges(in)
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeTablespace, Text: "app/t.ibd is missing"}}
+		}, api.HealthOK, coded.CodeTablespace, []string{"false true", "true"}},
 		{"a local acker", "aab", func(*Input) {}, api.HealthDegraded, coded.CodeOneZone, []string{"false true [] see the issues", "true"}},
 		{"the policy is off", "aab", func(in *Input) { in.State.Policy.SpreadZones = false }, api.HealthOK, "", []string{"false true [] " + enableSpread, "true"}},
 		{"a node without a zone", "a b", onlyN3Acknowledges, api.HealthOK, "", []string{"false false [] set zone in the configuration of n2", "false"}},
