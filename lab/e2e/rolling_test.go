@@ -110,7 +110,7 @@ func (e rollingCluster) awaitIssues(n int, code, text string) {
 // expectRestarts returns a function that checks how many servers have been replaced since.
 func (e rollingCluster) expectRestarts() func(want int) {
 	before := map[string][]int{}
-	for _, n := range e.Nodes {
+	for _, n := range e.Servers {
 		before[n.Name] = e.PIDs(n.Name, sandbox.KillMysqld)
 	}
 	return func(want int) {
@@ -159,7 +159,7 @@ func (e rollingCluster) unnoticed(roll func()) {
 	restarted, earlier := e.expectRestarts(), e.events().Events
 	roll()
 	stop()
-	restarted(len(e.Nodes))
+	restarted(len(e.Servers))
 	var causes []raftfsm.Cause
 	for _, event := range e.events().After(earlier[len(earlier)-1].Index) {
 		e.Log(event.Text)
