@@ -189,7 +189,7 @@ func searchMeter(prog *progress) func(search.Progress) {
 	return func(p search.Progress) {
 		if prog.terminal || time.Since(printedAt) >= 10*time.Second {
 			printedAt = time.Now()
-			prog.update(fmt.Sprintf("searching %s: %s read, at most %d earlier files to go", p.File, size.Text(p.Bytes), p.Left))
+			prog.update(fmt.Sprintf("searching %s: %s read, earlier files: %d", p.File, size.Text(p.Bytes), p.Left))
 		}
 	}
 }

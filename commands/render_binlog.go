@@ -42,7 +42,9 @@ func renderSearch(r search.Result, f *search.Filter, flags string) string {
 		fmt.Fprintf(&b, "warning: %s\n", w)
 	}
 	for _, t := range slices.Backward(r.Transactions) {
-		if what := restoredTables(f.Selected(t)); len(what) > 0 {
+		changes := f.Selected(t)
+		losesData := slices.ContainsFunc(changes, func(c summary.Change) bool { return c.Kind != summary.Insert || c.Uncounted }) // REPLACE, as a statement
+		if what := restoredTables(changes); losesData && len(what) > 0 {
 			fmt.Fprintf(&b, "to get the data back as they were before the transaction of %s:\n  ha restore %s --until %s%s\n",
 				searchTime(t.Time), strings.Join(what, " "), t.GTID, flags)
 			break

@@ -19,7 +19,8 @@ func TestSearchEndsWithRestoreCommand(t *testing.T) {
 		"--table a.old":                 {{Kind: summary.Rename, Schema: "a", Table: "old"}, {Kind: summary.Rename, Schema: "a", Table: "new", NewName: true}},
 	} {
 		later := summary.Transaction{GTID: "u:8", Changes: []summary.Change{{Kind: summary.Create, Schema: "a", Table: "x"}}}
-		text := renderSearch(search.Result{Transactions: []summary.Transaction{{GTID: "u:7", Changes: changes}, later}}, f, "")
+		insert := summary.Transaction{GTID: "u:9", Changes: []summary.Change{{Kind: summary.Insert, Schema: "a", Table: "b", Rows: 1}}}
+		text := renderSearch(search.Result{Transactions: []summary.Transaction{{GTID: "u:7", Changes: changes}, later, insert}}, f, "")
 		if !strings.HasSuffix(text, "ha restore "+want+" --until u:7\n") {
 			t.Errorf("want %s, got:\n%s", want, text)
 		}

@@ -135,6 +135,8 @@ func (t Table) lines() (lines []string) {
 		add(len(d.Key) > 0, "different in the live table: "+sampled(d.Changed, d.Key, d.ChangedKeys))
 		add(true, "only in the live table, left alone: "+rows(d.OnlyLive))
 		add(len(d.Key) == 0, "warning: the table has no key, so a changed row counts as missing, and the SQL inserts its old version too")
+		add(len(d.InsertTriggers) > 0, "warning: INSERT triggers ("+strings.Join(d.InsertTriggers, ", ")+
+			") can change the rows that the SQL puts back, and other tables; compare the rows with the copy before you drop it")
 		add(d.KeysReused, "warning: AUTO_INCREMENT was reset, as by TRUNCATE, so the different rows may be new ones with old keys; the UPDATE would overwrite them")
 		for _, change := range d.Columns {
 			add(true, "column "+change)

@@ -125,6 +125,11 @@ INSERT INTO a (id, ts) VALUES (1, '2026-01-02 03:00:00')`, ""), "generated colum
 		s.reports(s.undo("reused", "CREATE TABLE a (id INT AUTO_INCREMENT PRIMARY KEY, v INT); INSERT INTO a (v) VALUES (1), (2), (3)",
 			"TRUNCATE a; INSERT INTO a (v) VALUES (9)"), "AUTO_INCREMENT")
 	})
+	run("a trigger that changes the inserted rows", func(s *server) {
+		s.reports(s.undo("stamped", `CREATE TABLE a (id INT PRIMARY KEY, v INT); INSERT INTO a VALUES (1, 1);
+CREATE TRIGGER stamp BEFORE INSERT ON a FOR EACH ROW SET NEW.v = 2; CREATE TRIGGER other BEFORE UPDATE ON a FOR EACH ROW SET NEW.v = 3`,
+			"DELETE FROM a"), "INSERT triggers (stamp)")
+	})
 	run("a dropped table is complete before other rows are inserted", func(s *server) {
 		r := s.undo("whole", `CREATE TABLE a (id INT PRIMARY KEY, /*M! CONSTRAINT a_chk_1 */ CHECK (id > 0)); CREATE TRIGGER g BEFORE INSERT ON a FOR EACH ROW SET NEW.id = NEW.id + 1;
 CREATE TABLE b (id INT PRIMARY KEY, u INT UNIQUE); INSERT INTO b VALUES (1, 1)`, "DROP TABLE a; UPDATE b SET id = 2")

@@ -25,6 +25,8 @@ type Difference struct {
 	Columns []string `json:"column_changes,omitempty"`
 	// KeysReused is true if the live table's AUTO_INCREMENT counter went back, so that changed rows may be new ones.
 	KeysReused bool `json:"keys_reused,omitempty"`
+	// InsertTriggers names the live table's triggers that would run for the missing rows.
+	InsertTriggers []string `json:"insert_triggers,omitempty"`
 	// Insert and Update put back the missing and the changed rows. Each is empty if there are no such rows.
 	Insert string `json:"insert_sql,omitempty"`
 	Update string `json:"update_sql,omitempty"`
@@ -90,6 +92,11 @@ func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Ta
 	default:
 		err = s.compareByKey(ctx, p, &d)
 		d.KeysReused = d.Changed > 0 && live.counter() > 0 && live.counter() < old.counter()
+	}
+	for _, g := range live.triggers {
+		if g.event == "INSERT" && d.Missing > 0 {
+			d.InsertTriggers = append(d.InsertTriggers, g.name)
+		}
 	}
 	return d, err
 }

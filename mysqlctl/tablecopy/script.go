@@ -100,7 +100,7 @@ func (s *Script) PutBack(live *Table, d Difference) {
 func (r repair) text(cyclic bool) string {
 	text := "USE " + quote(r.live.Schema) + ";\n"
 	if len(r.live.triggers) > 0 {
-		text += comment("The triggers of " + r.live.String() + " run for each row.")
+		text += comment("WARNING: the triggers of " + r.live.String() + " run for each row. They can change its values, and other tables.")
 	}
 	if r.Insert != "" {
 		insert := r.Insert + ";\n"

@@ -74,7 +74,7 @@ type column struct {
 	period                        bool // the start or end of a version in a system-versioned table
 }
 
-type trigger struct{ name, mode, statement string }
+type trigger struct{ name, event, mode, statement string }
 
 // stored returns the columns that are not generated.
 func (t *Table) stored() []column {
@@ -219,14 +219,15 @@ func (s *Session) readBody(ctx context.Context, t *Table) error {
 }
 
 func (s *Session) readTriggers(ctx context.Context, t *Table) error {
-	names, err := s.column(ctx, "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = "+flavor.Quote(t.Schema)+
+	listed, err := s.text(ctx, "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = "+flavor.Quote(t.Schema)+
 		" AND EVENT_OBJECT_TABLE = "+flavor.Quote(t.Table)+" ORDER BY ACTION_ORDER, TRIGGER_NAME")
-	for _, name := range names {
+	for _, row := range listed {
+		name, event := row[0], row[1]
 		rows, err := s.text(ctx, "SHOW CREATE TRIGGER "+Name{t.Schema, name}.SQL())
 		if err != nil {
 			return err
 		}
-		t.triggers = append(t.triggers, trigger{name: name, mode: rows[0][1], statement: rows[0][2]})
+		t.triggers = append(t.triggers, trigger{name: name, event: event, mode: rows[0][1], statement: rows[0][2]})
 	}
 	return err
 }
