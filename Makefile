@@ -159,6 +159,16 @@ MINUTES ?= 30
 chaos: deps ## inject random faults for MINUTES=30 (root); options: SEED, LAYOUT, AGENTS
 	go run ./lab/chaos -heavy -minutes $(MINUTES) -seed $(SEED) -layout '$(LAYOUT)' $(if $(AGENTS),-agents) -report artifacts/chaos-$(SEED).md
 
+pairs: deps-tests deps-older deps-mariadb ## use two features at once, and lose a host in between (partly root)
+	HA_PAIRS=1 go test ./lab/e2e -count=1 -v -timeout 2h -run '^TestPair'
+	HA_PAIRS=1 go test ./lab/takeover -count=1 -v -timeout 30m -run '^TestPair'
+	@scripts/deps.sh container
+	HA_PAIRS=1 go test ./lab/container -count=1 -v -timeout 30m -run '^TestPair' -args -server $(or $(FLAVOR),mysql)
+
+SOAK ?= 1h
+soak: deps ## check that SOAK=1h of switchovers, backups and routed sessions leak nothing
+	go test ./lab/e2e -count=1 -v -timeout 0 -run '^TestSoak$$' -args -soak $(SOAK)
+
 stress: deps ## check that MINUTES=30 of overload cause no failover (root)
 	go test ./lab -count=1 -v -timeout 3h -run '^TestStress$$' -args -stress $(MINUTES)m
 

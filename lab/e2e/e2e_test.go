@@ -26,6 +26,9 @@ import (
 // which these tests wait for. Only the benchmarks write at full speed.
 const pace = 4 * time.Millisecond
 
+// slowPace is for long tests, and for tests that need the processors for other work.
+const slowPace = 50 * time.Millisecond
+
 // e2e is a sandbox under load.
 type e2e struct {
 	*testing.T
@@ -72,6 +75,14 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 // loaded puts a sandbox under load, and takes it down at the end.
 func loaded(t *testing.T, st *stage.Stage) *e2e {
 	t.Helper()
+	e := loadedAt(t, st, pace)
+	e.grow(200)
+	return e
+}
+
+// loadedAt is like loaded, with the given pause between two rows of a writer.
+func loadedAt(t *testing.T, st *stage.Stage, pace time.Duration) *e2e {
+	t.Helper()
 	e := &e2e{T: t, Stage: st}
 	t.Cleanup(func() {
 		if err := stage.CheckSandboxKills(st.Sandbox); err != nil {
@@ -100,7 +111,7 @@ func loaded(t *testing.T, st *stage.Stage) *e2e {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { e.load.Stop() })
-	e.grow(200)
+	e.grow(1)
 	return e
 }
 

@@ -1,0 +1,14 @@
+package e2e
+
+import (
+	"os"
+	"testing"
+)
+
+// pairs skips a test of two features at once, unless make pairs runs it. docs/design/pairs.md lists these tests.
+func pairs(t *testing.T) {
+	t.Helper()
+	if testing.Short() || os.Getenv("HA_PAIRS") == "" || os.Getenv("HA_MYSQLD") == "" {
+		t.Skip("run make pairs")
+	}
+}
