@@ -42,7 +42,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	origins := logOrigins{dir: svc.Config.Archive.Dir, self: svc.ID}
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
 		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
 		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
 	var store *s3.Store
@@ -175,10 +175,11 @@ const archivedPause = 100 * time.Millisecond
 // safe returns the transactions that the cluster can no longer lose, and a channel that is closed when the
 // replicated state changes. The GTID set recorded for the primary is included only while no change of primary
 // is in progress, because a crashed server may report transactions that no replica acknowledged. That set
-// omits commits that wait for an acknowledgement, even if the primary reports them as executed.
+// omits commits that wait for an acknowledgement, even if the primary reports them as executed. Before a cutover,
+// the member that replicates from the external source counts as the primary.
 func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
-	if s.Phase != raftfsm.PhaseSettled {
+	if s = s.WithReceiverAsPrimary(); s.Phase != raftfsm.PhaseSettled {
 		return s.Floor, false, changed
 	}
 	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed

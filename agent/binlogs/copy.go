@@ -16,7 +16,6 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -82,17 +81,12 @@ func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error 
 // otherLogs reads transactions from the binary logs of the other members.
 type otherLogs struct {
 	env     *component.Env
-	admin   *mysqlctl.Server
 	origins logOrigins
 }
 
-// fill implements archive.Config.Fill. It serves a server without empty transactions, which needs a rebuild after any
-// statement that it logged by itself. Members are asked in random order, so that one whose copy breaks off is not
+// fill implements archive.Config.Fill. Members are asked in random order, so that one whose copy breaks off is not
 // chosen at every attempt.
 func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error {
-	if o.admin.Flavor().Has(flavor.EmptyTransactions) {
-		return mysqlctl.ErrUnsupported
-	}
 	s := o.env.Cluster.State()
 	members, refusals := s.DataMembers(), errors.New("no other member sends them")
 	for _, i := range rand.Perm(len(members)) {
