@@ -72,7 +72,7 @@ func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Res
 		return nil
 	}
 	if started != nil {
-		if text := strings.ToLower(started.Error()); !strings.Contains(text, "keyring") && !strings.Contains(text, "encrypt") {
+		if !aboutKeys(started) {
 			return nil
 		}
 		return errors.Join(missingKeys(m, m.Keys), started)
@@ -85,6 +85,20 @@ func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Res
 		return missingKeys(m, m.MissingKeys)
 	}
 	return nil
+}
+
+// aboutKeys reports whether an error of mysqld mentions encryption.
+func aboutKeys(err error) bool {
+	text := strings.ToLower(err.Error())
+	return strings.Contains(text, "keyring") || strings.Contains(text, "encrypt")
+}
+
+// blameKeys names the missing keys if a temporary server that was opened without them has then needed them.
+func blameKeys(m *Restored, err error) error {
+	if err == nil || len(m.MissingKeys) == 0 || coded.Word(err) != "" || !errors.Is(err, mysqlctl.ErrApplier) && !aboutKeys(err) {
+		return err
+	}
+	return errors.Join(missingKeys(m, m.MissingKeys), err)
 }
 
 func missingKeys(m *Restored, keys []string) error {

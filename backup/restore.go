@@ -381,7 +381,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err == nil && r.Opened != nil {
 		err = r.keepOpen(ctx, server, m)
 	}
-	return cmp.Or(errors.Join(err, StopTemporary(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+	return cmp.Or(errors.Join(blameKeys(m, err), StopTemporary(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
 // temporaryServer returns the temporary mysqld for the restored files. A permanent restore uses the host's own
