@@ -27,7 +27,7 @@ func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress fun
 	if err != nil {
 		return err
 	}
-	e = e.Beside(d.Server.Mysqld)
+	e = e.InstalledWith(d.Server.Mysqld)
 	if why := e.Check(ctx, server.Version); why != "" {
 		return coded.Refused(coded.CodeNoEngine, "%s cannot be backed up: %s", d.Node, why).
 			WithHint("install the missing tool on that host, or choose another donor with --from")

@@ -21,7 +21,7 @@ func (h *Host) copying(ctx context.Context) []finding {
 		if e.Name != fl.CopyTool() {
 			continue
 		}
-		if why := e.Beside(h.Mysqld.Mysqld).Check(ctx, version); why != "" {
+		if why := e.InstalledWith(h.Mysqld.Mysqld).Check(ctx, version); why != "" {
 			return []finding{{code: coded.CodeNoBackupTool, text: "this node cannot be copied, backed up or rebuilt: " + why}}
 		}
 	}

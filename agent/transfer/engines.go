@@ -87,7 +87,7 @@ func checkEngines(ctx context.Context, mysqld, version string) (all []raftfsm.En
 		if r.Inapplicable {
 			r.Unavailable = "it does not copy " + fl.Product() + ": omit --engine"
 		} else {
-			r.Unavailable = e.Beside(mysqld).Check(ctx, version)
+			r.Unavailable = e.InstalledWith(mysqld).Check(ctx, version)
 		}
 		all = append(all, r)
 	}
@@ -127,7 +127,7 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	if !ok {
 		return errors.New("the donor is not a member")
 	}
-	c, err := e.Beside(svc.Config.MySQL.Mysqld).Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
+	c, err := e.InstalledWith(svc.Config.MySQL.Mysqld).Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
 		progress(mysqlctl.CloneProgress{Stage: p.Phase, Done: p.Done, Estimate: p.Total})
 	})
 	if coded.ExitCode(err) == coded.ExitBusy {

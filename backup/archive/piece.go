@@ -99,7 +99,7 @@ type header struct {
 	First      time.Time        `json:"first_commit,omitzero"`
 	Last       time.Time        `json:"last_commit,omitzero"`
 	Recipients crypt.Recipients `json:"recipients,omitempty"`
-	// Bytes and SHA256 describe what follows the header, so that damage can be told from a wrong key.
+	// Bytes and SHA256 describe what follows the header, so that damage can be distinguished from a wrong key.
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"`
 }

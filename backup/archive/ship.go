@@ -18,7 +18,7 @@ import (
 const (
 	// shipTick is how often the archive checks for new transactions, and how soon it repeats a failed upload.
 	shipTick = time.Second
-	// idleEvery is how often an idle archive tells the bucket that it is still complete.
+	// idleEvery is how often an idle archive records in the bucket that it is still complete.
 	idleEvery = 30 * time.Second
 	tidyEvery = 5 * time.Minute
 	// lastShipTimeout is how long a stopping agent tries to store the last transactions.

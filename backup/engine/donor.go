@@ -100,7 +100,7 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 	if err != nil {
 		return e, "", err
 	}
-	e = e.Beside(d.Server.Mysqld)
+	e = e.InstalledWith(d.Server.Mysqld)
 	if d.Busy != nil {
 		if why := d.Busy(); why != "" {
 			return e, "", coded.Busy("%s cannot be a donor now: %s", d.Node, why).WithHint("choose another donor with --from")

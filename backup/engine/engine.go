@@ -79,8 +79,8 @@ func Find(name string) (Engine, error) {
 	return Engine{}, coded.Usage("there is no engine %q", name).WithHint("Engines: %s.", strings.Join(names, ", "))
 }
 
-// Beside returns the engine with the programs that were installed together with the server binary mysqld, if there are any.
-func (e Engine) Beside(mysqld string) Engine {
+// InstalledWith returns the engine with the programs that were installed together with the server binary mysqld, if there are any.
+func (e Engine) InstalledWith(mysqld string) Engine {
 	if e.packages != "" {
 		e.mysqld = mysqld
 	}

@@ -30,7 +30,7 @@ const (
 	lockPoll      = 50 * time.Millisecond
 )
 
-// stage says what a tool blocks.
+// stage is what a tool blocks.
 type stage int
 
 const (

@@ -51,7 +51,7 @@ func recipient(t *testing.T, edit ...func(*mysqlctl.Config)) (*mysqltest.Node, x
 	p := xtra.Place{DataDir: c.DataDir}
 	must(t, os.Mkdir(c.DataDir, 0o750))
 	must(t, p.Prepare())
-	return mysqltest.Wrap(t, c), p, MariaDBBackup.Beside(c.Mysqld)
+	return mysqltest.Wrap(t, c), p, MariaDBBackup.InstalledWith(c.Mysqld)
 }
 
 // copyOf returns a stopped server with a copy of the donor's data.
@@ -214,7 +214,7 @@ func TestMariaDBCopyBehindWaitingCommit(t *testing.T) {
 		done := make(chan error, 1)
 		dir := filepath.Join(t.TempDir(), "copy")
 		go func() {
-			done <- s.Copy(mysqltest.Ctx(t, time.Minute), MariaDBBackup.Beside(src.Config.Mysqld), dir, func(int64, bool) {})
+			done <- s.Copy(mysqltest.Ctx(t, time.Minute), MariaDBBackup.InstalledWith(src.Config.Mysqld), dir, func(int64, bool) {})
 		}()
 		mysqltest.Eventually(t, 30*time.Second, "the tool asks for the lock", queued)
 		role.Store(int64(then))

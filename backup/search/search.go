@@ -65,7 +65,7 @@ func (r *Result) cover(at time.Time) {
 	}
 }
 
-// Progress says how far a search has come.
+// Progress describes the progress of a search.
 type Progress struct {
 	File  string `json:"file"`
 	Left  int    `json:"left"`  // earlier files that may have to be read
