@@ -19,6 +19,10 @@ import (
 	"ha/raftnode"
 )
 
+// setupTimeout limits asking mysqld for its configured paths and user. It allows for a busy host, because the
+// defaults that apply after a timeout move the socket permanently.
+const setupTimeout = time.Minute
+
 // SavePaths chooses and records the paths of mysqld's socket, pid file and error log when the agent
 // first starts. Clients and log rotation expect the paths in my.cnf or, on a host with only one server,
 // the default paths of the MySQL package.
@@ -50,7 +54,7 @@ func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p co
 			return p, false
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	socket, pidFile, logFile, err := mysqlctl.ConfiguredPaths(ctx, MysqldConfig(c, 0, ""))
 	if err == nil && c.IsSystemAgent() {

@@ -20,7 +20,7 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 	if c.MySQL.DefaultsFile == "" || os.Geteuid() != 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	theirs, err := mysqlctl.ConfiguredUser(ctx, MysqldConfig(c, 0, ""))
 	switch {
