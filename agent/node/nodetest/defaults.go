@@ -77,6 +77,12 @@ func (Defaults) LockedOutAccounts(context.Context) ([]mysqlctl.LockedOut, error)
 // Uncloned returns no tables, which means that CLONE would copy every table.
 func (Defaults) Uncloned(context.Context) ([]string, error) { return nil, nil }
 
+// KeyringKeys returns no keys.
+func (Defaults) KeyringKeys(context.Context) ([]string, error) { return nil, nil }
+
+// StopApplier is not supported.
+func (Defaults) StopApplier(context.Context) error { return errors.ErrUnsupported }
+
 // PassLogLocations does nothing.
 func (Defaults) PassLogLocations(string) error { return nil }
 

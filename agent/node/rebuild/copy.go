@@ -102,6 +102,9 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool)
 	limited, cancel := md.Starting(ctx, rb.cfg.StartTimeout)
 	defer cancel()
 	err := xtra.Watch(limited, dir, md.Initialize)
+	if err == nil && ownRuns {
+		err = stopKeyChanges(limited, rb.md)
+	}
 	var ring mysqlctl.Keyring
 	if err == nil {
 		ring, err = mysqlctl.SharedKeyring(mysqlctl.Config{DataDir: rb.place.DataDir})
@@ -117,6 +120,22 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool)
 		return nil, nil, err
 	}
 	return md, end, nil
+}
+
+// stopKeyChanges stops replication on a server whose keyring a temporary server is about to share. A replicated key
+// rotation would rewrite the keyring file without the key of the copy.
+func stopKeyChanges(ctx context.Context, own Server) error {
+	keys, err := own.KeyringKeys(ctx)
+	if err == nil && len(keys) == 0 {
+		return nil
+	}
+	if _, err = own.SealReplica(ctx); err == nil {
+		err = own.StopApplier(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("stop replication while the keyring is shared: %w", err)
+	}
+	return nil
 }
 
 // KillLeftoverServers kills the temporary servers that a previous agent left running.

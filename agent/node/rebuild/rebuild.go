@@ -58,6 +58,8 @@ type Server interface {
 	Initialized() (bool, error)
 	Position(ctx context.Context) (mysqlctl.Position, error)
 	SealReplica(ctx context.Context) (mysqlctl.Position, error)
+	StopApplier(ctx context.Context) error
+	KeyringKeys(ctx context.Context) ([]string, error)
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
 	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
