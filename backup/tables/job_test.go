@@ -225,19 +225,19 @@ func TestJob(t *testing.T) {
 			t.Fatal(err)
 		}
 		fenced = live.MustStatus().Executed.String()
-		attempts := 0
-		progress = func(step, _ string) {
-			if !strings.HasPrefix(step, "dropping") {
-				return
-			}
-			if attempts++; attempts == 2 {
-				if now := live.MustStatus().Executed.String(); now != fenced {
-					t.Errorf("the read-only server went from %s to %s", fenced, now)
-				}
-				live.mysql("SET GLOBAL read_only = OFF")
-			}
-		}
 	})
+	fence, attempts := progress, 0
+	progress = func(step, detail string) {
+		if fence(step, detail); !strings.HasPrefix(step, "dropping") {
+			return
+		}
+		if attempts++; attempts == 2 {
+			if now := live.MustStatus().Executed.String(); now != fenced {
+				t.Errorf("the read-only server went from %s to %s", fenced, now)
+			}
+			live.mysql("SET GLOBAL read_only = OFF")
+		}
+	}
 	if _, err := run(t.Context(), "", "fenced", "shop.users"); err == nil || !strings.Contains(err.Error(), "read-only") {
 		t.Errorf("a load into a read-only server: %v", err)
 	}
