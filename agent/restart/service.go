@@ -191,9 +191,6 @@ func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld
 		return nil
 	}
 	if ask.Do == api.MysqldRestart {
-		if svc.InMaintenance() {
-			return underMaintenance(svc.Config.Name, "restarted")
-		}
 		if err := svc.validate(ctx, n); err != nil {
 			return err
 		}
@@ -255,6 +252,10 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	by := ask.By
 	if ask.Do == api.MysqldRestart {
 		by = ""
+		s := svc.Cluster.State() // read last, because the maintenance may have begun while the restart waited
+		if m, _ := s.Member(svc.ID); m.Maintained() {
+			return duties, underMaintenance(m.Name, "restarted")
+		}
 	}
 	return duties, svc.shutDown(ctx, n, by)
 }
