@@ -184,7 +184,10 @@ func delayedFollowerWithRolling(e controlCluster) {
 	const follower = "n4"
 	e.makePrimary("n1")
 	e.reconfigure(follower, `role = "follower"`, `delay = "1h"`)
-	defer e.reconfigure(follower, `role = "follower"`, `delay = "1s"`)
+	defer func() {
+		e.reconfigure(follower, `role = "follower"`, `delay = "1s"`)
+		e.awaitNode(follower, "has caught up", func(n api.NodeStatus) bool { return n.Missing != nil && *n.Missing < 200 })
+	}()
 	db := e.root(follower)
 	e.await("the delay is set", func(api.Status) bool {
 		channels, _ := load.Table(mysqltest.Ctx(e, routerTimeout), db, "SHOW REPLICA STATUS")
