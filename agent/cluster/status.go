@@ -34,6 +34,7 @@ func (cn *Conn) Self(context.Context) (api.Self, error) {
 	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State()), Raft: cn.apiServers()}
 	if n := cn.Node(); n != nil {
 		r := n.Report()
+		r.Level = raftfsm.LevelCurrent
 		self.Report = &r
 	}
 	return self, nil
