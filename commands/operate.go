@@ -54,9 +54,7 @@ func operate(c *cli.Context, o operation) error {
 			if err != nil {
 				return err
 			}
-			for _, w := range plan.Warnings {
-				prog.line("warning: " + w.Code + ": " + w.Text + ": " + w.Next)
-			}
+			printWarnings(prog, plan)
 			if plan.Already || c.Bool("dry-run") {
 				return printResult(c, plan, o.planText(plan))
 			}
@@ -72,6 +70,9 @@ func operate(c *cli.Context, o operation) error {
 		if begun.Already {
 			return printResult(c, begun, o.planText(begun))
 		}
+		if o.path == api.PathRemove {
+			printWarnings(prog, begun)
+		}
 		out, err := o.await(ctx, client, begun, prog)
 		prog.done()
 		if err != nil {
@@ -82,6 +83,12 @@ func operate(c *cli.Context, o operation) error {
 		}
 		return o.answer(c, begun, out)
 	})
+}
+
+func printWarnings(prog *progress, b api.Begun) {
+	for _, w := range b.Warnings {
+		prog.line("warning: " + w.Code + ": " + w.Text + ": " + w.Next)
+	}
 }
 
 func (o *operation) begin(ctx context.Context, client *api.Client, dryRun bool) (api.Begun, error) {
@@ -147,7 +154,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			if e.Index > lastPrinted {
 				lastPrinted = e.Index
 				if i != answer {
-					prog.line(e.Text)
+					prog.line(raftfsm.Reworded(e.Text))
 				}
 			}
 		}

@@ -89,13 +89,14 @@ func DecodeCause(cause Cause, why string) Cause {
 }
 
 var reworded = strings.NewReplacer(
+	textRemoved, " was removed",
 	textSilent, "no message arrived from ",
 	textNeither, ", not even at its replicas",
 	textAnswered, ", and had confirmed commits that no replica acknowledged",
 	textDiskFailed, " has a fault (",
 )
 
-// Reworded returns text with clearer wording for the reasons of a failover. The result is only for display,
+// Reworded returns text with clearer wording for events and the reasons of a failover. The result is only for display,
 // because older releases parse the stored wording.
 func Reworded(text string) string { return reworded.Replace(text) }
 

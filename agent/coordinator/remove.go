@@ -9,6 +9,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // Remove starts removing a node from the cluster. For a node whose host is permanently gone (--gone), the caller
@@ -40,6 +41,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 		if err := c.checkRemovable(s, v, m, silent && !in.Gone); err != nil {
 			return nil, err
 		}
+		b.Warnings = status.RemovalWarnings(s, v, m)
 		if in.DryRun {
 			return nil, nil
 		}
