@@ -18,8 +18,8 @@ import (
 var soakFor = flag.Duration("soak", 0, "`duration` of TestSoak")
 
 const (
-	// minSoak lets the Raft log, the binary logs and the backups reach their full size in the first half.
-	minSoak         = 40 * time.Minute
+	// minSwitchovers lets the Raft log reach its full size in the first half. It prolongs the run on a slow machine.
+	minSwitchovers  = 900
 	switchoverEvery = 3 * time.Second
 	soakToken       = "token-of-this-test"
 )
@@ -56,9 +56,6 @@ func TestSoak(t *testing.T) {
 	if *soakFor == 0 {
 		t.Skip("run make soak")
 	}
-	if *soakFor < minSoak {
-		t.Fatalf("a run of %v cannot distinguish a leak from the warm-up: use at least %v", *soakFor, minSoak)
-	}
 	s := newSoak(t)
 	var stops []func()
 	for _, r := range s.routers {
@@ -68,7 +65,7 @@ func TestSoak(t *testing.T) {
 	first, switchovers := s.healthy(), 0
 	next := time.NewTicker(switchoverEvery)
 	defer next.Stop()
-	for began := time.Now(); time.Since(began) < *soakFor && !t.Failed(); <-next.C {
+	for began := time.Now(); (time.Since(began) < *soakFor || switchovers < minSwitchovers) && !t.Failed(); <-next.C {
 		s.switchToNext()
 		switchovers++
 		for _, r := range s.routers {

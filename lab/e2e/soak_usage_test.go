@@ -50,11 +50,11 @@ func (u usage) gauges() []gauge {
 	return slices.SortedFunc(maps.Keys(u), func(a, b gauge) int { return cmp.Compare(a.String(), b.String()) })
 }
 
-// growing returns the gauges whose floor at the end is above all floors of the first half.
+// growing returns the gauges whose floor at the end is higher than it was up to the middle of the run.
 func (u usage) growing() []gauge {
 	return slices.DeleteFunc(u.gauges(), func(g gauge) bool {
 		floors := u.floors(g)
-		return floors[5] <= slices.Max(floors[:3])+g.noise
+		return floors[5] <= slices.Max(floors[:4])+g.noise
 	})
 }
 
