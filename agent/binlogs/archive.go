@@ -42,7 +42,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	origins := logOrigins{dir: svc.Config.Archive.Dir, self: svc.ID}
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
 		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
 		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
 	var store *s3.Store

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 
 	"ha/agent/component"
 	"ha/api"
@@ -16,6 +17,7 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -81,6 +83,7 @@ func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error 
 // otherLogs reads transactions from the binary logs of the other members.
 type otherLogs struct {
 	env     *component.Env
+	admin   *mysqlctl.Server
 	origins logOrigins
 }
 
@@ -89,6 +92,10 @@ type otherLogs struct {
 func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error {
 	s := o.env.Cluster.State()
 	members, refusals := s.DataMembers(), errors.New("no other member sends them")
+	if o.admin.Flavor().Has(flavor.EmptyTransactions) { // a replica logs a skipped transaction without its rows
+		primary := s.WithReceiverAsPrimary().Primary
+		members = slices.DeleteFunc(slices.Clone(members), func(m raftfsm.Member) bool { return m.ID != primary })
+	}
 	for _, i := range rand.Perm(len(members)) {
 		m := members[i]
 		if m.ID == o.env.ID || reportOf(ctx, o.env.HTTP, m) == nil { // a stream waits much longer for a frozen host
