@@ -90,10 +90,11 @@ func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 
 // InMaintenance reports whether an operator is working on this node, so that its mysqld must be left alone. Once
 // true, it stays so until the maintenance ends, although a promotion may count the node in its ack set as a precaution.
+// The exception is a failover while the node is still in that set, which may need its seal.
 func (e *Env) InMaintenance() bool {
 	s := e.Cluster.State()
 	if m, _ := s.Member(e.ID); m.Maintained() && s.IsAcker(e.ID) {
-		return e.handsOff.Load()
+		return e.handsOff.Load() && s.Phase != raftfsm.PhaseRevoke
 	}
 	handsOff := s.HandsOff(e.ID)
 	e.handsOff.Store(handsOff)
