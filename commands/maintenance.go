@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -40,7 +41,7 @@ func maintain(c *cli.Context) error {
 		if err := client.Post(ctx, api.PathMaintenance, ask, &b); err != nil {
 			return err
 		}
-		text := "the maintenance of " + b.Name + " has ended: the node replicates from " + b.Primary + " again"
+		text := "the maintenance of " + b.Name + " has ended: the node replicates from " + cmp.Or(b.Primary, "its source") + " again"
 		if b.Already {
 			text = b.Name + " is not in maintenance"
 		}
