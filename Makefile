@@ -167,7 +167,7 @@ pairs: deps-tests deps-older deps-mariadb ## use two features at once, and lose 
 
 SOAK ?= 1h
 soak: deps ## check that SOAK=1h of switchovers, backups and routed sessions leak nothing
-	go test ./lab/e2e -count=1 -v -timeout 0 -run '^TestSoak$$' -args -soak $(SOAK)
+	go test ./lab/e2e -count=1 -v -timeout 24h -run '^TestSoak$$' -args -soak $(SOAK)
 
 stress: deps ## check that MINUTES=30 of overload cause no failover (root)
 	go test ./lab -count=1 -v -timeout 3h -run '^TestStress$$' -args -stress $(MINUTES)m
