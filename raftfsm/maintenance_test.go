@@ -75,3 +75,19 @@ func TestUnsealedFollowerDoesNotAcknowledge(t *testing.T) {
 		t.Errorf("only b should acknowledge: %+v", orders)
 	}
 }
+
+// The follower cannot leave the ack set while the only other acker is down. It still must not acknowledge.
+func TestFollowerDoesNotReplaceADeadAcker(t *testing.T) {
+	for _, follower := range []bool{false, true} {
+		p := mariaCluster(t, "   ")
+		s := &p.m.State
+		s.Members[2].Follower = follower
+		p.v.Node("b").Report.Mysqld = MysqldDown
+		p.v.Node("c").Report.Replica = nil
+		d := newDecider(s, &p.v)
+		d.replication.reconcile(p.v.Node("a"), s.Members[2])
+		if ordered := len(d.out.Do) == 1 && d.out.Do[0].Ack; ordered == follower {
+			t.Errorf("with follower=%t, the orders are %+v", follower, d.out.Do)
+		}
+	}
+}

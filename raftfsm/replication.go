@@ -105,12 +105,16 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})
-	case acker && surplus.IsEmpty():
+	case acker && surplus.IsEmpty() && !d.mustLeaveFirst(m):
 		d.ensure(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
 	case !acker:
 		d.ensure(d.withRefetch(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !surplus.IsEmpty()}))
 	}
 }
+
+// mustLeaveFirst reports whether a member must leave the ack set before it replicates from the primary. A follower is
+// in a new ack set only as a precaution (unsealedAckers), and must not be ordered to acknowledge.
+func (d replicationPlanner) mustLeaveFirst(m Member) bool { return m.Follower && d.s.IsAcker(m.ID) }
 
 // withRefetch extends an order to replicate from the primary, for a server that must empty its relay log first. The
 // server may discard the transactions of earlier epochs instead of applying them, if the primary can send them again.
@@ -163,8 +167,7 @@ func (d replicationPlanner) repointAll() {
 			d.reconcileWitness(m)
 			continue
 		}
-		// A follower is in a new ack set only as a precaution (unsealedAckers). It must not be ordered to acknowledge.
-		if d.s.Rebuilding(m.ID) || m.Maintained() || m.Follower && d.s.IsAcker(m.ID) {
+		if d.s.Rebuilding(m.ID) || m.Maintained() || d.mustLeaveFirst(m) {
 			continue
 		}
 		n := d.v.Node(m.ID)
