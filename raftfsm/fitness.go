@@ -61,6 +61,14 @@ func PromotionDefect(s *State, v *View, id NodeID) Refusal {
 	return refusal
 }
 
+// ArchiveSources returns the members whose binary logs may fill a gap in another member's archive, if they are also
+// fit for UseArchive. logsSkips is true if a replica logs a transaction that was skipped by hand as an empty one.
+// Only the primary's log is then certain to have the rows.
+func ArchiveSources(s *State, logsSkips bool) []Member {
+	primary := s.WithReceiverAsPrimary().Primary
+	return slices.DeleteFunc(s.DataMembers(), func(m Member) bool { return logsSkips && m.ID != primary })
+}
+
 func (d *judge) fitness(id NodeID, use Use) Refusal {
 	m, ok := d.s.Member(id)
 	switch {

@@ -137,3 +137,13 @@ func TestPromotionKeepsLogins(t *testing.T) {
 		t.Errorf("the account cannot log in to the primary either: %+v", no)
 	}
 }
+
+func TestArchiveSources(t *testing.T) {
+	s := &mariaCluster(t, "   ").m.State
+	if got := memberIDs(ArchiveSources(s, true)); len(got) != 1 || got[0] != s.Primary {
+		t.Errorf("a replica's log may lack the rows of a skipped transaction, but the sources are %v", got)
+	}
+	if got := memberIDs(ArchiveSources(s, false)); len(got) != 3 {
+		t.Errorf("every log has all rows, but the sources are %v", got)
+	}
+}

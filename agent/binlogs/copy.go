@@ -8,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 
 	"ha/agent/component"
 	"ha/api"
@@ -91,11 +90,8 @@ type otherLogs struct {
 // chosen at every attempt.
 func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error {
 	s := o.env.Cluster.State()
-	members, refusals := s.DataMembers(), errors.New("no other member sends them")
-	if o.admin.Flavor().Has(flavor.EmptyTransactions) { // a replica logs a skipped transaction without its rows
-		primary := s.WithReceiverAsPrimary().Primary
-		members = slices.DeleteFunc(slices.Clone(members), func(m raftfsm.Member) bool { return m.ID != primary })
-	}
+	members := raftfsm.ArchiveSources(&s, o.admin.Flavor().Has(flavor.EmptyTransactions))
+	refusals := errors.New("no other member sends them")
 	for _, i := range rand.Perm(len(members)) {
 		m := members[i]
 		if m.ID == o.env.ID || reportOf(ctx, o.env.HTTP, m) == nil { // a stream waits much longer for a frozen host
