@@ -124,7 +124,7 @@ fuzz: deps ## run each fuzz target for FUZZTIME=20s
 SEED ?= 1
 RUNS ?= 10000
 sim: ## simulate RUNS=10000 random histories, starting at SEED=1
-	go test ./raftfsm/sim -count=1 -timeout 24h -run 'TestSim$$' -args -sim.from=$(SEED) -sim.runs=$(RUNS)
+	go test ./raftfsm/sim -count=1 -timeout 24h -v -run 'TestSim$$' -args -sim.from=$(SEED) -sim.runs=$(RUNS)
 
 MUTANT_RUNS ?= 20000
 sim-mutants: ## check that the simulator catches each disabled rule in MUTANT_RUNS=20000

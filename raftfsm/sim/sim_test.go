@@ -50,6 +50,9 @@ func play(s *Schedule) (err error) {
 // whether decisions have become expensive, but it is the same on every machine.
 const maxAllocPerSeed = 13 << 20
 
+// progressEvery is the number of seeds between two lines of progress.
+const progressEvery = 5000
+
 // allocated returns how many bytes this process has allocated so far.
 func allocated() uint64 {
 	var m runtime.MemStats
@@ -102,10 +105,13 @@ func TestSim(t *testing.T) {
 					s.Mutants = strings.Split(*simMutant, ",")
 				}
 				err := play(&s)
-				done.Add(1)
+				if n := done.Add(1); n%progressEvery == 0 && n < uint64(runs) {
+					t.Logf("%d of %d played", n, runs)
+				}
 				if err == nil || *simSafety && !errors.Is(err, errUnsafe) {
 					continue
 				}
+				t.Logf("-sim.seed=%d fails; the details follow at the end", s.Seed)
 				mu.Lock()
 				failures = append(failures, failure{s, profile, err})
 				if len(failures) >= 5 || *simSafety {
