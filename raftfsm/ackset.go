@@ -45,7 +45,7 @@ func (d ackPlanner) changeAcks(p *NodeView) bool {
 // start acknowledging is sent by a later decision.
 func (d ackPlanner) addAcker(p *NodeView) bool {
 	for _, m := range d.entrants(p) {
-		if d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) || !d.hasPlaceFor(p, m.ID) || !d.zoneAdmits(p, m.ID) {
+		if !d.mayEnter(p, m) || !d.hasPlaceFor(p, m.ID) || !d.zoneAdmits(p, m.ID) {
 			continue
 		}
 		d.commit(Command{Kind: CmdAcks, K: d.s.K, Why: m.Name + " enters the ack set",

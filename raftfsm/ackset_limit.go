@@ -92,9 +92,11 @@ func (d ackPlanner) broken(p *NodeView, id NodeID) bool {
 	return r != nil && (d.needsRebuild(p, n) || r.Replica != nil && r.Replica.SQLError != "")
 }
 
-// entrants returns the members in the order in which they are considered for the ack set.
+// entrants returns the replicas outside the ack set, in the order in which they are considered for it.
 func (d ackPlanner) entrants(p *NodeView) []Member {
-	members := d.s.LogMembers()
+	members := slices.DeleteFunc(d.s.LogMembers(), func(m Member) bool {
+		return d.s.IsAcker(m.ID) || m.ID == d.s.Primary || m.barredFromAcks()
+	})
 	if KeepsSpares(d.s) {
 		slices.SortStableFunc(members, func(a, b Member) int {
 			return cmp.Or(cmp.Compare(d.drawbackOf(p, a.ID), d.drawbackOf(p, b.ID)), compareAsSuccessors(a, b))

@@ -1,8 +1,8 @@
 package raftfsm
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 
 	"ha/mysqlctl/gtid"
 )
@@ -214,7 +214,9 @@ func (s *State) Member(id NodeID) (Member, bool) {
 
 // memberIndex returns the position in Members at which a member is, or would be inserted.
 func (s *State) memberIndex(id NodeID) (i int, found bool) {
-	return slices.BinarySearchFunc(s.Members, id, func(m Member, id NodeID) int { return cmp.Compare(m.ID, id) })
+	// Searching by index avoids copying the members.
+	i = sort.Search(len(s.Members), func(i int) bool { return s.Members[i].ID >= id })
+	return i, i < len(s.Members) && s.Members[i].ID == id
 }
 
 // MemberByName returns the member with the given name.
