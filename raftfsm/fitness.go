@@ -61,6 +61,12 @@ func PromotionDefect(s *State, v *View, id NodeID) Refusal {
 	return refusal
 }
 
+// PartialCopy reports whether a member holds only some of the tables on purpose: it is a follower with a replication filter.
+func PartialCopy(s *State, r *Report) bool {
+	m, _ := s.Member(r.Node)
+	return m.Follower && HasProblem(r, coded.CodeFilter)
+}
+
 // ArchiveSources returns the members whose binary logs may fill a gap in another member's archive, if they are also
 // fit for UseArchive. logsSkips is true if a replica logs a transaction that was skipped by hand as an empty one.
 // Only the primary's log is then certain to have the rows.

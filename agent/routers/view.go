@@ -74,9 +74,11 @@ func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
 	if known && (node.Primary() || node.Replicates) {
 		v.starting = time.Time{}
 	}
+	report := v.env.LastReport()
+	offered := known && !raftfsm.PartialCopy(&s, &report)
 	for _, r := range to {
 		if time.Now().After(v.starting) {
-			view.Server = &routing.Server{Readable: known && node.Replica(r.maxLag), Trust: trust}
+			view.Server = &routing.Server{Readable: offered && node.Replica(r.maxLag), Trust: trust}
 		}
 		r.queueView(view, step)
 	}

@@ -2,11 +2,13 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/coded"
 	"ha/commands/sandbox"
 )
@@ -63,6 +65,11 @@ func TestPairTableRestore(t *testing.T) {
 			time.Sleep(time.Second)
 			return a.number("n2", "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_NAME LIKE 'items%'") == 3, fmt.Sprint(a.status().Issues)
 		})
+		router := a.router(1)
+		router.await("n3 gets reads", func(st api.RouterStatus) bool { return slices.Contains(st.Replicas, "n3") })
+		for range 6 {
+			a.sessionAt(router.read).isOn("n3") // n2 lacks tables
+		}
 	})
 	a.check()
 }
