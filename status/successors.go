@@ -50,11 +50,11 @@ func (b *statusBuilder) successorIssue() {
 		after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID)
 		switch {
 		case no.Code != "":
-			not = append(not, m.Name+" "+no.Text)
+			not = append(not, m.Name+" ("+no.Text+")")
 		case after <= maxPromotionTime:
 			return
 		default:
-			not = append(not, fmt.Sprintf("%s has to apply %s", m.Name, b.Reports[m.ID].BacklogText()))
+			not = append(not, fmt.Sprintf("%s (has to apply %s)", m.Name, b.Reports[m.ID].BacklogText()))
 		}
 	}
 	if len(not) == 0 {
