@@ -1,0 +1,42 @@
+package component
+
+import (
+	"testing"
+
+	"ha/raftfsm"
+)
+
+// fixedCluster is a Cluster that only has a state.
+type fixedCluster struct {
+	Cluster
+	state raftfsm.State
+}
+
+func (c *fixedCluster) State() raftfsm.State { return c.state }
+
+func TestInMaintenance(t *testing.T) {
+	cluster := &fixedCluster{}
+	env := &Env{ID: "b", Cluster: cluster}
+	acker := []raftfsm.Acker{{Node: "b"}}
+	for _, step := range []struct {
+		name, reason string
+		ackers       []raftfsm.Acker
+		phase        raftfsm.Phase
+		want         bool
+	}{
+		{"requested while it acknowledges", "disk", acker, raftfsm.PhaseSettled, false},
+		{"it has left the ack set", "disk", nil, raftfsm.PhaseSettled, true},
+		{"a failover that does not need it", "disk", nil, raftfsm.PhaseRevoke, true},
+		{"in the new ack set as a precaution", "disk", acker, raftfsm.PhasePromote, true},
+		{"a failover that may need its seal", "disk", acker, raftfsm.PhaseRevoke, false},
+		{"after that failover", "disk", acker, raftfsm.PhaseSettled, true},
+		{"ended", "", acker, raftfsm.PhaseSettled, false},
+		{"requested again", "disk", acker, raftfsm.PhaseSettled, false},
+	} {
+		cluster.state = raftfsm.State{Primary: "a", Phase: step.phase, Ackers: step.ackers,
+			Members: []raftfsm.Member{{ID: "a"}, {ID: "b", Maintenance: step.reason}}}
+		if got := env.InMaintenance(); got != step.want {
+			t.Errorf("%s: InMaintenance is %t", step.name, got)
+		}
+	}
+}
