@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -41,7 +40,7 @@ func maintain(c *cli.Context) error {
 		if err := client.Post(ctx, api.PathMaintenance, ask, &b); err != nil {
 			return err
 		}
-		text := "the maintenance of " + b.Name + " has ended: the node replicates from " + cmp.Or(b.Primary, "its source") + " again"
+		text := "the maintenance of " + b.Name + " has ended: ha manages its mysqld again"
 		if b.Already {
 			text = b.Name + " is not in maintenance"
 		}
@@ -63,6 +62,9 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 		var st api.Status
 		_, err := client.Get(ctx, api.PathStatus, &st)
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(b.Target) })
+		if err == nil && st.Primary == b.Name && st.Epoch > b.Epoch {
+			return cancelMaintenance(ctx, client, b.Name)
+		}
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
 			for _, issue := range st.Issues {
 				if issue.Code == coded.CodeAsync && issue.Severity != api.Info {
@@ -71,9 +73,18 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 			}
 			return nil
 		}
-		prog.update("commits still depend on " + b.Name + " for acknowledgements")
+		prog.update("waiting until commits no longer depend on " + b.Name)
 		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Do not work on that node's mysqld until `ha status` shows that the node no longer acknowledges commits.")
 		}
 	}
+}
+
+// cancelMaintenance withdraws the request for a node that was promoted before it had left the ack set.
+func cancelMaintenance(ctx context.Context, client *api.Client, name string) error {
+	hint := "Do not work on its mysqld. Run `ha switchover`, and then this command again."
+	if err := client.Post(ctx, api.PathMaintenance, api.AskMaintenance{Node: name, By: operatorName()}, &api.Begun{}); err != nil {
+		hint += " The request could not be withdrawn: " + err.Error()
+	}
+	return coded.Refused(coded.CodeIsPrimary, "%s became the primary before its maintenance could begin", name).WithHint("%s", hint)
 }

@@ -99,10 +99,10 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 	return f
 }
 
-// secondChoice reports whether other candidates should be preferred to c, because c has a defect, or is a
-// delayed replica that has not applied the required transactions yet.
+// secondChoice reports whether other candidates should be preferred to c, because c has a defect, is entering
+// maintenance, or is a delayed replica that has not applied the required transactions yet.
 func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
-	return d.grade(c.m.ID, UsePromote) != fit || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
+	return d.grade(c.m.ID, UsePromote) != fit || c.m.Maintained() || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
 }
 
 // candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the

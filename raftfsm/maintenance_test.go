@@ -91,3 +91,15 @@ func TestFollowerDoesNotReplaceADeadAcker(t *testing.T) {
 		}
 	}
 }
+
+// An acker that is entering maintenance is promoted only if no other has every acknowledged transaction.
+func TestFailoverAvoidsMaintenance(t *testing.T) {
+	const all, fewer = "0-9-100,0-1-5001", "0-9-100,0-1-5000"
+	for other, want := range map[string]NodeID{all: "c", fewer: "b"} {
+		p := mariaCluster(t, "   ")
+		p.m.State.Members[1].Maintenance = "by an operator"
+		if d := p.failOver(map[NodeID]string{"b": all, "c": other}); len(d.Commit) != 1 || d.Commit[0].Primary != want {
+			t.Errorf("c has %s, but %s is not promoted: %+v", other, want, d)
+		}
+	}
+}
