@@ -123,6 +123,8 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return refuse(coded.CodeSilent, "does not answer: start its agent, because the agent carries out the rebuild")
 	case d.otherFlavor(m.ID):
 		return d.fitness(m.ID, UseReplace)
+	case HasProblem(n.Report, coded.CodeKeptDown):
+		return refuse(coded.CodeKeptDown, "keeps its mysqld down, but a rebuild has to start it: run `ha mysqld start "+m.Name+"` first, even if that start fails")
 	case n.Report.Mysqld == MysqldHung:
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):

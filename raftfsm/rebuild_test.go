@@ -414,3 +414,12 @@ func TestRepairRebuildsAreCounted(t *testing.T) {
 		t.Errorf("%q, counted %d", no, repairs())
 	}
 }
+
+func TestNoRebuildWhileKeptDown(t *testing.T) {
+	s, v := healthyThree(t)
+	r := v.Node("b").Report
+	r.Mysqld, r.Problems = MysqldDown, []Problem{{Code: coded.CodeKeptDown}}
+	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "b"}); no.Code != coded.CodeKeptDown {
+		t.Errorf("the copy could never be started, but the answer is %+v", no)
+	}
+}
