@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/coded/codes"
 	"ha/raftfsm"
 )
 
@@ -124,6 +125,9 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	n := b.View.Node(m.ID)
 	if !b.up(m.ID) {
 		return "start the agent on " + m.Name
+	}
+	if code != coded.CodeMysqldDown && code != coded.CodeLeaving && raftfsm.HasProblem(n.Report, coded.CodeKeptDown) {
+		return codes.Do(coded.CodeKeptDown, m.Name)
 	}
 	switch code {
 	case coded.CodeMysqldStarting:

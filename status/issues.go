@@ -238,7 +238,8 @@ func (b *statusBuilder) ackIssues() {
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
-			next = "bring the replicas back: see their issues. If they are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
+			next = cmp.Or(endMaintenance(s), "bring the replicas back: see their issues") +
+				". If the replicas are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
 		}
 		b.issue(api.Critical, coded.CodeAcksShort, "", next,
 			"only %d of %d required replicas acknowledge commits: writes are blocked", attached, want)
@@ -275,6 +276,9 @@ func (b *statusBuilder) ackIssues() {
 func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 	until := time.UnixMilli(m.MaintainedUntil)
 	switch {
+	case m.ID == b.State.Primary:
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "do not work on its mysqld: run `ha switchover` first, or `ha maintenance "+m.Name+" off`",
+			"%s became the primary before its maintenance could begin", m.Name)
 	case m.MaintainedUntil == 0:
 		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
 	case b.Now.Before(until):

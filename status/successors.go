@@ -97,6 +97,9 @@ func (b *statusBuilder) survivalIssue() {
 	if no.Not == "" {
 		no = f.noUsableCopy(lost)
 	}
+	if no.Not == "" && endMaintenance(s) != "" { // a cluster that is always this small is not degraded
+		no = f.noNewAcker(lost)
+	}
 	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
 		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}
 	}

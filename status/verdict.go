@@ -161,7 +161,7 @@ func (f forecast) mysqldDies() api.Outlook {
 func (f forecast) hostDies() api.Outlook {
 	lost := []string{f.st.Primary}
 	next := f.successors(lost)
-	if no := firstObstacle(f.noFailover(), f.noOtherData(), f.noQuorum(lost), f.noClosing(lost), next, f.noUsableCopy(lost)); no.Not != "" {
+	if no := firstObstacle(f.noFailover(), f.noOtherData(), f.noQuorum(lost), f.noClosing(lost), next, f.noUsableCopy(lost), f.noNewAcker(lost)); no.Not != "" {
 		return no
 	}
 	next.After += (f.s.Policy.DeadAfter + f.s.Flavor.SealDelay()).Seconds()
@@ -278,6 +278,32 @@ func (f forecast) noUsableCopy(lost []string) api.Outlook {
 	names := strings.Join(slices.Sorted(slices.Values(f.stranding)), ", ")
 	return api.Outlook{Not: "the last acknowledged commits may be only on " + names + ", whose data a failover cannot use",
 		Do: "see the issues of " + names + ": such a replica leaves the ack set once enough healthy replicas acknowledge"}
+}
+
+// noNewAcker returns an explanation if the strict policy would block writes after a failover, because the new primary
+// would have no replica to acknowledge its commits.
+func (f forecast) noNewAcker(lost []string) api.Outlook {
+	left := 0
+	for _, n := range f.st.Nodes {
+		if (n.Acker || n.Spare) && n.Maintenance == "" && !slices.Contains(lost, n.Name) {
+			left++
+		}
+	}
+	if f.s.Policy.Availability != raftfsm.Strict || f.s.K == 0 || left > 1 {
+		return api.Outlook{}
+	}
+	return api.Outlook{Not: "writes would wait, because no replica would be left to acknowledge commits and availability is strict",
+		Do: cmp.Or(endMaintenance(f.s), "add or repair a replica") + ", or run `ha config set availability=available`"}
+}
+
+// endMaintenance returns the advice to end the maintenance of a replica that could then acknowledge commits, or "".
+func endMaintenance(s *raftfsm.State) string {
+	for _, m := range s.Members {
+		if m.Maintained() && !m.Follower && !m.Leaving && m.ID != s.Primary {
+			return "finish the work on " + m.Name + " and run `ha maintenance " + m.Name + " off`"
+		}
+	}
+	return ""
 }
 
 // successors returns the nodes that a failover would most likely promote. There can be several, because the choice

@@ -253,3 +253,34 @@ func TestFormerPrimaryIsAboutToApply(t *testing.T) {
 		t.Errorf("%+v", issue)
 	}
 }
+
+// With the strict policy, the only other replica could be promoted, but could not commit.
+func TestStrictClusterDuringMaintenance(t *testing.T) {
+	for policy, want := range map[raftfsm.Availability]api.Health{raftfsm.Available: api.HealthOK, raftfsm.Strict: api.HealthDegraded} {
+		st := statusOf(func(in *Input) {
+			s := &in.State
+			s.Policy.Availability, s.Members[2].Maintenance, s.Ackers = policy, "by root", s.Ackers[:1]
+		})
+		advised := strings.Contains(st.Verdict.HostDies.Do, "ha maintenance n3 off")
+		if st.Health != want || advised != (policy == raftfsm.Strict) {
+			t.Errorf("%s: %s, %+v, %+v", policy, st.Health, st.Verdict.HostDies, st.Issues)
+		}
+	}
+}
+
+func TestPrimaryUnderMaintenanceIsAWarning(t *testing.T) {
+	st := statusOf(func(in *Input) { in.State.Members[0].Maintenance = "by root" })
+	if issue := issueOf(st, coded.CodeMaintenance); issue.Severity != api.Warning {
+		t.Errorf("%+v", issue)
+	}
+}
+
+func TestNoWaitingForAServerThatIsKeptDown(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		r := in.Reports["a2"].Report
+		r.Mysqld, r.Problems = raftfsm.MysqldDown, []raftfsm.Problem{{Code: coded.CodeKeptDown}, {Code: coded.CodeLeftFirst}}
+	})
+	if issue := issueOf(st, coded.CodeLeftFirst); !strings.Contains(issue.Next, "ha mysqld start n2") {
+		t.Errorf("%+v", issue)
+	}
+}

@@ -85,7 +85,7 @@ func (z zoneLoss) outlook() api.Outlook {
 	if !slices.Contains(z.lost, z.st.Primary) {
 		return firstObstacle(z.noMajority(), z.writesWait())
 	}
-	if no := firstObstacle(z.noFailover(), z.noReplica(), z.notSpread(), z.noMajority(), z.noClosing(z.lost), z.noUsableCopy(z.lost)); no.Not != "" {
+	if no := firstObstacle(z.noFailover(), z.noReplica(), z.notSpread(), z.noMajority(), z.noClosing(z.lost), z.noUsableCopy(z.lost), z.noNewAcker(z.lost)); no.Not != "" {
 		return no
 	}
 	return z.successors(z.lost)

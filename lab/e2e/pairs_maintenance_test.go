@@ -58,7 +58,7 @@ func maintenanceWithFailover(e controlCluster) {
 	e.await(primary+" is promoted", func(st api.Status) bool { return slices.Contains(st.AckSet, replicas[0]) })
 	e.staysDown(replicas[1])
 	e.start(replicas[0])
-	e.healthy()
+	e.issue(coded.CodeNoFailover, "availability is strict", true)
 	e.grow(5)
 }
 
