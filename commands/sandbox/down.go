@@ -126,7 +126,7 @@ func (s *Sandbox) purge() error {
 	for _, n := range s.Nodes {
 		paths = append(paths, n.Name)
 	}
-	for _, p := range append(paths, "sandbox.json", ".lock") {
+	for _, p := range append(paths, "sandbox.json", lockFile) {
 		if err := os.RemoveAll(filepath.Join(s.Dir, p)); err != nil {
 			return coded.Failed("remove the sandbox: %w", err)
 		}

@@ -370,9 +370,10 @@ func TestPortTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, stderr := r.sandbox(1, "up", "--base-address", r.base)
-	if !strings.Contains(stderr, "127.0.46.2:3306 is taken") {
-		t.Error(stderr)
+	for range 2 { // the first attempt must not spoil the directory
+		if _, stderr := r.sandbox(1, "up", "--base-address", r.base); !strings.Contains(stderr, "127.0.46.2:3306 is taken") {
+			t.Error(stderr)
+		}
 	}
 	if n := r.processes(); n != 0 {
 		t.Errorf("%d processes were started", n)

@@ -137,9 +137,11 @@ func (s *Sandbox) save() error {
 	return fsutil.Replace(filepath.Join(s.Dir, "sandbox.json"), append(text, '\n'), 0o600)
 }
 
+const lockFile = ".lock"
+
 // lock keeps two commands from changing the sandbox at once.
 func (s *Sandbox) lock() (release func(), err error) {
-	f, err := os.OpenFile(filepath.Join(s.Dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(s.Dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -131,7 +131,8 @@ func prepare(o Options) (*Sandbox, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if entries, err := os.ReadDir(o.Dir); err == nil && len(entries) > 0 {
+	foreign := func(e fs.DirEntry) bool { return e.Name() != lockFile } // an earlier attempt may have left its lock file
+	if entries, err := os.ReadDir(o.Dir); err == nil && slices.ContainsFunc(entries, foreign) {
 		return nil, coded.Usage("%s is not empty and holds no sandbox", o.Dir).WithHint("Give a new directory with --dir.")
 	}
 	o.Base, o.Port = base, port
