@@ -136,3 +136,18 @@ func TestDiskTrigger(t *testing.T) {
 		})
 	}
 }
+
+func TestTimeOfDataLossIsRecorded(t *testing.T) {
+	for _, tt := range []struct {
+		lossy bool
+		level int
+		want  int64
+	}{{true, levelBreaks, 77}, {false, levelBreaks, 0}, {true, levelBreaks - 1, 0}} {
+		s, _ := healthyThree(t)
+		s.Level, s.Phase, s.Request = tt.level, PhaseRevoke, &Request{Kind: RequestFailover, AllowLoss: true}
+		c := Command{Epoch: s.Epoch + 1, Primary: "b", PrimaryUUID: uuidB, Floor: s.Floor, Lossy: tt.lossy, At: 77}
+		if why := (mutation{&s}).promote(99, c); why != "" || s.LossAt != tt.want {
+			t.Errorf("%+v: LossAt is %d; %s", tt, s.LossAt, why)
+		}
+	}
+}

@@ -264,6 +264,9 @@ func (s mutation) promote(index uint64, c Command) string {
 	}
 	s.adoptPrimary(index)
 	s.rebaseGaps(c.Unverified)
+	if c.Lossy && s.At(levelBreaks) {
+		s.LossAt = c.At
+	}
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {

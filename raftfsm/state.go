@@ -187,6 +187,9 @@ type State struct {
 	// UnloggedAt is when the last dump import, GTID reset or repair of a difference that may have begun on the primary
 	// was recorded, in Unix milliseconds. Backups from before that time cannot be brought up to date from any archive.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
+	// LossAt is when the last failover that may have lost data chose its primary, in Unix milliseconds. An earlier
+	// backup may have transactions that the cluster has abandoned.
+	LossAt int64 `json:"loss_at,omitempty" level:"3"`
 	// Repairs holds the last repair of each replica whose rows differed, oldest first.
 	Repairs []Repair `json:"repairs,omitempty" level:"3"`
 

@@ -30,9 +30,9 @@ type needs struct {
 
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
-	begin, unlogged, repaired := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged(), cfg.Repaired()
+	begin, unlogged, repaired, lost := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged(), cfg.Repaired(), cfg.Lost()
 	reasonsFor := func(all []backup.Stored) []string {
-		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged, repaired), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
+		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged, repaired, lost), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
 	}
 	if n.sufficient != nil && len(reasonsFor(n.sufficient)) == 0 {
 		return nil
@@ -93,7 +93,7 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 }
 
 // missingBackupReasons returns the reasons why no backup can be rolled forward to the present.
-func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged, repaired time.Time) (reasons []string) {
+func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged, repaired, lost time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
 		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })
@@ -115,6 +115,9 @@ func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, 
 	}
 	if noneSince(repaired) {
 		reasons = append(reasons, "the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
+	}
+	if noneSince(lost) {
+		reasons = append(reasons, "a failover may have lost data at "+lost.UTC().Format(time.RFC3339)+", so earlier backups may have transactions that the cluster lacks")
 	}
 	return reasons
 }

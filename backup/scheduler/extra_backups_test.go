@@ -101,3 +101,19 @@ func TestBackupAfterARepair(t *testing.T) {
 		}
 	})
 }
+
+// The last backup may have the transactions that the failover has lost.
+func TestBackupAfterDataLoss(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		m.begin("@weekly", "")
+		m.pass(time.Minute)
+		m.mu.Lock()
+		m.lost = time.Now()
+		m.mu.Unlock()
+		if m.pass(time.Hour); m.asked != 2 {
+			t.Errorf("%d backups, want the first and one after the failover", m.asked)
+		}
+	})
+}

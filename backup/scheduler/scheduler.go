@@ -55,6 +55,8 @@ type Config struct {
 	Unlogged func() time.Time
 	// Repaired returns when a replica whose rows differed was last repaired, or a time long ago if that never happened.
 	Repaired func() time.Time
+	// Lost returns when a failover last abandoned transactions, or a time long ago if that never happened.
+	Lost func() time.Time
 	// WithLock calls run while holding the cluster-wide backup lock.
 	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns an error if no node can be backed up now.

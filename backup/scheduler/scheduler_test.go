@@ -34,6 +34,7 @@ type month struct {
 	more     gtid.Set // extra GTIDs in each backup
 	loaded   time.Time
 	repaired time.Time
+	lost     time.Time
 	noDonor  error
 }
 
@@ -124,6 +125,7 @@ func (m *month) begin(schedules, archive string) {
 		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
 		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
 		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded },
+		Lost:     func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.lost },
 		Repaired: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.repaired }})
 	go m.Scheduler.Run(m.Context())
 }

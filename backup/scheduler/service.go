@@ -74,6 +74,7 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 			return err
 		},
 		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) },
+		Lost:     func() time.Time { return time.UnixMilli(svc.Cluster.State().LossAt) },
 		Repaired: func() time.Time { return lastRepair(svc.Cluster.State().Repairs) }})
 	return svc
 }
