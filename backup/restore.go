@@ -95,6 +95,8 @@ type Restored struct {
 	Moment time.Time `json:"moment,omitzero"`
 	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
+	// Abandoned holds the GTIDs that the backup has, but that the server which wrote the replayed logs did not have.
+	Abandoned string `json:"abandoned,omitempty"`
 	// UnknownEvents lists scheduled events that stay disabled because ha cannot determine whether they were enabled.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
 	// Socket and MissingKeys are set only by Rescue. They are the temporary server's socket and the encryption keys that it lacks.
@@ -353,7 +355,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		}
 		m.Set, m.Reached, m.Torn, replay = found.Set, found.Reached, found.Torn, found.Files > 0
 		if replay {
-			m.Moment = found.Last.UTC()
+			m.Moment, m.Abandoned = found.Last.UTC(), found.Abandoned.String()
 		}
 		if m.Unlogged != nil && m.Reached && m.Moment.Before(m.Unlogged.From) {
 			m.Unlogged = nil // the replay ends before any data bypassed the binary log

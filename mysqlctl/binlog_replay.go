@@ -24,6 +24,8 @@ type Replayed struct {
 	Reached bool      // the stop point was found
 	Last    time.Time // when the last wanted transaction was committed
 	Torn    string    // the name of the last log if it ends in a partial transaction; that transaction is skipped
+	// Abandoned holds the transactions of the data without which the logs continue, as after a failover that lost them.
+	Abandoned gtid.Set
 }
 
 // PrepareReplay copies binary logs, which may be compressed, into the data directory of a stopped server
@@ -37,28 +39,28 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 		return r, fmt.Errorf("%s: %w", until.Transaction(), binlog.ErrPastTarget)
 	}
 	var index strings.Builder
-	var logged gtid.Set
+	var logged, previous gtid.Set
 	for _, name := range logs {
 		if r.Reached {
 			break
 		}
 		relay := relayName(r.Files + 1)
-		found, filled, reached, torn, err := binlog.CopyUntil(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
+		log, err := binlog.CopyUntil(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
-		logged = logged.Union(found)
-		if gap := binlog.MissingBefore(have, found, filled, logged); gap != "" {
+		logged, previous = logged.Union(log.Found), previous.Union(log.Previous)
+		if gap := binlog.MissingBefore(have, log.Found, log.Filled, logged); gap != "" {
 			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrGap, gap)
 		}
-		r.Reached, r.Torn = reached, ""
-		if torn {
+		r.Reached, r.Torn = log.Reached, ""
+		if log.Torn {
 			r.Torn = filepath.Base(name)
 		}
-		if have.Contains(found) {
+		if have.Contains(log.Found) {
 			continue
 		}
-		r.Files, r.Set = r.Files+1, r.Set.Union(found)
+		r.Files, r.Set = r.Files+1, r.Set.Union(log.Found)
 		index.WriteString("./" + relay + "\n")
 		if err := s.cfg.chown(filepath.Join(s.cfg.DataDir, relay)); err != nil {
 			return r, err
@@ -66,6 +68,9 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 	}
 	if r.Files == 0 {
 		return r, nil
+	}
+	if len(have.State()) == 0 { // with MariaDB's GTIDs, CopyUntil refuses two histories
+		r.Abandoned = have.After(logged.Union(previous))
 	}
 	end := filepath.Join(s.cfg.DataDir, relayName(r.Files+1))
 	if err := binlog.WriteEnd(filepath.Join(s.cfg.DataDir, relayName(r.Files)), end); err != nil {

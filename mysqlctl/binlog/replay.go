@@ -140,21 +140,30 @@ func MissingBefore(have, found, filled, logged gtid.Set) string {
 	return ""
 }
 
+// Copied describes the part of a log that [CopyUntil] has read.
+type Copied struct {
+	Previous gtid.Set // the log's Previous_gtids
+	Found    gtid.Set // the transactions before the stop point
+	Filled   gtid.Set // the empty ones among them that precede their server's first change
+	Reached  bool     // the stop point was found
+	Torn     bool     // the log ends within a transaction
+}
+
 // CopyUntil copies a binary log for replay, up to the stop point until. It writes nothing if the restored data
 // (have) contain the whole log. The parameter before is the executed set after replaying the earlier logs. It sets
-// *last to the commit time of the last transaction copied. torn is true if the log ends within a transaction.
-func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
+// *last to the commit time of the last transaction copied.
+func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (c Copied, err error) {
 	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
 		if err := decompressFile(from, unpacked); err != nil {
-			return found, filled, false, false, err
+			return Copied{}, err
 		}
 		from = unpacked
 		defer os.Remove(unpacked)
 	}
 	in, fileSize, err := openFile(from, os.O_RDONLY)
 	if err != nil {
-		return found, filled, false, false, err
+		return Copied{}, err
 	}
 	defer in.Close()
 	r := newReader(in, fileSize)
@@ -207,29 +216,29 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 		return nil
 	}
 	if err := r.walk(); err != nil && !errors.Is(err, errReached) {
-		return found, filled, false, false, err
+		return Copied{}, err
 	} else if err != nil {
-		reached = true
+		c.Reached = true
 	}
 	if format, err := ReadFormat(from); err == nil && HasDomainGTIDs(format) && r.checkNoStray() != nil {
-		return found, filled, false, false, r.checkNoStray()
+		return Copied{}, r.checkNoStray()
 	}
-	torn = r.torn != 0
+	c.Previous, c.Torn = r.previous, r.torn != 0
 	if !r.begun {
-		return found, filled, false, false, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
+		return Copied{}, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}
 	if gap := r.previous.Beyond(before); !gap.IsEmpty() {
-		return found, filled, false, false, fmt.Errorf("%w before it: %s", ErrGap, gap)
+		return Copied{}, fmt.Errorf("%w before it: %s", ErrGap, gap)
 	}
-	if filled, err = fills.set(); err != nil {
-		return found, filled, false, false, err
+	if c.Filled, err = fills.set(); err != nil {
+		return Copied{}, err
 	}
-	if found, err = set.set(); err != nil || have.Contains(found) {
-		return found, filled, reached, torn, err
+	if c.Found, err = set.set(); err != nil || have.Contains(c.Found) {
+		return c, err
 	}
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
-		return found, filled, false, false, err
+		return Copied{}, err
 	}
 	// Omit the closing Rotate event, because it names a file of the server that wrote the log.
 	for _, s := range append([]span{{0, r.head}}, spans...) {
@@ -239,7 +248,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 			}
 		}
 	}
-	return found, filled, reached, torn, errors.Join(err, out.Close())
+	return c, errors.Join(err, out.Close())
 }
 
 // WriteEnd creates a final relay log that holds only a format description (copied from the log named last) and

@@ -110,6 +110,17 @@ func (s Set) Minus(t Set) Set {
 // Intersect returns the GTIDs that are in both s and t.
 func (s Set) Intersect(t Set) Set { return combine(s, t, intersectIntervals) }
 
+// After returns the GTIDs of s whose numbers exceed the highest that t has for the same UUID and tag. It leaves out
+// the UUIDs and tags that t lacks.
+func (s Set) After(t Set) Set {
+	return combine(s, t, func(a, b []interval) []interval {
+		if len(b) == 0 {
+			return nil
+		}
+		return subtractIntervals(a, []interval{{1, b[len(b)-1].last}})
+	})
+}
+
 // Count returns the number of GTIDs in s, capped at math.MaxUint64. The servers of a domain share one
 // sequence, so each of its numbers counts once. To count a difference, use [Set.Beyond].
 func (s Set) Count() uint64 {

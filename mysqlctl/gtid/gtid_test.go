@@ -236,3 +236,13 @@ func BenchmarkParse100k(b *testing.B) {
 		MustParse(text)
 	}
 }
+
+func TestAfter(t *testing.T) {
+	const a, b = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa", "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
+	s := MustParse(a + ":1-9:tag:1-3," + b + ":1-4")
+	for other, want := range map[string]string{"": "", a + ":1-9": "", a + ":2-3:7": a + ":8-9", a + ":12," + b + ":3": b + ":4"} {
+		if got := s.After(MustParse(other)).String(); got != want {
+			t.Errorf("after %q: %q, want %q", other, got, want)
+		}
+	}
+}
