@@ -175,6 +175,9 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 	}
 	cands := d.donors(m, req)
 	switch {
+	case HasProblem(n.Report, coded.CodeKeptDown):
+		d.explainFor(m.ID, "is waiting to be rebuilt: its mysqld stays down until `ha mysqld start %s`", m.Name)
+		return req.InPlace
 	case len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
 		d.explainFor(m.ID, "is waiting to be rebuilt: another rebuild has to finish first")
 	case d.isCopySource(m.ID):

@@ -422,4 +422,9 @@ func TestNoRebuildWhileKeptDown(t *testing.T) {
 	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "b"}); no.Code != coded.CodeKeptDown {
 		t.Errorf("the copy could never be started, but the answer is %+v", no)
 	}
+	s.Ackers, s.RebuildRequests = nil, []RebuildRequest{{Recipient: "b"}}
+	d := newDecider(&s, &v)
+	if d.replication.rebuilds.handleRequest(v.Node("b"), s.Members[1]); len(d.out.Commit)+len(d.out.Do) > 0 {
+		t.Errorf("an earlier request goes ahead: %+v", d.out)
+	}
 }
