@@ -97,14 +97,17 @@ func (b *statusBuilder) survivalIssue() {
 	if no.Not == "" {
 		no = f.noUsableCopy(lost)
 	}
-	if no.Not == "" && endMaintenance(s) != "" { // a cluster that is always this small is not degraded
-		no = f.noNewAcker(lost)
-	}
 	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
 		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}
 	}
+	severity := api.Warning
+	if no.Not == "" {
+		if no = f.noNewAcker(lost); endMaintenance(s) == "" {
+			severity = api.Info // the cluster is always this small, so the operator has chosen that
+		}
+	}
 	if no.Not != "" {
-		b.degraded = true
-		b.issue(api.Warning, coded.CodeNoFailover, "", no.Do, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Not)
+		b.degraded = severity == api.Warning
+		b.issue(severity, coded.CodeNoFailover, "", no.Do, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Not)
 	}
 }

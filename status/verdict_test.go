@@ -284,3 +284,14 @@ func TestNoWaitingForAServerThatIsKeptDown(t *testing.T) {
 		t.Errorf("%+v", issue)
 	}
 }
+
+func TestStrictClusterWithOneAcker(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		s := &in.State
+		s.Policy.Availability, s.Ackers = raftfsm.Strict, s.Ackers[:1]
+		s.Members[2].NoPromote, s.Members[2].Follower = true, true
+	})
+	if issue := issueOf(st, coded.CodeNoFailover); st.Health != api.HealthOK || issue.Severity != api.Info {
+		t.Errorf("%s: %+v", st.Health, st.Issues)
+	}
+}
