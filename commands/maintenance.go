@@ -54,6 +54,9 @@ func maintain(c *cli.Context) error {
 	})
 }
 
+// maintenanceRisks are the issues that the absence of a replica can cause or prolong.
+var maintenanceRisks = []string{coded.CodeAsync, coded.CodeAcksShort, coded.CodeNoFailover, coded.CodeNoPrimary, coded.CodeChanging}
+
 // awaitLeftAckSet waits until the node is in maintenance and the primary no longer counts on it
 // to acknowledge commits.
 func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog *progress) error {
@@ -67,7 +70,7 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 		}
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
 			for _, issue := range st.Issues {
-				if issue.Code == coded.CodeAsync && issue.Severity != api.Info {
+				if slices.Contains(maintenanceRisks, issue.Code) && issue.Severity != api.Info {
 					prog.line("warning: " + issue.Text)
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -30,5 +31,22 @@ func TestMaintenanceOfANodeThatIsPromoted(t *testing.T) {
 	var out bytes.Buffer
 	if code := run(t.Context(), []string{"ha", "maintenance", "--addr", addr, "n2", "on"}, &out, &out); code != coded.ExitRefused || on.Load() {
 		t.Errorf("exit code %d, maintenance %t: %s", code, on.Load(), &out)
+	}
+}
+
+func TestMaintenanceWarnsOfBlockedWrites(t *testing.T) {
+	isolateEnv(t)
+	addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			api.WriteJSON(w, api.Begun{Target: "b", Name: "n2"})
+			return
+		}
+		api.WriteJSON(w, api.Status{Primary: "n3", Nodes: []api.NodeStatus{{ID: "b", Name: "n2", Maintenance: "by root"}},
+			Issues: []api.Issue{{Code: coded.CodeAcksShort, Severity: api.Critical, Text: "writes are blocked"}}})
+	})
+	var out bytes.Buffer
+	code := run(t.Context(), []string{"ha", "maintenance", "--addr", addr, "n2", "on"}, &out, &out)
+	if code != coded.ExitOK || !strings.Contains(out.String(), "warning: writes are blocked") {
+		t.Errorf("exit code %d: %s", code, &out)
 	}
 }
