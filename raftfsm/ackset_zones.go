@@ -24,7 +24,7 @@ func (d ackPlanner) usableAckers(p *NodeView, except NodeID) (local, remote []Ac
 	for _, a := range d.attached() {
 		n := d.v.Node(a.Node)
 		switch {
-		case a.Node == except || d.broken(p, a.Node) || d.grade(a.Node, UseAck) != fit:
+		case a.Node == except || d.broken(p, a.Node) || d.needsNewLog(p, a.Node) || d.grade(a.Node, UseAck) != fit:
 		case d.fresh(n) && (n.Report.Stopping || n.Report.Mysqld == MysqldDown):
 		case apart(d.s, d.s.Primary, a.Node):
 			remote = append(remote, a)
@@ -92,11 +92,22 @@ func mayChain(s *State, target, id NodeID) bool {
 // neededDespiteLag reports whether a member has to acknowledge even if its applier lags: commits can reach a second zone
 // only through it, or it replaces an acker that is about to go.
 func (d ackPlanner) neededDespiteLag(p *NodeView, id NodeID) bool {
-	if !WantsTwoZones(d.s, d.s.Primary) {
+	if !WantsTwoZones(d.s, d.s.Primary) || d.needsNewLog(p, id) {
 		return false
 	}
 	local, remote := d.usableAckers(p, id)
 	return len(remote) == 0 && apart(d.s, d.s.Primary, id) || len(local)+len(remote) < d.s.KPolicy()
+}
+
+// needsNewLog reports whether a witness lags for good, because it lacks GTIDs that are in no binary log of the primary,
+// such as those of an imported dump. It could not reconnect as an acker, and can start a new log only outside the ack set.
+func (d ackPlanner) needsNewLog(p *NodeView, id NodeID) bool {
+	r := d.v.Node(id).Report
+	if r == nil || r.Replica == nil || r.Replica.Lag <= d.s.Policy.MaxAckerLag {
+		return false
+	}
+	m, _ := d.s.Member(id)
+	return m.Witness && !r.Position().Contains(p.Report.Purged)
 }
 
 // withinZoneLimit returns the members of able that may be in the first ack set of a new primary, along with chained.
