@@ -149,7 +149,7 @@ func (e *e2e) unacknowledged(st api.Status) (row int64, answer <-chan error, hel
 	for _, r := range replicasOf(st) {
 		e.eventually(5*time.Second, r+" holds the row", func() (bool, string) {
 			var n int
-			err := e.root(r).QueryRowContext(e.Context(), "SELECT COUNT(*) FROM load_rows WHERE writer = ?", row).Scan(&n)
+			err := e.rootRow(e.Context(), r, "SELECT COUNT(*) FROM load_rows WHERE writer = ?", row).Scan(&n)
 			return n == 1, fmt.Sprint(n, err)
 		})
 	}

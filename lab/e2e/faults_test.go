@@ -155,6 +155,14 @@ func (e *e2e) root(node string) *sql.DB {
 	return db
 }
 
+// rootRow queries one row as root. Scan closes the connection, so that a caller that polls does not use them all up.
+func (e *e2e) rootRow(ctx context.Context, node, query string, args ...any) *sql.Row {
+	e.Helper()
+	db := e.root(node)
+	db.SetMaxIdleConns(0)
+	return db.QueryRowContext(ctx, query, args...)
+}
+
 // frozen stops a process until the test's end, or until it is thawed.
 func (e *e2e) frozen(node, kind string) (thaw func()) {
 	e.Helper()
@@ -329,7 +337,7 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 			t.Errorf("%s follows again after %s", st.Primary, took)
 		}
 		var n int
-		if err := e.root(after.Primary).QueryRowContext(ctx, "SELECT COUNT(*) FROM load_rows WHERE writer = ?", writer).Scan(&n); err != nil {
+		if err := e.rootRow(ctx, after.Primary, "SELECT COUNT(*) FROM load_rows WHERE writer = ?", writer).Scan(&n); err != nil {
 			t.Fatal(err)
 		}
 		if n > 0 {
@@ -621,7 +629,7 @@ var faults = []fault{
 		e.grow(100)
 		e.eventually(20*time.Second, "it is on again", func() (bool, string) {
 			var on bool
-			err := e.root(st.Primary).QueryRowContext(e.Context(), "SELECT @@global.rpl_semi_sync_source_enabled").Scan(&on)
+			err := e.rootRow(e.Context(), st.Primary, "SELECT @@global.rpl_semi_sync_source_enabled").Scan(&on)
 			return err == nil && on, fmt.Sprint(on, err)
 		})
 	}, stays},

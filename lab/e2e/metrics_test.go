@@ -116,6 +116,9 @@ var notInSandbox = map[string]string{
 	"ha_copy_done_bytes": "nothing is copied",
 	"ha_copy_size_bytes": "nothing is copied",
 	"ha_vip_held":        "no virtual IP is configured",
+
+	"ha_recovery_point_timestamp_seconds": "no backups are scheduled",
+	"ha_recovery_point_behind_seconds":    "no backups are scheduled",
 }
 
 // A real Prometheus sees a failover: the new primary, the length of the outage, and an

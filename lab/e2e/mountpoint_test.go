@@ -65,7 +65,7 @@ func (c copies) copied(node string, flags ...string) {
 	c.must(0, append([]string{"rebuild", "--node", node, "--from", "best", "--detach"}, flags...)...)
 	c.eventually(150*time.Second, "other data at "+node, func() (bool, string) {
 		got := "unreachable"
-		_ = c.root(node).QueryRowContext(c.Context(), "SELECT @@server_uuid").Scan(&got)
+		_ = c.rootRow(c.Context(), node, "SELECT @@server_uuid").Scan(&got)
 		return got != "unreachable" && got != uuid, got
 	})
 	c.awaitClean(node)

@@ -87,7 +87,7 @@ func (e *e2e) drilled(primary string) {
 		e.Errorf("the drill: exit %d: %s", code, out)
 	}
 	var left int
-	if err := e.root(primary).QueryRowContext(e.Context(), "SELECT COUNT(*) FROM information_schema.tables WHERE table_name LIKE 'ha\\_drill%'").Scan(&left); err != nil || left != 0 {
+	if err := e.rootRow(e.Context(), primary, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name LIKE 'ha\\_drill%'").Scan(&left); err != nil || left != 0 {
 		e.Errorf("%d tables of the drill are left, %v", left, err)
 	}
 }

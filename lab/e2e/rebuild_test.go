@@ -47,7 +47,7 @@ func (c copies) value(node, query string) string {
 	var s sql.NullString
 	ctx, cancel := context.WithTimeout(c.Context(), 30*time.Second)
 	defer cancel()
-	if err := c.root(node).QueryRowContext(ctx, query).Scan(&s); err != nil {
+	if err := c.rootRow(ctx, node, query).Scan(&s); err != nil {
 		c.Fatalf("%s on %s: %v", query, node, err)
 	}
 	return s.String
@@ -213,7 +213,7 @@ func TestCopy(t *testing.T) {
 	at = time.Now()
 	c.eventually(60*time.Second, "other data at "+node, func() (bool, string) {
 		got := "unreachable"
-		_ = c.root(node).QueryRowContext(c.Context(), "SELECT @@server_uuid").Scan(&got)
+		_ = c.rootRow(c.Context(), node, "SELECT @@server_uuid").Scan(&got)
 		return got != "unreachable" && got != uuid, got
 	})
 	c.awaitClean(node)

@@ -68,7 +68,7 @@ func (e *e2e) companyCertificate(node string, until time.Time) {
 // knows returns a replica's SSL_CA_FILE and SSL_VERIFY_SERVER_CERTIFICATE.
 func (e *e2e) knows(replica string) (ca, named string) {
 	e.Helper()
-	err := e.root(replica).QueryRowContext(e.Context(), "SELECT SSL_CA_FILE, SSL_VERIFY_SERVER_CERTIFICATE FROM performance_schema.replication_connection_configuration WHERE CHANNEL_NAME = ''").Scan(&ca, &named)
+	err := e.rootRow(e.Context(), replica, "SELECT SSL_CA_FILE, SSL_VERIFY_SERVER_CERTIFICATE FROM performance_schema.replication_connection_configuration WHERE CHANNEL_NAME = ''").Scan(&ca, &named)
 	if err != nil {
 		e.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func (e *e2e) reconnect(primary, replica string) {
 		query = "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = ? AND COMMAND = 'Binlog Dump'"
 		who = copies{e}.value(replica, "SELECT USER FROM performance_schema.replication_connection_configuration")
 	}
-	if err := e.root(primary).QueryRowContext(e.Context(), query, who).Scan(&id); err != nil {
+	if err := e.rootRow(e.Context(), primary, query, who).Scan(&id); err != nil {
 		e.Fatal(err)
 	}
 	if _, err := e.root(primary).ExecContext(e.Context(), fmt.Sprint("KILL ", id)); err != nil {
@@ -95,7 +95,7 @@ func (e *e2e) reconnect(primary, replica string) {
 
 func (e *e2e) uuid(node string) (uuid string) {
 	e.Helper()
-	if err := e.root(node).QueryRowContext(e.Context(), "SELECT @@server_uuid").Scan(&uuid); err != nil {
+	if err := e.rootRow(e.Context(), node, "SELECT @@server_uuid").Scan(&uuid); err != nil {
 		e.Fatal(err)
 	}
 	return uuid
