@@ -180,6 +180,21 @@ func (e *e2e) healthy() api.Status {
 	return st
 }
 
+// catchUp pauses the load until a replica has applied its backlog. A cluster is healthy while one replica still lags
+// after a rebuild, but a switchover to that replica would be given up.
+func (e *e2e) catchUp(node string) {
+	e.Helper()
+	e.load.Pause()
+	defer e.load.Resume()
+	const rows = "SELECT COUNT(*) FROM load_rows"
+	want := e.number(e.healthy().Primary, rows)
+	e.eventually(time.Minute, node+" has caught up", func() (bool, string) {
+		time.Sleep(100 * time.Millisecond)
+		got := e.number(node, rows)
+		return got >= want, fmt.Sprintf("%d of %d rows", got, want)
+	})
+}
+
 func (e *e2e) kill(node, what string) {
 	e.Helper()
 	if n, err := e.Kill(node, what); err != nil || n == 0 {

@@ -126,6 +126,7 @@ func TestMountPoint(t *testing.T) {
 	c.tidy(data)
 
 	// The node becomes the primary and dies. The logs that it needs are purged before it returns.
+	c.catchUp(node)
 	c.must(0, "switchover", "--to", node)
 	c.healthy()
 	at = time.Now()

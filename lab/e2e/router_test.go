@@ -228,6 +228,7 @@ func TestRouterVerifiesRebuiltServer(t *testing.T) {
 	if e.certificateOf(node) == was {
 		t.Fatal("the rebuild kept the certificate")
 	}
+	e.catchUp(node)
 	if s := e.switchOver("--to", node).Sessions; s.Moved != 2 {
 		t.Errorf("sessions: %+v", s)
 	}
