@@ -53,7 +53,8 @@ func TestReproducible(t *testing.T) {
 		t.Skip("builds everything twice: make packages-test")
 	}
 	copied := t.TempDir()
-	cp := exec.Command("bash", "-c", `cd ../.. && git ls-files -zco --exclude-standard | tar --null -T - -cf - | (umask 077; tar -C "$1" --no-same-permissions -xmf -)`, "bash", copied)
+	// The binary records its commit, so the copy needs the repository too.
+	cp := exec.Command("bash", "-c", `cd ../.. && cp -r .git "$1" && git ls-files -zco --exclude-standard | tar --null -T - -cf - | (umask 077; tar -C "$1" --no-same-permissions -xmf -)`, "bash", copied)
 	if out, err := cp.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
