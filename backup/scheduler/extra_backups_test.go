@@ -75,45 +75,26 @@ func TestBackupWaitsForADonor(t *testing.T) {
 	})
 }
 
-func TestBackupAfterAnImport(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		m := &month{T: t, dir: dir}
-		m.begin("@weekly", "")
-		m.pass(time.Minute)
-		m.loaded = time.Now().Add(10 * time.Minute) // the coordinator's clock is ahead
-		if m.pass(time.Hour); m.asked != 2 {
-			t.Errorf("%d backups, want the first and one after the import", m.asked)
-		}
-	})
-}
-
-// The last backup may have been taken from the replica whose rows differed.
-func TestBackupAfterARepair(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		m := &month{T: t, dir: dir}
-		m.begin("@weekly", "")
-		m.pass(time.Minute)
-		m.repaired = time.Now()
-		if m.pass(time.Hour); m.asked != 2 {
-			t.Errorf("%d backups, want the first and one after the repair", m.asked)
-		}
-	})
-}
-
-// The last backup may have the transactions that the failover has lost.
-func TestBackupAfterDataLoss(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		m := &month{T: t, dir: dir}
-		m.begin("@weekly", "")
-		m.pass(time.Minute)
-		m.mu.Lock()
-		m.lost = time.Now()
-		m.mu.Unlock()
-		if m.pass(time.Hour); m.asked != 2 {
-			t.Errorf("%d backups, want the first and one after the failover", m.asked)
-		}
-	})
+// After each of these events, the last backup may no longer lead to the cluster's data.
+func TestBackupAfterAnEvent(t *testing.T) {
+	for name, event := range map[string]func(*month){
+		"import":    func(m *month) { m.loaded = time.Now().Add(10 * time.Minute) }, // the coordinator's clock is ahead
+		"repair":    func(m *month) { m.repaired = time.Now() },                     // the donor's rows may have differed
+		"data loss": func(m *month) { m.lost = time.Now() },                         // the backup may have the lost transactions
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				m := &month{T: t, dir: dir}
+				m.begin("@weekly", "")
+				m.pass(time.Minute)
+				m.mu.Lock()
+				event(m)
+				m.mu.Unlock()
+				if m.pass(time.Hour); m.asked != 2 {
+					t.Errorf("%d backups, want the first and one after the %s", m.asked, name)
+				}
+			})
+		})
+	}
 }
