@@ -57,3 +57,5 @@ func (s *Server) ScanRelayLog() error {
 	_, err := s.completeReceived(gtid.Set{}, gtid.Set{})
 	return err
 }
+
+const HandshakeTimeout = handshakeTimeout

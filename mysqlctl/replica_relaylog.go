@@ -98,8 +98,17 @@ func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
 			return err
 		}
 		err := s.awaitReceiver(ctx, ack)
+		if ack && err == nil {
+			s.handshake.begin()
+		}
 		if !errors.Is(err, errSourceBehind) || time.Now().After(end) || !wait.Sleep(ctx, refusedRetry) {
 			return err
 		}
 	}
+}
+
+// stopReceiver stops the receiver of every channel.
+func (s *replicaRole) stopReceiver(ctx context.Context) error {
+	s.handshake.await(ctx, s.conn)
+	return s.conn.exec(ctx, s.conn.flavor().StopReplica(flavor.ReceiverThread))
 }

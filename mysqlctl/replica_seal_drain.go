@@ -53,7 +53,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 			return pos, err
 		}
 	}
-	if err := s.conn.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
+	if err := s.stopReceiver(ctx); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
 	pos, running, err := s.position(ctx)
@@ -221,7 +221,6 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 // Avoid that on the only acknowledging replica, because commits then wait for up to a second. A stopped
 // receiver stays stopped. Turning acknowledgements off succeeds even if the receiver cannot reconnect.
 func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
-	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
@@ -234,7 +233,7 @@ func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 		return nil
 	}
 	if runs {
-		if err := s.conn.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
+		if err := s.stopReceiver(ctx); err != nil {
 			return fmt.Errorf("stop receiver: %w", err)
 		}
 	}

@@ -159,6 +159,8 @@ type replicaRole struct {
 	conn    *connections
 	source  *sourceRole
 	monitor *statusMonitor
+
+	handshake handshakeGuard
 }
 
 // binaryLogs lists, purges, replays and truncates the server's binary logs.

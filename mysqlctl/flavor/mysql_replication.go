@@ -142,3 +142,10 @@ func (d mysqlReplication) Receiver(ctx context.Context, q Querier) (Receiver, er
 	}
 	return all[0], err
 }
+
+func (mysqlReplication) InUnsafeHandshake(ctx context.Context, q Querier) (bool, error) {
+	ids, err := Collect(ctx, q, func(rows *sql.Rows, id *uint64) error { return rows.Scan(id) },
+		`SELECT THREAD_ID FROM performance_schema.threads WHERE NAME IN ('thread/sql/replica_io', 'thread/sql/slave_io')
+ AND SUBSTRING_INDEX(PROCESSLIST_STATE, ' ', 1) IN ('Connecting', 'Checking', 'Registering', 'Requesting')`)
+	return len(ids) > 0, err
+}

@@ -27,6 +27,8 @@ type Replication interface {
 	Channel(ctx context.Context, q Querier) (Channel, error)
 	// Receiver returns the state of the first receiver thread. It is ten times cheaper than reading the full Status.
 	Receiver(ctx context.Context, q Querier) (Receiver, error)
+	// InUnsafeHandshake reports whether a receiver is in a handshake with its source that must not be interrupted.
+	InUnsafeHandshake(ctx context.Context, q Querier) (bool, error)
 }
 
 // Threads selects replication threads.

@@ -153,6 +153,15 @@ func (n *Node) Log() string {
 	return string(text)
 }
 
+// logState writes the server's state to the test's output. To a client, a crash of mysqld is only a
+// lost connection, and the error log with the stack trace is removed with the test's directory.
+func (n *Node) logState() {
+	const tailLines = 50
+	lines := strings.SplitAfter(n.Log(), "\n")
+	tail := strings.Join(lines[max(0, len(lines)-tailLines):], "")
+	n.t.Logf("mysqld on %s (running: %t), end of the error log:\n%s", n.Config.Host, n.PID() != 0, tail)
+}
+
 // Primary makes node 0 a writable primary, and the others its acknowledging
 // replicas, with k acks: 0 leaves semi-sync off. It makes a table app.t(id, v).
 func Primary(t testing.TB, k int, nodes ...*Node) *Node {

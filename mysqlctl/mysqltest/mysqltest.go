@@ -136,6 +136,9 @@ func Wrap(t testing.TB, c mysqlctl.Config) *Node {
 	n.Root = open(t, "root", "", c.Socket)
 	n.App = open(t, AppUser, AppPassword, c.Socket)
 	t.Cleanup(func() {
+		if t.Failed() {
+			n.logState()
+		}
 		_ = n.Server.Close()
 		KillServer(c)
 	})

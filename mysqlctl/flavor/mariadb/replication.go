@@ -159,3 +159,7 @@ func (replication) Receiver(ctx context.Context, q flavor.Querier) (flavor.Recei
 	acks := state == "ON" && flavor.IsOn(flavor.Globals(sets, nil)["rpl_semi_sync_slave_status"])
 	return flavor.Receiver{State: state, Acks: acks, Error: flavor.ReplicaStatusOf(c).IOError}, nil
 }
+
+func (replication) InUnsafeHandshake(context.Context, flavor.Querier) (bool, error) {
+	return false, nil
+}
