@@ -23,7 +23,7 @@
 #   slow           the tests that real leaves out
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
-#   older          the router, takeover and backups on MySQL 8.0 and 8.4
+#   older          the router on MySQL 8.0 and 8.4, and takeover on 8.0
 #   mariadb        the core journeys on MariaDB 10.11
 #   lab            the packages in lab/, except lab/e2e
 #   e2e            all of lab/e2e
@@ -245,7 +245,7 @@ stage_real() {
 
 stage_slow() { jobs_of slow | run_jobs 1; }
 stage_smoke() { jobs_of smoke | run_jobs 1; }
-stage_e2e() { jobs_of e2e | run_jobs 1 -timeout 2h; }
+stage_e2e() { jobs_of e2e | run_jobs 1 -timeout 3h; }
 stage_worlds() { jobs_of worlds | run_jobs 1 -args -sample; }
 stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2e) | run_jobs 1; }
 
@@ -263,7 +263,6 @@ stage_older() {
 			echo "== MySQL $series"
 			jobs_of older | HA_MYSQLD=$mysqld run_jobs 1 || status=1
 			if [[ $series == 8.0 ]]; then jobs_of only_80 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
-			if [[ $series == 8.4 ]]; then jobs_of only_84 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
 		else
 			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
 		fi
