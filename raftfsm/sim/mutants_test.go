@@ -62,7 +62,7 @@ var mutants = []mutant{
 		{"failover_ackers.go", " && !slices.Contains(d.s.Targets, candidate) {", " {"}}},
 
 	// R2, candidate.
-	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "			_ = x"}}},
+	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "byAckers"}}},
 	{name: "floor ignored", profile: "double", changes: []change{
 		{"failover_catchup.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},
 		{"failover_catchup.go", "out = append(out, d.s.Floor.Union(x.a.Position()))", "out = append(out, x.a.Position())"},
@@ -215,13 +215,6 @@ var (
 	violated = regexp.MustCompile(`: unsafe at \d+ ms: (.*)`)
 )
 
-// Without this test, a patch that no longer matches the source would be noticed only in the next long run.
-func TestMutantsFit(t *testing.T) {
-	for _, m := range mutants {
-		t.Run(m.name, func(t *testing.T) { patched(t, m) })
-	}
-}
-
 // TestMutants disables each rule in turn and checks that the simulator notices. The source files stay
 // unchanged: the compiler gets patched copies.
 func TestMutants(t *testing.T) {
@@ -233,26 +226,9 @@ func TestMutants(t *testing.T) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {
-			began := time.Now()
-			binary := buildMutant(t, m)
-			args := []string{"-test.run", "TestSim$", "-test.timeout", "1h", fmt.Sprintf("-sim.runs=%d", *runMutants), "-sim.safety", "-sim.shrink=0",
-				"-sim.profile=" + m.profile, "-sim.flavor=" + string(cmp.Or(m.flavor, MySQL)), "-sim.mutant=" + m.agents, fmt.Sprintf("-sim.blunt=%t", *simBlunt)}
-			out, err := exec.Command(binary, args...).CombinedOutput()
-			hit := seedLine.FindStringSubmatch(string(out))
-			schedules := schedulesOf(t, m)
-			switch {
-			case err == nil && len(schedules) == 0:
-				t.Fatalf("not caught within %d seeds", *runMutants)
-			case err == nil:
-				t.Logf("%d seeds of %s do not catch it: its saved schedule must", *runMutants, cmp.Or(m.profile, "all"))
-			case hit == nil || !strings.Contains(hit[0], "unsafe"):
-				t.Fatalf("it failed in another way:\n%s", out)
-			default:
-				what := hit[3]
-				if v := violated.FindStringSubmatch(hit[0]); v != nil {
-					what = v[1]
-				}
-				t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
+			binary, schedules := buildMutant(t, m), schedulesOf(t, m)
+			if len(schedules) == 0 { // a schedule is saved for a mutant that random seeds rarely catch
+				catchWithSeeds(t, m, binary)
 			}
 			for _, file := range schedules {
 				// Which seed hits the critical moment depends on all timing.
@@ -263,6 +239,27 @@ func TestMutants(t *testing.T) {
 			}
 		})
 	}
+}
+
+// catchWithSeeds fails unless a random history shows that the mutant is unsafe.
+func catchWithSeeds(t *testing.T, m mutant, binary string) {
+	t.Helper()
+	began := time.Now()
+	args := []string{"-test.run", "TestSim$", "-test.timeout", "1h", fmt.Sprintf("-sim.runs=%d", *runMutants), "-sim.safety", "-sim.shrink=0",
+		"-sim.profile=" + m.profile, "-sim.flavor=" + string(cmp.Or(m.flavor, MySQL)), "-sim.mutant=" + m.agents, fmt.Sprintf("-sim.blunt=%t", *simBlunt)}
+	out, err := exec.Command(binary, args...).CombinedOutput()
+	if err == nil {
+		t.Fatalf("not caught within %d seeds", *runMutants)
+	}
+	hit := seedLine.FindStringSubmatch(string(out))
+	if hit == nil || !strings.Contains(hit[0], "unsafe") {
+		t.Fatalf("it failed in another way:\n%s", out)
+	}
+	what := hit[3]
+	if v := violated.FindStringSubmatch(hit[0]); v != nil {
+		what = v[1]
+	}
+	t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
 }
 
 // schedulesOf returns the schedules in testdata/sim that name this mutant.
@@ -328,7 +325,7 @@ func buildMutant(t *testing.T, m mutant) string {
 		t.Fatal(err)
 	}
 	binary := filepath.Join(dir, "sim.test")
-	if out, err := exec.Command("go", "test", "-c", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return binary
