@@ -229,7 +229,11 @@ func (r *Restore) replay(ctx context.Context, server *mysqlctl.Server, m *Restor
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {
-		return coded.Failed("%w", err).WithHint("if a transaction cannot be applied, stop the replay before it with --until GTID")
+		hint := "if a transaction cannot be applied, stop the replay before it with --until GTID"
+		if m.Abandoned != "" {
+			hint = DescribeDivergence(*m)
+		}
+		return coded.Failed("%w", err).WithHint("%s", hint)
 	}
 	return err
 }

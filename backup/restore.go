@@ -355,7 +355,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		}
 		m.Set, m.Reached, m.Torn, replay = found.Set, found.Reached, found.Torn, found.Files > 0
 		if replay {
-			m.Moment, m.Abandoned = found.Last.UTC(), found.Abandoned.String()
+			m.Moment, m.Abandoned = found.Last.UTC(), divergedFromLogs(m.Manifest, found).String()
 		}
 		if m.Unlogged != nil && m.Reached && m.Moment.Before(m.Unlogged.From) {
 			m.Unlogged = nil // the replay ends before any data bypassed the binary log

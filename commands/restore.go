@@ -173,8 +173,7 @@ func printGaps(prog *progress, m backup.Restored) {
 		prog.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
 	if m.Abandoned != "" {
-		prog.line("warning: the restored data mix two histories: the backup has the transactions " + m.Abandoned +
-			", but the binary logs continue without them, as after a failover that lost data. To leave them out, restore a backup that does not have them")
+		prog.line("warning: the restored data mix two histories: " + backup.DescribeDivergence(m))
 	}
 	if len(m.Without) > 0 {
 		prog.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))

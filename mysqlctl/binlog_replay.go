@@ -24,8 +24,7 @@ type Replayed struct {
 	Reached bool      // the stop point was found
 	Last    time.Time // when the last wanted transaction was committed
 	Torn    string    // the name of the last log if it ends in a partial transaction; that transaction is skipped
-	// Abandoned holds the transactions of the data without which the logs continue, as after a failover that lost them.
-	Abandoned gtid.Set
+	Known   gtid.Set  // the GTIDs in the logs and in their Previous_gtids events
 }
 
 // PrepareReplay copies binary logs, which may be compressed, into the data directory of a stopped server
@@ -39,7 +38,7 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 		return r, fmt.Errorf("%s: %w", until.Transaction(), binlog.ErrPastTarget)
 	}
 	var index strings.Builder
-	var logged, previous gtid.Set
+	var logged gtid.Set
 	for _, name := range logs {
 		if r.Reached {
 			break
@@ -49,7 +48,7 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
-		logged, previous = logged.Union(log.Found), previous.Union(log.Previous)
+		logged, r.Known = logged.Union(log.Found), r.Known.Union(log.Previous).Union(log.Found)
 		if gap := binlog.MissingBefore(have, log.Found, log.Filled, logged); gap != "" {
 			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrGap, gap)
 		}
@@ -68,9 +67,6 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 	}
 	if r.Files == 0 {
 		return r, nil
-	}
-	if len(have.State()) == 0 { // with MariaDB's GTIDs, CopyUntil refuses two histories
-		r.Abandoned = have.After(logged.Union(previous))
 	}
 	end := filepath.Join(s.cfg.DataDir, relayName(r.Files+1))
 	if err := binlog.WriteEnd(filepath.Join(s.cfg.DataDir, relayName(r.Files)), end); err != nil {

@@ -74,14 +74,6 @@ func TestReplay(t *testing.T) {
 	}
 	if mysqltest.OnMariaDB(t) {
 		refusesBrokenSequence(t, copies[2], have, logs)
-	} else {
-		// The logs continue without the last transaction that the data have of a former primary.
-		const former = "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
-		other := copies[2]
-		other.DataDir = t.TempDir()
-		mixed, err := mysqlctl.New(other, nil).PrepareReplay(ctx, have.Union(gtid.MustParse(former+":1-2")), logs, binlog.Until{})
-		must(t, err)
-		wantSet(t, "abandoned", mixed.Abandoned, gtid.MustParse(former+":2"))
 	}
 	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)
@@ -106,7 +98,7 @@ func TestReplay(t *testing.T) {
 			r, err := n.PrepareReplay(ctx, have, logs, until)
 			must(t, err)
 			wantSet(t, "to be replayed", r.Set, before)
-			wantSet(t, "abandoned", r.Abandoned, gtid.Set{})
+			wantSet(t, "unknown to the logs", before.Beyond(r.Known), gtid.Set{})
 			if !r.Reached || r.Torn != "" {
 				t.Errorf("the DROP was not found, or a log is torn: %+v", r)
 			}
