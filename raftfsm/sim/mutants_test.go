@@ -232,7 +232,7 @@ func TestMutants(t *testing.T) {
 			}
 			for _, file := range schedules {
 				// Which seed hits the critical moment depends on all timing.
-				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety", "-sim.reseed=1000"}
+				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety", "-sim.reseed=1000", "-sim.mutant=" + m.agents}
 				if out, err := exec.Command(binary, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "unsafe") {
 					t.Errorf("its schedule %s no longer catches it: write a new one\n%s", file, out)
 				}

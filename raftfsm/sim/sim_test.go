@@ -166,6 +166,9 @@ func replay(t *testing.T, file string) {
 	if got, _ := ParseSchedule(s.String()); got.String() != s.String() {
 		t.Errorf("the schedule changes when it is printed and parsed:\n%s", &got)
 	}
+	if *simMutant != "" {
+		s.Mutants = strings.Split(*simMutant, ",")
+	}
 	err = play(&s)
 	for seed := uint64(1); seed <= *simReseed && err == nil; seed++ {
 		s.Seed = seed
