@@ -33,13 +33,13 @@ func IsAttached(s *State, v *View, a Acker) bool {
 	return !short
 }
 
-// acknowledging returns the attached ackers, without new ones that have not turned semi-sync on yet. Use it
-// instead of attached before taking an acker away from the primary: during a removal or a switchover, new
-// ackers are not ordered to turn semi-sync on, so they cannot fill in.
+// acknowledging returns the attached ackers, without those whose mysqld has just stopped and new ones that have not
+// turned semi-sync on yet. Use it instead of attached before taking an acker away from the primary: during a removal or
+// a switchover, new ackers are not ordered to turn semi-sync on, so they cannot fill in.
 func (d *facts) acknowledging() []Acker {
 	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
 		n := d.v.Node(a.Node)
-		return d.fresh(n) && n.Report.Replica != nil && !n.Report.Replica.AckWanted
+		return d.fresh(n) && (n.Report.Mysqld != MysqldRunning || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
 	})
 }
 

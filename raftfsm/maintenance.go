@@ -19,6 +19,23 @@ func (s *State) HandsOff(id NodeID) bool {
 	return m.Maintained() && id != s.Primary && !s.IsAcker(id)
 }
 
+// keepAcknowledging repairs the replication of an acker whose maintenance cannot begin yet, because commits need it.
+// It may have stopped acknowledging in a removal that was aborted, or in a restart. A node that is in the ack set only
+// as a precaution (unsealedAckers) has not followed this epoch's primary, and is left to the operator.
+func (d replicationPlanner) keepAcknowledging(p, n *NodeView, m Member) {
+	a, acker := d.s.Acker(m.ID)
+	if !acker || !d.running(n) || d.acknowledgingExcept(m.ID) >= d.s.K {
+		return
+	}
+	r := n.Report
+	primary, _ := d.s.Member(d.s.Primary)
+	followed := r.Token.Epoch == d.s.Epoch && r.ServerUUID == a.ServerUUID && r.SuperReadOnly &&
+		r.Replica != nil && r.Replica.SourceHost == primary.MySQLHost && r.Replica.SourcePort == primary.MySQLPort
+	if followed && !d.follows(r, true) && d.errantOf(p, r).IsEmpty() {
+		d.follow(p, n, m, true)
+	}
+}
+
 // setMaintenance begins the maintenance of a node, or ends it if c.Why is empty.
 func (s mutation) setMaintenance(c Command) string {
 	m, ok := s.Member(c.Node)

@@ -103,3 +103,41 @@ func TestFailoverAvoidsMaintenance(t *testing.T) {
 		}
 	}
 }
+
+// An acker counts as attached for acks_short after it has gone, but cannot replace one that enters maintenance.
+func TestMaintenanceAfterOtherAckerStopped(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.m.State.Members[2].Maintenance = "by an operator"
+	stopped := p.v.Node("b").Report
+	stopped.Mysqld, stopped.Replica = MysqldDown, nil
+	if d := newDecider(&p.m.State, &p.v); d.acks.removeAcker(p.v.Node("a")) {
+		t.Errorf("the last live acker is removed: %+v", d.out)
+	}
+}
+
+// The other acker dies when the one that enters maintenance has already stopped acknowledging.
+func TestNeededAckerResumesBeforeMaintenance(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(other, own *Report)
+		resumes bool
+	}{
+		"it was excluded":          {func(_, _ *Report) {}, true},
+		"its mysqld has restarted": {func(_, own *Report) { own.Replica.IOWanted, own.Replica.IORunning = false, false }, true},
+		"it is not needed":         {func(other, _ *Report) { other.Mysqld = MysqldRunning }, false},
+		"it missed the promotion":  {func(_, own *Report) { own.Token.Epoch-- }, false},
+		"it has another source":    {func(_, own *Report) { own.Replica.SourceHost = "x" }, false},
+		"it is writable":           {func(_, own *Report) { own.SuperReadOnly = false }, false},
+	} {
+		p := mariaCluster(t, "   ")
+		s := &p.m.State
+		s.Policy.Availability, s.Members[2].Maintenance = Strict, "by an operator"
+		other, own := p.v.Node("b").Report, p.v.Node("c").Report
+		other.Mysqld, own.Replica.AckWanted = MysqldDown, false
+		c.change(other, own)
+		d := newDecider(s, &p.v)
+		d.replication.reconcile(p.v.Node("a"), s.Members[2])
+		if resumes := len(d.out.Do) == 1 && d.out.Do[0].Ack; resumes != c.resumes {
+			t.Errorf("%s: the orders are %+v", name, d.out.Do)
+		}
+	}
+}

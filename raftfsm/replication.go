@@ -14,6 +14,7 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 		return
 	}
 	if m.Maintained() {
+		d.keepAcknowledging(p, n, m)
 		return
 	}
 	if d.rebuilds.cancelOrphan(n, m) || d.rebuilds.handleRequest(n, m) {

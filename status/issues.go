@@ -279,6 +279,9 @@ func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 	case m.ID == b.State.Primary:
 		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "do not work on its mysqld: run `ha switchover` first, or `ha maintenance "+m.Name+" off`",
 			"%s became the primary before its maintenance could begin", m.Name)
+	case b.State.IsAcker(m.ID):
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "do not begin work on its mysqld; if this lasts, repair another replica or run `ha maintenance "+m.Name+" off`",
+			"%s is still in the ack set, but was put under maintenance %s", m.Name, m.Maintenance)
 	case m.MaintainedUntil == 0:
 		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
 	case b.Now.Before(until):

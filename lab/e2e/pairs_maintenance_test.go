@@ -16,6 +16,7 @@ func TestPairMaintenance(t *testing.T) {
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.150.0", Witnesses: -1})
 	e.pair("router", maintenanceWithRouter)
 	e.pair("failover", maintenanceWithFailover)
+	e.pair("stop", maintenanceAfterStop)
 	e.pair("rolling", maintenanceDuringRestart)
 	e.pair("refill", maintenanceWithRefill)
 	e.pair("follower", maintenanceWithFollower)
@@ -60,6 +61,21 @@ func maintenanceWithFailover(e controlCluster) {
 	e.start(replicas[0])
 	e.issue(coded.CodeNoFailover, "availability is strict", true)
 	e.grow(5)
+}
+
+// The last live acker keeps acknowledging while its maintenance waits, even after its mysqld has crashed.
+func maintenanceAfterStop(e controlCluster) {
+	_, replicas := e.roles()
+	e.do("config", "set", "availability=strict")
+	defer e.do("config", "set", "availability=available")
+	e.do("mysqld", "stop", replicas[0])
+	defer e.do("mysqld", "start", replicas[0])
+	e.expect(coded.ExitTimeout, "stays in force", "maintenance", replicas[1], "on", "--timeout", "5s")
+	defer e.do("maintenance", replicas[1], "off")
+	e.issue(coded.CodeMaintenance, "still in the ack set", true)
+	e.grow(20)
+	e.kill(replicas[1], sandbox.KillMysqld)
+	e.grow(20)
 }
 
 // The maintenance begins while a server stops. No command may then wait for a start that does not come.
