@@ -37,10 +37,10 @@ build: ## build ./ha, a static binary; needs only Go
 quick: ## run the tests that need no server (2 minutes)
 	@scripts/test.sh --background virtual_quick short
 
-test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
+test: deps-tests ## run the linters and the tests, on real servers too (about 20 minutes)
 	@scripts/test.sh --background virtual,check unit real smoke
 
-test-all: deps-tests deps-older deps-mariadb build-macos ## also run the race detector, all end-to-end tests and chaos (90 minutes)
+test-all: deps-tests deps-older deps-mariadb build-macos ## also run the race detector, all end-to-end tests and chaos (2 hours or more)
 	@scripts/test.sh --background virtual_all,check,bubble_race,sim_race unit real slow race_all lab older mariadb e2e worlds chaos
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
