@@ -13,7 +13,6 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
-	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -138,47 +137,6 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 	}
 }
 
-// halfReceived stops r's receiver in the middle of a transaction of p, and returns what p
-// had executed before.
-func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set) {
-	t.Helper()
-	ctx := mysqltest.Ctx(t, time.Minute)
-	// Many events of 1 kB, slowly: the receiver is stopped in the middle of them.
-	p.Exec("CREATE TABLE app.big (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000))", "INSERT INTO app.big (v) VALUES (REPEAT('x', 1000))")
-	for range 13 {
-		p.Exec("INSERT INTO app.big (v) SELECT v FROM app.big")
-	}
-	mysqltest.CaughtUp(t, p, r)
-	relaySize := func() (size int64) {
-		files, _ := filepath.Glob(filepath.Join(r.Config.DataDir, "relay-bin.0*"))
-		for _, name := range files {
-			if st, err := os.Stat(name); err == nil {
-				size += st.Size()
-			}
-		}
-		return size
-	}
-	stopped := false
-	for try := 0; try < 20 && !stopped; try++ {
-		before = p.MustStatus().Executed
-		size, done := relaySize(), make(chan error, 1)
-		go func() { _, err := p.Root.ExecContext(ctx, "UPDATE app.big SET v = CONCAT('y', v)"); done <- err }()
-		mysqltest.Eventually(t, enough, "transaction arrives", func() bool { return relaySize() != size })
-		pos, err := r.SealReplica(ctx)
-		must(t, err)
-		must(t, <-done)
-		stopped = relaySize() > size+10_000 && !pos.All().Contains(p.MustStatus().Executed)
-		if !stopped {
-			must(t, r.Follow(ctx, p.Source(), true))
-			mysqltest.CaughtUp(t, p, r)
-		}
-	}
-	if !stopped {
-		t.Skip("never stopped in the middle of a transaction")
-	}
-	return before
-}
-
 // Half a transaction is in the relay log, as its source died in the middle of it.
 func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
@@ -186,7 +144,7 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "whole"))
 	mysqltest.CaughtUp(t, p, r)
-	before := halfReceived(t, p, r)
+	before, source := halfReceived(t, p, r)
 	pos, err := r.Position(ctx)
 	must(t, err)
 	if !pos.All().Equal(before) {
@@ -211,7 +169,7 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	if st := r.MustStatus(); st.Replica.SQLState != "No" {
 		t.Errorf("applier %s", st.Replica.SQLState)
 	}
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Follow(ctx, source, true))
 	mysqltest.CaughtUp(t, p, r)
 	if a, b := p.Rows("SELECT id, v FROM app.big"), r.Rows("SELECT id, v FROM app.big"); a != b {
 		t.Error("rows differ")
