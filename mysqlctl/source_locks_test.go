@@ -2,6 +2,8 @@ package mysqlctl_test
 
 import (
 	"context"
+	"database/sql"
+	"database/sql/driver"
 	"sync"
 	"testing"
 	"time"
@@ -12,34 +14,66 @@ import (
 
 func TestKillReadLocks(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
-	ctx := mysqltest.Ctx(t, enough)
-	p.Exec("CREATE TABLE app.held (i INT PRIMARY KEY)")
-	type holder struct {
+	p.Exec("CREATE TABLE app.held (i INT PRIMARY KEY)", "INSERT INTO app.held VALUES (1)",
+		"CREATE TABLE app.myisam (i INT) ENGINE=MyISAM",
+		"CREATE FUNCTION app.slow() RETURNS INT READS SQL DATA BEGIN DO 1; RETURN (SELECT SLEEP(60) FROM app.held); END")
+	const longRead = "SELECT SLEEP(60) FROM app.held"
+	type session struct {
+		name       string
 		statements []string
-		ended      int
+		running    string // a statement that is still running; the session is idle if it is empty
+		killed     int
 	}
-	holders := []holder{
-		{[]string{"FLUSH TABLES WITH READ LOCK"}, 1},
-		{[]string{"LOCK TABLES app.held READ"}, 1},
-		{[]string{"START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM app.held"}, 0},
+	snapshot := []string{"START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM app.held"}
+	sessions := []session{
+		{"global lock", []string{"FLUSH TABLES WITH READ LOCK"}, "", 1},
+		{"table lock", []string{"LOCK TABLES app.held READ"}, "", 1},
+		{"flushed table", []string{"FLUSH TABLES app.held WITH READ LOCK"}, "", 1},
+		{"MyISAM table lock", []string{"LOCK TABLES app.myisam READ"}, "", 1},
+		{"dump between two tables", []string{"LOCK TABLES app.held READ LOCAL", "SELECT * FROM app.held"}, "", 1},
+		{"dump that is reading", []string{"LOCK TABLES app.held READ LOCAL"}, longRead, 1},
+		{"idle snapshot", snapshot, "", 0},
+		{"snapshot that is reading", snapshot, longRead, 0},
+		{"stored function", nil, "SELECT app.slow()", 0},
+		{"temporary table", []string{"CREATE TEMPORARY TABLE app.tmp SELECT 1 i"}, "SELECT SLEEP(60) FROM app.tmp", 0},
+		{"idle handler", []string{"HANDLER app.held OPEN", "HANDLER held READ FIRST", "DO 1"}, "", 0},
+		{"prepared statement", []string{"PREPARE s FROM '" + longRead + "'"}, "EXECUTE s", 0},
+		{"handler", []string{"HANDLER app.held OPEN"}, "HANDLER held READ FIRST WHERE SLEEP(60 * i)", 0},
 	}
 	if mysqltest.OnMariaDB(t) {
-		holders = append(holders, holder{[]string{"BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"}, 1})
+		sessions = append(sessions, session{"backup", []string{"BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"}, "", 1})
 	}
-	for _, c := range holders {
-		dump, err := p.Root.Conn(ctx)
-		must(t, err)
-		for _, s := range c.statements {
-			_, err := dump.ExecContext(ctx, s)
+	for _, c := range sessions {
+		t.Run(c.name, func(t *testing.T) {
+			ctx := mysqltest.Ctx(t, enough)
+			conn, err := p.Root.Conn(ctx)
 			must(t, err)
-		}
-		if ids, err := p.KillReadLocks(ctx); len(ids) != c.ended || err != nil {
-			t.Errorf("%s: ended %v, %v", c.statements[0], ids, err)
-		}
-		_, err = p.App.ExecContext(ctx, "REPLACE INTO app.held VALUES (1)")
-		must(t, err)
-		_, _ = dump.ExecContext(ctx, "ROLLBACK") // takes an ended session out of the pool
-		_ = dump.Close()
+			var id string
+			must(t, conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&id))
+			var reader sync.WaitGroup
+			defer func() {
+				_, _ = p.Root.ExecContext(ctx, "KILL "+id)
+				reader.Wait()
+				discardSession(conn)
+			}()
+			for _, s := range append([]string{"USE app"}, c.statements...) {
+				_, err := conn.ExecContext(ctx, s)
+				must(t, err)
+			}
+			if c.running != "" {
+				reader.Go(func() { _, _ = conn.ExecContext(ctx, c.running) })
+				mysqltest.Eventually(t, enough, "the statement runs", func() bool {
+					return p.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND ID = "+id) == "1"
+				})
+			}
+			if ids, err := p.KillReadLocks(ctx); len(ids) != c.killed || err != nil {
+				t.Fatalf("killed %v, %v; want %d sessions", ids, err, c.killed)
+			}
+			for _, write := range []string{"REPLACE INTO app.held VALUES (1)", "DELETE FROM app.myisam"} {
+				_, err = p.App.ExecContext(ctx, write)
+				must(t, err)
+			}
+		})
 	}
 }
 
@@ -64,4 +98,35 @@ func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 			t.Fatalf("killed %v, %v", ids, err)
 		}
 	}
+}
+
+// A dump of many small tables is often between two statements, where the server does not show what it runs.
+func TestKillReadLocksFindsBusySession(t *testing.T) {
+	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	ctx, stop := context.WithCancel(mysqltest.Ctx(t, 2*time.Minute))
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer stop()
+	for round := range 300 {
+		conn, err := p.Root.Conn(ctx)
+		must(t, err)
+		_, err = conn.ExecContext(ctx, "LOCK TABLES app.t READ LOCAL")
+		must(t, err)
+		reader.Go(func() {
+			for err := error(nil); err == nil; {
+				_, err = conn.ExecContext(ctx, "SELECT 1 FROM app.t LIMIT 1")
+			}
+			discardSession(conn)
+		})
+		if ids, err := p.KillReadLocks(ctx); len(ids) != 1 || err != nil {
+			t.Fatalf("round %d: killed %v, %v", round, ids, err)
+		}
+		reader.Wait()
+		must(t, p.Insert(ctx, "unlocked"))
+	}
+}
+
+// discardSession closes a connection without returning it to its pool.
+func discardSession(conn *sql.Conn) {
+	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }

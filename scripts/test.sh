@@ -23,7 +23,7 @@
 #   slow           the tests that real leaves out
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
-#   older          the router on MySQL 8.0 and 8.4, and takeover on 8.0
+#   older          the router and read locks on MySQL 8.0 and 8.4, and takeover on 8.0
 #   mariadb        the core journeys on MariaDB 10.11
 #   lab            the packages in lab/, except lab/e2e
 #   e2e            all of lab/e2e

@@ -59,10 +59,9 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
 }
 
 func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error) {
-	return q.IDs(ctx, `SELECT DISTINCT t.PROCESSLIST_ID
- FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
- WHERE (m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
- AND `+isClient+` AND t.PROCESSLIST_USER <> ?`, user)
+	return FindReadLockHolders(ctx, q,
+		"OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND LOCK_TYPE = 'SHARED' OR OBJECT_TYPE = 'TABLE' AND LOCK_TYPE = 'SHARED_READ_ONLY'",
+		"WHERE "+isClient+" AND t.PROCESSLIST_USER <> ?", user)
 }
 
 func (mysqlReadOnly) GlobalLockers(ctx context.Context, q Querier, user string) ([]Locker, error) {

@@ -65,34 +65,11 @@ func (readOnly) Blockers(ctx context.Context, q flavor.Querier, user string) ([]
  AND `+isClient+` AND p.USER <> ? GROUP BY p.ID ORDER BY p.TIME_MS DESC, p.ID`, flavor.MaxStatement, user)
 }
 
-// ReadLockHolders recognizes LOCK TABLES ... READ by its table lock, because its metadata lock is that of any reader.
-// A backup that blocks commits may show only the lock of its previous stage, BLOCK_DDL.
-//
-// The server reads the process list and the table locks at different moments, so a session that starts a statement in
-// between looks idle and locked. Such a session counts only if it is found twice after the same statement.
-func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user string) (ids []uint64, err error) {
-	const (
-		owns    = "m.OWNER_THREAD_ID IN (SELECT OWNER_THREAD_ID FROM performance_schema.table_handles WHERE "
-		certain = "m.OBJECT_TYPE = 'BACKUP' AND m.LOCK_TYPE RLIKE 'FTWRL|WAIT_|BLOCK_DDL' OR " + owns + "INTERNAL_LOCK = 'READ NO INSERTS')"
-		idle    = "p.COMMAND = 'Sleep' AND " + owns + "EXTERNAL_LOCK IS NOT NULL)"
-	)
-	type holder struct{ id, statement uint64 } // statement is 0 if the lock is certain
-	find := func() ([]holder, error) {
-		return flavor.Collect(ctx, q, func(rows *sql.Rows, h *holder) error { return rows.Scan(&h.id, &h.statement) },
-			"SELECT p.ID, MIN(IF("+certain+", 0, p.QUERY_ID))"+selectLocks+
-				" WHERE m.LOCK_STATUS = 'GRANTED' AND ("+certain+" OR "+idle+") AND "+isClient+" AND p.USER <> ? GROUP BY p.ID", user)
-	}
-	first, err := find()
-	if err != nil || len(first) == 0 {
-		return nil, err
-	}
-	second, err := find()
-	for _, h := range second {
-		if h.statement == 0 || slices.Contains(first, h) {
-			ids = append(ids, h.id)
-		}
-	}
-	return ids, err
+// ReadLockHolders also finds a backup that blocks commits, which may show only the lock of its previous stage, BLOCK_DDL.
+func (readOnly) ReadLockHolders(ctx context.Context, q flavor.Querier, user string) ([]uint64, error) {
+	return flavor.FindReadLockHolders(ctx, q,
+		"LOCK_STATUS = 'GRANTED' AND OBJECT_TYPE = 'BACKUP' AND LOCK_TYPE RLIKE 'FTWRL|WAIT_|BLOCK_DDL'",
+		"JOIN information_schema.PROCESSLIST p ON p.ID = t.PROCESSLIST_ID WHERE "+isClient+" AND p.USER <> ?", user)
 }
 
 // GlobalLockers also finds BACKUP STAGE BLOCK_COMMIT. metadata_locks does not show which stage a backup has reached,

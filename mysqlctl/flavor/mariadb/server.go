@@ -97,7 +97,7 @@ func (server) RequiredOptions(s flavor.Startup) []string {
 		"--relay-log-recovery=OFF", "--sync-relay-log=1",
 		"--slave-net-timeout=4", "--master-retry-count=2147483647",
 		"--performance-schema=ON",
-		// These two show which sessions block a switchover. MySQL has them on by default.
+		// These two show which sessions block a switchover or hold read locks. MySQL has them on by default.
 		"--performance-schema-instrument=wait/lock/metadata/sql/mdl=ON", "--performance-schema-consumer-events-statements-current=ON",
 		"--rpl-semi-sync-master-enabled=OFF", "--rpl-semi-sync-slave-enabled=OFF",
 		"--rpl-semi-sync-master-timeout="+ackTimeout,
