@@ -26,7 +26,7 @@
 #   older          the router and read locks on MySQL 8.0 and 8.4, and takeover on 8.0
 #   mariadb        the core journeys on MariaDB 10.11
 #   lab            the packages in lab/, except lab/e2e
-#   e2e            all of lab/e2e
+#   e2e            all of lab/e2e, two processes at a time
 #   worlds         one sample of server settings
 #   chaos          two minutes of random faults with a fixed seed (needs root)
 #
@@ -170,6 +170,18 @@ real_jobs() {
 	done | sort -s -k 1,1 | cut -d ' ' -f 2-
 }
 
+# Prints the arguments of go test for the end-to-end tests, without those that run alone. The tests of
+# one file are in the same job, because they may share addresses.
+e2e_jobs() {
+	local package alone
+	package=$(packages_of e2e)
+	alone=$(jobs_of ci_alone | cut -d ' ' -f 3 | paste -sd '|')
+	awk -F '[ (]' -v parts=16 -v job="$package -skip $alone" '
+		FNR == 1 { part = (part + 1) % parts }
+		/^func Test/ { names[part] = names[part] "|" $2 }
+		END { for (i in names) print job " -run ^(" substr(names[i], 2) ")$" }' "$package"/*_test.go
+}
+
 # run_jobs N [ARGUMENT...] runs go test once for each line of its input, N at a time.
 # Results on real servers are never taken from the cache.
 run_jobs() {
@@ -245,9 +257,14 @@ stage_real() {
 
 stage_slow() { jobs_of slow | run_jobs 1; }
 stage_smoke() { jobs_of smoke | run_jobs 1; }
-stage_e2e() { jobs_of e2e | run_jobs 1 -timeout 3h; }
 stage_worlds() { jobs_of worlds | run_jobs 1 -args -sample; }
 stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2e) | run_jobs 1; }
+
+stage_e2e() {
+	local status=0
+	e2e_jobs | run_jobs 2 || status=1
+	jobs_of ci_alone | run_jobs 1 && return $status
+}
 
 stage_clusters() {
 	local status=0

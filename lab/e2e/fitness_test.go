@@ -196,7 +196,7 @@ type member struct {
 
 func newMember(t *testing.T) *member {
 	needsTwoReplicas(t)
-	e := newE2E(t, "127.0.211.0")
+	e := newE2E(t, "127.0.249.0")
 	st := e.healthy()
 	replicas := copies{e}.replicas(st)
 	m := &member{e, st.Primary, replicas[0], replicas[1]}

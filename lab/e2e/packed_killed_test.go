@@ -25,8 +25,8 @@ import (
 // Whichever process is killed at whichever step of a backup, an upload, a deletion or a restore, every
 // encrypted backup that is listed as whole can be restored. Damage is named, and leaves nothing half restored.
 func TestPackedBackupKilled(t *testing.T) {
-	e := newE2E(t, "127.0.221.0")
-	direct := s3test.Start(t, "127.0.222.2")
+	e := newE2E(t, "127.0.248.0")
+	direct := s3test.Start(t, "127.0.246.2")
 	e.load.Stop() // so that the rows of each backup are known
 	if e.healthy().Primary != "n1" {
 		e.ha("switchover", "--to", "n1")

@@ -20,7 +20,7 @@ func TestPairUpgradeFromFirstReleaseKeepsBackups(t *testing.T) {
 
 func TestPairUpgradeFromLastReleaseKeepsBackups(t *testing.T) {
 	pairs(t)
-	upgradeWithBackups(t, lastRelease, "127.0.171.0")
+	upgradeWithBackups(t, lastRelease, "127.0.245.0")
 }
 
 // upgradeWithBackups upgrades a cluster under load, after the earlier release has written a backup and an archive.
@@ -100,7 +100,7 @@ func TestPairBackupsWithNextSeriesInstalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("HA_MYSQLD", filepath.Join(link, "bin", "mysqld"))
-	a := newArchiving(t, "", sandbox.Options{Base: "127.0.172.0", Nodes: 1})
+	a := newArchiving(t, "", sandbox.Options{Base: "127.0.244.0", Nodes: 1})
 	a.startArchive("")
 	a.succeeds("backup")
 	a.must(os.Symlink(stage.Dependency("mysql-8.4"), link+".new"))

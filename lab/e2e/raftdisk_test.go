@@ -19,7 +19,7 @@ import (
 // When the Raft store's disk on the primary is full, the primary stays, even if its agent restarts.
 // The status reports the problem, a failover still works, and freeing space restores health.
 func TestRaftDiskFullBesideThePrimary(t *testing.T) {
-	e := newE2E(t, "127.0.77.0")
+	e := newE2E(t, "127.0.243.0")
 	before := e.healthy()
 	dir := filepath.Join(e.NodeDir(before.Primary), "agent")
 

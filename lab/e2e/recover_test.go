@@ -28,7 +28,7 @@ func TestRecover(t *testing.T) {
 		nodes, lost int
 		primary     bool // the primary is lost, so data loss must be accepted
 	}{
-		{"two of three, with the primary", "127.0.186.0", 3, 2, true},
+		{"two of three, with the primary", "127.0.242.0", 3, 2, true},
 		{"three of five replicas", "127.0.187.0", 5, 3, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -123,8 +123,8 @@ func TestSchedule(t *testing.T) {
 
 // Backups and logs in object storage alone can restore a cluster whose hosts all lost their data.
 func TestScheduleStore(t *testing.T) {
-	e := newE2E(t, "127.0.143.0")
-	c := s3test.Start(t, "127.0.142.2")
+	e := newE2E(t, "127.0.240.0")
+	c := s3test.Start(t, "127.0.241.2")
 	store, err := s3.Open(c)
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func (e *e2e) try(args ...string) (int, string) {
 // A blocked switchover names the blocker in time and leaves the primary in its epoch. On request,
 // ha kills the blocker.
 func TestSwitchoverBlocked(t *testing.T) {
-	e := newE2E(t, "127.0.76.0")
+	e := newE2E(t, "127.0.239.0")
 	for _, tc := range []struct {
 		name  string
 		begin []string
@@ -130,7 +130,7 @@ func TestThereAndBack(t *testing.T) {
 
 // If an agent crashes between two steps, the switchover completes or aborts, and no row is lost.
 func TestDeathInASwitchover(t *testing.T) {
-	e, file := newFaulty(t, "127.0.77.0")
+	e, file := newFaulty(t, "127.0.238.0")
 	steps := []string{"committed request", "stored ready", "done follow", "committed revoke", "stored seal", "done seal", "answered seal",
 		"committed promote", "stored promote", "done promote", "committed settle",
 		"stored ready host", "stored seal host", "done seal host", "stored promote host", "done promote host"}
