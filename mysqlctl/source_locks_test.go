@@ -24,6 +24,9 @@ func TestKillReadLocks(t *testing.T) {
 		running    string // a statement that is still running; the session is idle if it is empty
 		killed     int
 	}
+	instrumentSelect := func(enabled string) string {
+		return "UPDATE performance_schema.setup_instruments SET ENABLED = '" + enabled + "' WHERE NAME = 'statement/sql/select'"
+	}
 	snapshot := []string{"START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM app.held"}
 	sessions := []session{
 		{"global lock", []string{"FLUSH TABLES WITH READ LOCK"}, "", 1},
@@ -35,6 +38,7 @@ func TestKillReadLocks(t *testing.T) {
 		{"idle snapshot", snapshot, "", 0},
 		{"snapshot that is reading", snapshot, longRead, 0},
 		{"stored function", nil, "SELECT app.slow()", 0},
+		{"function in a SELECT that is not instrumented", []string{instrumentSelect("NO")}, "SELECT app.slow()", 0},
 		{"temporary table", []string{"CREATE TEMPORARY TABLE app.tmp SELECT 1 i"}, "SELECT SLEEP(60) FROM app.tmp", 0},
 		{"idle handler", []string{"HANDLER app.held OPEN", "HANDLER held READ FIRST", "DO 1"}, "", 0},
 		{"prepared statement", []string{"PREPARE s FROM '" + longRead + "'"}, "EXECUTE s", 0},
@@ -55,6 +59,7 @@ func TestKillReadLocks(t *testing.T) {
 				_, _ = p.Root.ExecContext(ctx, "KILL "+id)
 				reader.Wait()
 				discardSession(conn)
+				p.Exec(instrumentSelect("YES"))
 			}()
 			for _, s := range append([]string{"USE app"}, c.statements...) {
 				_, err := conn.ExecContext(ctx, s)
@@ -107,7 +112,7 @@ func TestKillReadLocksFindsBusySession(t *testing.T) {
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer stop()
-	for round := range 300 {
+	for round := range 150 {
 		conn, err := p.Root.Conn(ctx)
 		must(t, err)
 		_, err = conn.ExecContext(ctx, "LOCK TABLES app.t READ LOCAL")

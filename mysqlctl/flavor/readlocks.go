@@ -9,13 +9,18 @@ import (
 	"ha/internal/wait"
 )
 
+const lockingStatements = "('statement/sql/lock_tables', 'statement/sql/flush')"
+
 // selectTableLocks recognizes LOCK TABLES ... READ by a table lock that outlasts the statement that took it.
 // OWNER_EVENT_ID is the ID of the first event after the table was opened. metadata_locks is not enough: it shows such
 // a session as an ordinary reader on MariaDB, and on MySQL 8.0 if it uses READ LOCAL, as mysqldump does.
+// Event IDs are unreliable if instruments or consumers were disabled, so the session must also have run a locking statement.
 const selectTableLocks = `SELECT h.OWNER_THREAD_ID, h.OWNER_EVENT_ID, e.EVENT_ID IS NOT NULL FROM performance_schema.table_handles h
  LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = h.OWNER_THREAD_ID AND e.NESTING_EVENT_LEVEL = 0
- WHERE h.EXTERNAL_LOCK = 'READ EXTERNAL' AND (e.EVENT_ID IS NULL OR e.EVENT_NAME IN ('statement/sql/lock_tables', 'statement/sql/flush')
- OR e.EVENT_NAME <> 'statement/sql/ha_read' AND h.OWNER_EVENT_ID <= e.EVENT_ID)`
+ WHERE h.EXTERNAL_LOCK = 'READ EXTERNAL' AND (e.EVENT_ID IS NULL OR e.EVENT_NAME IN ` + lockingStatements + `
+ OR e.EVENT_NAME <> 'statement/sql/ha_read' AND h.OWNER_EVENT_ID <= e.EVENT_ID AND 0 < (
+ SELECT SUM(s.COUNT_STAR) FROM performance_schema.events_statements_summary_by_thread_by_event_name s
+ WHERE s.THREAD_ID = h.OWNER_THREAD_ID AND s.EVENT_NAME IN ` + lockingStatements + `))`
 
 // How often, and at what interval, a lock is checked again while its session's statement is unknown.
 const (
