@@ -15,7 +15,7 @@
 #   virtual_all    the same, with more random cluster formations
 #   race           short with the race detector, on the agent and Raft
 #   race_all       the same on most packages
-#   bubble_race    TestBubble... with the race detector
+#   bubble_race    TestBubble... as in virtual, with the race detector
 #   sim_race       the simulator with the race detector
 #
 # Stages with real servers:
@@ -238,7 +238,7 @@ run_virtual() {
 stage_virtual_quick() { run_virtual -short -args -sim.runs=100; }
 stage_virtual() { run_virtual -short; }
 stage_virtual_all() { run_virtual -short=false; }
-stage_bubble_race() { CGO_ENABLED=1 run_bubbles -race; }
+stage_bubble_race() { CGO_ENABLED=1 run_bubbles -race -short; }
 stage_sim_race() { CGO_ENABLED=1 run_simulator -race; }
 
 stage_real() {
@@ -278,8 +278,7 @@ stage_older() {
 		mysqld=$HA_DEPS_DIR/mysql-$series/bin/mysqld
 		if [[ -x $mysqld ]]; then
 			echo "== MySQL $series"
-			jobs_of older | HA_MYSQLD=$mysqld run_jobs 1 || status=1
-			if [[ $series == 8.0 ]]; then jobs_of only_80 | HA_MYSQLD=$mysqld run_jobs 1 || status=1; fi
+			{ jobs_of "only_${series/./}" && jobs_of older; } | HA_MYSQLD=$mysqld run_jobs 2 || status=1
 		else
 			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
 		fi
