@@ -278,7 +278,10 @@ stage_older() {
 		mysqld=$HA_DEPS_DIR/mysql-$series/bin/mysqld
 		if [[ -x $mysqld ]]; then
 			echo "== MySQL $series"
-			{ jobs_of "only_${series/./}" && jobs_of older; } | HA_MYSQLD=$mysqld run_jobs 2 || status=1
+			{
+				if [[ $series == 8.0 ]]; then jobs_of only_80; fi
+				jobs_of older
+			} | HA_MYSQLD=$mysqld run_jobs 2 || status=1
 		else
 			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
 		fi
