@@ -22,7 +22,8 @@ const (
 	sealGrace = 50 * time.Millisecond
 	// sealGraceZones is used instead of sealGrace in a cluster with several zones, whose members answer later.
 	sealGraceZones = 250 * time.Millisecond
-	// sealGraceLong is used instead of sealGrace if the new primary would otherwise have too few ackers.
+	// sealGraceLong is used instead of sealGrace if the new primary would otherwise have too few ackers, or would
+	// have to be started first.
 	sealGraceLong = time.Second
 	// FenceSlack is how long to wait beyond the end of a lease to be sure that the primary has stopped serving.
 	FenceSlack = 1500 * time.Millisecond
@@ -232,9 +233,10 @@ func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, w
 	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() || d.zoneLimitNeeds(cands[0], f, waitFor) {
 		limit = sealGraceLong
 	}
-	// Starting the old primary takes longer than a slow seal, and commits the transactions that nobody acknowledged.
+	// Starting the old primary takes seconds and commits its unacknowledged transactions. If a late replica is promoted
+	// meanwhile, the old primary has to be rebuilt.
 	if len(cands) > 0 && !cands[0].a.Running {
-		limit = max(limit, d.s.Flavor.SealDelay())
+		limit = sealGraceLong + d.s.Flavor.SealDelay()
 	}
 	return limit - d.closedFor(f)
 }

@@ -122,11 +122,21 @@ func TestDeadPrimaryIsNotStartedBeforeSlowSeal(t *testing.T) {
 	a, b, c := p.v.Node("a"), p.v.Node("b"), p.v.Node("c")
 	a.Report.Mysqld, a.Orders[0].Answer.Running = MysqldDown, false
 	c.Orders[0].Answer, c.Orders[0].InFlight = nil, true
-	for age, want := range map[time.Duration]bool{500 * time.Millisecond: false, 2 * time.Second: true} {
-		a.Orders[0].Age, b.Orders[0].Age = age, age
+	for _, tc := range []struct {
+		slowSeal bool
+		age      time.Duration
+		started  bool
+	}{
+		{false, 900 * time.Millisecond, false},
+		{false, 1100 * time.Millisecond, true},
+		{true, 2 * time.Second, false},
+		{true, 2200 * time.Millisecond, true},
+	} {
+		p.m.State.Flavor.SlowSeal = tc.slowSeal
+		a.Orders[0].Age, b.Orders[0].Age = tc.age, tc.age
 		d := Decide(p.m.State, p.v)
-		if got := slices.ContainsFunc(d.Do, func(o Order) bool { return o.To == "a" && o.Op == OpPrepare }); got != want {
-			t.Errorf("after %s the old primary is started: %t, want %t: %s", age, got, want, d.Why)
+		if got := slices.ContainsFunc(d.Do, func(o Order) bool { return o.To == "a" && o.Op == OpPrepare }); got != tc.started {
+			t.Errorf("the old primary is started: %t, want %+v: %s", got, tc, d.Why)
 		}
 	}
 }

@@ -267,7 +267,7 @@ func logRange(ctx context.Context, db *sql.DB) (oldest, newest string, err error
 var truncated = regexp.MustCompile(`unacknowledged transactions cut off|binary log truncated`)
 
 // A primary that dies with any number of unacknowledged commits rejoins as an acker within
-// seconds, without a rebuild.
+// seconds, without a rebuild, even if one replica answers late.
 func TestOldPrimaryComesBackWithATail(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.56.0")
@@ -317,6 +317,9 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		e.kill(st.Primary, sandbox.KillMysqld)
 		for _, f := range thaw {
 			f()
+			if tail == 1 { // the second replica answers only after the dead primary's binary log was read
+				time.Sleep(600 * time.Millisecond)
+			}
 		}
 		e.takenOver(st.Primary, at, 20*time.Second)
 		up := time.Now()
