@@ -2,6 +2,7 @@ package mysqlctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -218,10 +219,7 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 		return nil, err
 	}
 	ids, err := p.Flavor.ReadLockHolders(ctx, s.conn.read, s.cfg.Account.User)
-	if err == nil {
-		err = p.KillSessions(ctx, ids)
-	}
-	return ids, conn.OrDeadline(ctx, err)
+	return ids, conn.OrDeadline(ctx, errors.Join(err, p.KillSessions(ctx, ids)))
 }
 
 // GlobalLockers names the client sessions whose FLUSH TABLES WITH READ LOCK or similar lock keeps other clients

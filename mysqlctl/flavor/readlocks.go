@@ -48,29 +48,24 @@ func (l readLock) same(other readLock) bool {
 
 // FindReadLockHolders implements ReadLockHolders. metadataLocks is a condition that selects the blocking rows of
 // metadata_locks. clients follows the FROM clause: it selects the rows t of performance_schema.threads that may be
-// returned, and takes user as its argument.
+// returned, and takes user as its argument. If a query fails, it returns the sessions found so far with the error.
 func FindReadLockHolders(ctx context.Context, q Querier, metadataLocks, clients, user string) ([]uint64, error) {
 	query := `SELECT STRAIGHT_JOIN t.PROCESSLIST_ID, t.THREAD_ID, MIN(l.OWNER_EVENT_ID), MAX(l.explicit) FROM (
  SELECT OWNER_THREAD_ID, OWNER_EVENT_ID, TRUE AS explicit FROM performance_schema.metadata_locks WHERE ` + metadataLocks + `
  UNION ALL ` + selectTableLocks + `) l JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID ` + clients + `
  GROUP BY t.PROCESSLIST_ID, t.THREAD_ID`
 	locks, err := confirmedLocks(ctx, func() ([]readLock, error) { return Collect(ctx, q, scanReadLock, query, user) })
-	if err != nil {
-		return nil, err
-	}
 	// A lock's age is unreliable if instruments or consumers were disabled, so it is not enough by itself.
 	var pastLockers, ids []uint64
-	if slices.ContainsFunc(locks, func(l readLock) bool { return !l.explicit.Bool }) {
-		if pastLockers, err = q.IDs(ctx, selectPastLockers); err != nil {
-			return nil, err
-		}
+	if err == nil && slices.ContainsFunc(locks, func(l readLock) bool { return !l.explicit.Bool }) {
+		pastLockers, err = q.IDs(ctx, selectPastLockers)
 	}
 	for _, l := range locks {
 		if l.explicit.Bool || slices.Contains(pastLockers, l.thread) {
 			ids = append(ids, l.session)
 		}
 	}
-	return ids, nil
+	return ids, err
 }
 
 // confirmedLocks returns the locks that list returns twice. The server reads locks and statements at different
@@ -82,11 +77,11 @@ func confirmedLocks(ctx context.Context, list func() ([]readLock, error)) (confi
 	}
 	for check := 0; check < readLockChecks && len(unconfirmed) > 0; check++ {
 		if !wait.Sleep(ctx, readLockInterval) {
-			return nil, ctx.Err()
+			return confirmed, ctx.Err()
 		}
 		current, err := list()
 		if err != nil {
-			return nil, err
+			return confirmed, err
 		}
 		var remaining []readLock
 		for _, l := range current {
