@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"database/sql/driver"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
@@ -61,7 +60,7 @@ func inSession(t *testing.T, n *mysqltest.Node, statements ...string) {
 			t.Fatalf("%s: %v", s, err)
 		}
 	}
-	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // keeps the session out of the pool
+	mysqltest.DiscardSession(c)
 }
 
 // A restore to a moment applies each transaction once, whatever its kind, and the restored server logs none of its own.

@@ -49,8 +49,11 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set, source m
 			return bytes.Count(events, []byte("updatedx")) > 50
 		})
 	})
-	_, err := r.SealReplica(ctx)
+	pos, err := r.SealReplica(ctx)
 	must(t, err)
+	if !before.Contains(pos.Received.Union(pos.Executed)) {
+		t.Fatalf("the whole transaction arrived: the replica is at %+v, and was at %s", pos, before)
+	}
 	return before, source
 }
 

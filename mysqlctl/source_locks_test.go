@@ -2,8 +2,6 @@ package mysqlctl_test
 
 import (
 	"context"
-	"database/sql"
-	"database/sql/driver"
 	"sync"
 	"testing"
 	"time"
@@ -58,7 +56,7 @@ func TestKillReadLocks(t *testing.T) {
 			defer func() {
 				_, _ = p.Root.ExecContext(ctx, "KILL "+id)
 				reader.Wait()
-				discardSession(conn)
+				mysqltest.DiscardSession(conn)
 				p.Exec(instrumentSelect("YES"))
 			}()
 			for _, s := range append([]string{"USE app"}, c.statements...) {
@@ -121,7 +119,7 @@ func TestKillReadLocksFindsBusySession(t *testing.T) {
 			for err := error(nil); err == nil; {
 				_, err = conn.ExecContext(ctx, "SELECT 1 FROM app.t LIMIT 1")
 			}
-			discardSession(conn)
+			mysqltest.DiscardSession(conn)
 		})
 		if ids, err := p.KillReadLocks(ctx); len(ids) != 1 || err != nil {
 			t.Fatalf("round %d: killed %v, %v", round, ids, err)
@@ -129,9 +127,4 @@ func TestKillReadLocksFindsBusySession(t *testing.T) {
 		reader.Wait()
 		must(t, p.Insert(ctx, "unlocked"))
 	}
-}
-
-// discardSession closes a connection without returning it to its pool.
-func discardSession(conn *sql.Conn) {
-	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }

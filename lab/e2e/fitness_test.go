@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"database/sql"
-	"database/sql/driver"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,7 +29,7 @@ func inSession(t *testing.T, db *sql.DB, version string, statements []string) {
 		t.Fatal(err)
 	}
 	// The session must not return to the pool: on MariaDB, a load counts as running until its client has left.
-	defer func() { _ = one.Raw(func(any) error { return driver.ErrBadConn }) }()
+	defer mysqltest.DiscardSession(one)
 	for _, s := range append(statements, "SET sql_log_bin = 1") {
 		if _, err := one.ExecContext(t.Context(), mysqltest.ForVersion(version, s)); err != nil {
 			t.Fatalf("%s: %v", s, err)
