@@ -41,7 +41,7 @@ test: deps-tests ## run the linters and the tests, on real servers too (about 20
 	@scripts/test.sh --background virtual,check unit real smoke
 
 test-all: deps-tests deps-older deps-mariadb build-macos ## also run the race detector, all end-to-end tests and chaos (2 hours or more)
-	@scripts/test.sh --background virtual_all,check,bubble_race,sim_race unit real slow race_all lab older mariadb e2e worlds chaos
+	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab older mariadb e2e worlds chaos
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
 	@scripts/test.sh check pages
@@ -80,10 +80,10 @@ test-ci: deps ## run what CI adds to make test: 8.0, 8.4, MariaDB, some end-to-e
 	@scripts/test.sh --background bubble_race clusters older mariadb race
 
 race: deps ## run the tests that need no server with the race detector
-	@scripts/test.sh race_all bubble_race sim_race
+	@scripts/test.sh race_all virtual_race
 
-e2e: deps-tests ## run all end-to-end tests (50 minutes)
-	go test ./lab/e2e -count=1 -v -timeout 2h
+e2e: deps-tests ## run all end-to-end tests (about 2 hours)
+	go test ./lab/e2e -count=1 -v -timeout 4h
 
 test-mysql: deps deps-mysql ## run the tests on real servers with MySQL 8.4, or MYSQL=8.0
 	@HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld scripts/test.sh real smoke clusters lab worlds

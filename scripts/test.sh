@@ -16,7 +16,7 @@
 #   race           short with the race detector, on the agent and Raft
 #   race_all       the same on most packages
 #   bubble_race    TestBubble... as in virtual, with the race detector
-#   sim_race       the simulator with the race detector
+#   virtual_race   virtual_all with the race detector
 #
 # Stages with real servers:
 #   real           every package outside lab/ that has such tests, three processes at a time
@@ -31,7 +31,7 @@
 #   chaos          two minutes of random faults with a fixed seed (needs root)
 #
 # Background stages get only the CPU time that the others leave, so they must not depend on the
-# real clock. That is true of check, virtual*, bubble_race and sim_race.
+# real clock. That is true of check, virtual* and bubble_race.
 #
 # suites.txt lists the packages and tests that are selected by name. If HA_TEST_FAILURES names a
 # file, the failures are appended to it as well.
@@ -170,12 +170,18 @@ real_jobs() {
 	done | sort -s -k 1,1 | cut -d ' ' -f 2-
 }
 
+# Prints the arguments of go test for the end-to-end tests that run alone.
+e2e_alone_jobs() {
+	jobs_of ci_alone
+	jobs_of timed
+}
+
 # Prints the arguments of go test for the end-to-end tests, without those that run alone. The tests of
 # one file are in the same job, because they may share addresses.
 e2e_jobs() {
 	local package alone
 	package=$(packages_of e2e)
-	alone=$(jobs_of ci_alone | cut -d ' ' -f 3 | paste -sd '|')
+	alone=$(e2e_alone_jobs | cut -d ' ' -f 3 | paste -sd '|')
 	awk -F '[ (]' -v parts=16 -v job="$package -skip $alone" '
 		FNR == 1 { part = (part + 1) % parts }
 		/^func Test/ { names[part] = names[part] "|" $2 }
@@ -239,7 +245,7 @@ stage_virtual_quick() { run_virtual -short -args -sim.runs=100; }
 stage_virtual() { run_virtual -short; }
 stage_virtual_all() { run_virtual -short=false; }
 stage_bubble_race() { CGO_ENABLED=1 run_bubbles -race -short; }
-stage_sim_race() { CGO_ENABLED=1 run_simulator -race; }
+stage_virtual_race() { CGO_ENABLED=1 run_virtual -race -race; }
 
 stage_real() {
 	local all alone status=0
@@ -263,7 +269,7 @@ stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2
 stage_e2e() {
 	local status=0
 	e2e_jobs | run_jobs 2 || status=1
-	jobs_of ci_alone | run_jobs 1 && return $status
+	e2e_alone_jobs | run_jobs 1 && return $status
 }
 
 stage_clusters() {
