@@ -8,7 +8,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"ha/mysqlctl/process"
 )
+
+// initStatementsFile holds the statements for an initialization script. It is in the data directory, which
+// no other server shares.
+const initStatementsFile = ".ha_initializing.sql"
 
 // initCommand returns the command that fills an empty data directory. Call cleanUp after it has run.
 func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp func(), err error) {
@@ -37,7 +44,7 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 		}
 		statements = append(statements, text...)
 	}
-	file := initFileOf(s.cfg.Socket)
+	file := filepath.Join(s.cfg.DataDir, initStatementsFile)
 	if err := os.WriteFile(file, statements, 0o600); err != nil {
 		return nil, nil, err
 	}
@@ -46,6 +53,18 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 		init.StatementsOption + "=" + file, "--tmpdir=" + s.cfg.DataDir, "--log-error=" + s.cfg.LogFile,
 	})
 	return exec.CommandContext(ctx, program, args...), func() { _ = os.Remove(file) }, nil
+}
+
+// initFailure extracts the cause of a failure from the output of initCommand.
+func (s *startOptions) initFailure(ctx context.Context, output string) string {
+	fl, err := s.installed(ctx)
+	if err != nil || fl.Initializer().Program == "" {
+		return process.LastErrors(strings.NewReader(output))
+	}
+	for _, advice := range fl.Initializer().Advice {
+		output, _, _ = strings.Cut(output, advice)
+	}
+	return strings.Join(strings.Fields(output), " ")
 }
 
 // RootBySocket returns statements for Config.BootstrapFile, after which only osUser can log in as root.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +28,45 @@ func TestInitializeWithRootBySocket(t *testing.T) {
 	must(t, n.Start(ctx))
 	if got, want := n.Rows("SELECT plugin FROM mysql.user WHERE user = 'root'"), mysqltest.ByFlavor(t, "auth_socket\n", "unix_socket\n"); got != want {
 		t.Errorf("root logs in with %q, want %q", got, want)
+	}
+}
+
+// Sandboxes initialize their data directories without a socket, and several may do so in one working directory.
+func TestInitializeIgnoresWorkingDirectory(t *testing.T) {
+	c := mysqltest.Config(t, t.TempDir())
+	c.Socket, c.PidFile = "", ""
+	work, before := t.TempDir(), time.Unix(1e9, 0)
+	must(t, os.Chtimes(work, before, before))
+	t.Chdir(work)
+	must(t, mysqlctl.New(c, nil).Initialize(mysqltest.Ctx(t, 3*time.Minute)))
+	info, err := os.Stat(work)
+	must(t, err)
+	if !info.ModTime().Equal(before) {
+		t.Error("Initialize created or removed a file in the working directory")
+	}
+	if left, _ := filepath.Glob(filepath.Join(c.DataDir, ".ha_init*")); len(left) > 0 {
+		t.Errorf("left behind: %v", left)
+	}
+}
+
+// mariadb-install-db follows the cause of a failure with general advice, and some causes never reach the error log.
+func TestInitializeReportsFailureOfScript(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL needs no script to initialize a data directory")
+	}
+	statements := filepath.Join(t.TempDir(), "bad.sql")
+	must(t, os.WriteFile(statements, []byte("DROP TABLE no_such_table;\n"), 0o600))
+	for cause, edit := range map[string]func(*mysqlctl.Config){
+		"no_such_table": func(c *mysqlctl.Config) { c.BootstrapFile = statements },
+		"no_such_group": func(c *mysqlctl.Config) { c.Options = append(c.Options, "--user=root", "--group=no_such_group") },
+		"no_such_file":  func(c *mysqlctl.Config) { c.DefaultsFile = filepath.Join(t.TempDir(), "no_such_file") },
+	} {
+		c := mysqltest.Config(t, t.TempDir())
+		edit(&c)
+		err := mysqlctl.New(c, nil).Initialize(mysqltest.Ctx(t, time.Minute))
+		if err == nil || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), "https://") {
+			t.Errorf("got %v, want an error that names %s, without the advice", err, cause)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package mysqlctl
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +65,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if err != nil {
 		logged := process.LastErrorsSince(s.cfg.LogFile, logEnd)
 		if logged == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
-			logged = process.LastErrors(bytes.NewReader(out))
+			logged = s.initFailure(ctx, string(out))
 		}
 		_ = removeContents(s.cfg.DataDir)
 		return fmt.Errorf("initialise %s: %w: %s", s.cfg.DataDir, errors.Join(ctx.Err(), err), logged)

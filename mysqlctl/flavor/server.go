@@ -98,6 +98,8 @@ type Initializer struct {
 	Options []string
 	// Statements must come first in the file of statements that Program runs. StatementsOption names that file.
 	Statements, StatementsOption string
+	// Advice holds the first words of the general advice that Program prints after the cause of a failure.
+	Advice []string
 }
 
 // Startup holds the mysqld options that differ between installations, as input for RequiredOptions.

@@ -270,6 +270,8 @@ func LastErrors(r io.Reader) string {
 		last = line
 		if _, after, ok := strings.Cut(line, "[ERROR]"); ok {
 			found = append(found, strings.TrimSpace(after))
+		} else if strings.HasPrefix(line, "ERROR: ") { // MariaDB's form for a statement that failed at startup
+			found = append(found, line)
 		}
 	}
 	if len(found) == 0 {

@@ -77,6 +77,7 @@ func (server) Initializer() flavor.Initializer {
 			"UPDATE mysql.global_priv SET Priv = JSON_SET(Priv, '$.password_last_changed', UNIX_TIMESTAMP()) WHERE User = 'root';\n" +
 			"DELETE FROM mysql.proxies_priv WHERE Host <> 'localhost';\nFLUSH PRIVILEGES;\n",
 		StatementsOption: "--extra-file",
+		Advice:           []string{"Examine the logs in", "If you compiled from source", "The latest information about"},
 	}
 }
 
