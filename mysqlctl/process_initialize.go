@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,8 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/process"
 )
+
+// ErrStatementRejected means that Initialize failed because of a statement, such as one in Config.BootstrapFile.
+var ErrStatementRejected = errors.New("the server rejected a statement")
 
 // initStatementsFile holds the statements for an initialization script. It is in the data directory, which
 // no other server shares.
@@ -45,26 +50,37 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 		statements = append(statements, text...)
 	}
 	file := filepath.Join(s.cfg.DataDir, initStatementsFile)
-	if err := os.WriteFile(file, statements, 0o600); err != nil {
-		return nil, nil, err
-	}
 	_, inherited := s.userOptions()
 	args := slices.Concat(s.firstArgs(), s.cfg.Options, inheritedArgs(inherited), init.Options, []string{
 		init.StatementsOption + "=" + file, "--tmpdir=" + s.cfg.DataDir, "--log-error=" + s.cfg.LogFile,
 	})
+	for _, arg := range args {
+		if len(strings.Fields(arg)) > 1 { // the script would split a path, and change the owner of its first part
+			return nil, nil, fmt.Errorf("%s cannot handle the white space in the value of %s: choose a value without any", init.Program, optionName(arg))
+		}
+	}
+	if err := fsutil.ReplaceDurably(file, statements, 0o600); err != nil {
+		return nil, nil, err
+	}
 	return exec.CommandContext(ctx, program, args...), func() { _ = os.Remove(file) }, nil
 }
 
-// initFailure extracts the cause of a failure from the output of initCommand.
-func (s *startOptions) initFailure(ctx context.Context, output string) string {
-	fl, err := s.installed(ctx)
-	if err != nil || fl.Initializer().Program == "" {
-		return process.LastErrors(strings.NewReader(output))
+// initFailure explains why initCommand failed, from its output and from the error log after the offset logEnd.
+func (s *startOptions) initFailure(ctx context.Context, output string, logEnd int64) error {
+	cause := process.LastErrors(strings.NewReader(output))
+	if fl, err := s.installed(ctx); err == nil && fl.Initializer().Program != "" {
+		for _, advice := range fl.Initializer().Advice {
+			output, _, _ = strings.Cut(output, advice)
+		}
+		cause = strings.Join(strings.Fields(output), " ")
 	}
-	for _, advice := range fl.Initializer().Advice {
-		output, _, _ = strings.Cut(output, advice)
+	if fileSize(s.cfg.LogFile) != logEnd {
+		cause = strings.TrimSpace(cause + " " + process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
-	return strings.Join(strings.Fields(output), " ")
+	if process.StatementFailed(cause) {
+		return fmt.Errorf("%w: %s", ErrStatementRejected, cause)
+	}
+	return errors.New(cause)
 }
 
 // RootBySocket returns statements for Config.BootstrapFile, after which only osUser can log in as root.
@@ -86,6 +102,9 @@ func FindProgram(mysqld, name string) (string, error) {
 		if found, err := exec.LookPath(path); err == nil {
 			return found, nil
 		}
+	}
+	if target, err := filepath.EvalSymlinks(mysqld); err == nil && target != mysqld {
+		return FindProgram(target, name)
 	}
 	return "", fmt.Errorf("%s is neither next to %s nor on PATH: install the server's complete package", name, mysqld)
 }

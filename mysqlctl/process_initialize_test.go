@@ -59,6 +59,7 @@ func TestInitializeReportsFailureOfScript(t *testing.T) {
 	for cause, edit := range map[string]func(*mysqlctl.Config){
 		"no_such_table": func(c *mysqlctl.Config) { c.BootstrapFile = statements },
 		"no_such_group": func(c *mysqlctl.Config) { c.Options = append(c.Options, "--user=root", "--group=no_such_group") },
+		"white space":   func(c *mysqlctl.Config) { c.DataDir += " old" },
 		"no_such_file":  func(c *mysqlctl.Config) { c.DefaultsFile = filepath.Join(t.TempDir(), "no_such_file") },
 	} {
 		c := mysqltest.Config(t, t.TempDir())
@@ -68,6 +69,27 @@ func TestInitializeReportsFailureOfScript(t *testing.T) {
 			t.Errorf("got %v, want an error that names %s, without the advice", err, cause)
 		}
 	}
+}
+
+// mysqld prints this cause before it opens its error log, which then blames the data directory.
+func TestInitializeReportsMissingTmpdir(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "it is initialized with the data directory as its tmpdir")
+	c := mysqltest.Config(t, t.TempDir())
+	c.Options = append(c.Options, "--tmpdir=/no/such/tmpdir")
+	err := mysqlctl.New(c, nil).Initialize(mysqltest.Ctx(t, time.Minute))
+	if err == nil || !strings.Contains(err.Error(), "/no/such/tmpdir") {
+		t.Errorf("got %v, want an error that names the tmpdir", err)
+	}
+}
+
+func TestFindProgramFollowsLink(t *testing.T) {
+	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "mariadbd")
+	for _, name := range []string{"mariadbd", "companion"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o700))
+	}
+	must(t, os.Symlink(filepath.Join(dir, "mariadbd"), link))
+	_, err := mysqlctl.FindProgram(link, "companion")
+	must(t, err)
 }
 
 // The statements that follow the user's init_file run, however that file ends. They fill the MEMORY tables.

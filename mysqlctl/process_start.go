@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/platform"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
@@ -55,7 +56,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	}
 	defer cleanUp()
 	marker := s.inDir(initializingFile)
-	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+	if err := fsutil.ReplaceDurably(marker, nil, 0o600); err != nil {
 		return err
 	}
 	defer os.Remove(marker)
@@ -63,12 +64,9 @@ func (s *Server) Initialize(ctx context.Context) error {
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		logged := process.LastErrorsSince(s.cfg.LogFile, logEnd)
-		if logged == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its error log
-			logged = s.initFailure(ctx, string(out))
-		}
+		cause := s.initFailure(ctx, string(out), logEnd) // first, because the error log may be in the data directory
 		_ = removeContents(s.cfg.DataDir)
-		return fmt.Errorf("initialise %s: %w: %s", s.cfg.DataDir, errors.Join(ctx.Err(), err), logged)
+		return fmt.Errorf("initialise %s: %w: %w", s.cfg.DataDir, errors.Join(ctx.Err(), err), cause)
 	}
 	return s.beginSettings(ctx)
 }

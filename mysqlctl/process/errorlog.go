@@ -282,3 +282,9 @@ func LastErrors(r io.Reader) string {
 	}
 	return strings.Join(found, "; ")
 }
+
+// failedStatement matches MySQL's and MariaDB's message about a statement that failed at startup.
+var failedStatement = regexp.MustCompile(`\bMY-000061\b|\bERROR: \d+ `)
+
+// StatementFailed reports whether a result of [LastErrors] includes a statement that failed at startup.
+func StatementFailed(errors string) bool { return failedStatement.MatchString(errors) }
