@@ -119,7 +119,7 @@ func (s *Sandbox) freeze(name string) error {
 
 // purge removes the files that Up wrote, and the directory if it is then empty.
 func (s *Sandbox) purge() error {
-	paths := []string{"secret", "client.toml", "my.cnf", "template", "template.new"}
+	paths := []string{"secret", "client.toml", "my.cnf", "template", "template.new", "template.log"}
 	if s.Router != nil {
 		paths = append(paths, RouterName)
 	}
