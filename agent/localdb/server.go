@@ -68,12 +68,12 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	}
 	file := s.run.Socket + ".root"
 	defer os.Remove(file)
-	if err := errors.Join(os.WriteFile(file, []byte(statements), 0o600), os.Chmod(file, 0o644)); err != nil { //nolint:gosec // for mysqld's user, and no secret
+	if err := fsutil.ReplaceDurably(file, []byte(statements), 0o644); err != nil { // for mysqld's user, and no secret
 		return err
 	}
 	closed := s.run
 	closed.BootstrapFile = file
-	if err = s.mysqld(closed).Initialize(ctx); err == nil || ctx.Err() != nil {
+	if err = s.mysqld(closed).Initialize(ctx); !errors.Is(err, mysqlctl.ErrStatementRejected) || ctx.Err() != nil {
 		return err
 	}
 	return s.initializeOpen(ctx, err)

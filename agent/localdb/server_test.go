@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"ha/agent/node"
 	"ha/config"
@@ -34,5 +35,27 @@ func TestFailedWriteDoesNotLeaveRootOpen(t *testing.T) {
 	s := ownServer{Mysqld: open, cfg: cfg, run: run, log: slog.New(slog.DiscardHandler)}
 	if err := s.Initialize(t.Context()); err == nil || open.initialized {
 		t.Errorf("error %v; initialized with an empty password: %v", err, open.initialized)
+	}
+}
+
+// Root gets an empty password only if the server rejects the login by socket. After any other failure,
+// the agent must try the same initialization again.
+func TestRootIsOpenOnlyWithoutSocketLogin(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs to run as root")
+	}
+	noPlugin := mysqltest.ByFlavor(t, "--plugin-dir="+t.TempDir(), "--unix-socket=OFF")
+	for option, wantOpen := range map[string]bool{noPlugin: true, "--innodb-data-home-dir=/not/mounted/yet": false} {
+		run, open := mysqltest.Config(t, t.TempDir()), &openRoot{}
+		run.Options = append(run.Options, option)
+		s := ownServer{
+			Mysqld: open, run: run, log: slog.New(slog.DiscardHandler),
+			cfg:    &config.Config{MySQL: config.MySQL{Socket: run.Socket, PidFile: run.PidFile}},
+			mysqld: func(c mysqlctl.Config) Base { return Base{Mysqld: mysqlctl.New(c, nil)} },
+		}
+		err := s.Initialize(mysqltest.Ctx(t, 3*time.Minute))
+		if open.initialized != wantOpen || (err == nil) != wantOpen {
+			t.Errorf("%s: error %v; initialized with an empty password: %v", option, err, open.initialized)
+		}
 	}
 }
