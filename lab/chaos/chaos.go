@@ -209,8 +209,8 @@ func (c *chaos) round(ctx context.Context, s step) error {
 	if err = errors.Join(err, undo()); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	_, err = c.lab.AwaitHealthy(ctx, healthyTimeout) // with the load on
-	gerr := c.written(ctx)                           // an outage is counted only once it has ended
+	err = awaitRecovery(ctx, c.lab.AwaitHealthy) // with the load on
+	gerr := c.written(ctx)                       // an outage is counted only once it has ended
 	gap := load.Gap(c.viaVIP(), began, time.Now())
 	v, verr := c.scene.Check(ctx, healthyTimeout)
 	err = errors.Join(err, gerr, verr)
