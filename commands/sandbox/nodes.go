@@ -5,11 +5,9 @@ import (
 	"errors"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -102,23 +100,6 @@ func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 	return true, nil
 }
 
-// spawn starts ha in the directory of its log. It runs in its own session and outlives this process.
-func (s *Sandbox) spawn(logFile string, args ...string) error {
-	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := exec.Command(s.Binary, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = filepath.Dir(logFile), log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the log
-	return nil
-}
-
 // Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If mysqld
 // cannot start until a majority of agents is up, Start returns without waiting. note describes the result.
 // With [RouterName], it starts the router.
@@ -146,10 +127,9 @@ func (s *Sandbox) startNode(ctx context.Context, name string) (note string, err 
 	if !started && (n.Witness || len(s.find(name, "mysqld")) > 0) {
 		return name + " is already running", nil
 	}
-	for began := time.Now(); ; {
-		// Allow for startGrace, because find cannot see a new process until its command line appears in /proc.
-		if len(s.find(name, "agent")) == 0 && time.Since(began) > startGrace {
-			return "", s.checkExited(n)
+	for {
+		if err := s.checkExited(n); err != nil {
+			return "", err
 		}
 		st, err := s.Status(ctx)
 		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == name })

@@ -116,8 +116,8 @@ func (r routerProcess) writeCredential(ctx context.Context) error {
 
 func (r routerProcess) await(ctx context.Context) error {
 	log := r.file("router.log")
-	for began := time.Now(); !r.healthy(ctx); {
-		if time.Since(began) > startGrace && !r.running() {
+	for !r.healthy(ctx) {
+		if !r.running() {
 			text, _ := os.ReadFile(log)
 			return coded.Failed("the router has exited; its log ends with:\n%s", exitReason(text)).WithHint("Its log: %s", log)
 		}

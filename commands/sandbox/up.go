@@ -22,12 +22,8 @@ import (
 	"ha/mysqlctl/flavor/detect"
 )
 
-const (
-	// pollEvery is the polling interval while waiting for the cluster.
-	pollEvery = 200 * time.Millisecond
-	// startGrace is how long a newly started agent may take to appear in /proc.
-	startGrace = 500 * time.Millisecond
-)
+// pollEvery is the polling interval while waiting for the cluster.
+const pollEvery = 200 * time.Millisecond
 
 // Options configure [Up]. A field left at zero keeps the existing sandbox's setting, or gets the default.
 type Options struct {
