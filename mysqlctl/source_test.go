@@ -320,9 +320,7 @@ func TestLostConnectionsAreReopened(t *testing.T) {
 	if want == 0 {
 		t.Fatal("no connections")
 	}
-	for _, id := range strings.Fields(n.Rows("SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'")) {
-		n.Exec("KILL " + id)
-	}
+	must(t, mysqltest.KillSessions(mysqltest.Ctx(t, enough), n.Root, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'"))
 	mysqltest.Eventually(t, enough, "all are back", func() bool {
 		n.MustStatus()
 		return count() >= want

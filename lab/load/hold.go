@@ -3,8 +3,8 @@ package load
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"fmt"
+
+	"ha/mysqlctl/mysqltest"
 )
 
 // Lock blocks a server's applier from writing to table until end is called. db needs the LOCK
@@ -24,23 +24,5 @@ func Lock(ctx context.Context, db *sql.DB, table string) (end func(), err error)
 
 // EndDumps kills a server's binlog dump threads.
 func EndDumps(ctx context.Context, db *sql.DB) error {
-	rows, err := db.QueryContext(ctx, "SELECT ID FROM information_schema.processlist WHERE COMMAND LIKE 'Binlog Dump%'")
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	var ids []int64
-	for rows.Next() {
-		var id int64
-		if err := rows.Scan(&id); err != nil {
-			return err
-		}
-		ids = append(ids, id)
-	}
-	errs := []error{rows.Err()}
-	for _, id := range ids {
-		_, err := db.ExecContext(ctx, fmt.Sprint("KILL ", id))
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	return mysqltest.KillSessions(ctx, db, "SELECT ID FROM information_schema.processlist WHERE COMMAND LIKE 'Binlog Dump%'")
 }
