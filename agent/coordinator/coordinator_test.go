@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,8 @@ type oneNodeGroup struct {
 	index  uint64
 	events []string
 	verify error
+
+	latency atomic.Int64 // how long VerifyLeader takes, in nanoseconds
 }
 
 func (g *oneNodeGroup) record(format string, args ...any) {
@@ -56,13 +59,16 @@ func (g *oneNodeGroup) Apply(_ context.Context, b []byte) (uint64, any, error) {
 
 func (g *oneNodeGroup) Barrier(context.Context) error { g.record("barrier"); return nil }
 
-func (g *oneNodeGroup) VerifyLeader(context.Context) error {
+func (g *oneNodeGroup) VerifyLeader(ctx context.Context) error {
+	time.Sleep(time.Duration(g.latency.Load()))
+	return g.Leads(ctx)
+}
+
+func (g *oneNodeGroup) Leads(context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.verify
 }
-
-func (g *oneNodeGroup) Leads(ctx context.Context) error { return g.VerifyLeader(ctx) }
 
 func (g *oneNodeGroup) LastIndex() uint64 { return 0 }
 

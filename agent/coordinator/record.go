@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// retryCount and retryPause control how a request is retried after a temporary refusal. The retries last
+	// retryTime and retryPause control how a request is retried after a temporary refusal. The retries last
 	// longer than a former primary needs to become a current replica, but less than the client's timeout.
-	retryCount = int((mysqlctl.MaxFollowDelay + catchUpTime) / retryPause)
+	retryTime  = mysqlctl.MaxFollowDelay + catchUpTime
 	retryPause = 100 * time.Millisecond
 	// catchUpTime is how long a former primary may need to catch up after it starts replicating.
 	catchUpTime = 1650 * time.Millisecond
@@ -48,14 +48,16 @@ func (c *Coordinator) verifiedView(ctx context.Context) (raftfsm.State, raftfsm.
 // record commits the command that plan derives from the state. If the state has changed meanwhile and the
 // command is dropped, it plans again. plan returns a nil command if there is nothing to commit.
 func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error)) (uint64, error) {
-	for try := 1; ; try++ {
+	deadline := time.Now().Add(retryTime)
+	retryAfter := func(pause time.Duration) bool { return time.Now().Before(deadline) && wait.Sleep(ctx, pause) }
+	for {
 		s, v, err := c.verifiedView(ctx)
 		if err != nil {
 			return 0, err
 		}
 		cmd, err := plan(&s, &v)
 		if no, refused := errors.AsType[refusalError](err); refused {
-			if try < retryCount && isTransient(&s, &v, raftfsm.Refusal(no)) && wait.Sleep(ctx, retryPause) {
+			if isTransient(&s, &v, raftfsm.Refusal(no)) && retryAfter(retryPause) {
 				continue
 			}
 			return 0, no.withAdvice()
@@ -71,7 +73,7 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 		case dropped == "":
 			c.wake()
 			return index, nil
-		case try == retryCount || wait.For(ctx, retryPause/10) != nil:
+		case !retryAfter(retryPause / 10):
 			return 0, coded.Busy("the request was not recorded because the cluster's state kept changing: %s", dropped).WithHint("try again in a second")
 		}
 	}
@@ -83,8 +85,10 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	switch no.Code {
 	case coded.CodeInProgress:
 		return s.Request == nil
-	case coded.CodeCannotClose, coded.CodeNeeded:
+	case coded.CodeCannotClose:
 		return v.Leading <= s.Policy.DeadAfter
+	case coded.CodeNeeded:
+		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace || expectsAcker(s, v)
 	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // these are normal right after a promotion
 		coded.CodeSilent: // the former primary answers no poll while its applier starts
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace
@@ -92,6 +96,16 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 		return s.Phase == raftfsm.PhasePromote
 	}
 	return false
+}
+
+// expectsAcker reports whether a member is fit to acknowledge commits but does not do so yet.
+func expectsAcker(s *raftfsm.State, v *raftfsm.View) bool {
+	return slices.ContainsFunc(s.LogMembers(), func(m raftfsm.Member) bool {
+		if a, ok := s.Acker(m.ID); ok && raftfsm.IsAttached(s, v, a) {
+			return false
+		}
+		return !s.NoPlaceFor(m.ID) && raftfsm.Fitness(s, v, m.ID, raftfsm.UseAck).Code == ""
+	})
 }
 
 // refusalError is the reason why a request is refused. [Coordinator.record] retries the request if it is temporary.
