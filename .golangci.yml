@@ -1,4 +1,4 @@
-# Run by `make check`. The linter's version is pinned in tools/go.mod.
+# Run by `make check`. The linter's version is pinned in scripts/tools/go.mod.
 version: "2"
 
 run:

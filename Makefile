@@ -47,7 +47,7 @@ check: deps ## run gofmt, go vet and golangci-lint, and check the generated page
 	@scripts/test.sh check pages
 
 fmt: ## format the Go files and group their imports
-	go tool -modfile=tools/go.mod golangci-lint fmt ./...
+	go tool -modfile=scripts/tools/go.mod golangci-lint fmt ./...
 
 demo: deps build ## start a local cluster, and watch a switchover and a failover
 	@scripts/demo.sh
@@ -208,54 +208,54 @@ container-test: deps ## follow the container guide in Podman, on MySQL 8.4 (root
 LOG ?= 0
 HOSTS ?= $(if $(on_mariadb),5,0)
 bench-failover: deps ## client outage when the primary dies; options: LOG, HOSTS, MEMORY, CLIENTS, AGAINST
-	go run ./bench/failover -log $(LOG) -hosts $(HOSTS) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
+	go run ./lab/bench/failover -log $(LOG) -hosts $(HOSTS) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
 
 bench-shutdown: deps ## client outage when the primary's mysqld is shut down
-	go run ./bench/failover -stop 20 -stop-all 10
+	go run ./lab/bench/failover -stop 20 -stop-all 10
 
 bench-switchover: deps ## client outage in a switchover, compared with a script
-	go run ./bench/switchover
+	go run ./lab/bench/switchover
 
 SWITCHOVERS ?= 100
 CRASHES ?= 5
 PERIOD ?= 400ms
 bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES, PERIOD
 	@scripts/deps.sh clients
-	go run ./bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES) -period $(PERIOD)
+	go run ./lab/bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES) -period $(PERIOD)
 
 SESSIONS ?= 10000
 bench-router: deps ## ha router's throughput, and SESSIONS=10000 idle sessions; option: CASES=throughput or idle
 	@scripts/deps.sh bench-router
-	go run ./bench/router -sessions $(SESSIONS) $(CASES)
+	go run ./lab/bench/router -sessions $(SESSIONS) $(CASES)
 
 bench-vip: deps ## outage at the virtual IP (root); option: EVENT=killed, switchover or power
-	go run ./bench/outage -only '$(EVENT)'
+	go run ./lab/bench/outage -only '$(EVENT)'
 
 THROTTLE ?= 40MB
 bench-rebuild: deps ## rebuild and backup of SIZE=5 GB at THROTTLE=40MB, compared with CLONE
-	go run ./bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
+	go run ./lab/bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
 
 # KEEP is a directory that keeps the loaded data for later runs.
 bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and restic; options: CASES, KEEP
 	@scripts/deps.sh bench-backup
-	@status=0; for name in $(or $(CASES),compare files large); do go run ./bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
+	@status=0; for name in $(or $(CASES),compare files large); do go run ./lab/bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
 
 bench-writes: deps ## write throughput in each acknowledgement mode (needs cc)
-	go run ./bench/writes
+	go run ./lab/bench/writes
 
 bench-overhead: deps ## write throughput with and without the agents
-	go run ./bench/overhead
+	go run ./lab/bench/overhead
 
 bench-idle: deps ## resource use of an idle cluster
-	go run ./bench/idle
+	go run ./lab/bench/idle
 
 bench-checks: deps ## cost of thousands of health checks per second
-	go run ./bench/checks
+	go run ./lab/bench/checks
 
-# For 40,000 tablespaces, run bench/size directly with -prepare 10m.
+# For 40,000 tablespaces, run lab/bench/size directly with -prepare 10m.
 TABLES ?= 10000
 bench-size: deps ## one server with 10,000 connections or TABLES=10000 tablespaces (4 minutes)
-	go run ./bench/size -tables $(TABLES)
+	go run ./lab/bench/size -tables $(TABLES)
 
 NODES ?= 50
 bench-fifty: ## the coordinator's cost and speed with NODES=50 agents on fake servers
@@ -267,4 +267,4 @@ XENON ?=
 MYSYNC ?=
 ZOOKEEPER ?= /usr/share/zookeeper/bin/zkServer.sh
 bench-peers: deps ## ha, Group Replication and other tools under the same faults (15 minutes)
-	go run ./bench/peers -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'
+	go run ./lab/bench/peers -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'

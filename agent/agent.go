@@ -23,12 +23,12 @@ import (
 	"ha/agent/localdb"
 	"ha/agent/recovery"
 	"ha/agent/shutdown"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/raftnode"
+	"ha/internal/wire"
 	"ha/mysqlctl"
-	"ha/raftnode"
-	"ha/wire"
 )
 
 // Agent is one node's daemon. Build it with New, and run it once with Run.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/wire"
 )
 
 // startNamedHosts starts three witnesses that know each other only by name. No name resolves yet.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // addInitialHosts adds three hosts with the same join list and bootstrap_expect.

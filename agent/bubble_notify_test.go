@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ha/agent/notify"
-	"ha/config"
+	"ha/internal/config"
 	"ha/raftfsm"
 )
 

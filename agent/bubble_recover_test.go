@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ha/agent/recovery"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/raftnode"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 // Most hosts are lost at once, and a survivor recovers the cluster: writes resume, and every row that was

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // A host is removed while it is unreachable, and returns with its agent still running. Raft no longer

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/backup"
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Data that were restored for a new cluster do not join the old one, which would bring them up to date.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"ha/agent/localdb"
-	"ha/config"
+	"ha/internal/config"
+	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
-	"ha/wire/wiretest"
 )
 
 // The bubble tests run whole agents, with real Raft, gossip and TLS, on an in-memory network and in

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // threeWitnesses starts a cluster of three witnesses, which the first one bootstraps.

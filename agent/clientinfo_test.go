@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"ha/api/locate"
-	"ha/config"
+	"ha/internal/api/locate"
+	"ha/internal/config"
 	"ha/internal/crypt"
 )
 

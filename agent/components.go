@@ -20,10 +20,10 @@ import (
 	"ha/agent/routers"
 	"ha/agent/secrets"
 	"ha/agent/transfer"
-	"ha/api/routing"
 	"ha/backup/scheduler"
+	"ha/internal/api/routing"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // earlyComponents holds the components that start before the node has joined a cluster. The field all lists

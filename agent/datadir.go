@@ -11,11 +11,11 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/node/lease"
-	"ha/api/locate"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/raftnode"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 // openDataDir prepares the agent's directories and loads the node ID. fresh means that the ID is new.

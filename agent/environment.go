@@ -8,8 +8,8 @@ import (
 
 	"ha/agent/localdb"
 	"ha/agent/node/lease"
+	"ha/internal/wire"
 	"ha/mysqlctl"
-	"ha/wire"
 )
 
 // environment holds the host facilities that tests replace: the network, the clock, Unix sockets and mysqld.

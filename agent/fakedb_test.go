@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/wire/wiretest"
 )
 
 // Fake MySQL servers for bubbles. They model what the guarantees depend on: binary logs, GTID sets,

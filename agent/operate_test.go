@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // Any agent forwards requests to the coordinator. The agent of a removed node keeps running, reports

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/config"
+	"ha/internal/config"
 	"ha/mysqlctl/datadir"
 )
 

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/agent/cluster"
-	"ha/api"
-	"ha/coded"
-	"ha/raftnode"
-	"ha/raftnode/state"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/raftnode"
+	"ha/internal/raftnode/state"
 )
 
 // smallDisk mounts a file system of 1 MB at dir.

@@ -11,8 +11,8 @@ import (
 	"ha/agent/component"
 	"ha/agent/rpc"
 	"ha/agent/transfer"
-	"ha/api"
-	"ha/api/local"
+	"ha/internal/api"
+	"ha/internal/api/local"
 )
 
 // routes returns the API for callers that hold the cluster's secret. Once the node has joined, the routes of the

@@ -14,10 +14,10 @@ import (
 	"ha/agent/component"
 	"ha/agent/localdb"
 	"ha/agent/node"
-	"ha/coded"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // serving holds the components and routes that exist only after the node has joined the cluster.

@@ -23,8 +23,8 @@ import (
 	"ha/agent/component"
 	"ha/agent/localdb"
 	"ha/agent/node"
-	"ha/config"
-	"ha/config/host/hosttest"
+	"ha/internal/config"
+	"ha/internal/config/host/hosttest"
 	"ha/mysqlctl/mysqltest"
 )
 

@@ -10,12 +10,12 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/rpc"
 	"ha/agent/shutdown"
-	"ha/api"
-	"ha/api/local"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/local"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // A node that is not the primary only transfers Raft leadership. Only its owner can use the agent's

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

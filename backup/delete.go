@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/xtra"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"ha/backup/engine"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/xtra"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
+	"ha/internal/api"
+	"ha/internal/api/stream"
 	"ha/xtra"
 )
 

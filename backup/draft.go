@@ -11,7 +11,7 @@ import (
 
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/xtra"

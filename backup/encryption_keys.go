@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 )

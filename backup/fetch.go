@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/xtra"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

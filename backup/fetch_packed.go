@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/api"
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/xtra"

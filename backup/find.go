@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 	"ha/xtra"
 )

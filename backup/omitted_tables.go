@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"

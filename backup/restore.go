@@ -17,7 +17,7 @@ import (
 	"ha/backup/archive"
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"

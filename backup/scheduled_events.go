@@ -3,7 +3,7 @@ package backup
 import (
 	"context"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
 	"ha/backup/pack"
+	"ha/internal/api"
+	"ha/internal/api/stream"
 	"ha/xtra"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/xtra"
 )

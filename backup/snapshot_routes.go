@@ -10,9 +10,9 @@ import (
 	"os"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/xtra"

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/mysqlctl"
 	"ha/xtra"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/schedule"
 	"ha/xtra"
 )

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

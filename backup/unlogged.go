@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/xtra"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

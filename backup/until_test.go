@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

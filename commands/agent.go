@@ -14,11 +14,11 @@ import (
 
 	"ha/agent"
 	"ha/agent/shutdown"
-	"ha/api"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
-	"ha/doctor"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/doctor"
 )
 
 func agentCommand() *cli.Command {

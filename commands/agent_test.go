@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 )
 
 // An agent exits with 0 when asked to stop, and with 1 if its port is in use.

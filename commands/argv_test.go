@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // leafCommands lists every command that has an action, with its path.

@@ -17,7 +17,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/s3"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/internal/size"

@@ -15,8 +15,8 @@ import (
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/s3"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 // backupLocation is a directory or S3 bucket that holds backups, together with the archived

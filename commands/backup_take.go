@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/backup"
 	"ha/backup/s3"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/size"
 	"ha/raftfsm"

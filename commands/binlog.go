@@ -10,11 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/backup/search"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/size"
 	"ha/raftfsm"
 )

@@ -17,9 +17,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/coded"
-	"ha/config"
-	"ha/wire"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/wire"
 )
 
 // Main runs the process's command line and returns the exit code.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // completions returns the completion candidates for the last word of a line.

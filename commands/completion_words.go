@@ -5,9 +5,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/backup"
-	"ha/coded/codes"
+	"ha/internal/api"
+	"ha/internal/coded/codes"
 )
 
 // candidate is a completion candidate with its description.

@@ -9,8 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/coordinator"
-	"ha/api"
-	"ha/api/locate"
+	"ha/internal/api"
+	"ha/internal/api/locate"
 )
 
 func configCommand() *cli.Command {

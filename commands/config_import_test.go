@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 // xenonFile writes a xenon.json whose my.cnf is on this host, and returns its path.

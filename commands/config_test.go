@@ -3,7 +3,7 @@ package commands
 import (
 	"testing"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 func TestRenderStarted(t *testing.T) {

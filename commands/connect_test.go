@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func statusFile(t *testing.T, name string) (st api.Status) {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config/host"
-	"ha/doctor"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config/host"
+	"ha/internal/doctor"
 )
 
 func doctorCommand() *cli.Command {

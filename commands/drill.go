@@ -10,11 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/writer"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 	"ha/internal/wait"
-	"ha/status"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // fakeDrillCluster serves a fake cluster that performs requested switchovers.

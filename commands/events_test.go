@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // eventsDocument has n events, a minute apart; the last was a minute ago.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
-	"ha/status/explain"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/status/explain"
 )
 
 func explainCommand() *cli.Command {

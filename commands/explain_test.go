@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
-	"ha/status/explain"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status/explain"
 )
 
 // Golden files: ../testdata/explain/NAME.json is rendered as NAME.txt.

@@ -3,8 +3,8 @@ package commands
 import (
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 func failoverCommand() *cli.Command {

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/wire"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the golden files")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 func keygenCommand() *cli.Command {

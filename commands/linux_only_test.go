@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 func TestRequireLinux(t *testing.T) {

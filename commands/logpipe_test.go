@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ha/config"
+	"ha/internal/config"
 )
 
 // An unread log blocks no writer. Dropped lines are reported once reading resumes, and

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // A promoted node leaves the ack set too, but must not be handed to the operator.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // manCommand returns the hidden command that writes the man pages for ha's distribution packages.

@@ -8,8 +8,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/notify"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func notifyTestCommand() *cli.Command {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"ha/agent/notify"
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // The test message goes to every channel, and errors do not reveal the webhook's secret.

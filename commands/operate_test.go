@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // serveOperation serves a fake cluster whose outcomes come from out.

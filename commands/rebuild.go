@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 	"ha/internal/wait"
 )
 

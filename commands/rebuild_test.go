@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // serveRebuild serves a fake cluster whose rebuild status comes from st.

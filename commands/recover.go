@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/api/local"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/local"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/wait"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
 	"ha/backup"
-	"ha/coded/codes"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded/codes"
+	"ha/internal/config"
 )
 
 // The released interface stays compatible: commands, flags, codes, configuration keys and the

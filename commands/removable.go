@@ -6,9 +6,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 )
 
 // removableCommand returns the hidden command that the package's uninstall script runs. The command

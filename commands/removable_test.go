@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Package removal is refused only on the primary's host.

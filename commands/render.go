@@ -10,9 +10,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"ha/api"
-	"ha/coded"
-	"ha/status"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 )
 
 // renderStatus formats a status for operators: health, roles, problems and next steps.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"ha/internal/status"
+	"ha/internal/status/explain"
 	"ha/raftfsm"
-	"ha/status"
-	"ha/status/explain"
 )
 
 // renderExplanation describes a change of primary, and what would happen if the primary failed now.

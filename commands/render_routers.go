@@ -8,8 +8,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/api"
-	"ha/status"
+	"ha/internal/api"
+	"ha/internal/status"
 )
 
 // routerTable returns the table of routers, or "" if there are none.

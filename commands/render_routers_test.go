@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 func TestRenderRouters(t *testing.T) {

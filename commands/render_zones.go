@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // zoneLines states for each zone whether the cluster would survive its loss.

@@ -12,7 +12,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/archive"
-	"ha/config"
+	"ha/internal/config"
 	"ha/internal/size"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // With bootstrap_expect every host has a join list, including the host restored for a new cluster.

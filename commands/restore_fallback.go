@@ -12,7 +12,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

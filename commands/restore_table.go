@@ -16,9 +16,9 @@ import (
 
 	"ha/backup"
 	"ha/backup/tables"
-	"ha/coded"
 	"ha/commands/writer"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/tablecopy"

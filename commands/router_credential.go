@@ -5,10 +5,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api/locate"
-	"ha/coded"
-	"ha/config"
-	"ha/wire"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/wire"
 )
 
 func routerCredentialCommand() *cli.Command {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api/locate"
-	"ha/coded"
 	"ha/commands/sandbox"
-	"ha/config"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func sandboxCommand() *cli.Command {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
 	rotation "ha/commands/secret"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/wire"
 )
 
 func secretCommand() *cli.Command {

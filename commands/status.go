@@ -10,8 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api/locate"
-	"ha/coded"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 )
 
 // watchPeriod is the refresh interval of `ha status --watch`.

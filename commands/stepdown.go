@@ -7,8 +7,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/shutdown"
-	"ha/api"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/config"
 )
 
 // stepDownTimeout is the default time to wait for a switchover. The timeout in the systemd

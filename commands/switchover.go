@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/wait"
 )
 

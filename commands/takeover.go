@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/coded"
 	"ha/commands/takeover"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func takeoverCommand() *cli.Command {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // controlSequences holds sequences that a hook's output, an SQL error or a host name may contain: a window

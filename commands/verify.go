@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/api"
-	"ha/coded"
-	"ha/verify"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/verify"
 )
 
 func verifyCommand() *cli.Command {

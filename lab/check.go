@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab/load"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -13,11 +13,11 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/vishvananda/netns"
 
-	"ha/api"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/wire"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
-	"ha/wire"
 )
 
 // Client is a client machine: a network namespace, with its own ARP cache, that this process dials from.

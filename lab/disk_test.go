@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 )
 

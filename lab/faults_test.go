@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/lab/load"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"

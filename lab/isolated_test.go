@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/lab/load"
 	"ha/raftfsm"

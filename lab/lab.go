@@ -21,12 +21,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/api"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/wire"
 	"ha/lab/stage"
 	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // Options describe the lab that [Up] creates.

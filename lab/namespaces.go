@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab/stage"
 	"ha/lab/truth"
 	"ha/mysqlctl/mysqltest"

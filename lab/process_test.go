@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/raftfsm"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/lab"
 	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"

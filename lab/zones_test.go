@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/lab"
 	"ha/lab/load"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/flavor"
 )
 

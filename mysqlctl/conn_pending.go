@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"

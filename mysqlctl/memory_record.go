@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

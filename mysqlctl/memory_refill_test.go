@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"

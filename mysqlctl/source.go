@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 )

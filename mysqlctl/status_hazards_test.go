@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // check describes a system variable and the values that it must have for ha's guarantees to hold.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // ackPlanner decides which members are in the ack set, and how many acknowledgements a commit

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A diverged acker stays, for a limited time, while a freshly rebuilt member does not look fit yet.

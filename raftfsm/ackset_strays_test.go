@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // The account of a member outside the ack set stays locked for as long as its agent may

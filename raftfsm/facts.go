@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // facts answers questions about the state and the nodes' reports without changing them. It also records how

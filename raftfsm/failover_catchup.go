@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // coolDown returns how much longer a failover must wait because the primary was promoted only recently. It

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

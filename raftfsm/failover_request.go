@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // PlanFailover validates an operator's failover and returns the request to commit. The member to becomes the

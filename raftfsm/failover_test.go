@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // judge decides whether a member's data can be trusted. It sends no orders and commits nothing.

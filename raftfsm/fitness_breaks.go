@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // SkippingProblems are the settings with which a replica records GTIDs without applying all their changes.

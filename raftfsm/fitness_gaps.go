@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Writes with sql_log_bin=0 leave no trace in the GTID sets. The primary's agent finds the members that lack

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // levelFlavor is the first level at which a cluster can consist of servers other than MySQL.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // The parts of texts that are both written and decoded.

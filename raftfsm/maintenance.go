@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A node under maintenance belongs to the operator: until the maintenance ends, its mysqld is not started,

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A server under maintenance gets no orders in any phase, even if its acknowledgements still count because it

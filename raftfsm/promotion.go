@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // rebuildIfBroken rebuilds a member whose applier has been stopped by an error for longer than rebuild_broken.

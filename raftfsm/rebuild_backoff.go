@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // levelCodes is the feature level from which the replicated state stores the causes and codes of failures.

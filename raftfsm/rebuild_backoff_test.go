@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Failed rebuilds are retried with backoff and never abandoned, unless an operator has canceled one. The

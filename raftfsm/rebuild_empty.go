@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // logsAreComplete reports whether an empty member would get all data by replaying the primary's binary logs. If

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Engine is a method of making a physical copy.

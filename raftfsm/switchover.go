@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // switchoverPlanner prepares the planned replacement of a live primary.

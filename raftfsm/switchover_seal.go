@@ -1,7 +1,7 @@
 package raftfsm
 
 import (
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // sealPrimaryGently is the first step of a switchover: it orders the live primary to become read-only, which the

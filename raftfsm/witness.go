@@ -1,7 +1,7 @@
 package raftfsm
 
 import (
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A witness that keeps the log has no mysqld. Its agent receives the primary's binary log, makes it durable

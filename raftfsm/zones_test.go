@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // The primary a and the spare b are in one zone, and the acker c is in another.

@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // clientTLS returns the TLS configuration that is offered to clients. Without files, it has a new self-signed

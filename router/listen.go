@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/router/proxy"
 )
 

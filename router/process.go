@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/platform"
 	"ha/internal/sdnotify"
 )

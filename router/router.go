@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/router/link"
 	"ha/router/proxy"
 )

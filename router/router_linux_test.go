@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/sdnotify"
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 // A router whose agent does not answer starts, says that it is unhealthy, and stops. The sandbox's tests run a

@@ -59,7 +59,7 @@ stop_writer() {
 }
 
 cp ha "$dir/ha" || exit
-CGO_ENABLED=0 go build -o "$dir/writer" ./bench/writer || exit
+CGO_ENABLED=0 go build -o "$dir/writer" ./lab/bench/writer || exit
 ha=$dir/ha
 
 say "starting three agents, three database servers and a router (ha sandbox up)"

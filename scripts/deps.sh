@@ -677,7 +677,7 @@ get_modules() {
 		return
 	fi
 	local module
-	for module in . tools; do
+	for module in . scripts/tools; do
 		[[ -e $module/go.mod ]] || continue
 		go -C "$module" mod download || lack "Go modules of $module" "go mod download failed"
 	done
@@ -686,7 +686,7 @@ get_modules() {
 # --- Main -------------------------------------------------------------------
 
 files=(scripts/deps.sh go.mod go.sum)
-[[ ! -e tools/go.mod ]] || files+=(tools/go.mod tools/go.sum)
+[[ ! -e scripts/tools/go.mod ]] || files+=(scripts/tools/go.mod scripts/tools/go.sum)
 fingerprint=$(cat "${files[@]}" | sha256sum)
 
 up_to_date() {

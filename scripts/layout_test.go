@@ -30,20 +30,20 @@ type rule struct {
 // final * matches any suffix.
 var rules = map[string]rule{
 	// Helpers and shared vocabulary.
-	"internal":          {layer: 0},
-	"internal/crypt":    {layer: 0, also: "coded"},
-	"internal/fsutil":   {layer: 0, also: "internal/platform"},
-	"internal/schedule": {layer: 0, also: "mysqlctl/gtid"},
-	"coded":             {layer: 0},
-	"coded/codes":       {layer: 0, also: "coded"},
-	"mysqlctl/gtid":     {layer: 0},
+	"internal":             {layer: 0},
+	"internal/crypt":       {layer: 0, also: "internal/coded"},
+	"internal/fsutil":      {layer: 0, also: "internal/platform"},
+	"internal/schedule":    {layer: 0, also: "mysqlctl/gtid"},
+	"internal/coded":       {layer: 0},
+	"internal/coded/codes": {layer: 0, also: "internal/coded"},
+	"mysqlctl/gtid":        {layer: 0},
 
 	// The decision core, and adapters that know neither the core nor each other.
 	"raftfsm":                 {layer: 1},
 	"raftfsm/sim":             {layer: 1, also: "raftfsm"},
 	"gossip":                  {layer: 1},
 	"vip":                     {layer: 1},
-	"wire":                    {layer: 1},
+	"internal/wire":           {layer: 1},
 	"xtra":                    {layer: 1, also: "mysqlctl/datadir"},
 	"mysqlctl":                {layer: 1, also: "mysqlctl/*"},
 	"mysqlctl/flavor":         {layer: 1},
@@ -59,31 +59,31 @@ var rules = map[string]rule{
 	"mysqlctl/compare":        {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
 	"mysqlctl/tablecopy":      {layer: 1, also: "mysqlctl/flavor mysqlctl/flavor/detect mysqlctl/conn"},
 	"mysqlctl/mysqltest":      {layer: 1, also: "mysqlctl mysqlctl/*"},
-	"raftnode":                {layer: 1, also: "raftfsm wire"},
+	"internal/raftnode":       {layer: 1, also: "raftfsm internal/wire"},
 
 	// Configuration and the protocol.
-	"config":      {layer: 2},
-	"config/host": {layer: 2, also: "config"},
-	"api":         {layer: 2},
-	"api/local":   {layer: 2, also: "api config"},
-	"api/locate":  {layer: 2, also: "api config"},
-	"api/stream":  {layer: 2, also: "api"},
-	"api/routing": {layer: 2, also: "api"},
+	"internal/config":      {layer: 2},
+	"internal/config/host": {layer: 2, also: "internal/config"},
+	"internal/api":         {layer: 2},
+	"internal/api/local":   {layer: 2, also: "internal/api internal/config"},
+	"internal/api/locate":  {layer: 2, also: "internal/api internal/config"},
+	"internal/api/stream":  {layer: 2, also: "internal/api"},
+	"internal/api/routing": {layer: 2, also: "internal/api"},
 
 	// Features that the client uses too.
-	"status":           {layer: 3},
-	"status/explain":   {layer: 3, also: "status"},
-	"doctor":           {layer: 3, also: "backup/engine"},
-	"verify":           {layer: 3},
-	"backup/engine":    {layer: 3},
-	"backup/objects":   {layer: 3},
-	"backup/archive":   {layer: 3, also: "backup/objects"},
-	"backup/search":    {layer: 3, also: "backup/archive"},
-	"backup/pack":      {layer: 3, also: "backup/objects"},
-	"backup":           {layer: 3, also: "backup/archive backup/engine backup/objects backup/pack"},
-	"backup/s3":        {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
-	"backup/tables":    {layer: 3},
-	"backup/scheduler": {layer: 3, also: "backup backup/*"},
+	"internal/status":         {layer: 3},
+	"internal/status/explain": {layer: 3, also: "internal/status"},
+	"internal/doctor":         {layer: 3, also: "backup/engine"},
+	"internal/verify":         {layer: 3},
+	"backup/engine":           {layer: 3},
+	"backup/objects":          {layer: 3},
+	"backup/archive":          {layer: 3, also: "backup/objects"},
+	"backup/search":           {layer: 3, also: "backup/archive"},
+	"backup/pack":             {layer: 3, also: "backup/objects"},
+	"backup":                  {layer: 3, also: "backup/archive backup/engine backup/objects backup/pack"},
+	"backup/s3":               {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
+	"backup/tables":           {layer: 3},
+	"backup/scheduler":        {layer: 3, also: "backup backup/*"},
 
 	// The router. Only link knows about agents.
 	"router/protocol": {layer: 3, only: true},
@@ -157,9 +157,9 @@ func (r rule) allows(dir string) bool {
 
 // topLevel lists the directories that the repository may have.
 var topLevel = []string{
-	"agent", "api", "backup", "coded", "commands", "config", "doctor", "gossip", "internal", "mysqlctl", "raftfsm",
-	"raftnode", "router", "status", "verify", "vip", "wire", "xtra",
-	"testdata", "docs", "deploy", "scripts", "tools", "bench", "lab", ".ci",
+	"agent", "gossip", "mysqlctl", "raftfsm", "testdata", "vip", "xtra",
+	"backup", "commands", "router",
+	"internal", "lab", "docs", "deploy", "scripts", ".ci",
 }
 
 // source is one parsed Go file.
@@ -179,7 +179,7 @@ func (s source) at(n ast.Node) string {
 // everything, and the product must not import it.
 func isDriver(dir string) bool {
 	top, _, _ := strings.Cut(dir, "/")
-	return slices.Contains([]string{"bench", "lab", "scripts", "tools", "deploy"}, top)
+	return slices.Contains([]string{"lab", "scripts", "deploy"}, top)
 }
 
 // isTestHelper reports whether a directory holds a package for tests only, such as mysqlctl/mysqltest.
@@ -258,7 +258,7 @@ func checkPure(s source) []string {
 	}
 	names := make(map[string]string) // local name → watched package
 	for imported, spec := range s.imports() {
-		ours := slices.Contains([]string{module + "/mysqlctl/gtid", module + "/internal/size", module + "/coded"}, imported)
+		ours := slices.Contains([]string{module + "/mysqlctl/gtid", module + "/internal/size", module + "/internal/coded"}, imported)
 		first, _, _ := strings.Cut(imported, "/")
 		switch {
 		case ours:
@@ -422,7 +422,7 @@ func TestCheckImports(t *testing.T) {
 		{"agent/agent.go", "ha/agent/cutover", true},
 		{"agent/agent_test.go", "ha/lab", false},
 		{"lab/e2e/e2e_test.go", "ha/lab/load", true},
-		{"bench/failover/main.go", "ha/agent", true},
+		{"lab/bench/failover/main.go", "ha/agent", true},
 		{"agent/heartbeat/x.go", "ha/agent/component", true},
 		{"agent/heartbeat/x.go", "ha/agent", false},
 		{"agent/heartbeat/x.go", "ha/agent/cutover", false},
@@ -432,7 +432,7 @@ func TestCheckImports(t *testing.T) {
 		{"backup/x.go", "ha/agent/node", false},
 		{"backup/x.go", "ha/backup/archive", true},
 		{"backup/archive/x.go", "ha/backup", false},
-		{"config/x.go", "ha/status", false},
+		{"internal/config/x.go", "ha/internal/status", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtid", true},
 		{"raftfsm/state.go", "ha/mysqlctl", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtidx", false},
@@ -447,7 +447,7 @@ func TestCheckImports(t *testing.T) {
 		{"mysqlctl/gtid/set.go", "ha/mysqlctl", false},
 		{"vip/vip.go", "ha/gossip", false},
 		{"xtra/clone.go", "ha/mysqlctl", false},
-		{"gossip/gossip.go", "ha/wire", false},
+		{"gossip/gossip.go", "ha/internal/wire", false},
 		{"gossip/gossip.go", "github.com/hashicorp/memberlist", true},
 		{"gossip/gossip.go", "harbour/raftfsm", true},
 		{"xtra/clone_test.go", "ha/mysqlctl/mysqltest", true},

@@ -56,7 +56,7 @@ fi
 # The binary generates its own manual pages and shell completions.
 "$native" man "$files/man"
 for shell in bash zsh fish; do "$native" completion "$shell" >"$files/completion/ha.$shell"; done
-tool() { GOARCH="" go tool -n -modfile=tools/packages/go.mod "$1"; }
+tool() { GOARCH="" go tool -n -modfile=scripts/tools/packages/go.mod "$1"; }
 # Convert the configuration reference to a manual page, without links and tables.
 {
 	printf '%% ha.toml 5\n# NAME\nha.toml - the configuration of an agent of ha\n\n'

@@ -214,7 +214,7 @@ stage_check() {
 	# The linter's cache stores paths, so a cache shared between two clones reports files of the
 	# wrong one. Its lock would cover the whole machine.
 	GOLANGCI_LINT_CACHE=$PWD/.cache/golangci-lint \
-		go tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners --timeout 1h ./... || status=1
+		go tool -modfile=scripts/tools/go.mod golangci-lint run --allow-parallel-runners --timeout 1h ./... || status=1
 	return $status
 }
 

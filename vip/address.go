@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Role determines which server holds an address.

@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // kernel reads and changes this host's network addresses through a netlink socket.

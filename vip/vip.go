@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/platform"
 	"ha/internal/wait"
 )

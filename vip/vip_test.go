@@ -16,7 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 )
 

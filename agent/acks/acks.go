@@ -17,7 +17,7 @@ import (
 
 	"ha/agent/node"
 	"ha/agent/witness"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -3,7 +3,7 @@ package acks
 import (
 	"context"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

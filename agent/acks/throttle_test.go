@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

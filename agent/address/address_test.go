@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 // fixture is a Mover whose commands are shell scripts in a temporary directory.

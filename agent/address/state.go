@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"ha/config"
+	"ha/internal/config"
 	"ha/internal/fsutil"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ha/agent/hook"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/wait"
 )
 

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/api/local"
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/api/local"
+	"ha/internal/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

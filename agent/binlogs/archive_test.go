@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/mysqlctl"
 )
 

@@ -6,7 +6,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/purge"
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -5,11 +5,11 @@ import (
 	"net/http"
 
 	"ha/agent/component"
-	"ha/api"
 	"ha/backup/search"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/verify"
 	"ha/mysqlctl"
-	"ha/verify"
 )
 
 // maxSearches is how many searches an agent runs at once.

@@ -3,7 +3,7 @@ package certs
 import (
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

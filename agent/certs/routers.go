@@ -1,7 +1,7 @@
 package certs
 
 import (
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/raftfsm"
 )
 

@@ -12,13 +12,13 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/coordinator"
-	"ha/api"
 	"ha/gossip"
+	"ha/internal/api"
+	"ha/internal/raftnode"
+	"ha/internal/raftnode/state"
+	"ha/internal/status/explain"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/raftnode"
-	"ha/raftnode/state"
-	"ha/status/explain"
-	"ha/wire"
 )
 
 // Conn is this agent's connection to its cluster. It implements [component.Cluster].

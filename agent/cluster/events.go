@@ -7,10 +7,10 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/rpc"
-	"ha/api"
+	"ha/internal/api"
+	"ha/internal/status/explain"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/status/explain"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
-	"ha/coded"
 	"ha/gossip"
+	"ha/internal/coded"
 )
 
 // StartGossip starts announcing this agent to the members and the join addresses. macs returns this host's MAC

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 
-	"ha/api"
+	"ha/internal/api"
+	"ha/internal/raftnode/state"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/raftnode/state"
-	"ha/wire"
 )
 
 // memberTransport detects requests that were sent to one member's address and reached another node. That happens

@@ -8,8 +8,8 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

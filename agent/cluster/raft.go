@@ -8,12 +8,12 @@ import (
 	"syscall"
 	"time"
 
-	"ha/coded"
-	"ha/coded/codes"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
+	"ha/internal/raftnode"
+	"ha/internal/raftnode/state"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/raftnode"
-	"ha/raftnode/state"
 )
 
 // RaftError explains to an operator why Raft cannot start or continue.

@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // A node is removed in two steps: it is marked as leaving, and deleted once nothing depends on it. Its agent

@@ -11,11 +11,11 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/status"
-	"ha/wire"
 )
 
 // Routes serves the coordinator's part of the API, and orders for this node.

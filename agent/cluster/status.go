@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
+	"ha/internal/api"
+	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // Status returns the cluster's status from the coordinator or, if there is none, from the reachable agents.

@@ -9,9 +9,9 @@ import (
 
 	"ha/agent/node"
 	"ha/agent/node/supervisor"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

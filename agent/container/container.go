@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/pid1"
 )
 

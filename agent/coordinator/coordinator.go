@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
+	"ha/internal/raftnode/state"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/raftnode/state"
 )
 
 const (

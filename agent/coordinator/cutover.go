@@ -3,8 +3,8 @@ package coordinator
 import (
 	"context"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

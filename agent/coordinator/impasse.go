@@ -3,10 +3,10 @@ package coordinator
 import (
 	"fmt"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // planImpasse handles a failover request that cannot be completed without data loss, although enough agents

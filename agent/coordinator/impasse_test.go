@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

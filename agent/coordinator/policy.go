@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/raftfsm"
 )
 

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"time"
 
+	"ha/internal/status"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // Reader chooses the replica that gets the read-only virtual IP. The current holder keeps the address while it

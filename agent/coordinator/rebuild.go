@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/size"
 	"ha/raftfsm"
 )

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
-	"ha/coded/codes"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
+	"ha/internal/config"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // Remove starts removing a node from the cluster. For a node whose host is permanently gone (--gone), the caller

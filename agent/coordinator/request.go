@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // Switchover records a switchover request, or only returns its plan for a dry run.

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config/host"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 const (

@@ -16,13 +16,13 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 // Service runs one cutover at a time. A cutover that has begun continues even if its client goes away.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 // catchUpTimeout limits how long the former source may take to catch up with the cluster, which stays writable.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"ha/api/local"
+	"ha/internal/api/local"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 // sourceInterval is how often the agent checks whether the external source accepts writes.

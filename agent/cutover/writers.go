@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )

@@ -19,9 +19,9 @@ import (
 	"ha/agent/node"
 	"ha/agent/node/lease"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
 	"ha/gossip"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 	"ha/vip"
 )

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/raftfsm"
 	"ha/vip"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

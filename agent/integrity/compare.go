@@ -14,12 +14,12 @@ import (
 	"ha/agent/component"
 	"ha/agent/coordinator"
 	"ha/agent/localdb"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 // epochCheckEvery is how often a comparison checks that the primary is still the same.

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

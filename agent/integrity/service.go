@@ -10,8 +10,8 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"

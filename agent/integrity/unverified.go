@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"ha/agent/node/rebuild"
-	"ha/api"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/config/host"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/verify"
 	"ha/xtra"
 )
 

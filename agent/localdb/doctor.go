@@ -7,9 +7,9 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/doctor"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/doctor"
 	"ha/mysqlctl"
 )
 

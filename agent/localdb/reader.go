@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node"
-	"ha/config"
+	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )

@@ -11,9 +11,9 @@ import (
 	"ha/agent/component"
 	"ha/agent/node"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config/host"
 )
 
 // pingTimeout is how long to wait for another agent to return its server_id. It is short because no query is needed.

@@ -7,9 +7,9 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 )
 
 const socketTimeout = 5 * time.Second

@@ -9,9 +9,9 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node"
-	"ha/api/local"
 	"ha/backup"
-	"ha/config/host"
+	"ha/internal/api/local"
+	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"

@@ -13,7 +13,7 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/node"
-	"ha/config"
+	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -9,7 +9,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/observer"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

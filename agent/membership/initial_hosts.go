@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/raftnode/bootstrap"
 	"ha/internal/wait"
-	"ha/raftnode/bootstrap"
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 // candidacy tells another initial host whether this agent is also waiting to bootstrap a cluster.

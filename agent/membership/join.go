@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/internal/wait"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 	"ha/xtra"
 )
 

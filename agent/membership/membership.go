@@ -15,14 +15,14 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
 	"ha/gossip"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // Service manages this node's membership.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/rpc"
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/wait"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ha/agent/web"
-	"ha/api"
 	"ha/backup"
+	"ha/internal/api"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"ha/api"
-	"ha/coded/codes"
+	"ha/internal/api"
+	"ha/internal/coded/codes"
+	"ha/internal/status"
 	"ha/router"
-	"ha/status"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/metrics.md and the alerts for the HA- codes")
@@ -194,7 +194,7 @@ func severities(t *testing.T) map[string]string {
 	shown := regexp.MustCompile(`b\.(?:issue|advisedIssue)\((?:api\.)?(\w+), (?:coded\.)?(\w+),`)
 	words, worst := map[string]string{}, map[string]string{}
 	var sources []string
-	for _, pattern := range []string{"../../status/*.go", "../../coded/constants.go"} {
+	for _, pattern := range []string{"../../internal/status/*.go", "../../internal/coded/constants.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			text, err := os.ReadFile(f)

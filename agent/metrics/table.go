@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ha/agent/web"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

@@ -14,11 +14,11 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/metrics"
 	"ha/agent/web"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // Measurer is a component that adds to the metrics.

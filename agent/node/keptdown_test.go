@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 
@@ -70,7 +70,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 		})
 		return nil
 	}
-	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "doctor", "internal", "mysqlctl", "raftnode", "status", "verify", "wire", "xtra"} {
+	for _, dir := range []string{"agent", "backup", "commands", "internal", "mysqlctl", "xtra"} {
 		if err := filepath.WalkDir(filepath.Join("../..", dir), check); err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ import (
 	"ha/agent/node/observer"
 	"ha/agent/node/rebuild"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

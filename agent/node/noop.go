@@ -8,7 +8,7 @@ import (
 
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -12,7 +12,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"

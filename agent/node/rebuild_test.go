@@ -11,7 +11,7 @@ import (
 
 	"ha/agent/node/lease"
 	"ha/agent/node/rebuild"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"

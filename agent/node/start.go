@@ -8,7 +8,7 @@ import (
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/xtra"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/agent/node/rebuild"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

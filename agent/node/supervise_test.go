@@ -15,7 +15,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"

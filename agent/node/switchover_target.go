@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

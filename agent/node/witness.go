@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ha/agent/node/lease"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"ha/api"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/config"
 )
 
 // Channels returns the configured notification channels.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 func TestWebhookBody(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"ha/api"
-	"ha/coded"
-	"ha/coded/codes"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
 	"ha/raftfsm"
 )
 

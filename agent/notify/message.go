@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // Event is the kind of occurrence that a notification reports.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

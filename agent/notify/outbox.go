@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // Outbox records reported issues and queued messages. The agents of a cluster share one Outbox, so that a

@@ -7,8 +7,8 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

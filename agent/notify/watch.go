@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 // Watch decides when an issue has lasted long enough to be reported, or has been gone long enough to count as

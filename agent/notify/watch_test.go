@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 const after = 10 * time.Second

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 )

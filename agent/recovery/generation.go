@@ -10,11 +10,11 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/agent/rpc"
 	"ha/agent/shutdown"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/raftnode"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 // Hosts that `ha recover` excluded may return with their old data and form a majority of the old Raft group. To

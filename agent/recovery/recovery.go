@@ -13,13 +13,13 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/api/local"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/local"
+	"ha/internal/coded"
+	"ha/internal/raftnode"
+	"ha/internal/raftnode/state"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/raftnode"
-	"ha/raftnode/state"
-	"ha/wire"
 )
 
 // restartDelay leaves time to send the reply to `ha recover` before the agent restarts.

@@ -13,14 +13,14 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/coordinator"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
 	"ha/gossip"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/raftnode"
+	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/raftnode"
-	"ha/status"
 )
 
 // survey records which of the cluster's hosts are reachable and which are lost, as seen from this host.

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/api"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/config"
+	"ha/internal/raftnode"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 // Whether the last epoch can be closed depends on which hosts answer, and on orders that other survivors

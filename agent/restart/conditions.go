@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

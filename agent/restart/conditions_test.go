@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

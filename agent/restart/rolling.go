@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

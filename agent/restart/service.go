@@ -14,8 +14,8 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/agent/rpc"
 	"ha/agent/shutdown"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

@@ -10,7 +10,7 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/node/supervisor"
 	"ha/agent/shutdown"
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"ha/agent/restart"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/restart"
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

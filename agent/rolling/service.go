@@ -15,8 +15,8 @@ import (
 	"ha/agent/component"
 	"ha/agent/restart"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

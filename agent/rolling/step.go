@@ -9,8 +9,8 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/restart"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

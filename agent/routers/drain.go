@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 )
 
 // Drain has all routers prepare for a switchover, and then hold transactions back. It waits at most within for each

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/api"
-	"ha/api/routing"
+	"ha/internal/api"
+	"ha/internal/api/routing"
 	"ha/internal/wait"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/wait"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 )
 
 // surveyTimeout limits the queries of one survey.

@@ -10,7 +10,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/web"
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"ha/agent/coordinator"
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // StatusTimeout limits a request to another agent while this agent collects the cluster's status.

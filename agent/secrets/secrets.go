@@ -17,14 +17,14 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
 	"ha/gossip"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/internal/fsutil"
+	"ha/internal/wire"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // Service manages the cluster's secret, both in memory and in the secret file.

@@ -3,8 +3,8 @@ package secrets
 import (
 	"testing"
 
-	"ha/api"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/wire"
 )
 
 // A step may be repeated at any time but never skipped, so any two agents always share a secret.

@@ -14,13 +14,13 @@ import (
 
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
-	"ha/api"
-	"ha/api/local"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
+	"ha/internal/api"
+	"ha/internal/api/local"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/raftnode"
 	"ha/mysqlctl"
-	"ha/raftnode"
 )
 
 const (

@@ -10,13 +10,13 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/localdb"
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
+	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/verify"
 )
 
 // NewMemoryDonor returns the component that serves this primary's MEMORY tables to replicas.

@@ -9,10 +9,10 @@ import (
 	"ha/agent/component"
 	"ha/agent/localdb"
 	"ha/agent/metrics"
-	"ha/api"
 	"ha/backup"
 	"ha/backup/engine"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 const (

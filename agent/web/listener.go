@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 // listener limits the number of open connections, and lets one port serve both HTTP and HTTPS.

@@ -22,8 +22,8 @@ import (
 
 	"github.com/klauspost/compress/gzhttp"
 
-	"ha/api"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/wire"
 )
 
 const (

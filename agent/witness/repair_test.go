@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 	"ha/xtra"

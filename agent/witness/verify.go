@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

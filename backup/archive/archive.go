@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"

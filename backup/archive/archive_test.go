@@ -20,7 +20,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"github.com/klauspost/compress/zstd"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"ha/backup/objects"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/mysqlctl"

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

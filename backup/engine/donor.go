@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

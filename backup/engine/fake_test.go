@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
-	"ha/wire"
 	"ha/xtra"
 )
 

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"

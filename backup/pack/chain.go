@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"ha/backup/objects"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"ha/backup/objects"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/xtra"
 )

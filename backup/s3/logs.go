@@ -16,7 +16,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/backup/objects"
-	"ha/config"
+	"ha/internal/config"
 	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"

@@ -12,7 +12,7 @@ import (
 	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/config"
+	"ha/internal/config"
 	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 // Scheme is the prefix of an object store URL.

@@ -16,7 +16,7 @@ import (
 	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )

@@ -18,7 +18,7 @@ import (
 	"ha/backup"
 	"ha/backup/pack"
 	"ha/backup/s3"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/internal/wait"

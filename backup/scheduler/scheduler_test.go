@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ha/backup"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/schedule"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // task tracks the last error and the backoff of a recurring job.

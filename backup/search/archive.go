@@ -17,7 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/gtid"
 )

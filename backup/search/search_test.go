@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
-	"ha/api"
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/tablecopy"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/api/stream"
-	"ha/coded"
+	"ha/internal/api/stream"
+	"ha/internal/coded"
 	"ha/internal/size"
 	"ha/internal/wait"
 	"ha/mysqlctl/tablecopy"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/tablecopy"
 )

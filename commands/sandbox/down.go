@@ -12,7 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor/detect"
 )

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"text/template"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/internal/wire"
 	"ha/mysqlctl"
-	"ha/wire"
 )
 
 // nodeConfig is the template of an agent's configuration, commented to serve as an example.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"ha/api"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/wait"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
 	"ha/internal/wait"
 )
 

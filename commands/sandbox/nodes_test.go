@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/wire"
 )
 
 // startFakeAgent starts a process with the command line of a node's agent, until the test ends.

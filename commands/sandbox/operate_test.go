@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
 	"ha/commands/sandbox"
+	"ha/internal/api"
 )
 
 // wants runs ha and checks the exit code, and that stdout or stderr contains each text.

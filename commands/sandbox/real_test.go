@@ -16,9 +16,9 @@ import (
 
 	_ "github.com/go-sql-driver/mysql" // the driver
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 )
 

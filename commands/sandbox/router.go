@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 )

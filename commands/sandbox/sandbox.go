@@ -17,10 +17,10 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/fsutil"
 )
 

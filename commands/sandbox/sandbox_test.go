@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func TestPlan(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"ha/api"
-	"ha/coded"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"

@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"time"
 
-	"ha/api"
-	"ha/coded"
-	"ha/wire"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/wire"
 )
 
 // stepTimeout limits the time for one agent to perform one step of a secret rotation, which only

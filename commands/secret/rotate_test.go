@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"ha/agent"
-	"ha/api"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/porttest"
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 // cluster is three witnesses on this machine, each with a secret file of its own.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/wait"
 )
 

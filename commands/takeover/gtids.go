@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"ha/backup"
-	"ha/coded"
-	"ha/config/host"
+	"ha/internal/coded"
+	"ha/internal/config/host"
 	"ha/mysqlctl"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 

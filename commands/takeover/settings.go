@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
-	"ha/coded"
-	"ha/config/host"
+	"ha/internal/coded"
+	"ha/internal/config/host"
 	"ha/mysqlctl"
 )
 

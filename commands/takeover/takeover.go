@@ -17,18 +17,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/agent/rpc"
-	"ha/api"
-	"ha/api/local"
-	"ha/api/locate"
-	"ha/coded"
-	"ha/config"
-	"ha/config/host"
-	"ha/doctor"
+	"ha/internal/api"
+	"ha/internal/api/local"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/doctor"
 	"ha/internal/wait"
+	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
-	"ha/wire"
 )
 
 // beforeFile is the file in the agent's data directory that records how mysqld was run before the takeover.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/coded"
-	"ha/config"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 // Login holds an application's connection settings.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 func TestReadLogin(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 )
 

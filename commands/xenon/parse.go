@@ -13,7 +13,7 @@ import (
 
 	"github.com/tailscale/hujson"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // File is a parsed xenon.json.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"ha/config"
+	"ha/internal/config"
 	"ha/raftfsm"
 )
 

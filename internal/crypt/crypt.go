@@ -12,7 +12,7 @@ import (
 
 	"filippo.io/age"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Suffix ends the name of an encrypted file.

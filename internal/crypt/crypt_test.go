@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 func newKey(t *testing.T) (private, public string) {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 )
 

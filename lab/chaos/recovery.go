@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 )
 
 func TestRecoveryMayTakeLongerOnlyWhileBacklogShrinks(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/config"
+	"ha/internal/config"
 	"ha/lab"
 	"ha/lab/load"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A server that cannot acquire a required address stays read-only, and another one is promoted.

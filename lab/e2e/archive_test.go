@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ha/backup"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // Clients of HAProxy, with the configuration in docs/guides/routing.md, wait two of its checks longer than

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ha/backup/search"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 )
 

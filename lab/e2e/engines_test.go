@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
 )

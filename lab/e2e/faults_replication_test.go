@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"
 )

@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/api"
 	"ha/commands/sandbox"
+	"ha/internal/api"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/mysqlctl/flavor"

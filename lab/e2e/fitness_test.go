@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )

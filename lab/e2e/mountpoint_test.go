@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 )
 
 // mount makes a stopped node's data directory a mount point, as /var/lib/mysql often is, with the

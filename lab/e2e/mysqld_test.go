@@ -12,9 +12,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 )
 

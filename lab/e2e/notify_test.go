@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"ha/agent/notify"
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 )
 
 // inbox is a webhook.

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
+	"ha/internal/status/explain"
 	"ha/lab/load"
 	"ha/raftfsm"
-	"ha/status/explain"
 )
 
 // After a crash of the primary, `ha explain` gives the cause and the successor, a drill switches

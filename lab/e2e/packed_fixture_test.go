@@ -13,7 +13,7 @@ import (
 	"ha/backup"
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

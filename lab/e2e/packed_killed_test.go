@@ -17,8 +17,8 @@ import (
 	"ha/backup/pack"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/xtra"
 )
 

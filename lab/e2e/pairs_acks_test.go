@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/mysqlctl/flavor"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )

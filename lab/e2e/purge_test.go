@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 )
 
 // binlogs lists the binary logs of a node, the oldest first.

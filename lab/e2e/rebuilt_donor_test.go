@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/coded"
+	"ha/internal/coded"
 )
 
 // A rebuilt server has new certificates, and can be a donor at once.

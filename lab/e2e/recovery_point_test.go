@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/backup/s3/s3test"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/crypt"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/mysqlctl/mysqltest"
 )
 

@@ -14,8 +14,8 @@ import (
 	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 )
 
 // configured appends to the configuration of a node's agent and restarts it.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 )
 
 // rotate runs `ha secret rotate`. If killAt is set, it kills the command at a line with that prefix.

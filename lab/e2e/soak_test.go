@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/lab/load"
 )
 

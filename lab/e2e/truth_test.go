@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/api/locate"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/wire"
 	"ha/lab/stage"
 	"ha/lab/truth"
 	"ha/mysqlctl/mysqltest"
-	"ha/wire"
 )
 
 // watchedLAN is the cluster on a lan as package truth sees it.

@@ -20,7 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )

@@ -22,7 +22,7 @@ import (
 	"syscall"
 
 	"ha/agent"
-	"ha/config"
+	"ha/internal/config"
 )
 
 func main() {

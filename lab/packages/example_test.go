@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/config"
+	"ha/internal/config"
 )
 
 // The example is a configuration as it stands, and with all that is commented out in it.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"ha/agent/web"
-	"ha/api"
+	"ha/internal/api"
+	"ha/internal/status"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 const token = "t0ken"

@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

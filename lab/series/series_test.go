@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
-	"ha/coded"
 	"ha/commands/sandbox"
+	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
 	"ha/commands/sandbox"
+	"ha/internal/api"
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/mysqlctl"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/raftfsm"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab/load"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"

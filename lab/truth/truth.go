@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/internal/wait"
 )
 

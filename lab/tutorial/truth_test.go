@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api"
+	"ha/internal/api"
 	"ha/lab"
 	"ha/lab/stage"
 	"ha/lab/truth"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

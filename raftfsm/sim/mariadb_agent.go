@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

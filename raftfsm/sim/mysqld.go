@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
-	"ha/api/routing"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/routing"
+	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/wait"
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/router/proxy"
 )
 

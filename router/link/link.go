@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
-	"ha/api/routing"
-	"ha/coded"
-	"ha/config"
+	"ha/internal/api"
+	"ha/internal/api/routing"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/wire"
 	"ha/router/proxy"
-	"ha/wire"
 )
 
 const (

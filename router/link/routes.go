@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/router/proxy"

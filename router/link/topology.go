@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/raftfsm"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/api/routing"
+	"ha/internal/api/routing"
 	"ha/raftfsm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/wire"
+	"ha/internal/wire"
 )
 
 // dialer connects to servers. While DNS fails, it uses the IP address at which a server was last reached.

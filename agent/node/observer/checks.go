@@ -11,7 +11,7 @@ import (
 
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

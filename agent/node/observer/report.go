@@ -8,7 +8,7 @@ import (
 
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

@@ -13,7 +13,7 @@ import (
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

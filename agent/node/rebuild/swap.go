@@ -10,7 +10,7 @@ import (
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 

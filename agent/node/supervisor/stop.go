@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/coded"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/raftfsm"

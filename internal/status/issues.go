@@ -1,0 +1,502 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// waitReportThreshold is how long a commit must wait for acknowledgements before the status shows an issue.
+const waitReportThreshold = time.Second
+
+// issue adds an issue about a node, or about the cluster if node is empty. next is the advice for the operator;
+// if it is empty, the default advice for the code is used.
+func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string, args ...any) {
+	b.advisedIssue(sev, code, node, advice{text: next}, format, args...)
+}
+
+// advisedIssue is like issue, but takes an advice value, which also records whether the advice is to wait or rebuild.
+func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next advice, format string, args ...any) {
+	if next.text == "" {
+		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
+	}
+	next = b.reviewAdvice(code, node, next)
+	if code == coded.CodeNoPrimary {
+		b.needsAction = !next.wait
+	}
+	b.st.Issues = append(b.st.Issues, api.Issue{Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: next.text})
+}
+
+func (b *statusBuilder) clusterIssues() {
+	s := &b.State
+	if !b.Quorum {
+		b.noQuorum()
+	}
+	if s.Policy.Paused {
+		b.issue(api.Info, coded.CodePaused, "", "",
+			"automatic failover is paused")
+	}
+	if r := s.Request; r != nil {
+		to := ""
+		if r.Target != "" {
+			to = " to " + b.name(r.Target)
+		}
+		b.issue(api.Info, coded.CodeRequest, "", "", "a %s%s is in progress%s", r.Kind, to, Colon(b.Doing))
+	}
+	data, voters := s.DataMembers(), 0
+	for _, r := range b.Raft {
+		if r.Voter {
+			voters++
+		}
+	}
+	switch {
+	case len(data) == 1 && len(s.Members) == 1:
+		b.issue(api.Info, coded.CodeSingle, "", "start agents on other hosts with --join "+b.members[0].Address,
+			"one node only: there is nothing to fail over to")
+	case len(data) == 2 && len(s.Members) == 2:
+		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
+			"no automatic failover with two nodes: if either fails, the other has no majority")
+	case len(data) == 1:
+		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host",
+			"one data node only: there is nothing to fail over to")
+	}
+	for _, m := range b.members {
+		if voters > 0 && b.raftRole(m.ID) == "nonvoter" && voters%2 == 0 && voters < s.Policy.MaxVoters {
+			b.issue(api.Info, coded.CodeJoining, m.Name, "", "%s is catching up and has no vote yet", m.Name)
+		}
+	}
+}
+
+func (b *statusBuilder) noQuorum() {
+	var voters, silent []string
+	for _, r := range b.Raft {
+		if !r.Voter {
+			continue
+		}
+		voters = append(voters, b.name(r.ID))
+		if !b.up(r.ID) {
+			silent = append(silent, b.name(r.ID))
+		}
+	}
+	slices.Sort(silent)
+	need := len(voters)/2 + 1
+	up := len(voters) - len(silent)
+	switch {
+	case len(voters) == 0:
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; `ha agent` without --join bootstraps a cluster",
+			"no cluster has been bootstrapped yet")
+	case up >= need:
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
+			"%d of %d voting agents answer, but no coordinator is elected", up, len(voters))
+	default:
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the agent on "+either(silent, need-up),
+			"%d of %d voting agents answer and %d are needed: the cluster cannot make changes; unreachable: %s",
+			up, len(voters), need, strings.Join(silent, " "))
+	}
+}
+
+func (b *statusBuilder) primaryIssues() {
+	s := &b.State
+	why := Colon(s.Why)
+	switch {
+	case !b.Quorum:
+	case b.external != nil:
+		b.externalSourceIssues()
+		return
+	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", waitAdvice("wait; if this persists, check the log of the agent that bootstrapped the cluster"),
+			"no primary has been chosen yet")
+	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
+		next := waitAdvice("wait: a new primary is being chosen")
+		missing := b.hostsToStart()
+		if missing != "" {
+			next = advice{text: missing}
+		} else if b.Doing != "" && s.Request == nil {
+			why += "; " + b.Doing
+		}
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s", raftfsm.ClosingText(s.Epoch, why))
+		b.blockedIssue(missing)
+	case s.Phase == raftfsm.PhasePromote && !b.serving:
+		next := waitAdvice("wait: the new primary is being made writable")
+		if !b.up(s.Primary) {
+			next = advice{text: "start the agent on " + b.primary.Name}
+		}
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
+			b.primary.Name, s.Epoch)
+	case !b.serving:
+		next := waitAdvice("wait: a failover will start")
+		missing := b.hostsToStart()
+		if missing != "" {
+			next = advice{text: missing}
+		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
+			next = advice{text: "run SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: read_only does not trigger a failover"}
+		} else if s.Policy.Paused {
+			next = advice{text: "ha resume, ha failover, or start " + b.primary.Name}
+		}
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary but does not accept writes", b.primary.Name)
+		b.blockedIssue(missing)
+	case s.Phase != raftfsm.PhaseSettled:
+		b.issue(api.Warning, coded.CodeChanging, "", "", "the primary is being changed (epoch %d, phase %s)%s", s.Epoch, s.Phase, why)
+	}
+	if b.serving {
+		b.ackIssues()
+	}
+}
+
+// unreachableAckers returns the sorted names of the ackers whose agents do not report.
+func (b *statusBuilder) unreachableAckers() (names []string) {
+	for _, a := range b.State.Ackers {
+		if !b.up(a.Node) {
+			names = append(names, b.name(a.Node))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// hostsToStart returns advice on which hosts to start if too few are up for a failover without data loss.
+func (b *statusBuilder) hostsToStart() string {
+	s := &b.State
+	if s.Primary == "" || b.up(s.Primary) {
+		return ""
+	}
+	silent := b.unreachableAckers()
+	missing := raftfsm.Need(s.Ackers, s.K) - (len(s.Ackers) - len(silent))
+	switch {
+	case missing <= 0:
+		return ""
+	case missing > len(silent):
+		return "start " + b.primary.Name + ": only it has every acknowledged row"
+	}
+	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
+}
+
+// blockedIssue adds an issue that explains why no failover is possible. missing is the advice from hostsToStart.
+func (b *statusBuilder) blockedIssue(missing string) {
+	switch {
+	case missing != "":
+	case b.impasse == nil:
+		return
+	case b.impasse.Closed:
+		b.issue(api.Critical, coded.CodeFailoverBlocked, "", b.impasseAdvice(), "no node can take over from %s: %s", b.primary.Name, b.impasse.Why)
+		return
+	default:
+		b.issue(api.Critical, coded.CodeCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
+		return
+	}
+	s := &b.State
+	why := "its commits did not wait for any replica"
+	if s.K > 0 {
+		up := len(s.Ackers) - len(b.unreachableAckers())
+		why = fmt.Sprintf("%d of its %d acknowledging replicas must report their position, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
+	}
+	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
+		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a forced failover would lose)", s.Epoch, b.primary.Name, why)
+}
+
+func (b *statusBuilder) attachedAckers() (n int) {
+	for _, a := range b.State.Ackers {
+		if b.attached(a.Node) {
+			n++
+		}
+	}
+	return n
+}
+
+func (b *statusBuilder) ackIssues() {
+	s := &b.State
+	want := s.KPolicy()
+	if b.report == nil { // the primary's agent does not report
+		b.degraded = true
+		return
+	}
+	attached := b.attachedAckers()
+	if attached < want {
+		b.degraded = true
+	}
+	switch {
+	case s.K == 0 && want > 0:
+		b.degraded = true
+		b.issue(api.Critical, coded.CodeAsync, "", "",
+			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
+	case s.K == 0 && raftfsm.AsyncForMaintenance(s):
+		b.degraded = true
+		b.issue(api.Warning, coded.CodeAsync, "", "end the maintenance as soon as possible",
+			"commits wait for no replica during the maintenance: if the host of %s is lost, rows may be lost", b.primary.Name)
+	case s.K == 0 && len(s.DataMembers()) > 1:
+		b.issue(api.Info, coded.CodeAsync, "", "",
+			"commits wait for no replica: the cluster is configured for asynchronous replication")
+	case attached < s.K:
+		next := ""
+		if s.Policy.Availability == raftfsm.Strict {
+			next = cmp.Or(endMaintenance(s), "bring the replicas back: see their issues") +
+				". If the replicas are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
+		}
+		b.issue(api.Critical, coded.CodeAcksShort, "", next,
+			"only %d of %d required replicas acknowledge commits: writes are blocked", attached, want)
+	case attached < want || s.K < want:
+		b.degraded = true
+		b.issue(api.Warning, coded.CodeAcksShort, "", "",
+			"%d of %d required replicas acknowledge commits; each commit currently waits for %d of them", attached, want, s.K)
+	}
+	for _, uuid := range s.Strays(b.report) {
+		// Do not report a member whose mysqld runs: either it has just left the ack set, or its agent reports this.
+		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
+		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
+			continue
+		}
+		b.degraded = true
+		if i >= 0 {
+			name := s.Members[i].Name
+			b.issue(api.Critical, coded.CodeStrayAcker, name, "ha is locking the node's replication account to disconnect it; if this persists, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s but is not in the ack set: a failover would lose any commit that only this agent has received", name, b.primary.Name)
+			continue
+		}
+		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
+			"%s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", raftfsm.ServerText(uuid), b.primary.Name)
+	}
+	if b.report.Waiting > 0 && b.report.WaitingFor >= waitReportThreshold {
+		b.degraded = true
+		b.issue(api.Critical, coded.CodeWritesWait, b.primary.Name, "",
+			"%s on %s for acknowledgements, the oldest for %s",
+			Plural(b.report.Waiting, "commit waits", "commits wait"), b.primary.Name, seconds(b.report.WaitingFor))
+	}
+}
+
+// maintenanceIssue reports that a node is under maintenance. After the planned end, the issue becomes a warning.
+func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
+	until := time.UnixMilli(m.MaintainedUntil)
+	switch {
+	case m.ID == b.State.Primary:
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "do not work on its mysqld: run `ha switchover` first, or `ha maintenance "+m.Name+" off`",
+			"%s became the primary before its maintenance could begin", m.Name)
+	case b.State.IsAcker(m.ID):
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "do not begin work on its mysqld; if this lasts, repair another replica or run `ha maintenance "+m.Name+" off`",
+			"%s is still in the ack set, but was put under maintenance %s", m.Name, m.Maintenance)
+	case m.MaintainedUntil == 0:
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
+	case b.Now.Before(until):
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+	default:
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "", "%s is still under maintenance, which should have ended at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+	}
+}
+
+func (b *statusBuilder) memberIssues(m raftfsm.Member) {
+	seen := b.Reports[m.ID]
+	if m.Leaving {
+		next := waitAdvice("wait: the node is removed once the cluster no longer depends on it")
+		if !b.up(m.ID) && !m.Witness {
+			next = advice{text: "start its agent; if its host is permanently lost: ha remove " + m.Name + " --gone"}
+		}
+		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is leaving the cluster", m.Name)
+	}
+	if m.Maintained() {
+		if b.maintenanceIssue(m); m.ID != b.State.Primary {
+			return
+		}
+	}
+	if !b.up(m.ID) {
+		b.unreachableIssue(m, seen)
+		return
+	}
+	r := seen.Report
+	b.problemIssues(m, r)
+	if m.Witness {
+		return
+	}
+	b.rebuildBacklogIssues(m, r)
+	if lease, ok := b.State.Rebuild(m.ID); ok || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
+		b.rebuildIssue(m, lease, r.Rebuild)
+		return
+	}
+	if raftfsm.HasProblem(r, coded.CodeOtherFlavor) && r.Mysqld != raftfsm.MysqldRunning {
+		return // that problem explains why mysqld is not started
+	}
+	log := "see mysqld's error log on " + m.Name
+	if e := r.DecodedStartError(); e != nil {
+		b.degraded = true
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, b.adviceFor(startAdvice, e.Class, m.Name, e.Subject), "mysqld of %s does not start: %s", m.Name, e.Text)
+		return
+	}
+	if r.Stopping && r.Mysqld != raftfsm.MysqldDown {
+		b.degraded = true
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
+		return
+	}
+	switch r.Mysqld {
+	case raftfsm.MysqldDown, raftfsm.MysqldNone:
+		b.degraded = true
+		next := waitAdvice("wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best")
+		if raftfsm.HasProblem(r, coded.CodeKeptDown) {
+			next = advice{text: codes.Do(coded.CodeKeptDown, m.Name)}
+		}
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, next,
+			"mysqld of %s is down%s", m.Name, Colon(r.MysqldErr))
+		return
+	case raftfsm.MysqldStarting:
+		b.degraded = true
+		b.issue(api.Info, coded.CodeMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startingText(r.HungFor))
+		return
+	case raftfsm.MysqldHung:
+		b.degraded = true
+		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
+			"mysqld of %s is running but has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
+		return
+	}
+	if m.ID != b.State.Primary {
+		b.defectIssue(m, r)
+		b.replicaIssues(m, r)
+	}
+}
+
+// unreachableIssue adds the issue for a node whose agent does not report.
+func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
+	b.degraded = true
+	silent := "does not answer"
+	if seen.Report != nil {
+		silent = "has not answered for " + seconds(seen.Age)
+	}
+	sev := api.Warning
+	if m.ID == b.State.Primary {
+		sev = api.Critical
+	}
+	start := "start it: systemctl start ha on " + m.Name
+	switch {
+	case m.Witness:
+		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
+	case b.mysqldSeenByOthers(m):
+		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
+	case b.lastPrimary() == m.ID:
+		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
+			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
+	default:
+		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
+			"%s %s, and no other node is connected to its mysqld", m.Name, silent)
+	}
+}
+
+// lastPrimary returns the primary of the previous epoch, or "" if that server is known to be read-only or stopped,
+// or has replicated from the current primary.
+func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
+	h := b.State.History
+	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
+		return ""
+	}
+	id := h[len(h)-2].Primary
+	if r := b.Reports[id].Report; r != nil && (r.SuperReadOnly || r.Mysqld == raftfsm.MysqldDown) {
+		return ""
+	}
+	// A new coordinator has no report of a silent node, but it has the node's checkpoint.
+	if s := &b.State; !s.Floor.Contains(s.Checkpoint(id).Only(s.PrimaryUUID)) {
+		return ""
+	}
+	return id
+}
+
+func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
+	if !r.ReadOnly && !r.SuperReadOnly {
+		b.degraded = true
+		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
+			"%s is not the primary and its mysqld is writable", m.Name)
+	}
+	if b.report != nil && b.serving {
+		if errant := raftfsm.ErrantOf(&b.State, b.View, m.ID); !errant.IsEmpty() {
+			b.degraded = true
+			next := ""
+			if !b.State.Policy.RebuildDiverged {
+				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
+			}
+			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
+				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
+		}
+	}
+	rep, log := r.Replica, "see mysqld's error log on "+m.Name
+	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
+	case no.Code != "":
+		b.degraded = true
+		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(b.serverFlavor(), no.Code, m.Name, b.primary.Name),
+			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
+	case rep == nil || rep.SQLError == "" && !b.serving:
+		// Without a primary there is nothing to replicate from.
+		if b.serving {
+			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no replication source")
+		}
+	case rep.SQLError != "":
+		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
+		if b.impasse != nil && next.rebuild {
+			next = advice{text: "repair the rows or tables mentioned in the error on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
+		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
+			next.text += "; if replication stays stopped for " + p.RebuildBroken.String() + ", the replica is rebuilt from a healthy node (rebuild_broken)"
+		}
+		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
+	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
+		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
+	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // the I/O thread restarts whenever acknowledgements are enabled
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
+	case !rep.IORunning:
+		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions"+Colon(rep.IOError))
+	case !rep.SQLRunning && r.SourceOn:
+		b.notReplicating(m, waitAdvice("wait: a former primary starts to apply within seconds"), "its replication SQL thread is stopped")
+	case !rep.SQLRunning:
+		b.notReplicating(m, advice{text: log}, "its replication SQL thread is stopped")
+	default:
+		b.ackerIssues(m, rep)
+	}
+}
+
+// errantCause returns a sentence on the likely origin of a replica's errant transactions, or "". It applies only to
+// servers with GTID domains, which log some statements even while they are read-only.
+func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
+	switch {
+	case len(errant.Latest()) == 0:
+		return ""
+	case raftfsm.MayBeAcknowledged(&b.State, b.View, errant):
+		return ". They may be acknowledged commits of a former primary that were lost in a failover"
+	case errant.Equal(errant.Only(r.ServerUUID)):
+		return ". The usual cause is FLUSH or ANALYZE TABLE without LOCAL on a replica"
+	}
+	return ""
+}
+
+func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string) {
+	b.degraded = true
+	b.advisedIssue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
+}
+
+// ackerIssues adds the lag and acknowledgement issues of a working replica.
+func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
+	limit := cmp.Or(b.State.Policy.MaxAckerLag, raftfsm.DefaultPolicy().MaxAckerLag)
+	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
+	switch apply := b.Reports[m.ID].Applying; {
+	case late: // the replica is delayed on purpose, so its lag is not an issue
+	case apply.StalledFor >= raftfsm.StalledAfter:
+		b.issue(api.Warning, coded.CodeStands, m.Name, "",
+			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
+	case rep.Lag > limit:
+		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.BacklogText()))
+	}
+	_, acker := b.State.Acker(m.ID)
+	switch {
+	case b.external != nil || b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
+	case !acker:
+		next := ""
+		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
+			next = "see " + no.Code + ": " + no.Text
+		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
+			next = "see the node's other issues: because of them, it joins the ack set only while there are too few healthy replicas"
+		}
+		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
+	case !b.attached(m.ID):
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
+	}
+}

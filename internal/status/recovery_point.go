@@ -1,0 +1,86 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/raftfsm"
+)
+
+// recoveryPoint sets the best of the recovery points that the nodes report, and adds an issue if it is far behind
+// or cannot advance.
+func (b *statusBuilder) recoveryPoint() {
+	var best *raftfsm.RecoveryPoint
+	var node string
+	for _, m := range b.members {
+		seen := b.Reports[m.ID]
+		if seen.Report == nil || seen.Report.RecoveryPoint == nil {
+			continue
+		}
+		p := *seen.Report.RecoveryPoint
+		if !b.up(m.ID) { // a silent node stores nothing
+			p.Behind += seen.Age
+		}
+		if best == nil || comparePoints(&p, best) < 0 {
+			best, node = &p, m.Name
+		}
+	}
+	if best == nil {
+		return
+	}
+	b.st.RecoveryPoint = &api.RecoveryPoint{Place: best.Place, OffHost: best.OffHost, Node: node}
+	if !best.Time.IsZero() {
+		b.st.RecoveryPoint.Time, b.st.RecoveryPoint.BehindSeconds = &best.Time, new(best.Behind.Seconds())
+	}
+	switch {
+	case best.NeedsBackup != "":
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "run `ha backup` on "+node+", unless a scheduled backup is already running",
+			"no time after %s can be restored from %s until a new backup is taken: %s", best.Time.Format(time.RFC3339), best.Place, best.NeedsBackup)
+	case best.Behind <= best.Limit:
+	case best.Time.IsZero():
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "", "if all hosts were lost now, %s knows of no backup in %s to restore", node, best.Place)
+	default:
+		b.issue(api.Warning, coded.CodeRecoveryPoint, node, "", "if all hosts were lost now, %s could be restored only up to %s, which is %s behind",
+			best.Place, best.Time.Format(time.RFC3339), best.Behind.Round(time.Second))
+	}
+}
+
+// comparePoints orders recovery points, best first. One that certainly survives the hosts is better than a newer one,
+// and so is one that advances.
+func comparePoints(a, b *raftfsm.RecoveryPoint) int {
+	rank := func(p *raftfsm.RecoveryPoint) int {
+		switch {
+		case p.Time.IsZero():
+			return 2
+		case !p.OffHost:
+			return 1
+		}
+		return 0
+	}
+	stuck := func(p *raftfsm.RecoveryPoint) int { return min(len(p.NeedsBackup), 1) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(stuck(a), stuck(b)), cmp.Compare(a.Behind, b.Behind))
+}
+
+// RemovalWarnings warns if no other node archives the binary logs, or has backups with them, once a member is removed.
+// The status cannot report that afterwards, because the cluster then resembles one that never had backups.
+func RemovalWarnings(s *raftfsm.State, v *raftfsm.View, removed raftfsm.Member) []api.Issue {
+	isLast := func(has func(*raftfsm.Report) bool) bool {
+		provides := func(m raftfsm.Member) bool { r := v.Node(m.ID).Report; return r != nil && has(r) }
+		return provides(removed) && !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return m.ID != removed.ID && !m.Leaving && provides(m) })
+	}
+	var duty string
+	switch {
+	case isLast(func(r *raftfsm.Report) bool { return r.RecoveryPoint != nil }):
+		duty = "has both backups and an archive"
+	case isLast(func(r *raftfsm.Report) bool { return !r.Archived.IsZero() }):
+		duty = "archives the binary logs"
+	default:
+		return nil
+	}
+	return []api.Issue{{Code: coded.CodeRecoveryPoint, Severity: api.Warning, Node: removed.Name,
+		Text: removed.Name + " is the only node that " + duty,
+		Next: "copy its [archive] and [backup] sections to another node, or later writes cannot be restored"}}
+}

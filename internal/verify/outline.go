@@ -1,0 +1,101 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/internal/api"
+	"ha/mysqlctl"
+)
+
+// outlineTimeout is how long each server has to list its schemas.
+const outlineTimeout = 5 * time.Second
+
+// ErrLate means that a replica did not answer in time, usually because it is far behind.
+var ErrLate = errors.New("the replica did not list its tables in time")
+
+// Outline compares the names of a replica's tables with the primary's. It reads no rows, so it is cheap
+// enough to repeat. lacks describes the schemas that are missing on the replica or have different tables
+// there. extra describes the schemas that only the replica has. Both are empty if the servers match.
+func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Remote) (lacks, extra string, err error) {
+	first, err := outline(ctx, own, other)
+	if err != nil || len(first) == 0 {
+		return "", "", err
+	}
+	if err := sleep(ctx, time.Second); err != nil { // a table may have been created during the comparison
+		return "", "", err
+	}
+	again, err := outline(ctx, own, other)
+	var missing, more []string
+	for _, schema := range slices.Sorted(maps.Keys(again)) {
+		switch d := again[schema]; {
+		case d != first[schema]:
+		case d.other == "":
+			missing = append(missing, fmt.Sprintf("schema %s is on %s and not on %s", schema, primary, other.Name))
+		case d.own == "":
+			more = append(more, fmt.Sprintf("schema %s is on %s and not on the primary %s", schema, other.Name, primary))
+		default:
+			missing = append(missing, fmt.Sprintf("schema %s has different tables on %s than on %s", schema, other.Name, primary))
+		}
+	}
+	return strings.Join(missing, "; "), strings.Join(more, "; "), err
+}
+
+// schemaSums holds a checksum of a schema's table names for each of two servers. A checksum is empty if that server lacks the schema.
+type schemaSums struct{ own, other string }
+
+// outline returns the schemas whose table names differ between the primary and a replica. It skips schemas that
+// changed on the primary during the comparison.
+func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
+	before, changing, ask, err := ownSchemas(ctx, own)
+	if err != nil {
+		return nil, err
+	}
+	limited, cancel := context.WithTimeout(ctx, outlineTimeout)
+	defer cancel()
+	theirs, err := other.Ask(limited, ask, func() {})
+	if err != nil && limited.Err() != nil {
+		return nil, fmt.Errorf("%s: %w", other.Name, ErrLate)
+	}
+	if err != nil || maps.Equal(before, theirs.Definitions) {
+		return nil, err
+	}
+	after, _, _, err := ownSchemas(ctx, own)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]schemaSums{}
+	for _, schemas := range []map[string]string{before, theirs.Definitions} {
+		for schema := range schemas {
+			if sums := (schemaSums{before[schema], theirs.Definitions[schema]}); sums.own != sums.other && sums.own == after[schema] && !slices.Contains(changing, schema) {
+				found[schema] = sums
+			}
+		}
+	}
+	return found, nil
+}
+
+// ownSchemas lists the primary's schemas and those that are being changed. It also builds the request that makes
+// a replica catch up and list its schemas.
+func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, changing []string, ask api.AskData, err error) {
+	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
+	defer cancel()
+	r, err := own.Reader(ctx)
+	if err != nil {
+		return nil, nil, ask, err
+	}
+	defer r.Close()
+	if schemas, err = r.Schemas(ctx); err == nil {
+		changing, err = r.Changing(ctx)
+	}
+	if err == nil {
+		ask.Schema = "*"
+		ask.Await, err = r.Executed(ctx)
+	}
+	return schemas, changing, ask, err
+}
