@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/wire"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ha/agent/cluster"
-	"ha/agent/metrics"
+	"ha/agent/monitor/metrics"
 	"ha/raftfsm"
 )
 

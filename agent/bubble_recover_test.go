@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/recovery"
+	"ha/agent/membership/recovery"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/raftnode"

@@ -422,8 +422,8 @@ func TestAckProblemsAreReported(t *testing.T) {
 		}
 		return text
 	}
-	constants := read("../coded/constants.go")
-	source := read("../mysqlctl/status_settings.go", "integrity/service.go", "witness/witness.go", "acks/lost.go")
+	constants := read("../internal/coded/constants.go")
+	source := read("../mysqlctl/status_settings.go", "integrity/service.go", "acks/agentlog/agentlog.go", "acks/lost.go")
 	for _, code := range raftfsm.AckProblems {
 		name := regexp.MustCompile(`(\w+) += "` + code + `"`).FindStringSubmatch(constants)
 		if name == nil || !regexp.MustCompile(`(\{|Code: )coded\.`+name[1]+`,`).MatchString(source) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ha/agent/certs"
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/agent/transfer"
 	"ha/internal/api"
 	"ha/internal/api/local"
@@ -36,7 +36,7 @@ func (a *Agent) routes() http.Handler {
 }
 
 func addRoutes(mux *http.ServeMux, all []component.Component) *http.ServeMux {
-	for _, r := range only[component.Router](all) {
+	for _, r := range only[component.Handler](all) {
 		r.Routes(mux)
 	}
 	return mux
@@ -67,7 +67,7 @@ func (a *Agent) serveLocal() (stop func()) {
 		return func() {}
 	}
 	mux := a.readOnly()
-	for _, r := range only[component.LocalRouter](a.early.all) {
+	for _, r := range only[component.LocalHandler](a.early.all) {
 		r.LocalRoutes(mux)
 	}
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/agent/acker"
+	"ha/agent/acks"
 	"ha/agent/certs"
 	"ha/agent/component"
 	"ha/agent/localdb"
@@ -143,7 +143,7 @@ type database struct {
 func (a *Agent) openDatabase(c *node.Config, password string) (db database, err error) {
 	if a.cfg.Witness {
 		db.certs = certs.New(a.env, nil)
-		db.witnessLog, err = acker.OpenWitness(a.env, db.certs.WitnessTLS)
+		db.witnessLog, err = acks.OpenWitness(a.env, db.certs.WitnessTLS)
 		return db, err
 	}
 	run := a.env.MysqldConfig(password)
@@ -155,7 +155,7 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 		return checked(a.sys.mysqld(localdb.ScratchConfig(a.env, dir, password)))
 	}
 	if db.admin != nil {
-		err = acker.Attach(a.env, c, db.admin, a.ids.Used.Load, db.certs.SourceTLS)
+		err = acks.Attach(a.env, c, db.admin, a.ids.Used.Load, db.certs.SourceTLS)
 	}
 	return db, err
 }

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
 	"ha/agent/node/lease"
-	"ha/agent/rpc"
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/coded"

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"

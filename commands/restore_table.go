@@ -16,12 +16,12 @@ import (
 
 	"ha/backup"
 	"ha/backup/tables"
+	"ha/backup/tables/tablecopy"
 	"ha/commands/writer"
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
-	"ha/mysqlctl/tablecopy"
 )
 
 // leastLoadRate is the lowest --throttle for a load, in bytes per second.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/internal/config"
 )

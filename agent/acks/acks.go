@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/agent/acks/agentlog"
 	"ha/agent/node"
-	"ha/agent/witness"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -38,7 +38,7 @@ const (
 // Config configures a Server.
 type Config struct {
 	Mysqld node.Mysqld
-	Log    witness.Config // New sets its OnLost, LocalUUID, Held and Pause
+	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held and Pause
 	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
@@ -54,7 +54,7 @@ type Config struct {
 type Server struct {
 	node.Mysqld
 	cfg Config
-	own *witness.Log
+	own *agentlog.Log
 	log *slog.Logger
 
 	lock orderLock // held while acknowledging is switched between the agent and mysqld
@@ -97,7 +97,7 @@ func New(c Config) (*Server, error) {
 	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.Pause = s.throttle.delay
-	if s.own, err = witness.Open(c.Log); err != nil {
+	if s.own, err = agentlog.Open(c.Log); err != nil {
 		return nil, err
 	}
 	s.acking.Store(s.source.text() != "") // a restarted agent resumes acknowledging only if mysqld still has that source
@@ -217,7 +217,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	switch {
 	case received == nil:
 		s.failures.reset()
-	case err == nil || errors.Is(received, witness.ErrGap):
+	case err == nil || errors.Is(received, agentlog.ErrGap):
 		return s.fallBack(ctx, src, fmt.Errorf("the agent cannot receive from the source: %w", received))
 	}
 	return errors.Join(err, received)

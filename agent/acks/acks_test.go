@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/witness"
+	"ha/agent/acks/agentlog"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -38,7 +38,7 @@ func newRig(t *testing.T) *rig {
 	r.wanted.Store(true)
 	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() time.Duration { return time.Minute },
 		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
-		Log: witness.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
+		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
 			TLS: func(context.Context, string, int) (*tls.Config, error) {
 				return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the test's own server

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/acks/agentlog"
 	"ha/agent/node"
-	"ha/agent/witness"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -55,7 +55,7 @@ type logServer struct {
 	stop func() // nil while the log is not served
 }
 
-func (l *logServer) begin(ctx context.Context, log *witness.Log) (port int, err error) {
+func (l *logServer) begin(ctx context.Context, log *agentlog.Log) (port int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stop == nil {

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/metrics"
+	"ha/agent/monitor/metrics"
 	"ha/agent/node"
-	"ha/agent/rpc"
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/s3"

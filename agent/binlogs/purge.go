@@ -3,8 +3,8 @@ package binlogs
 import (
 	"context"
 
+	"ha/agent/binlogs/purge"
 	"ha/agent/component"
-	"ha/agent/purge"
 	"ha/backup/archive"
 	"ha/internal/coded"
 	"ha/mysqlctl"

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"ha/agent/purge"
+	"ha/agent/binlogs/purge"
 	"ha/backup/archive"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

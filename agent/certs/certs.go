@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/wait"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/coded"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/status/explain"
 	"ha/internal/wait"

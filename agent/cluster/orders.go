@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/raftfsm"

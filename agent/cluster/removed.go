@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/wire"

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/status"

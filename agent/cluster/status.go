@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/status"
 	"ha/internal/wait"

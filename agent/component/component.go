@@ -30,14 +30,14 @@ type RoleListener interface {
 	Demoted(succession bool)
 }
 
-// Router is a component that serves requests from other agents and from commands.
-type Router interface {
+// Handler is a component that serves requests from other agents and from commands.
+type Handler interface {
 	Routes(mux *http.ServeMux)
 }
 
-// LocalRouter is a component that serves requests on the Unix socket. It must be among the components that
+// LocalHandler is a component that serves requests on the Unix socket. It must be among the components that
 // start before the node joins a cluster.
-type LocalRouter interface {
+type LocalHandler interface {
 	LocalRoutes(mux *http.ServeMux)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/restart"
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ha/agent/cluster"
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/verify"

@@ -3,9 +3,9 @@ package endpoint
 import (
 	"path/filepath"
 
-	"ha/agent/address"
 	"ha/agent/component"
-	"ha/agent/hook"
+	"ha/agent/endpoint/address"
+	"ha/agent/endpoint/hook"
 	"ha/agent/node"
 	"ha/raftfsm"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/agent/hook"
+	"ha/agent/endpoint/hook"
 	"ha/vip"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node"
 	"ha/agent/node/lease"
-	"ha/agent/rpc"
 	"ha/gossip"
 	"ha/internal/api"
 	"ha/internal/coded"

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"slices"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/doctor"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/doctor"

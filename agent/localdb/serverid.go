@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config/host"

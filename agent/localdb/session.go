@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"

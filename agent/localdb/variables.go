@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ha/agent/component"
+	"ha/agent/localdb/sysvar"
 	"ha/agent/node"
-	"ha/agent/sysvar"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ha/agent/cluster"
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/backup"
 	"ha/internal/api"
 	"ha/internal/api/locate"

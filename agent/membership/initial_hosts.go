@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ha/agent/cluster"
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/gossip"
 	"ha/internal/api"
 	"ha/internal/api/locate"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/wait"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ha/agent/cluster"
-	"ha/agent/metrics"
+	"ha/agent/monitor/metrics"
 	"ha/raftfsm"
 )
 

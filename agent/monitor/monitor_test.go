@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/web"
+	"ha/agent/monitor/web"
 	"ha/raftfsm"
 )
 

@@ -33,7 +33,7 @@ var mayKill = []string{
 	"backup/",                                  // temporary servers on copies, and copy tools
 	"internal/program/",                        // programs other than mysqld
 	"commands/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
-	"wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
+	"internal/wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
 }
 
 func TestOnlyTheGateKills(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node"
 	"ha/agent/node/supervisor"
-	"ha/agent/rpc"
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"

@@ -9,7 +9,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/coordinator"
 	"ha/agent/node/supervisor"
-	"ha/agent/shutdown"
+	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/raftfsm"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/coded"

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/internal/api"
 	"ha/internal/wait"
 )

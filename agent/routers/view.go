@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/agent/web"
+	"ha/agent/monitor/web"
 	"ha/internal/api/routing"
 	"ha/internal/wait"
 	"ha/raftfsm"

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/rpc"
 	"ha/gossip"
 	"ha/internal/api"
 	"ha/internal/coded"

@@ -8,7 +8,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/localdb"
-	"ha/agent/metrics"
+	"ha/agent/monitor/metrics"
 	"ha/backup"
 	"ha/backup/engine"
 	"ha/internal/api"

@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"time"
 
+	"ha/backup/tables/tablecopy"
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/mysqlctl/conn"
-	"ha/mysqlctl/tablecopy"
 )
 
 const (

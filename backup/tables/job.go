@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"ha/backup/tables/tablecopy"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/internal/size"
 	"ha/internal/wait"
-	"ha/mysqlctl/tablecopy"
 )
 
 const (

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"ha/backup/tables/tablecopy"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/mysqltest"
-	"ha/mysqlctl/tablecopy"
 )
 
 // server is a cluster of one server, whose replicas report the given lags in turn.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ha/backup/tables/tablecopy"
 	"ha/internal/coded"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/tablecopy"
 )
 
 // maxName is the length limit of MySQL's names, in characters.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/tablecopy"
+	"ha/backup/tables/tablecopy"
 )
 
 // Result describes the restored tables.

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/rpc"
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/api/locate"

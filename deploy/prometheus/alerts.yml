@@ -85,7 +85,7 @@ groups:
           summary: 'The router at {{ $labels.instance }} uses over 90% of its connections'
           description: 'Look for an application that leaks connections, or raise `--max-connections`.'
 
-  # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite
+  # The alerts below are made from coded/codes: go test ./agent/monitor/metrics -rewrite
   - name: "ha: The cluster"
     rules:
       - alert: HaNoPrimary

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/metrics"
+	"ha/agent/monitor/metrics"
 	"ha/commands/sandbox"
 	"ha/lab/load"
 )

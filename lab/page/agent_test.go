@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/web"
+	"ha/agent/monitor/web"
 	"ha/internal/api"
 	"ha/internal/status"
 	"ha/raftfsm"

@@ -1,0 +1,337 @@
+package agentlog
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-mysql-org/go-mysql/replication"
+	"github.com/go-mysql-org/go-mysql/server"
+
+	"ha/internal/wait"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
+)
+
+const (
+	maxDumps     = 16
+	loginTimeout = 5 * time.Second
+	pollEvery    = 50 * time.Millisecond // poll interval for new events
+	// emptyVersion is the MySQL version announced to replicas while the log is empty. 8.4 supports tagged GTIDs.
+	emptyVersion = "8.4.0"
+)
+
+// serve accepts connections from replicas.
+func (l *Log) serve(ctx context.Context, in net.Listener) {
+	slots := make(chan struct{}, maxDumps)
+	for {
+		c, err := in.Accept()
+		if err != nil {
+			if ctx.Err() != nil {
+				return
+			}
+			time.Sleep(pollEvery) // too many open files, perhaps
+			continue
+		}
+		select {
+		case slots <- struct{}{}:
+		default:
+			_ = c.Close()
+			continue
+		}
+		l.mu.Lock()
+		l.dumps[c] = true
+		l.mu.Unlock()
+		go func() {
+			defer func() {
+				_ = c.Close()
+				l.mu.Lock()
+				delete(l.dumps, c)
+				l.mu.Unlock()
+				<-slots
+			}()
+			if err := l.serveConn(ctx, c); err != nil {
+				l.cfg.Log.Debug("a replica of the witness disconnected", "from", c.RemoteAddr(), "err", err)
+			}
+		}()
+	}
+}
+
+// version returns the MySQL version of the source that wrote the newest file, to announce to replicas. The
+// version matters because a replica omits its tagged GTIDs when it connects to an older source.
+func (l *Log) version() string {
+	const at, size = replication.EventHeaderSize + 2, 50 // in the format description event
+	numbers, err := logstore.Files(l.cfg.Dir)
+	if err != nil || len(numbers) == 0 {
+		return emptyVersion
+	}
+	format, err := binlog.ReadFormat(logstore.Name(l.cfg.Dir, numbers[len(numbers)-1]))
+	if err != nil || len(format) < at+size {
+		return emptyVersion
+	}
+	version, _, _ := strings.Cut(strings.TrimRight(string(format[at:at+size]), "\x00"), "-")
+	return version
+}
+
+// servedID returns the server_id shown to replicas. It must differ from theirs, or they refuse to replicate.
+func (l *Log) servedID() uint32 {
+	if l.cfg.LocalUUID != nil {
+		return l.cfg.ServerID() ^ 1<<30
+	}
+	return l.cfg.ServerID()
+}
+
+// closeDumps disconnects all replicas. It is needed when the log is truncated, reset or no longer served.
+func (l *Log) closeDumps() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.dumps {
+		_ = c.Close()
+	}
+}
+
+// GetCredential authenticates members by the passwords of their replication accounts.
+func (l *Log) GetCredential(user string) (server.Credential, bool, error) {
+	password, known := l.cfg.Password(user)
+	return server.Credential{Passwords: []string{password}, AuthPluginName: mysql.AUTH_CACHING_SHA2_PASSWORD}, known && password != "", nil
+}
+
+// OnAuthSuccess does nothing; the MySQL protocol library requires the method.
+func (l *Log) OnAuthSuccess(*server.Conn) error { return nil }
+
+// OnAuthFailure logs the rejected login.
+func (l *Log) OnAuthFailure(c *server.Conn, err error) {
+	l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
+}
+
+// serveConn serves one replica connection.
+func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
+	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
+		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
+	r := &reader{l: l, ctx: ctx, raw: raw}
+	_ = raw.SetDeadline(time.Now().Add(loginTimeout))
+	c, err := conf.NewCustomizedConn(raw, l, r)
+	if err != nil {
+		return err
+	}
+	r.c = c
+	for ctx.Err() == nil && !c.Closed() {
+		_ = raw.SetDeadline(time.Now().Add(time.Minute))
+		if err := c.HandleCommand(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reader answers the queries and commands of one replica, as a source mysqld would.
+type reader struct {
+	server.EmptyHandler
+	l   *Log
+	ctx context.Context //nolint:containedctx // the library's handler has none
+	raw net.Conn
+	c   *server.Conn
+}
+
+func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
+	_, uuid := r.l.Position()
+	answers := []struct{ in, name, value string }{
+		{"UNIX_TIMESTAMP", "UNIX_TIMESTAMP()", fmt.Sprint(time.Now().Unix())},
+		{"SERVER_ID", "@@GLOBAL.SERVER_ID", fmt.Sprint(r.l.servedID())},
+		{"SERVER_UUID", "@@GLOBAL.SERVER_UUID", uuid},
+		{"BINLOG_CHECKSUM", "@source_binlog_checksum", "CRC32"},
+		{"GTID_MODE", "@@GLOBAL.GTID_MODE", "ON"},
+	}
+	upper := strings.ToUpper(query)
+	if strings.HasPrefix(upper, "SET ") {
+		return nil, nil //nolint:nilnil // OK
+	}
+	for _, a := range answers {
+		if strings.Contains(upper, a.in) {
+			set, err := mysql.BuildSimpleTextResultset([]string{a.name}, [][]any{{a.value}})
+			if err != nil {
+				return nil, err
+			}
+			return mysql.NewResult(set), nil
+		}
+	}
+	// Queries for the semi-sync variables must fail: a replica takes any value to mean that semi-sync is supported.
+	return nil, mysql.NewDefaultError(mysql.ER_UNKNOWN_SYSTEM_VARIABLE, query)
+}
+
+func (r *reader) HandleOtherCommand(cmd byte, data []byte) error {
+	switch cmd {
+	case mysql.COM_REGISTER_SLAVE:
+		return nil
+	case mysql.COM_BINLOG_DUMP_GTID:
+		return r.dump(data)
+	}
+	return mysql.NewError(mysql.ER_UNKNOWN_ERROR, "this is a witness: it only serves its binary log to replicas")
+}
+
+// dump handles COM_BINLOG_DUMP_GTID. It sends the transactions that the replica lacks, and then new events
+// until either side disconnects.
+func (r *reader) dump(data []byte) error {
+	const head = 2 + 4 // flags, server id
+	if len(data) < head+4 {
+		return mysql.ErrMalformPacket
+	}
+	at := head + 4 + int(binary.LittleEndian.Uint32(data[head:])) + 8 + 4 // skip the file name and position, which GTID replication does not use
+	if at > len(data) {
+		return mysql.ErrMalformPacket
+	}
+	has, err := binlog.DecodeSet(data[at:])
+	if err != nil {
+		return err
+	}
+	r.l.mu.Lock()
+	purged := r.l.seen.purged
+	r.l.mu.Unlock()
+	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
+		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness no longer has transactions "+lacks.String()+", which the replica lacks")
+	}
+	d := &dump{reader: r, has: has, checksums: true}
+	for r.ctx.Err() == nil {
+		if err := d.sendNew(); err != nil {
+			return err
+		}
+		if err := d.sendHeartbeat(); err != nil {
+			return err
+		}
+		wait.Sleep(r.ctx, pollEvery)
+	}
+	return r.ctx.Err()
+}
+
+// dump is one stream of binary log events to a replica. It tracks what has been sent.
+type dump struct {
+	*reader
+	has       gtid.Set
+	number    int      // of the current file
+	off       int64    // end of what was sent or skipped
+	checksums bool     // events in this file have checksums
+	held      gtid.Set // what the log holds up to off
+	pos       uint64   // upper bound of the replica's read position in the current file
+	beatAt    time.Time
+}
+
+// sendNew sends the complete transactions that arrived since the last call.
+func (d *dump) sendNew() error {
+	numbers, err := logstore.Files(d.l.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	for _, n := range numbers {
+		if n < d.number {
+			continue
+		}
+		name := logstore.Name(d.l.cfg.Dir, n)
+		st, err := os.Stat(name)
+		if err != nil {
+			return err
+		}
+		if n == d.number && st.Size() <= d.off {
+			continue
+		}
+		if err := d.file(n, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *dump) file(number int, name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if number != d.number {
+		before, err := d.l.before(number)
+		if err != nil {
+			return err
+		}
+		if gap := before.Minus(d.held).Minus(d.has); !gap.IsEmpty() { // refuse, because the replica would not notice the missing transactions
+			return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness is damaged: it lacks "+gap.String())
+		}
+		if err := d.begin(name); err != nil {
+			return err
+		}
+		d.number = number
+	}
+	d.held, err = binlog.ReadTransactions(name, func(b binlog.TxHeader, off, end int64) error {
+		if end <= d.off {
+			return nil
+		}
+		if !d.has.Has(b.UUID, b.Tag, b.Number) {
+			if err := d.events(f, off, end); err != nil {
+				return err
+			}
+		}
+		d.off = end
+		return d.sendHeartbeat() // skipping transactions that the replica already has can take a long time
+	})
+	return err
+}
+
+// begin sends the rotate event and the format description event that start a file.
+func (d *dump) begin(name string) error {
+	if err := d.send(d.builder().Rotate(filepath.Base(name))); err != nil {
+		return err
+	}
+	format, err := binlog.ReadFormat(name)
+	if err != nil {
+		return err
+	}
+	if err := d.send(format); err != nil {
+		return err
+	}
+	d.off = int64(len(replication.BinLogFileHeader) + len(format))
+	d.pos = uint64(d.off)
+	d.checksums = binlog.BuilderFor(format).Checksums
+	return nil
+}
+
+func (d *dump) events(f *os.File, off, end int64) error {
+	for off < end {
+		size, pos, err := binlog.EventAt(f, off)
+		if err == nil {
+			err = d.sendPart(io.NewSectionReader(f, off, size), size)
+		}
+		if err != nil {
+			return err
+		}
+		off += size
+		d.pos = max(d.pos+uint64(size), uint64(pos))
+	}
+	return nil
+}
+
+// sendHeartbeat sends a heartbeat if one is due and the replica's file and position are known. A heartbeat with an
+// unknown file or too low a position would stop the replica's receiver thread.
+func (d *dump) sendHeartbeat() error {
+	if d.number == 0 || d.pos > math.MaxUint32 || time.Since(d.beatAt) < heartbeat {
+		return nil
+	}
+	d.beatAt = time.Now()
+	return d.send(d.builder().Heartbeat(logstore.Name("", d.number), uint32(d.pos)))
+}
+
+func (d *dump) builder() binlog.Builder {
+	return binlog.Builder{ServerID: d.l.servedID(), Checksums: d.checksums}
+}
+
+func (d *dump) send(event []byte) error {
+	return d.sendPart(bytes.NewReader(event), int64(len(event)))
+}

@@ -1,0 +1,135 @@
+package acks
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/agent/acks/agentlog"
+	"ha/agent/cluster/rpc"
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// SourceTLS returns the TLS configuration for connecting to a source, or nil for no TLS.
+type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, error)
+
+// witnessLog is the agent component that stores the primary's binary log on a witness. node.Node runs the log.
+type witnessLog struct {
+	component.Defaults
+	log *agentlog.Log
+}
+
+func (w *witnessLog) ConfigureNode(c *node.Config) { c.WitnessLog = w.log }
+
+func (w *witnessLog) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(func(context.Context) (mysqlctl.Certificates, error) {
+		return w.log.Certificates(), nil
+	}))
+}
+
+// logDir is the subdirectory of data_dir in which a witness or a replica's agent stores the binary log.
+const logDir = "log"
+
+// OpenWitness opens a witness's copy of the binary log. It returns nil unless the node is a witness that acknowledges.
+func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, error) {
+	if !env.Config.Acknowledge {
+		return nil, nil //nolint:nilnil // there is no log
+	}
+	cfg, err := logConfig(env, sourceTLS)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Host, cfg.Port, cfg.ServerID = env.Config.MySQL.Host, env.Config.MySQL.Port, env.ServerID
+	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.State()) }
+	l, err := agentlog.Open(cfg)
+	if err != nil {
+		return nil, coded.Failed("open the witness log in %s: %w", cfg.Dir, err)
+	}
+	return &witnessLog{log: l}, nil
+}
+
+// Attach wraps c.Mysqld so that the agent can acknowledge instead of mysqld. server is the unwrapped
+// mysqld. usedID returns mysqld's server_id, or 0 if that is not known yet.
+func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID func() uint32, sourceTLS SourceTLS) error {
+	cfg, err := logConfig(env, sourceTLS)
+	if err != nil {
+		return err
+	}
+	cfg.Host, cfg.ServerID = "127.0.0.1", func() uint32 { return cmp.Or(usedID(), env.ServerID()) }
+	var slow Slow
+	s, err := New(Config{Mysqld: c.Mysqld, Log: cfg,
+		Wanted: func() bool {
+			s := env.Cluster.State()
+			if s.External != nil && s.External.Receiver == env.ID {
+				return false // an external source expects acknowledgements from mysqld itself
+			}
+			by := s.Policy.AcksBy
+			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), server.SyncTime())
+		},
+		Dismissed: func() bool {
+			s, n := env.Cluster.State(), env.Node()
+			return n != nil && s.Dismissed(env.ID, n.Report().Token)
+		},
+		TakeoverLimit: func() time.Duration {
+			s := env.Cluster.State()
+			if !s.ThrottleHelps(env.ID) {
+				return 0
+			}
+			return s.Policy.TakeoverLimit()
+		},
+		Account: func() (user, password string) {
+			s := env.Cluster.State()
+			m, _ := s.Member(env.ID)
+			return m.ReplicationUser(), m.ReplicationPassword
+		},
+	})
+	if err != nil {
+		return coded.Failed("open the agent's acknowledgement log in %s: %w", cfg.Dir, err)
+	}
+	c.Mysqld = s
+	c.Background = append(c.Background, s.Run)
+	return nil
+}
+
+// logConfig creates the log's directory, and returns the settings that a witness and a replica have in common.
+func logConfig(env *component.Env, sourceTLS SourceTLS) (agentlog.Config, error) {
+	dir := filepath.Join(env.Config.DataDir, logDir)
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return agentlog.Config{}, coded.Failed("%w", err)
+	}
+	return agentlog.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Log: env.Log,
+		// The log's synced position is kept twice: data_dir survives a reboot, and runtime_dir a restore of data_dir.
+		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
+		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil
+}
+
+// heldByAll returns the transactions that every host with a mysqld is known to have.
+func heldByAll(s raftfsm.State) (all gtid.Set) {
+	for i, m := range s.DataMembers() {
+		if has := s.Checkpoint(m.ID); i == 0 {
+			all = has
+		} else {
+			all = all.Intersect(has)
+		}
+	}
+	return all
+}
+
+func replicaPassword(s raftfsm.State, user string) (string, bool) {
+	for _, m := range s.DataMembers() {
+		if m.ReplicationUser() == user {
+			return m.ReplicationPassword, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,207 @@
+// Package pending detects changes of my.cnf, mysql.options and the mysqld binary that take effect at the next restart.
+package pending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/cluster/rpc"
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
+)
+
+const (
+	checkInterval = 5 * time.Second
+	// checkTimeout limits one comparison, including the validation by mysqld.
+	checkTimeout = 30 * time.Second
+	// maxChanges is how many changes are listed, so that reports and the replicated state stay small.
+	maxChanges = 12
+)
+
+type service struct {
+	env    *component.Env
+	server *mysqlctl.Server
+	store  *baselineStore
+
+	installed atomic.Pointer[installed]
+	found     atomic.Pointer[finding]
+}
+
+// installed is what the files with a given fingerprint would start.
+type installed struct {
+	snapshot
+	version, fingerprint string
+	overridden           [][2]string // see [mysqlctl.Server.Overridden]
+}
+
+// finding is a problem that lasts at most as long as one mysqld process.
+type finding struct {
+	exited  <-chan struct{}
+	problem raftfsm.Problem
+}
+
+// New returns the component, or nil if the node has no real mysqld.
+func New(env *component.Env, server *mysqlctl.Server) component.Component {
+	if server == nil {
+		return nil
+	}
+	file := filepath.Join(env.Config.RuntimeDir, "started-"+string(env.ID)+".json")
+	return &service{env: env, server: server, store: openBaseline(server, file, env.Log)}
+}
+
+func (s *service) ConfigureNode(c *node.Config) { c.Mysqld = recording{c.Mysqld, s.store} }
+
+func (s *service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathNextStart, rpc.Get(s.validated))
+}
+
+func (s *service) Run(ctx context.Context) error {
+	component.RunBounded(ctx, func(ctx context.Context) {
+		for pause := time.Second; wait.Idle(ctx, pause) == nil; {
+			if s.env.MysqldRuns() {
+				s.check(ctx)
+				pause = checkInterval
+			}
+		}
+	})
+	return nil
+}
+
+func (s *service) Problems() []raftfsm.Problem {
+	f := s.found.Load()
+	if f == nil {
+		return nil
+	}
+	select {
+	case <-f.exited:
+		return nil
+	default:
+		return []raftfsm.Problem{f.problem}
+	}
+}
+
+func (s *service) check(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	exited := s.server.Exited()
+	switch next, err := s.compare(ctx, s.env.LastReport().Version); {
+	case errors.Is(err, mysqlctl.ErrInvalidConfig) && ctx.Err() == nil:
+		s.found.Store(&finding{exited, raftfsm.Problem{Code: coded.CodeMysqldConfig, Text: "the next start would fail: " + err.Error()}})
+	case err != nil:
+		s.env.Log.Debug("cannot check for a pending restart", "err", err)
+	case len(next.Changes) > 0:
+		s.found.Store(&finding{exited, raftfsm.Problem{Code: coded.CodeRestartPending, Text: "a restart is pending: " + next.Changes.String()}})
+	default:
+		s.found.Store(nil)
+	}
+}
+
+// validated returns the pending changes, provided that the installed binary accepts its configuration.
+func (s *service) validated(ctx context.Context) (api.NextStart, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	err := s.server.ValidateConfig(ctx)
+	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
+		return api.NextStart{}, coded.Refused(coded.CodeMysqldConfig, "%w", err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, s.env.Config.Name))
+	}
+	if err != nil {
+		return api.NextStart{}, coded.Failed("cannot check mysqld's configuration: %w", err)
+	}
+	return s.compare(ctx, s.env.LastReport().Version)
+}
+
+var versionNumber = regexp.MustCompile(`^[\d.]+`)
+
+// readInstalled runs mysqld only if a file has changed since the last call.
+func (s *service) readInstalled(ctx context.Context) (*installed, error) {
+	c := s.server.Config()
+	files := fingerprint(c)
+	if last := s.installed.Load(); last != nil && last.fingerprint == files {
+		return last, nil
+	}
+	version, err := mysqlctl.InstalledVersion(ctx, c.Mysqld)
+	if err != nil {
+		return nil, err
+	}
+	next, err := takeSnapshot(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	overridden, _ := s.server.Overridden(ctx) // they only add a remark
+	now := &installed{next, versionNumber.FindString(version), files, overridden}
+	s.installed.Store(now)
+	return now, nil
+}
+
+// compare returns how the next start differs from the running server, which has the given version.
+func (s *service) compare(ctx context.Context, version string) (api.NextStart, error) {
+	next, err := s.readInstalled(ctx)
+	if err != nil {
+		return api.NextStart{}, fmt.Errorf("%w: %w", mysqlctl.ErrInvalidConfig, err)
+	}
+	old, err := s.store.running(next.snapshot)
+	if err != nil {
+		return api.NextStart{}, err
+	}
+	var changes api.Changes
+	if version = versionNumber.FindString(version); version != "" && version != next.version {
+		changes = append(changes, api.Change{Name: "mysqld", From: version, To: next.version})
+	} else if old.Binary != next.Binary {
+		changes = append(changes, api.Change{Name: "mysqld", From: old.Binary, To: next.Binary})
+	}
+	for _, path := range old.Modified {
+		changes = append(changes, api.Change{Name: path, From: "(not recorded)", To: "(modified since mysqld started)"})
+	}
+	for _, change := range s.unapplied(ctx, old.Options, next.Options) {
+		change.To += s.overriddenBy(change.Name, next)
+		changes = append(changes, change)
+	}
+	if more := len(changes) - maxChanges; more > 1 {
+		changes = append(changes[:maxChanges], api.Change{Name: fmt.Sprint(more, " more options"), From: "...", To: "..."})
+	}
+	return api.NextStart{Process: old.Process, Version: next.version, Changes: changes}, nil
+}
+
+// unapplied returns the changed options, except those whose new value the server has already, as after SET GLOBAL.
+func (s *service) unapplied(ctx context.Context, old, next map[string]string) (changes api.Changes) {
+	names := changedOptions(old, next)
+	if len(names) == 0 {
+		return nil
+	}
+	live, _ := s.server.KnownGlobals(ctx, names...) // without them, every change counts
+	for _, name := range names {
+		if !agree(name, live, next) {
+			changes = append(changes, describeOption(name, old, next))
+		}
+	}
+	return changes
+}
+
+// overriddenBy returns a remark if a restart would not give an option its configured value, or "".
+func (s *service) overriddenBy(name string, next *installed) string {
+	if slices.ContainsFunc(next.overridden, func(o [2]string) bool { return strings.HasPrefix(o[0], name+"=") }) {
+		return " (but ha overrides it)"
+	}
+	text, _ := os.ReadFile(filepath.Join(s.server.Config().DataDir, datadir.PersistedFile))
+	persisted, _ := datadir.ParsePersisted(text)
+	if value, found := datadir.PersistedValue(persisted, name); found && !agree(name, map[string]string{name: value}, next.Options) {
+		return " (but SET PERSIST overrides it)"
+	}
+	return ""
+}
