@@ -7,6 +7,7 @@ import (
 
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/process"
 )
 
@@ -48,7 +49,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess, id: s.identity}
 	s.relayFiles = &relayFiles{log: log, files: s.dataFiles}
 	s.refillState = &refillState{cfg: cfg, proc: s.serverProcess}
-	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: flavor.Default()}}
+	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: detect.ForProduct("")}}
 	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
 	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
 	s.statusMonitor = &statusMonitor{

@@ -50,8 +50,10 @@ func checkFlavorNames(s source) []string {
 			report(b)
 		}
 	}
-	if spec := s.imports()[module+"/mysqlctl/flavor/mariadb"]; spec != nil {
-		report(spec)
+	for _, product := range []string{"mysql", "mariadb"} {
+		if spec := s.imports()[module+"/mysqlctl/flavor/"+product]; spec != nil {
+			report(spec)
+		}
 	}
 	ast.Inspect(s.file, func(n ast.Node) bool {
 		switch n := n.(type) {

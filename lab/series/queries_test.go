@@ -2,6 +2,7 @@ package series_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"go/ast"
 	"go/constant"
@@ -27,30 +28,50 @@ var versionWords = map[string]string{"d.showReplica()": "SHOW REPLICA STATUS", "
 // statementEnd separates the statements of one round trip.
 var statementEnd = regexp.MustCompile(`;\s+`)
 
-// ownQueries returns the queries in the source of mysqlctl/flavor that read the server's state, so
+// onlyImport is an importer that knows one package.
+type onlyImport struct{ known *types.Package }
+
+func (i onlyImport) Import(path string) (*types.Package, error) {
+	if i.known == nil || i.known.Path() != path {
+		return nil, errors.ErrUnsupported
+	}
+	return i.known, nil
+}
+
+// parseFlavor parses the packages flavor and flavor/mysql. It resolves only the import of the first by the
+// second, because only the values of their own constants are needed.
+func parseFlavor(t *testing.T) (all []*ast.File, info *types.Info) {
+	t.Helper()
+	fset := token.NewFileSet()
+	info = &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
+	var previous *types.Package
+	for _, dir := range []string{"mysqlctl/flavor", "mysqlctl/flavor/mysql"} {
+		paths, err := filepath.Glob("../../" + dir + "/*.go")
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no files in %s: %v", dir, err)
+		}
+		var files []*ast.File
+		for _, path := range paths {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			file, err := parser.ParseFile(fset, path, nil, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files = append(files, file)
+		}
+		previous, _ = (&types.Config{Error: func(error) {}, Importer: onlyImport{previous}}).Check("ha/"+dir, fset, files, info)
+		all = append(all, files...)
+	}
+	return all, info
+}
+
+// ownQueries returns the queries in the source of MySQL's flavor that read the server's state, so
 // that a new one is covered without being listed. Parameters are replaced by 0.
 func ownQueries(t *testing.T) []string {
 	t.Helper()
-	paths, err := filepath.Glob("../../mysqlctl/flavor/*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	fset := token.NewFileSet()
-	var files []*ast.File
-	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(fset, path, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, file)
-	}
-	// Imports are not resolved: only the values of the package's own constants are needed.
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	_, _ = (&types.Config{Error: func(error) {}}).Check("flavor", fset, files, info)
-
+	files, info := parseFlavor(t)
 	var queries []string
 	for _, file := range files {
 		ast.Inspect(file, func(n ast.Node) bool {

@@ -1,6 +1,7 @@
 package flavor
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -47,10 +48,10 @@ func leaks(file *ast.File) map[token.Pos]string {
 	return found
 }
 
-// The product code of mysqlctl has no error numbers, version comparisons or flavor-specific SQL.
+// The product code of mysqlctl and tablecopy has no error numbers, version comparisons or flavor-specific SQL.
 func TestNothingLeaksOutOfThisPackage(t *testing.T) {
 	fset, files := token.NewFileSet(), 0
-	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
+	check := func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -68,7 +69,8 @@ func TestNothingLeaksOutOfThisPackage(t *testing.T) {
 			t.Errorf("%s: %s outside package flavor", fset.Position(pos), what)
 		}
 		return nil
-	})
+	}
+	err := errors.Join(filepath.WalkDir("..", check), filepath.WalkDir("../../backup/tables/tablecopy", check))
 	if err != nil || files < 50 {
 		t.Fatalf("checked %d files: %v", files, err)
 	}

@@ -39,3 +39,12 @@ type Position struct {
 
 // All returns the GTIDs of all transactions that the server has executed or received.
 func (p Position) All() gtid.Set { return p.Executed.Union(p.Received) }
+
+// ReadSet returns the GTID set that a query selects.
+func ReadSet(ctx context.Context, q Querier, query string) (gtid.Set, error) {
+	var text string
+	if err := q.One(ctx, []any{&text}, query); err != nil {
+		return gtid.Set{}, err
+	}
+	return gtid.Parse(text)
+}

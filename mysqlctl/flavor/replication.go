@@ -101,3 +101,11 @@ type Receiver struct {
 	Acks  bool
 	Error ReplicaError
 }
+
+// Bit returns the value of a boolean option of CHANGE REPLICATION SOURCE.
+func Bit(on bool) string {
+	if on {
+		return "1"
+	}
+	return "0"
+}

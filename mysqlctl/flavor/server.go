@@ -1,6 +1,9 @@
 package flavor
 
-import "context"
+import (
+	"context"
+	"regexp"
+)
 
 // Server describes a server's features, variable names and command-line options.
 type Server interface {
@@ -114,3 +117,8 @@ type Startup struct {
 
 // SystemSchemas is a list for SQL's IN operator, with the schemas that hold no user data.
 const SystemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema', 'ha')"
+
+var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
+
+// VersionNumber returns the number in a server's version, such as 8.4.2.
+func VersionNumber(version string) string { return versionNumber.FindString(version) }

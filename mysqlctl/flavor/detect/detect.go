@@ -6,6 +6,7 @@ import (
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/mariadb"
+	"ha/mysqlctl/flavor/mysql"
 )
 
 // ForVersion returns the flavor for a version such as "8.0.36-log" or "10.11.14-MariaDB". It knows nothing
@@ -14,7 +15,7 @@ func ForVersion(version string) (flavor.Flavor, error) {
 	if mariadb.Matches(version) {
 		return mariadb.ForVersion(version)
 	}
-	return flavor.MySQL(version)
+	return mysql.ForVersion(version)
 }
 
 // ForProduct returns the default flavor of a product, for a caller that knows no version. product is a result of
@@ -23,7 +24,7 @@ func ForProduct(product string) flavor.Flavor {
 	if fl := mariadb.Default(); product == fl.Product() {
 		return fl
 	}
-	return flavor.Default()
+	return mysql.Default()
 }
 
 // Inspect identifies a running server. watched names extra variables that every [flavor.Status] should
@@ -36,5 +37,5 @@ func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.In
 	if mariadb.Matches(version) {
 		return mariadb.Inspect(ctx, q, watched)
 	}
-	return flavor.InspectMySQL(ctx, q, watched)
+	return mysql.Inspect(ctx, q, watched)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/mysql"
 )
 
 const (
@@ -121,7 +122,7 @@ func (accounts) UserAccount(l flavor.Login, host string) []string {
 }
 
 func (accounts) SetLocked(user string, locked bool) string {
-	return flavor.Default().SetLocked(user, locked) // the same as in MySQL
+	return mysql.Default().SetLocked(user, locked) // the same as in MySQL
 }
 
 func (accounts) Account(ctx context.Context, q flavor.Querier, user string) (exists, locked bool, err error) {

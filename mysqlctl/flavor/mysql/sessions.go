@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // isClient is an SQL condition that selects the threads of client connections. Background threads must be
@@ -23,22 +25,22 @@ func isWaitingState(state string) bool {
 	return state != "" && strings.Contains(waitingStates, "'"+state+"'")
 }
 
-type mysqlSessions struct{}
+type sessionsPart struct{}
 
-func (mysqlSessions) KillStatement(id uint64) string { return "KILL " + strconv.FormatUint(id, 10) }
+func (sessionsPart) KillStatement(id uint64) string { return "KILL " + strconv.FormatUint(id, 10) }
 
-func (mysqlSessions) SessionExists(ctx context.Context, q Querier, id uint64) (bool, error) {
+func (sessionsPart) SessionExists(ctx context.Context, q flavor.Querier, id uint64) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_ID = ?", id)
 	return n > 0, err
 }
 
-func (mysqlSessions) WaitingCommits(ctx context.Context, q Querier) ([]uint64, error) {
+func (sessionsPart) WaitingCommits(ctx context.Context, q flavor.Querier) ([]uint64, error) {
 	return q.IDs(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+waitingStates+" AND "+commits)
 }
 
 // Clients reads busy and idle sessions in one query, because two queries could miss a session that changes state.
-func (mysqlSessions) Clients(ctx context.Context, q Querier, user string) (busy, idle []uint64, err error) {
+func (sessionsPart) Clients(ctx context.Context, q flavor.Querier, user string) (busy, idle []uint64, err error) {
 	err = q(ctx, func(rows *sql.Rows) error {
 		busy, idle = nil, nil
 		for rows.Next() {
@@ -61,27 +63,27 @@ func (mysqlSessions) Clients(ctx context.Context, q Querier, user string) (busy,
 	return busy, idle, err
 }
 
-func (mysqlSessions) Statements(ctx context.Context, q Querier, user string) (map[uint64]string, error) {
+func (sessionsPart) Statements(ctx context.Context, q flavor.Querier, user string) (map[uint64]string, error) {
 	sets, err := q.Sets(ctx, "SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
-		Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
+		flavor.Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
 	statements := make(map[uint64]string)
 	for _, r := range sets["own"] {
-		statements[uint64(Number(r["id"]))] = r["info"]
+		statements[uint64(flavor.Number(r["id"]))] = r["info"]
 	}
 	return statements, err
 }
 
-func (mysqlSessions) OSThreads(ctx context.Context, q Querier, session uint64) ([]int, error) {
-	return Column[int](ctx, q, `SELECT t.THREAD_OS_ID FROM performance_schema.threads t JOIN performance_schema.threads c
+func (sessionsPart) OSThreads(ctx context.Context, q flavor.Querier, session uint64) ([]int, error) {
+	return flavor.Column[int](ctx, q, `SELECT t.THREAD_OS_ID FROM performance_schema.threads t JOIN performance_schema.threads c
  ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
 }
 
 // loaderIdle is how many seconds a session may be idle before UnloggedSessions ignores it.
 const loaderIdle = "300"
 
-func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error) {
+func (sessionsPart) UnloggedSessions(ctx context.Context, q flavor.Querier, user string) ([]string, error) {
 	sets, err := q.Sets(ctx, `SELECT 'session' AS kind, THREAD_ID AS thread, PROCESSLIST_ID AS id, PROCESSLIST_USER AS "user", PROCESSLIST_HOST AS host
- FROM performance_schema.threads WHERE NAME = 'thread/sql/one_connection' AND PROCESSLIST_USER <> `+Quote(user)+`
+ FROM performance_schema.threads WHERE NAME = 'thread/sql/one_connection' AND PROCESSLIST_USER <> `+flavor.Quote(user)+`
  AND (PROCESSLIST_COMMAND IN ('Query', 'Execute', 'Prepare', 'Init DB') OR PROCESSLIST_COMMAND = 'Sleep' AND PROCESSLIST_TIME < `+loaderIdle+`)`)
 	if err != nil || len(sets["session"]) == 0 {
 		return nil, err
@@ -103,7 +105,7 @@ func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user strin
 
 // DumpLoads counts the statements with which a mysqldump script saves and restores sql_log_bin. A script that
 // failed at its SET sql_log_bin or SET GTID_PURGED has changed nothing, and is not counted.
-func (mysqlSessions) DumpLoads(ctx context.Context, q Querier) (int64, error) {
+func (sessionsPart) DumpLoads(ctx context.Context, q flavor.Querier) (int64, error) {
 	const dumpSaves, dumpRestores = "SET @_ = @@SESSION . _SQL_LOG_BIN%", "SET @@SESSION . _SQL_LOG_BIN_ = @%"
 	var n int64
 	err := q.One(ctx, []any{&n}, `SELECT COALESCE(SUM(IF(DIGEST_TEXT LIKE '`+dumpSaves+`' OR DIGEST_TEXT LIKE '`+dumpRestores+`', COUNT_STAR, -CAST(SUM_ERRORS AS SIGNED))), 0)

@@ -1,26 +1,27 @@
-package flavor
+package mysql
 
 import (
 	"context"
 	"database/sql"
 	"net"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-type mysqlExternal struct{ dialect }
+type externalPart struct{ dialect }
 
-func (mysqlExternal) HasGTIDs(ctx context.Context, q Querier) (has bool, err error) {
+func (externalPart) HasGTIDs(ctx context.Context, q flavor.Querier) (has bool, err error) {
 	err = q.One(ctx, []any{&has}, "SELECT @@GLOBAL.gtid_mode = 'ON'")
 	return has, err
 }
 
-func (mysqlExternal) Committed(ctx context.Context, q Querier) (gtid.Set, error) {
-	return ReadSet(ctx, q, "SELECT @@GLOBAL.gtid_executed")
+func (externalPart) Committed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
+	return flavor.ReadSet(ctx, q, "SELECT @@GLOBAL.gtid_executed")
 }
 
-func (mysqlExternal) ActiveSources(ctx context.Context, q Querier) ([]string, error) {
-	return Collect(ctx, q, func(rows *sql.Rows, address *string) error {
+func (externalPart) ActiveSources(ctx context.Context, q flavor.Querier) ([]string, error) {
+	return flavor.Collect(ctx, q, func(rows *sql.Rows, address *string) error {
 		var host, port string
 		err := rows.Scan(&host, &port)
 		*address = net.JoinHostPort(host, port)
@@ -28,7 +29,7 @@ func (mysqlExternal) ActiveSources(ctx context.Context, q Querier) ([]string, er
 	}, "SELECT HOST, PORT FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE s.SERVICE_STATE <> 'OFF' AND HOST <> ''")
 }
 
-func (mysqlExternal) ReplicationError(ctx context.Context, q Querier) (text string, stopped bool) {
+func (externalPart) ReplicationError(ctx context.Context, q flavor.Querier) (text string, stopped bool) {
 	_ = q.One(ctx, []any{&text}, "SELECT CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0 LIMIT 1")
 	if text != "" {
 		return text, true
@@ -39,7 +40,7 @@ func (mysqlExternal) ReplicationError(ctx context.Context, q Querier) (text stri
 }
 
 // RequiredAcks reads the semi-sync variables under their old and new names, because either plugin may be loaded.
-func (mysqlExternal) RequiredAcks(ctx context.Context, q Querier) (acks, replicas int, err error) {
+func (externalPart) RequiredAcks(ctx context.Context, q flavor.Querier) (acks, replicas int, err error) {
 	for _, word := range []string{"master", "source"} {
 		replica := map[string]string{"master": "slave", "source": "replica"}[word]
 		var a, r int
@@ -56,9 +57,9 @@ func (mysqlExternal) RequiredAcks(ctx context.Context, q Querier) (acks, replica
 	return 0, 0, nil
 }
 
-func (mysqlExternal) DisableAcks(ctx context.Context, q Querier, exec Execer) error {
+func (externalPart) DisableAcks(ctx context.Context, q flavor.Querier, exec flavor.Execer) error {
 	for _, name := range []string{"rpl_semi_sync_slave_enabled", "rpl_semi_sync_replica_enabled"} {
-		has, err := mysqlServer{}.HasVariable(ctx, q, name)
+		has, err := serverPart{}.HasVariable(ctx, q, name)
 		if err == nil && has {
 			err = exec(ctx, "SET GLOBAL "+name+" = OFF")
 		}
@@ -69,25 +70,27 @@ func (mysqlExternal) DisableAcks(ctx context.Context, q Querier, exec Execer) er
 	return nil
 }
 
-func (mysqlExternal) IsReadOnly(ctx context.Context, q Querier) (is bool, err error) {
+func (externalPart) IsReadOnly(ctx context.Context, q flavor.Querier) (is bool, err error) {
 	err = q.One(ctx, []any{&is}, "SELECT @@GLOBAL.read_only OR @@GLOBAL.super_read_only")
 	return is, err
 }
 
-func (d mysqlExternal) ReadOnlyRules() ReadOnlyRules {
-	return ReadOnlyRules{Variable: "super_read_only", Durable: d.atLeast(8, 0, 0), Undo: "RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"}
+func (d externalPart) ReadOnlyRules() flavor.ReadOnlyRules {
+	return flavor.ReadOnlyRules{Variable: "super_read_only", Durable: d.atLeast(8, 0, 0), Undo: "RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"}
 }
 
-func (mysqlExternal) ExemptAccounts(context.Context, Querier) ([]string, error) { return nil, nil }
+func (externalPart) ExemptAccounts(context.Context, flavor.Querier) ([]string, error) {
+	return nil, nil
+}
 
-func (d mysqlExternal) MakeReadOnly(ctx context.Context, _ Querier, exec Execer) error {
+func (d externalPart) MakeReadOnly(ctx context.Context, _ flavor.Querier, exec flavor.Execer) error {
 	if d.atLeast(8, 0, 0) {
 		return exec(ctx, "SET PERSIST super_read_only = ON")
 	}
 	return exec(ctx, fenceStatement)
 }
 
-func (d mysqlExternal) MakeWritable(ctx context.Context, _ Querier, exec Execer) error {
+func (d externalPart) MakeWritable(ctx context.Context, _ flavor.Querier, exec flavor.Execer) error {
 	if d.atLeast(8, 0, 0) {
 		if err := exec(ctx, "RESET PERSIST IF EXISTS super_read_only"); err != nil {
 			return err
@@ -101,27 +104,29 @@ func (d mysqlExternal) MakeWritable(ctx context.Context, _ Querier, exec Execer)
 	return nil
 }
 
-func (mysqlExternal) CountsApplied(context.Context, Querier) (bool, error) { return true, nil }
+func (externalPart) CountsApplied(context.Context, flavor.Querier) (bool, error) { return true, nil }
 
-func (mysqlExternal) StartFollowing(ctx context.Context, _ Querier, exec Execer, statements ...string) error {
+func (externalPart) StartFollowing(ctx context.Context, _ flavor.Querier, exec flavor.Execer, statements ...string) error {
 	return exec.Each(ctx, statements...)
 }
 
-func (d mysqlExternal) ShowsChanges(variables map[string]string) bool {
+func (d externalPart) ShowsChanges(variables map[string]string) bool {
 	return variables["performance_schema"] == "ON" && d.atLeast(8, 0, 0)
 }
 
-func (d mysqlExternal) ValidationOptions() []string {
+func (d externalPart) ValidationOptions() []string {
 	if !d.atLeast(8, 0, 16) {
 		return nil
 	}
 	return []string{"--validate-config"}
 }
 
-func (mysqlExternal) Applied(context.Context, Querier) (*Applied, error) { return nil, nil }
-
-func (mysqlExternal) PositionAt(context.Context, Querier, string, int64) (gtid.Set, error) {
-	return gtid.Set{}, ErrUnsupported
+func (externalPart) Applied(context.Context, flavor.Querier) (*flavor.Applied, error) {
+	return nil, nil
 }
 
-func (mysqlExternal) RecordApplied(gtid.Set, bool) []string { return nil }
+func (externalPart) PositionAt(context.Context, flavor.Querier, string, int64) (gtid.Set, error) {
+	return gtid.Set{}, flavor.ErrUnsupported
+}
+
+func (externalPart) RecordApplied(gtid.Set, bool) []string { return nil }

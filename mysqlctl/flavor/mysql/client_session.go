@@ -1,6 +1,8 @@
-package flavor
+package mysql
 
-var mysqlClientSession = ClientSession{
+import "ha/mysqlctl/flavor"
+
+var mysqlClientSession = flavor.ClientSession{
 	DefaultPlugin: "caching_sha2_password",
 	Isolation:     "transaction_isolation",
 	SetRole: func(current string) string {
@@ -11,4 +13,4 @@ var mysqlClientSession = ClientSession{
 	},
 }
 
-func (mysqlSessions) ClientSession() *ClientSession { return &mysqlClientSession }
+func (sessionsPart) ClientSession() *flavor.ClientSession { return &mysqlClientSession }

@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -18,11 +19,11 @@ const (
 	compression   = "binlog_transaction_compression"
 )
 
-type mysqlBinlog struct{ dialect }
+type binlogPart struct{ dialect }
 
-func (mysqlBinlog) PreviousGTIDs(ctx context.Context, q Querier, file string) (gtid.Set, bool, error) {
+func (binlogPart) PreviousGTIDs(ctx context.Context, q flavor.Querier, file string) (gtid.Set, bool, error) {
 	const eventType, info = 2, 5 // column indexes in the result of SHOW BINLOG EVENTS
-	events, err := q.Text(ctx, "SHOW BINLOG EVENTS IN "+Quote(file)+" LIMIT 2")
+	events, err := q.Text(ctx, "SHOW BINLOG EVENTS IN "+flavor.Quote(file)+" LIMIT 2")
 	i := slices.IndexFunc(events, func(e []string) bool { return e[eventType] == "Previous_gtids" })
 	if err != nil || i < 0 {
 		return gtid.Set{}, false, err
@@ -31,25 +32,25 @@ func (mysqlBinlog) PreviousGTIDs(ctx context.Context, q Querier, file string) (g
 	return set, true, err
 }
 
-func (d mysqlBinlog) Retention(ctx context.Context, q Querier, user string) (Retention, error) {
+func (d binlogPart) Retention(ctx context.Context, q flavor.Querier, user string) (flavor.Retention, error) {
 	sets, err := q.Sets(ctx, d.selectVariables()+`;
-SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = `+Quote(user)+`
+SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = `+flavor.Quote(user)+`
  AND (t.PROCESSLIST_INFO LIKE 'SHOW BINLOG EVENTS%' OR t.PROCESSLIST_INFO LIKE 'PURGE BINARY LOGS%')`)
 	if err != nil {
-		return Retention{}, err
+		return flavor.Retention{}, err
 	}
 	have := d.globals(sets)
-	seconds := max(Number(have[expireSeconds]), 24*3600*Number(have[expireDays])) // at most one of the two variables is set
-	r := Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: IsOn(have[autoPurge])}
+	seconds := max(flavor.Number(have[expireSeconds]), 24*3600*flavor.Number(have[expireDays])) // at most one of the two variables is set
+	r := flavor.Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: flavor.IsOn(have[autoPurge])}
 	if hangs := sets["hangs"]; len(hangs) > 0 {
 		r.Stuck = hangs[0]["statement"]
 	}
 	return r, nil
 }
 
-func (mysqlBinlog) ConfiguredRetention([]string) (time.Duration, string) { return 0, "" }
+func (binlogPart) ConfiguredRetention([]string) (time.Duration, string) { return 0, "" }
 
-func (d mysqlBinlog) Compression(ctx context.Context, q Querier, user string) (c Compression, err error) {
+func (d binlogPart) Compression(ctx context.Context, q flavor.Querier, user string) (c flavor.Compression, err error) {
 	var setBy string
 	err = q.One(ctx, []any{&setBy, &c.On, &c.MaxPacket}, "SELECT IF(i.VARIABLE_SOURCE = 'COMPILED' AND i.SET_USER IS NULL, ?, COALESCE(i.SET_USER, '')), g.VARIABLE_VALUE = 'ON', @@global."+d.replica+"_max_allowed_packet"+
 		" FROM performance_schema.variables_info i JOIN performance_schema.global_variables g USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?", user, compression)
@@ -57,8 +58,8 @@ func (d mysqlBinlog) Compression(ctx context.Context, q Querier, user string) (c
 	return c, err
 }
 
-func (d mysqlBinlog) Filters(ctx context.Context, q Querier, user string) (Filters, error) {
-	var f Filters
+func (d binlogPart) Filters(ctx context.Context, q flavor.Querier, user string) (flavor.Filters, error) {
+	var f flavor.Filters
 	hung, err := q.IDs(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO LIKE ?",
 		user, d.showBinlog()+"%")
 	if err != nil {

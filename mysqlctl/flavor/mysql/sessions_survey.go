@@ -1,10 +1,12 @@
-package flavor
+package mysql
 
 import (
 	"context"
 	"errors"
 	"strconv"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // maxLookups is the most sessions whose user variables are read one by one. Reading the whole table takes time that is
@@ -13,10 +15,10 @@ const maxLookups = 500
 
 // Survey joins the tables itself. An index lookup in performance_schema scans all records, so a join would take
 // quadratic time, and some joins with the table threads crash mysqld.
-func (mysqlSessions) Survey(ctx context.Context, q Querier, sessions []uint32) (SessionSurvey, error) {
+func (sessionsPart) Survey(ctx context.Context, q flavor.Querier, sessions []uint32) (flavor.SessionSurvey, error) {
 	ids, err := clientThreads(ctx, q, sessions)
 	if err != nil {
-		return SessionSurvey{}, err
+		return flavor.SessionSurvey{}, err
 	}
 	variables := "SELECT 'variable' AS kind, THREAD_ID AS thread, VARIABLE_NAME AS name FROM performance_schema.user_variables_by_thread"
 	if len(sessions) > 0 && len(ids) <= maxLookups {
@@ -36,15 +38,15 @@ func (mysqlSessions) Survey(ctx context.Context, q Querier, sessions []uint32) (
   ('Performance_schema_metadata_lock_lost', 'Performance_schema_thread_instances_lost', 'Performance_schema_thread_classes_lost')`)
 	switch {
 	case err != nil:
-		return SessionSurvey{}, err
+		return flavor.SessionSurvey{}, err
 	case len(sets["consumer"]) == 0:
-		return SessionSurvey{}, errors.New("performance_schema or its consumer global_instrumentation is off")
+		return flavor.SessionSurvey{}, errors.New("performance_schema or its consumer global_instrumentation is off")
 	case len(sets["instrument"]) == 0:
-		return SessionSurvey{}, errors.New("the instrument wait/lock/metadata/sql/mdl of performance_schema is off")
+		return flavor.SessionSurvey{}, errors.New("the instrument wait/lock/metadata/sql/mdl of performance_schema is off")
 	case len(sets["lost"]) > 0:
-		return SessionSurvey{}, errors.New("performance_schema has lost records: " + sets["lost"][0]["name"] + " is not 0")
+		return flavor.SessionSurvey{}, errors.New("performance_schema has lost records: " + sets["lost"][0]["name"] + " is not 0")
 	}
-	found := SessionSurvey{Variables: map[uint32][]string{}}
+	found := flavor.SessionSurvey{Variables: map[uint32][]string{}}
 	for _, r := range sets["lock"] {
 		if id, ok := ids[r["thread"]]; ok {
 			found.Locks = append(found.Locks, id)
@@ -59,7 +61,7 @@ func (mysqlSessions) Survey(ctx context.Context, q Querier, sessions []uint32) (
 }
 
 // clientThreads maps threads to connection IDs, for the given sessions or else all. It fails if one is not instrumented.
-func clientThreads(ctx context.Context, q Querier, sessions []uint32) (map[string]uint32, error) {
+func clientThreads(ctx context.Context, q flavor.Querier, sessions []uint32) (map[string]uint32, error) {
 	query := `SELECT THREAD_ID, PROCESSLIST_ID, INSTRUMENTED FROM performance_schema.threads
  WHERE PROCESSLIST_ID + 0 <> CONNECTION_ID() AND CONNECTION_TYPE IS NOT NULL`
 	if len(sessions) > 0 {
@@ -72,10 +74,10 @@ func clientThreads(ctx context.Context, q Querier, sessions []uint32) (map[strin
 	found, err := q.Text(ctx, query)
 	ids := map[string]uint32{}
 	for _, r := range found {
-		if !IsOn(r[2]) {
+		if !flavor.IsOn(r[2]) {
 			return nil, errors.New("performance_schema does not instrument session " + r[1] + ": see its table setup_actors")
 		}
-		ids[r[0]] = uint32(Number(r[1])) //nolint:gosec // connection IDs have 32 bits
+		ids[r[0]] = uint32(flavor.Number(r[1])) //nolint:gosec // connection IDs have 32 bits
 	}
 	return ids, err
 }

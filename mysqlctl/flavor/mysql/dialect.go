@@ -1,10 +1,12 @@
-package flavor
+package mysql
 
 import (
 	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // dialect is the vocabulary of one MySQL version. MySQL renamed things in steps: statements
@@ -21,21 +23,18 @@ type dialect struct {
 
 var versionPattern = regexp.MustCompile(`(\d+)\.(\d+)\.(\d+)`)
 
-// VersionNumber returns the number in a server's version, such as 8.4.2.
-func VersionNumber(version string) string { return versionPattern.FindString(version) }
-
 // dialectOf returns the dialect of a server version such as "9.7.4-2" or "8.0.36-log".
 func dialectOf(version string) (dialect, error) {
 	m := versionPattern.FindStringSubmatch(version)
 	if m == nil || strings.Contains(strings.ToLower(version), "mariadb") {
-		return dialect{}, fmt.Errorf("%w: %q", ErrUnsupported, version)
+		return dialect{}, fmt.Errorf("%w: %q", flavor.ErrUnsupported, version)
 	}
 	var d dialect
 	d.major, _ = strconv.Atoi(m[1])
 	d.minor, _ = strconv.Atoi(m[2])
 	d.patch, _ = strconv.Atoi(m[3])
 	if !d.atLeast(5, 7, 0) {
-		return dialect{}, fmt.Errorf("%w: %q is older than 5.7", ErrUnsupported, version)
+		return dialect{}, fmt.Errorf("%w: %q is older than 5.7", flavor.ErrUnsupported, version)
 	}
 	d.source, d.replica = "source", "replica"
 	if !d.atLeast(8, 0, 26) {
@@ -62,9 +61,9 @@ func (d dialect) replicaWord() string {
 	return "SLAVE"
 }
 
-func (d dialect) start(t Threads) string { return "START " + d.replicaWord() + threadWords[t] }
+func (d dialect) start(t flavor.Threads) string { return "START " + d.replicaWord() + threadWords[t] }
 
-var threadWords = map[Threads]string{ReceiverThread: " IO_THREAD", ApplierThread: " SQL_THREAD"}
+var threadWords = map[flavor.Threads]string{flavor.ReceiverThread: " IO_THREAD", flavor.ApplierThread: " SQL_THREAD"}
 
 func (d dialect) showReplica() string           { return "SHOW " + d.replicaWord() + " STATUS" }
 func (d dialect) semiSource() string            { return d.semiSourceVar("enabled") }

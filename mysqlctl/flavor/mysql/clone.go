@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"cmp"
@@ -11,34 +11,36 @@ import (
 	"syscall"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
-type mysqlCloning struct{}
+type cloningPart struct{}
 
-func (mysqlCloning) CloneRemote(src Source, dataDir string, limit int64) (setup, clone string) {
+func (cloningPart) CloneRemote(src flavor.Source, dataDir string, limit int64) (setup, clone string) {
 	tune := "ON"
 	if limit > 0 { // autotuning would add threads to speed up the clone, which defeats the limit
 		tune = "OFF"
 	}
 	mib := (limit + 1<<20 - 1) >> 20
 	setup = fmt.Sprintf("SET GLOBAL clone_valid_donor_list = %s, GLOBAL clone_max_data_bandwidth = %d, GLOBAL clone_autotune_concurrency = %s",
-		Quote(fmt.Sprintf("%s:%d", src.Host, src.Port)), mib, tune)
+		flavor.Quote(fmt.Sprintf("%s:%d", src.Host, src.Port)), mib, tune)
 	require := "REQUIRE SSL"
 	if src.NoTLS {
 		require = "REQUIRE NO SSL"
 	}
 	return setup, fmt.Sprintf("CLONE INSTANCE FROM %s@%s:%d IDENTIFIED BY %s DATA DIRECTORY = %s %s",
-		Quote(src.User), Quote(src.Host), src.Port, Quote(src.Password), Quote(dataDir), require)
+		flavor.Quote(src.User), flavor.Quote(src.Host), src.Port, flavor.Quote(src.Password), flavor.Quote(dataDir), require)
 }
 
-func (mysqlCloning) CloneLocal(dataDir string) string {
-	return "CLONE LOCAL DATA DIRECTORY = " + Quote(dataDir)
+func (cloningPart) CloneLocal(dataDir string) string {
+	return "CLONE LOCAL DATA DIRECTORY = " + flavor.Quote(dataDir)
 }
 
-func (mysqlCloning) CloneProgress(ctx context.Context, q Querier) (CloneProgress, error) {
-	var at CloneProgress
+func (cloningPart) CloneProgress(ctx context.Context, q flavor.Querier) (flavor.CloneProgress, error) {
+	var at flavor.CloneProgress
 	err := q(ctx, func(rows *sql.Rows) error {
-		at = CloneProgress{}
+		at = flavor.CloneProgress{}
 		for rows.Next() {
 			var stage, state string
 			var estimate, done, network, speed int64
@@ -67,21 +69,21 @@ var (
 	systemNumber = regexp.MustCompile(`(?i)\berr(?:no|code): ?(\d+)\b`)
 )
 
-func (mysqlCloning) ClassifyClone(err error) Class {
+func (cloningPart) ClassifyClone(err error) flavor.Class {
 	var my *mysql.MySQLError
 	if !errors.As(err, &my) {
-		return NoError
+		return flavor.NoError
 	}
 	if m := systemNumber.FindStringSubmatch(my.Message); m != nil && m[1] == strconv.Itoa(int(syscall.ENOSPC)) {
-		return DiskFull
+		return flavor.DiskFull
 	}
 	n := int(my.Number)
 	if n == errCloneDonor {
 		n, _ = strconv.Atoi(donorNumber.FindString(my.Message))
 	}
-	return cmp.Or(classes[n], OtherError)
+	return cmp.Or(flavor.ClassifyNumber(n), flavor.OtherError)
 }
 
-func (mysqlCloning) KeyringKeys(ctx context.Context, q Querier) ([]string, error) {
-	return Column[string](ctx, q, "SELECT KEY_ID FROM performance_schema.keyring_keys")
+func (cloningPart) KeyringKeys(ctx context.Context, q flavor.Querier) ([]string, error) {
+	return flavor.Column[string](ctx, q, "SELECT KEY_ID FROM performance_schema.keyring_keys")
 }

@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -8,50 +8,54 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
+	"ha/mysqlctl/flavor"
 )
 
-type mysqlReplication struct{ dialect }
+type replicationPart struct{ dialect }
 
-func (d mysqlReplication) StartReplica(t Threads) string { return d.start(t) }
+func (d replicationPart) StartReplica(t flavor.Threads) string { return d.start(t) }
 
-func (d mysqlReplication) StopReplica(t Threads) string {
+func (d replicationPart) StopReplica(t flavor.Threads) string {
 	return "STOP " + d.replicaWord() + threadWords[t]
 }
 
-func (d mysqlReplication) ResetReplica() string { return "RESET " + d.replicaWord() + " ALL" }
+func (d replicationPart) ResetReplica() string { return "RESET " + d.replicaWord() + " ALL" }
 
-func (d mysqlReplication) CreateChannel(src Source, verify *TLS) string {
+func (d replicationPart) CreateChannel(src flavor.Source, verify *flavor.TLS) string {
 	return d.changeSource(withTLS(append(receiverOptions(src), option{"AUTO_POSITION", "1"}), verify)...)
 }
 
-func (d mysqlReplication) RepointChannel(src Source, verify *TLS) string {
+func (d replicationPart) RepointChannel(src flavor.Source, verify *flavor.TLS) string {
 	return d.changeSource(withTLS(receiverOptions(src), verify)...)
 }
 
-func (mysqlReplication) ApplyRelayLog(RelayPosition) []string { return nil }
+func (replicationPart) ApplyRelayLog(flavor.RelayPosition) []string { return nil }
 
-func (mysqlReplication) ResumeByGTID(context.Context, Querier) ([]string, error) { return nil, nil }
+func (replicationPart) ResumeByGTID(context.Context, flavor.Querier) ([]string, error) {
+	return nil, nil
+}
 
-func (mysqlReplication) ClearSkipCounter() []string { return nil }
+func (replicationPart) ClearSkipCounter() []string { return nil }
 
-func (mysqlReplication) PositionTable() string { return "" }
+func (replicationPart) PositionTable() string { return "" }
 
 // receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
-func receiverOptions(src Source) []option {
+func receiverOptions(src flavor.Source) []option {
 	return []option{
-		{"HOST", Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
-		{"USER", Quote(src.User)}, {"PASSWORD", Quote(src.Password)},
-		{"SSL", Bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
+		{"HOST", flavor.Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
+		{"USER", flavor.Quote(src.User)}, {"PASSWORD", flavor.Quote(src.Password)},
+		{"SSL", flavor.Bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
 		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.HeartbeatPeriod().Seconds(), 'f', 3, 64)},
 		{"CONNECT_RETRY", "1"}, {"RETRY_COUNT", strconv.Itoa(math.MaxInt32)},
 	}
 }
 
-func withTLS(options []option, t *TLS) []option {
+func withTLS(options []option, t *flavor.TLS) []option {
 	if t == nil {
 		return options
 	}
-	return override(options, []option{{"SSL", Bit(t.Enabled)}, {"SSL_CA", Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", Bit(t.VerifyName)}})
+	return override(options, []option{{"SSL", flavor.Bit(t.Enabled)}, {"SSL_CA", flavor.Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", flavor.Bit(t.VerifyName)}})
 }
 
 // override appends more to options, and removes the earlier options of the same names.
@@ -59,14 +63,6 @@ func override(options, more []option) []option {
 	return append(slices.DeleteFunc(options, func(o option) bool {
 		return slices.ContainsFunc(more, func(p option) bool { return p.name == o.name })
 	}), more...)
-}
-
-// Bit returns the value of a boolean option of CHANGE REPLICATION SOURCE.
-func Bit(on bool) string {
-	if on {
-		return "1"
-	}
-	return "0"
 }
 
 // extraChannelOptions are the options in Source.Also, with their columns in mysql.slave_master_info.
@@ -80,7 +76,7 @@ var extraChannelOptions = []struct {
 	{"Heartbeat", "HEARTBEAT_PERIOD", true}, {"Connect_retry", "CONNECT_RETRY", true}, {"Retry_count", "RETRY_COUNT", true},
 }
 
-func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source, autoPosition bool, err error) {
+func (replicationPart) SavedSource(ctx context.Context, q flavor.Querier) (src flavor.Source, autoPosition bool, err error) {
 	var tls bool
 	err = q.One(ctx, []any{&src.Host, &src.Port, &src.User, &src.Password, &tls, &autoPosition},
 		"SELECT Host, Port, User_name, User_password, Enabled_ssl, Enabled_auto_position FROM mysql.slave_master_info WHERE Channel_name = ''")
@@ -101,14 +97,14 @@ func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source,
 	return src, autoPosition, nil
 }
 
-func (d mysqlReplication) RestoreChannel(src Source) string {
+func (d replicationPart) RestoreChannel(src flavor.Source) string {
 	saved := []option{{"AUTO_POSITION", "1"}}
 	for _, o := range extraChannelOptions {
 		value, kept := src.Also[o.name]
 		switch {
 		case src.Also == nil: // an older agent saved this source without the extra options
 		case !o.number:
-			saved = append(saved, option{o.name, Quote(value)})
+			saved = append(saved, option{o.name, flavor.Quote(value)})
 		case kept:
 			saved = append(saved, option{o.name, value})
 		}
@@ -116,35 +112,35 @@ func (d mysqlReplication) RestoreChannel(src Source) string {
 	return d.changeSource(override(receiverOptions(src), saved)...)
 }
 
-func (mysqlReplication) Channel(ctx context.Context, q Querier) (Channel, error) {
-	var c Channel
+func (replicationPart) Channel(ctx context.Context, q flavor.Querier) (flavor.Channel, error) {
+	var c flavor.Channel
 	var ssl, named, state string
 	err := q.One(ctx, []any{&c.Host, &c.Port, &ssl, &c.TLS.CAFile, &named, &state, &c.Error.Number, &c.Error.Text}, `SELECT c.HOST, c.PORT, c.SSL_ALLOWED, c.SSL_CA_FILE, c.SSL_VERIFY_SERVER_CERTIFICATE, s.SERVICE_STATE, s.LAST_ERROR_NUMBER, s.LAST_ERROR_MESSAGE
  FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE CHANNEL_NAME = ''`)
 	if errors.Is(err, sql.ErrNoRows) {
-		return Channel{}, nil
+		return flavor.Channel{}, nil
 	}
 	c.TLS.Enabled, c.TLS.VerifyName, c.Connecting = ssl == "YES", named == "YES", state == "CONNECTING"
 	return c, err
 }
 
-func (d mysqlReplication) Receiver(ctx context.Context, q Querier) (Receiver, error) {
-	all, err := Collect(ctx, q, func(rows *sql.Rows, r *Receiver) error {
+func (d replicationPart) Receiver(ctx context.Context, q flavor.Querier) (flavor.Receiver, error) {
+	all, err := flavor.Collect(ctx, q, func(rows *sql.Rows, r *flavor.Receiver) error {
 		var status sql.NullString
 		err := rows.Scan(&r.State, &r.Error.Number, &r.Error.Text, &status)
-		r.Acks = IsOn(status.String)
+		r.Acks = flavor.IsOn(status.String)
 		return err
 	}, `SELECT SERVICE_STATE, LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE,
  IF(SERVICE_STATE = 'ON', (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status'), NULL)
  FROM performance_schema.replication_connection_status`)
 	if len(all) == 0 {
-		return Receiver{}, err
+		return flavor.Receiver{}, err
 	}
 	return all[0], err
 }
 
-func (mysqlReplication) InUnsafeHandshake(ctx context.Context, q Querier) (bool, error) {
-	ids, err := Collect(ctx, q, func(rows *sql.Rows, id *uint64) error { return rows.Scan(id) },
+func (replicationPart) InUnsafeHandshake(ctx context.Context, q flavor.Querier) (bool, error) {
+	ids, err := flavor.Collect(ctx, q, func(rows *sql.Rows, id *uint64) error { return rows.Scan(id) },
 		`SELECT THREAD_ID FROM performance_schema.threads WHERE NAME IN ('thread/sql/replica_io', 'thread/sql/slave_io')
  AND SUBSTRING_INDEX(PROCESSLIST_STATE, ' ', 1) IN ('Connecting', 'Checking', 'Registering', 'Requesting')`)
 	return len(ids) > 0, err

@@ -1,19 +1,20 @@
-package flavor
+package mysql
 
 import (
 	"context"
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-type mysqlMonitor struct{ dialect }
+type monitorPart struct{ dialect }
 
 // statusQuery returns the SQL for Status. It reads the received GTID set before the executed set, so that a
 // transaction applied in between is not missed. It avoids SHOW BINARY LOG STATUS and
 // performance_schema.log_status, which block while commits wait for an acknowledgement.
-func (d mysqlMonitor) statusQuery() string {
+func (d monitorPart) statusQuery() string {
 	queueing := "''"
 	if d.hasQueueTimes() {
 		queueing = "QUEUEING_TRANSACTION"
@@ -32,19 +33,19 @@ SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM per
 SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS executed`
 }
 
-func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
+func (d monitorPart) Status(ctx context.Context, q flavor.Querier) (flavor.Status, error) {
 	sets, err := q.Sets(ctx, d.statusQuery())
 	globals := d.globals(sets)
 	// Detect a semi-sync plugin that was loaded or unloaded after Inspect chose the variables that the query reads.
 	_, source := globals[d.semiSourceVar("status")]
 	ack, replica := globals["rpl_semi_sync_"+d.replica+"_status"]
-	st := Status{PluginsChanged: Is(err, UnknownVariable) || source && !d.sourcePlugin || replica && !d.replicaPlugin}
+	st := flavor.Status{PluginsChanged: flavor.Is(err, flavor.UnknownVariable) || source && !d.sourcePlugin || replica && !d.replicaPlugin}
 	if err != nil {
 		return st, err
 	}
 	st.Variables = globals
-	st.ReadOnly, st.SuperReadOnly = IsOn(globals["read_only"]), IsOn(globals["super_read_only"])
-	st.Uptime = time.Duration(Number(globals["uptime"])) * time.Second
+	st.ReadOnly, st.SuperReadOnly = flavor.IsOn(globals["read_only"]), flavor.IsOn(globals["super_read_only"])
+	st.Uptime = time.Duration(flavor.Number(globals["uptime"])) * time.Second
 	for _, now := range sets["now"] {
 		if st.Executed, err = gtid.Parse(now["executed"]); err != nil {
 			return st, err
@@ -56,15 +57,15 @@ func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
 	if st.Received, err = retrieved(sets["replica"]); err != nil {
 		return st, err
 	}
-	st.addChannel(sets["replica"], sets["receiver"])
-	st.ReplicaAck, st.ReplicaAckWanted = IsOn(ack), IsOn(globals[d.semiReplica()])
+	addChannel(&st, sets["replica"], sets["receiver"])
+	st.ReplicaAck, st.ReplicaAckWanted = flavor.IsOn(ack), flavor.IsOn(globals[d.semiReplica()])
 	st.Source = d.sourceStatus(globals)
-	st.addThreads(sets["thread"])
+	addThreads(&st, sets["thread"])
 	return st, nil
 }
 
 // retrieved returns the GTIDs that all channels have received, from the rows of SHOW REPLICA STATUS.
-func retrieved(channels []Row) (all gtid.Set, err error) {
+func retrieved(channels []flavor.Row) (all gtid.Set, err error) {
 	for _, c := range channels {
 		set, err := gtid.Parse(c["Retrieved_Gtid_Set"])
 		if err != nil {
@@ -76,21 +77,21 @@ func retrieved(channels []Row) (all gtid.Set, err error) {
 }
 
 // addChannel adds the state of the first channel, if there is one.
-func (st *Status) addChannel(channels, receivers []Row) {
+func addChannel(st *flavor.Status, channels, receivers []flavor.Row) {
 	if len(channels) == 0 {
 		return
 	}
 	c := channels[0]
-	r := ReplicaStatusOf(c)
+	r := flavor.ReplicaStatusOf(c)
 	r.Channels, r.AutoPos = len(channels), c["Auto_Position"] == "1"
-	var arrival Row
+	var arrival flavor.Row
 	for _, rc := range receivers {
 		if rc["channel"] == c["Channel_Name"] {
 			r.QueueingGTID, arrival = rc["queueing"], rc
 		}
 	}
 	st.Replica, st.IgnoresTables = r, c["Replicate_Ignore_Table"] != ""
-	st.Progress = Progress{
+	st.Progress = flavor.Progress{
 		Arrival:  arrivalOf(arrival),
 		Position: strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
 		Event:    r.QueueingGTID,
@@ -100,14 +101,14 @@ func (st *Status) addChannel(channels, receivers []Row) {
 
 // addThreads fills in the waiting commits and the binlog dump threads from rows of performance_schema.threads.
 // A dump thread appears in several rows, one for each of its user variables.
-func (st *Status) addThreads(rows []Row) {
+func addThreads(st *flavor.Status, rows []flavor.Row) {
 	dumps := make(map[string]int)
 	agents := make(map[int]string)
 	for _, r := range rows {
 		if isWaitingState(r["state"]) {
 			st.Waiting++
-			wait := time.Duration(Number(r["seconds"])) * time.Second
-			if ps := Number(r["picoseconds"]); ps > 0 {
+			wait := time.Duration(flavor.Number(r["seconds"])) * time.Second
+			if ps := flavor.Number(r["picoseconds"]); ps > 0 {
 				wait = time.Duration(ps / 1000)
 			}
 			st.WaitingFor = max(st.WaitingFor, wait)
@@ -117,14 +118,14 @@ func (st *Status) addThreads(rows []Row) {
 		if !ok {
 			i = len(st.DumpThreads)
 			dumps[r["id"]] = i
-			st.DumpThreads = append(st.DumpThreads, DumpThread{User: r["user"], Host: r["host"]})
+			st.DumpThreads = append(st.DumpThreads, flavor.DumpThread{User: r["user"], Host: r["host"]})
 		}
 		switch r["name"] {
 		case "replica_uuid", "slave_uuid":
 			st.DumpThreads[i].ReplicaUUID = strings.ToLower(r["value"])
 		case "rpl_semi_sync_replica", "rpl_semi_sync_slave":
 			st.DumpThreads[i].SemiSync = r["value"] != "" && r["value"] != "0"
-		case AcksFor:
+		case flavor.AcksFor:
 			agents[i] = strings.ToLower(r["value"])
 		}
 	}
@@ -148,16 +149,16 @@ func (d dialect) arrivalColumns() string {
 // sysdate-is-now can cause a small offset. A larger offset means that the clock was set back.
 const maxFutureArrival = time.Second
 
-func arrivalOf(arrival Row) Arrival {
-	a := Arrival{Heartbeats: arrival["beats"], Age: -1, Complete: arrival["whole"] == "1"}
-	if age := time.Duration(Number(arrival["age"])) * time.Microsecond; arrival["age"] != "" && age > -maxFutureArrival {
+func arrivalOf(arrival flavor.Row) flavor.Arrival {
+	a := flavor.Arrival{Heartbeats: arrival["beats"], Age: -1, Complete: arrival["whole"] == "1"}
+	if age := time.Duration(flavor.Number(arrival["age"])) * time.Microsecond; arrival["age"] != "" && age > -maxFutureArrival {
 		a.Age = max(age, 0)
 	}
 	return a
 }
 
-func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
-	var s Stalls
+func (monitorPart) Stalls(ctx context.Context, q flavor.Querier) (flavor.Stalls, error) {
+	var s flavor.Stalls
 	var picoseconds int64
 	err := q.One(ctx, []any{&s.Commits, &s.AwaitingAck, &picoseconds, &s.SilentReceivers}, `SELECT COUNT(*), COALESCE(SUM(t.PROCESSLIST_STATE LIKE 'Waiting for semi-sync%'), 0), COALESCE(MAX(e.TIMER_WAIT), 0),
  (SELECT COUNT(*) FROM performance_schema.replication_connection_status WHERE SERVICE_STATE = 'ON' AND
@@ -169,7 +170,7 @@ func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
 }
 
 // DiskWasFull searches performance_schema.error_log for a "disk is full" error. The table exists from MySQL 8.0.22 on.
-func (mysqlMonitor) DiskWasFull(ctx context.Context, q Querier, within time.Duration) (bool, error) {
+func (monitorPart) DiskWasFull(ctx context.Context, q flavor.Querier, within time.Duration) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())
 	return n > 0, err

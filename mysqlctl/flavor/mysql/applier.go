@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -11,26 +11,27 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-type mysqlApplier struct{ dialect }
+type applierPart struct{ dialect }
 
-func (d mysqlApplier) ApplierStatus(ctx context.Context, q Querier) (ApplierStatus, error) {
+func (d applierPart) ApplierStatus(ctx context.Context, q flavor.Querier) (flavor.ApplierStatus, error) {
 	sets, err := q.Sets(ctx, d.showReplica()+`; SELECT 'now' AS kind, @@global.gtid_executed AS executed`)
 	if err != nil {
-		return ApplierStatus{}, err
+		return flavor.ApplierStatus{}, err
 	}
-	a := ApplierStatus{Channels: len(sets["replica"])}
+	a := flavor.ApplierStatus{Channels: len(sets["replica"])}
 	if a.Received, err = retrieved(sets["replica"]); err != nil {
 		return a, err
 	}
 	for _, c := range sets["replica"] {
-		if IsOn(strings.ToUpper(c["Replica_SQL_Running"])) {
+		if flavor.IsOn(strings.ToUpper(c["Replica_SQL_Running"])) {
 			a.Running++
 		}
-		if n := Number(c["Last_SQL_Errno"]); n != 0 {
-			a.Error = ReplicaError{int(n), c["Last_SQL_Error"]}
+		if n := flavor.Number(c["Last_SQL_Errno"]); n != 0 {
+			a.Error = flavor.ReplicaError{int(n), c["Last_SQL_Error"]}
 		}
 	}
 	a.Executed, err = gtid.Parse(sets["now"][0]["executed"])
@@ -44,7 +45,7 @@ var atTransaction = regexp.MustCompile(`^Worker \d+ failed executing transaction
 // from 0. Newer versions number them from 1, and add "(counting ... 1)" to the message.
 var columnOf = regexp.MustCompile(`^Column (\d+)( \(counting [^)]* 1\))? of table '([^'.]+)\.([^']+)'`)
 
-func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) ReplicaError {
+func (applierPart) WorkerError(ctx context.Context, q flavor.Querier, e flavor.ReplicaError) flavor.ReplicaError {
 	found := e
 	err := q.One(ctx, []any{&found.Number, &found.Text}, `SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker
  WHERE LAST_ERROR_NUMBER <> 0 AND LAST_ERROR_MESSAGE <> '' ORDER BY LAST_ERROR_TIMESTAMP DESC LIMIT 1`)
@@ -66,18 +67,18 @@ func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) 
 	return found
 }
 
-func (mysqlApplier) Applying(ctx context.Context, q Querier) (bool, error) {
+func (applierPart) Applying(ctx context.Context, q flavor.Querier) (bool, error) {
 	workers, err := q.IDs(ctx, "SELECT WORKER_ID FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> ''")
 	return len(workers) > 0, err
 }
 
-func (mysqlApplier) ApplyingLong(ctx context.Context, q Querier) (bool, error) {
+func (applierPart) ApplyingLong(ctx context.Context, q flavor.Querier) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> '' AND APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 1 SECOND")
 	return n > 0, err
 }
 
-func (mysqlApplier) ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) (ids []uint64, err error) {
+func (applierPart) ApplierSessions(ctx context.Context, q flavor.Querier, complete gtid.Set) (ids []uint64, err error) {
 	// STRAIGHT_JOIN makes the server scan the table of workers. MySQL 8.0 and 8.4 read freed memory and
 	// crash if they look up a worker by THREAD_ID while the applier is stopping.
 	err = q(ctx, func(rows *sql.Rows) error {
@@ -100,25 +101,25 @@ UNION ALL SELECT 'coordinator', t.PROCESSLIST_ID FROM performance_schema.threads
 	return ids, err
 }
 
-func (d mysqlApplier) LoadFile(ctx context.Context, q Querier) (string, error) {
+func (d applierPart) LoadFile(ctx context.Context, q flavor.Querier) (string, error) {
 	var dir, uuid string
 	err := q.One(ctx, []any{&dir, &uuid}, "SELECT @@GLOBAL."+d.replica+"_load_tmpdir, @@GLOBAL.server_uuid")
 	return filepath.Join(dir, "SQL_LOAD-"+uuid), err
 }
 
-func (d mysqlApplier) SetDelay(delay time.Duration) string {
+func (d applierPart) SetDelay(delay time.Duration) string {
 	return d.changeSource(option{"DELAY", strconv.Itoa(int(delay.Seconds()))})
 }
 
-func (mysqlApplier) IgnoreTables(tables []string) string {
+func (applierPart) IgnoreTables(tables []string) string {
 	return fmt.Sprintf("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (%s) FOR CHANNEL ''", strings.Join(tables, ", "))
 }
 
-func (d mysqlApplier) StartApplierUntil(set gtid.Set) string {
-	return d.start(ApplierThread) + " UNTIL SQL_AFTER_GTIDS = " + Quote(set.String())
+func (d applierPart) StartApplierUntil(set gtid.Set) string {
+	return d.start(flavor.ApplierThread) + " UNTIL SQL_AFTER_GTIDS = " + flavor.Quote(set.String())
 }
 
-func (d mysqlApplier) Replay(first string) []string {
+func (d applierPart) Replay(first string) []string {
 	statements := []string{
 		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLICATE_IGNORE_DB = (), REPLICATE_DO_TABLE = (), REPLICATE_IGNORE_TABLE = (), " +
 			"REPLICATE_WILD_DO_TABLE = (), REPLICATE_WILD_IGNORE_TABLE = (), REPLICATE_REWRITE_DB = ()",
@@ -128,6 +129,6 @@ func (d mysqlApplier) Replay(first string) []string {
 		statements = append(statements, "SET GLOBAL "+d.replica+"_parallel_workers = 0")
 	}
 	return append(statements,
-		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+Quote(first)+", RELAY_LOG_POS = 4",
-		d.start(ApplierThread))
+		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+flavor.Quote(first)+", RELAY_LOG_POS = 4",
+		d.start(flavor.ApplierThread))
 }

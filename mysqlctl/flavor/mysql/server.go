@@ -1,79 +1,81 @@
-package flavor
+package mysql
 
 import (
 	"context"
 	"fmt"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
-type mysqlServer struct{ dialect }
+type serverPart struct{ dialect }
 
-func (mysqlServer) Product() string { return "MySQL" }
+func (serverPart) Product() string { return "MySQL" }
 
-func (mysqlServer) Service() string { return "mysql" }
+func (serverPart) Service() string { return "mysql" }
 
-func (d mysqlServer) Has(f Feature) bool {
+func (d serverPart) Has(f flavor.Feature) bool {
 	switch f {
-	case SeveralAcks, AgentAcks, SuperReadOnly, KeepsRelayLog, OwnUUID, GTIDsInData, EmptyTransactions, SendsAnySet, LateGTIDs:
+	case flavor.SeveralAcks, flavor.AgentAcks, flavor.SuperReadOnly, flavor.KeepsRelayLog, flavor.OwnUUID, flavor.GTIDsInData, flavor.EmptyTransactions, flavor.SendsAnySet, flavor.LateGTIDs:
 		return true
-	case OwnCertificate, ReportsPurged:
+	case flavor.OwnCertificate, flavor.ReportsPurged:
 		return true
-	case ShutdownReleases, WaitSurvivesKill, StopsReceiverAtOnce, AckListenerLingers, LogsBehindWaiters:
+	case flavor.ShutdownReleases, flavor.WaitSurvivesKill, flavor.StopsReceiverAtOnce, flavor.AckListenerLingers, flavor.LogsBehindWaiters:
 		return true
-	case Clone:
+	case flavor.Clone:
 		return d.hasClone()
-	case CloneLoaded:
+	case flavor.CloneLoaded:
 		return d.clonePlugin
-	case SemiSyncSourceLoaded:
+	case flavor.SemiSyncSourceLoaded:
 		return d.sourcePlugin
-	case SemiSyncReplicaLoaded:
+	case flavor.SemiSyncReplicaLoaded:
 		return d.replicaPlugin
-	case Persist, ErrorLogComponents:
+	case flavor.Persist, flavor.ErrorLogComponents:
 		return d.atLeast(8, 0, 0)
-	case BinlogCompression:
+	case flavor.BinlogCompression:
 		return d.atLeast(8, 0, 20)
-	case SkipsTornRelayEvent:
+	case flavor.SkipsTornRelayEvent:
 		return d.atLeast(8, 4, 0)
 	}
 	return false
 }
 
-func (d mysqlServer) Series() string { return fmt.Sprintf("%d.%d", d.major, d.minor) }
+func (d serverPart) Series() string { return fmt.Sprintf("%d.%d", d.major, d.minor) }
 
-func (d mysqlServer) Name(v Variable) string {
+func (d serverPart) Name(v flavor.Variable) string {
 	switch v {
-	case ReplicaNetTimeout:
+	case flavor.ReplicaNetTimeout:
 		return d.replica + "_net_timeout"
-	case ReplicaMaxPacket:
+	case flavor.ReplicaMaxPacket:
 		return d.replica + "_max_allowed_packet"
-	case SemiSyncReplicaEnabled:
+	case flavor.SemiSyncReplicaEnabled:
 		return d.semiReplica()
-	case TransactionReadOnly:
+	case flavor.TransactionReadOnly:
 		return "transaction_read_only"
-	case BinlogAutoPurge:
+	case flavor.BinlogAutoPurge:
 		return autoPurge
-	case BinlogCompressionEnabled:
+	case flavor.BinlogCompressionEnabled:
 		return compression
-	case BinlogEncryption:
+	case flavor.BinlogEncryption:
 		return "binlog_encryption"
-	case ErrorLogVerbosity:
+	case flavor.ErrorLogVerbosity:
 		return "log_error_verbosity"
-	case ErrorLogSinks:
+	case flavor.ErrorLogSinks:
 		return "log_error_services"
-	case CloneDonorCA:
+	case flavor.CloneDonorCA:
 		return "clone_ssl_ca"
 	}
 	return ""
 }
 
-func (mysqlServer) HasVariable(ctx context.Context, q Querier, name string) (bool, error) {
+func (serverPart) HasVariable(ctx context.Context, q flavor.Querier, name string) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
 	return n > 0, err
 }
 
-func (mysqlServer) ChangedVariables(ctx context.Context, q Querier) ([]string, map[string]string, error) {
-	changed, err := Column[string](ctx, q, "SELECT VARIABLE_NAME FROM performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' ORDER BY 1")
+func (serverPart) ChangedVariables(ctx context.Context, q flavor.Querier) ([]string, map[string]string, error) {
+	changed, err := flavor.Column[string](ctx, q, "SELECT VARIABLE_NAME FROM performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' ORDER BY 1")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,15 +87,15 @@ func (mysqlServer) ChangedVariables(ctx context.Context, q Querier) ([]string, m
 	return changed, persisted, err
 }
 
-func (mysqlServer) VolatileState(ctx context.Context, q Querier) (v VolatileState, err error) {
+func (serverPart) VolatileState(ctx context.Context, q flavor.Querier) (v flavor.VolatileState, err error) {
 	err = q.One(ctx, []any{&v.XProtocol, &v.Filters, &v.MemoryTables}, `SELECT
  (SELECT COUNT(*) FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Mysqlx_connections_accepted' AND VARIABLE_VALUE <> '0'),
  (SELECT COUNT(*) FROM performance_schema.replication_applier_filters WHERE CONFIGURED_BY LIKE 'CHANGE%' AND FILTER_RULE <> ''),
- (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN `+SystemSchemas+")")
+ (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN `+flavor.SystemSchemas+")")
 	return v, err
 }
 
-func (d mysqlServer) TuningOptions() []string {
+func (d serverPart) TuningOptions() []string {
 	// With fewer than 32 processors, MySQL 9 turns off the log writer threads by default. Commits then
 	// sometimes miss a wakeup and all stall for 100 ms, so turn the threads on.
 	args := []string{"--event-scheduler=OFF", "--loose-innodb-log-writer-threads=ON"}
@@ -107,7 +109,7 @@ func (d mysqlServer) TuningOptions() []string {
 
 // PluginOptions loads the old semi-sync plugins if the configuration sets any of their options, which mysqld
 // would otherwise reject as unknown. RequiredOptions keeps these plugins disabled.
-func (d mysqlServer) PluginOptions(configured map[string]string) (args []string) {
+func (d serverPart) PluginOptions(configured map[string]string) (args []string) {
 	if !d.hasOldPlugins() {
 		return nil
 	}
@@ -122,14 +124,14 @@ func (d mysqlServer) PluginOptions(configured map[string]string) (args []string)
 	return args
 }
 
-func (mysqlServer) Initializer() Initializer {
-	return Initializer{Options: []string{
+func (serverPart) Initializer() flavor.Initializer {
+	return flavor.Initializer{Options: []string{
 		"--initialize-insecure", "--loose-mysqlx=OFF", "--skip-log-bin",
 		"--innodb-fast-shutdown=1", // mysqld cannot start on a data directory that was initialized with the value 2
 	}}
 }
 
-func (d mysqlServer) RequiredOptions(s Startup) []string {
+func (d serverPart) RequiredOptions(s flavor.Startup) []string {
 	args := []string{
 		"--super-read-only=ON", "--transaction-read-only=OFF",
 		"--skip-" + d.replica + "-start",
@@ -172,4 +174,4 @@ func (d mysqlServer) RequiredOptions(s Startup) []string {
 	return args
 }
 
-func (mysqlServer) UnblockHosts() string { return "TRUNCATE performance_schema.host_cache" }
+func (serverPart) UnblockHosts() string { return "TRUNCATE performance_schema.host_cache" }

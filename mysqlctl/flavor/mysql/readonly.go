@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
-type mysqlReadOnly struct{}
+type readOnlyPart struct{}
 
 const (
 	fenceStatement = "SET GLOBAL super_read_only = ON"
@@ -16,13 +18,13 @@ const (
 	lockStates = "('Waiting for global read lock', 'Waiting for commit lock')"
 )
 
-func (mysqlReadOnly) Fence() string { return fenceStatement }
+func (readOnlyPart) Fence() string { return fenceStatement }
 
-func (mysqlReadOnly) OpenWrites() string {
+func (readOnlyPart) OpenWrites() string {
 	return "SET GLOBAL super_read_only = OFF, GLOBAL read_only = OFF"
 }
 
-func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (bool, error) {
+func (readOnlyPart) FenceQueued(ctx context.Context, q flavor.Querier, user string) (bool, error) {
 	ids, err := q.IDs(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
  AND PROCESSLIST_STATE IN `+lockStates, user, fenceStatement)
 	return len(ids) > 0, err
@@ -30,8 +32,8 @@ func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (b
 
 // Blockers looks for holders of the global lock or the commit lock, which SET GLOBAL super_read_only
 // takes in that order.
-func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Blocker, error) {
-	return Collect(ctx, q, func(rows *sql.Rows, b *Blocker) error {
+func (readOnlyPart) Blockers(ctx context.Context, q flavor.Querier, user string) ([]flavor.Blocker, error) {
+	return flavor.Collect(ctx, q, func(rows *sql.Rows, b *flavor.Blocker) error {
 		var state string
 		var seconds, picoseconds int64
 		var idle bool
@@ -41,11 +43,11 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
 		b.For = max(time.Duration(seconds)*time.Second, time.Duration(picoseconds/1000))
 		switch {
 		case isWaitingState(state):
-			b.What = BlockerCommit
+			b.What = flavor.BlockerCommit
 		case idle: // an idle session can hold this lock only through LOCK TABLES
-			b.What = BlockerTableLock
+			b.What = flavor.BlockerTableLock
 		default:
-			b.What = BlockerStatement
+			b.What = flavor.BlockerStatement
 		}
 		return nil
 	}, `SELECT t.PROCESSLIST_ID, CONCAT(t.PROCESSLIST_USER, '@', COALESCE(t.PROCESSLIST_HOST, '')), COALESCE(t.PROCESSLIST_STATE, ''), COALESCE(t.PROCESSLIST_TIME, 0),
@@ -55,30 +57,30 @@ func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Bl
  WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'INTENTION_EXCLUSIVE' AND m.LOCK_STATUS = 'GRANTED'
  AND `+commits+` AND t.PROCESSLIST_USER <> ?
  GROUP BY t.PROCESSLIST_ID, t.PROCESSLIST_USER, t.PROCESSLIST_HOST, t.PROCESSLIST_STATE, t.PROCESSLIST_COMMAND, t.PROCESSLIST_TIME ORDER BY t.PROCESSLIST_TIME DESC, t.PROCESSLIST_ID`,
-		MaxStatement, user)
+		flavor.MaxStatement, user)
 }
 
-func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error) {
-	return FindReadLockHolders(ctx, q,
+func (readOnlyPart) ReadLockHolders(ctx context.Context, q flavor.Querier, user string) ([]uint64, error) {
+	return flavor.FindReadLockHolders(ctx, q,
 		"OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND LOCK_TYPE = 'SHARED' OR OBJECT_TYPE = 'TABLE' AND LOCK_TYPE = 'SHARED_READ_ONLY'",
 		"WHERE "+isClient+" AND t.PROCESSLIST_USER <> ?", user)
 }
 
-func (mysqlReadOnly) GlobalLockers(ctx context.Context, q Querier, user string) ([]Locker, error) {
+func (readOnlyPart) GlobalLockers(ctx context.Context, q flavor.Querier, user string) ([]flavor.Locker, error) {
 	const others = isClient + " AND t.PROCESSLIST_USER <> ?"
-	return AwaitedLockers(ctx, q,
+	return flavor.AwaitedLockers(ctx, q,
 		"SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+lockStates+" AND "+others,
 		`SELECT DISTINCT t.PROCESSLIST_ID, CONCAT(t.PROCESSLIST_USER, '@', COALESCE(t.PROCESSLIST_HOST, ''))
  FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
  WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' AND `+others+" ORDER BY 1", user)
 }
 
-func (mysqlReadOnly) WriteLocally(statements []string) string {
+func (readOnlyPart) WriteLocally(statements []string) string {
 	return strings.Join(slices.Concat([]string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = OFF"}, statements,
 		[]string{"SET SESSION sql_log_bin = 1"}), "; ")
 }
 
-func (mysqlReadOnly) WriteOffline(statements []string) string {
+func (readOnlyPart) WriteOffline(statements []string) string {
 	return strings.Join(slices.Concat([]string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = 0"}, statements,
 		[]string{"SET GLOBAL super_read_only = 1", "SET SESSION sql_log_bin = 1"}), "; ")
 }

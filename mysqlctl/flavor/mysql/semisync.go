@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -16,31 +18,31 @@ const (
 	poisonCount = 100
 )
 
-type mysqlSemiSync struct{ dialect }
+type semiSyncPart struct{ dialect }
 
-func (d mysqlSemiSync) SourceStatus(ctx context.Context, q Querier) (SourceStatus, error) {
+func (d semiSyncPart) SourceStatus(ctx context.Context, q flavor.Querier) (flavor.SourceStatus, error) {
 	sets, err := q.Sets(ctx, d.selectVariables()+`;
 SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.source+"_status'")
 	return d.sourceStatus(d.globals(sets)), err
 }
 
-func (d dialect) sourceStatus(globals map[string]string) SourceStatus {
+func (d dialect) sourceStatus(globals map[string]string) flavor.SourceStatus {
 	name := "rpl_semi_sync_" + d.source + "_"
-	return SourceStatus{
+	return flavor.SourceStatus{
 		Plugin:       d.sourcePlugin,
-		Enabled:      IsOn(globals[name+"enabled"]),
-		On:           IsOn(globals[name+"status"]),
-		WaitForCount: int(Number(globals[d.waitCount()])),
-		Clients:      int(Number(globals[name+"clients"])),
-		NoTx:         Number(globals[name+"no_tx"]),
-		YesTx:        Number(globals[name+"yes_tx"]),
-		WaitSessions: int(Number(globals[name+"wait_sessions"])),
+		Enabled:      flavor.IsOn(globals[name+"enabled"]),
+		On:           flavor.IsOn(globals[name+"status"]),
+		WaitForCount: int(flavor.Number(globals[d.waitCount()])),
+		Clients:      int(flavor.Number(globals[name+"clients"])),
+		NoTx:         flavor.Number(globals[name+"no_tx"]),
+		YesTx:        flavor.Number(globals[name+"yes_tx"]),
+		WaitSessions: int(flavor.Number(globals[name+"wait_sessions"])),
 		Lenient: d.sourcePlugin && (globals[name+"timeout"] != ackTimeout ||
-			!IsOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
+			!flavor.IsOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
 	}
 }
 
-func (d mysqlSemiSync) RequireAcks(ctx context.Context, q Querier, exec Execer, k int) error {
+func (d semiSyncPart) RequireAcks(ctx context.Context, q flavor.Querier, exec flavor.Execer, k int) error {
 	sets, err := q.Sets(ctx, d.selectVariables())
 	if err != nil {
 		return err
@@ -51,7 +53,7 @@ func (d mysqlSemiSync) RequireAcks(ctx context.Context, q Querier, exec Execer, 
 		if !strings.EqualFold(have[name], value) {
 			literal := value
 			if name == d.semiSourceVar("wait_point") {
-				literal = Quote(value)
+				literal = flavor.Quote(value)
 			}
 			set = append(set, "GLOBAL "+name+" = "+literal)
 		}
@@ -71,17 +73,17 @@ func (d mysqlSemiSync) RequireAcks(ctx context.Context, q Querier, exec Execer, 
 	return exec(ctx, "SET "+strings.Join(set, ", "))
 }
 
-func (d mysqlSemiSync) Poison(ctx context.Context, _ Querier, exec Execer) error {
+func (d semiSyncPart) Poison(ctx context.Context, _ flavor.Querier, exec flavor.Execer) error {
 	return exec(ctx, fmt.Sprintf("SET GLOBAL %s = %d", d.waitCount(), poisonCount))
 }
 
-func (mysqlSemiSync) TrackingSetup() string {
-	return SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
+func (semiSyncPart) TrackingSetup() string {
+	return flavor.SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
 }
 
 // CommitEvidence reads variables with @@global, because performance_schema.global_variables can block (see [HomeSchema]).
-func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error) {
-	var e CommitEvidence
+func (d semiSyncPart) CommitEvidence(ctx context.Context, q flavor.Querier, gtid string) (flavor.CommitEvidence, error) {
+	var e flavor.CommitEvidence
 	if !d.sourcePlugin {
 		err := q.One(ctx, []any{&e.Executed}, "SELECT GTID_SUBSET(?, @@global.gtid_executed)", gtid)
 		return e, err
@@ -94,9 +96,9 @@ func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid strin
 				return err
 			}
 			if strings.EqualFold(name, status) {
-				e.On = IsOn(value)
+				e.On = flavor.IsOn(value)
 			} else {
-				e.Fallbacks = Number(value)
+				e.Fallbacks = flavor.Number(value)
 			}
 		}
 		return nil
@@ -105,24 +107,24 @@ func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid strin
 	return e, err
 }
 
-func (mysqlSemiSync) HeldByReplica(context.Context, Querier) (setup string, held bool, err error) {
+func (semiSyncPart) HeldByReplica(context.Context, flavor.Querier) (setup string, held bool, err error) {
 	return "", false, nil
 }
 
-func (mysqlSemiSync) NewestDump(ctx context.Context, q Querier, within time.Duration) (id uint64, err error) {
+func (semiSyncPart) NewestDump(ctx context.Context, q flavor.Querier, within time.Duration) (id uint64, err error) {
 	err = q.One(ctx, []any{&id}, `SELECT COALESCE(MAX(PROCESSLIST_ID), 0) FROM performance_schema.threads
  WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_TIME <= ?`, int(within.Seconds())+1)
 	return id, err
 }
 
-func (mysqlSemiSync) DumpSessions(ctx context.Context, q Querier, replicaUUID, account string) ([]uint64, error) {
+func (semiSyncPart) DumpSessions(ctx context.Context, q flavor.Querier, replicaUUID, account string) ([]uint64, error) {
 	return q.IDs(ctx, `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t
  JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
- WHERE u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid', '`+AcksFor+`') AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND <> 'Sleep'
+ WHERE u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid', '`+flavor.AcksFor+`') AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND <> 'Sleep'
  UNION SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_USER <> ''`, replicaUUID, account)
 }
 
-func (mysqlSemiSync) ReceivingAgents(ctx context.Context, q Querier) (n int, err error) {
-	err = q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+AcksFor+"'")
+func (semiSyncPart) ReceivingAgents(ctx context.Context, q flavor.Querier) (n int, err error) {
+	err = q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+flavor.AcksFor+"'")
 	return n, err
 }

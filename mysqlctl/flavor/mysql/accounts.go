@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // userConnections is the connection limit of ha's accounts, far more than the agents ever open. It cannot
@@ -14,28 +16,28 @@ import (
 const userConnections = 100000
 
 // isReplicationAccount selects the members' replication accounts in mysql.user.
-const isReplicationAccount = "INSTR(User, '" + ReplicationUserPrefix + "') = 1 AND Host = '%'"
+const isReplicationAccount = "INSTR(User, '" + flavor.ReplicationUserPrefix + "') = 1 AND Host = '%'"
 
-type mysqlAccounts struct{ dialect }
+type accountsPart struct{ dialect }
 
-func (d mysqlAccounts) AuthPlugin() string {
+func (d accountsPart) AuthPlugin() string {
 	if d.atLeast(8, 0, 4) {
-		return CachingSHA2Password
+		return flavor.CachingSHA2Password
 	}
-	return NativePassword
+	return flavor.NativePassword
 }
 
 // identified returns the clause that sets an account's password.
-func (d mysqlAccounts) identified(l Login) string {
-	literal := Quote(l.Hash)
+func (d accountsPart) identified(l flavor.Login) string {
+	literal := flavor.Quote(l.Hash)
 	if d.atLeast(8, 0, 17) { // the hash contains control characters
 		literal = "0x" + hex.EncodeToString([]byte(l.Hash))
 	}
-	return "IDENTIFIED WITH " + Quote(d.AuthPlugin()) + " AS " + literal
+	return "IDENTIFIED WITH " + flavor.Quote(d.AuthPlugin()) + " AS " + literal
 }
 
 // limits returns the clauses that exempt an account from the server's limits.
-func (d mysqlAccounts) limits() string {
+func (d accountsPart) limits() string {
 	clauses := fmt.Sprintf("WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS %d PASSWORD EXPIRE NEVER", userConnections)
 	if d.atLeast(8, 0, 19) {
 		clauses += " FAILED_LOGIN_ATTEMPTS 0 PASSWORD_LOCK_TIME 0"
@@ -45,23 +47,23 @@ func (d mysqlAccounts) limits() string {
 
 // unlimited returns an SQL condition on mysql.user that holds for accounts with ha's authentication plugin
 // and without resource limits or password expiry.
-func (d mysqlAccounts) unlimited() string {
-	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')", Quote(d.AuthPlugin()), userConnections)
+func (d accountsPart) unlimited() string {
+	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')", flavor.Quote(d.AuthPlugin()), userConnections)
 }
 
 // hasDynamicPrivileges reports whether this version has privileges such as BACKUP_ADMIN. Older versions use SUPER.
-func (d mysqlAccounts) hasDynamicPrivileges() bool { return d.atLeast(8, 0, 17) }
+func (d accountsPart) hasDynamicPrivileges() bool { return d.atLeast(8, 0, 17) }
 
 // definerPrivileges returns the privileges needed to name another account, even a missing one, as a DEFINER.
-func (d mysqlAccounts) definerPrivileges() string {
+func (d accountsPart) definerPrivileges() string {
 	if d.atLeast(8, 2, 0) {
 		return "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER"
 	}
 	return "SET_USER_ID"
 }
 
-func (d mysqlAccounts) AgentAccount(l Login, extra []string) []string {
-	who := Quote(l.User) + "@'localhost'"
+func (d accountsPart) AgentAccount(l flavor.Login, extra []string) []string {
+	who := flavor.Quote(l.User) + "@'localhost'"
 	statements := []string{
 		"CREATE USER IF NOT EXISTS " + who + " " + d.identified(l),
 		"ALTER USER " + who + " " + d.identified(l) + " REQUIRE NONE " + d.limits() + " ACCOUNT UNLOCK",
@@ -86,8 +88,8 @@ func (d mysqlAccounts) AgentAccount(l Login, extra []string) []string {
 	return statements
 }
 
-func (d mysqlAccounts) ReplicationAccount(l Login, requireTLS bool) []string {
-	who := Quote(l.User) + "@'%'"
+func (d accountsPart) ReplicationAccount(l flavor.Login, requireTLS bool) []string {
+	who := flavor.Quote(l.User) + "@'%'"
 	privileges, _ := d.ReplicationPrivileges()
 	require := " REQUIRE NONE "
 	if requireTLS {
@@ -100,7 +102,7 @@ func (d mysqlAccounts) ReplicationAccount(l Login, requireTLS bool) []string {
 	}
 }
 
-func (d mysqlAccounts) ReplicationPrivileges() (privileges, grants []string) {
+func (d accountsPart) ReplicationPrivileges() (privileges, grants []string) {
 	privileges, grants = []string{"REPLICATION SLAVE"}, []string{"REPLICATION SLAVE ON *.*"}
 	if d.hasDynamicPrivileges() {
 		// With CONNECTION_ADMIN the server does not run init_connect for this account. Otherwise an
@@ -111,12 +113,12 @@ func (d mysqlAccounts) ReplicationPrivileges() (privileges, grants []string) {
 	return privileges, grants
 }
 
-func (d mysqlAccounts) SetPassword(l Login, o AccountOptions) string {
+func (d accountsPart) SetPassword(l flavor.Login, o flavor.AccountOptions) string {
 	statement := "ALTER USER "
 	if o.Create {
 		statement = "CREATE USER IF NOT EXISTS " // a replica may already have it
 	}
-	statement += Quote(l.User) + "@'%' " + d.identified(l)
+	statement += flavor.Quote(l.User) + "@'%' " + d.identified(l)
 	if o.RequireTLS {
 		statement += " REQUIRE SSL"
 	}
@@ -126,20 +128,20 @@ func (d mysqlAccounts) SetPassword(l Login, o AccountOptions) string {
 	return statement
 }
 
-func (d mysqlAccounts) UserAccount(l Login, host string) []string {
-	account := Quote(l.User) + "@" + Quote(host) + " " + d.identified(l)
+func (d accountsPart) UserAccount(l flavor.Login, host string) []string {
+	account := flavor.Quote(l.User) + "@" + flavor.Quote(host) + " " + d.identified(l)
 	return []string{"CREATE USER IF NOT EXISTS " + account, "ALTER USER " + account}
 }
 
-func (mysqlAccounts) SetLocked(user string, locked bool) string {
+func (accountsPart) SetLocked(user string, locked bool) string {
 	word := "UNLOCK"
 	if locked {
 		word = "LOCK"
 	}
-	return "ALTER USER " + Quote(user) + "@'%' ACCOUNT " + word
+	return "ALTER USER " + flavor.Quote(user) + "@'%' ACCOUNT " + word
 }
 
-func (mysqlAccounts) Account(ctx context.Context, q Querier, user string) (exists, locked bool, err error) {
+func (accountsPart) Account(ctx context.Context, q flavor.Querier, user string) (exists, locked bool, err error) {
 	var flag string
 	err = q.One(ctx, []any{&flag}, "SELECT account_locked FROM mysql.user WHERE User = ? AND Host = '%'", user)
 	if errors.Is(err, sql.ErrNoRows) {
@@ -148,39 +150,39 @@ func (mysqlAccounts) Account(ctx context.Context, q Querier, user string) (exist
 	return err == nil, flag == "Y", err
 }
 
-func (d mysqlAccounts) Unlimited(ctx context.Context, q Querier, user string) (is bool, err error) {
+func (d accountsPart) Unlimited(ctx context.Context, q flavor.Querier, user string) (is bool, err error) {
 	err = q.One(ctx, []any{&is}, "SELECT COALESCE("+d.unlimited()+", 0) FROM mysql.user WHERE User = ? AND Host = '%'", user)
 	return is, err
 }
 
-func (d mysqlAccounts) ReplicationAccounts(ctx context.Context, q Querier, filter AccountFilter) ([]string, error) {
+func (d accountsPart) ReplicationAccounts(ctx context.Context, q flavor.Querier, filter flavor.AccountFilter) ([]string, error) {
 	query := `SELECT User FROM mysql.user WHERE ` + isReplicationAccount
 	switch filter {
-	case LockedAccounts:
+	case flavor.LockedAccounts:
 		query += ` AND account_locked = 'Y' ORDER BY User`
-	case UsableAccounts:
+	case flavor.UsableAccounts:
 		whole := "Repl_slave_priv = 'Y'"
 		if d.hasDynamicPrivileges() {
 			whole += " AND 2 = (SELECT COUNT(*) FROM mysql.global_grants g WHERE g.USER = u.User AND g.HOST = u.Host AND g.PRIV IN ('BACKUP_ADMIN', 'CONNECTION_ADMIN'))"
 		}
 		query = `SELECT User FROM mysql.user u WHERE ` + isReplicationAccount + ` AND account_locked = 'N' AND ` + d.unlimited() + ` AND ` + whole + ` ORDER BY User`
-	case AccountsWithTLS:
+	case flavor.AccountsWithTLS:
 		query += ` AND ssl_type <> ''`
-	case AccountsWithoutTLS:
+	case flavor.AccountsWithoutTLS:
 		query += ` AND ssl_type = ''`
 	}
-	return Column[string](ctx, q, query)
+	return flavor.Column[string](ctx, q, query)
 }
 
-func (mysqlAccounts) HasUserAccounts(ctx context.Context, q Querier, except ...string) (bool, error) {
+func (accountsPart) HasUserAccounts(ctx context.Context, q flavor.Querier, except ...string) (bool, error) {
 	var others int
 	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema')
- OR FIND_IN_SET(User, `+Quote(strings.Join(except, ","))+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
+ OR FIND_IN_SET(User, `+flavor.Quote(strings.Join(except, ","))+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
 	return others > 0, err
 }
 
-func (mysqlAccounts) LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error) {
-	return Collect(ctx, q, func(rows *sql.Rows, l *LockedOut) error {
+func (accountsPart) LockedOutAccounts(ctx context.Context, q flavor.Querier) ([]flavor.LockedOut, error) {
+	return flavor.Collect(ctx, q, func(rows *sql.Rows, l *flavor.LockedOut) error {
 		return rows.Scan(&l.Plugin, &l.Accounts, &l.Example)
 	}, `SELECT plugin, COUNT(*), MIN(CONCAT(User, '@', Host)) FROM mysql.user
 WHERE account_locked = 'N' AND plugin <> '' AND CAST(LOWER(plugin) AS BINARY) NOT IN
@@ -188,7 +190,7 @@ WHERE account_locked = 'N' AND plugin <> '' AND CAST(LOWER(plugin) AS BINARY) NO
 GROUP BY plugin ORDER BY plugin`)
 }
 
-func (mysqlAccounts) PluginUsers(ctx context.Context, q Querier) (map[string]string, error) {
+func (accountsPart) PluginUsers(ctx context.Context, q flavor.Querier) (map[string]string, error) {
 	rows, err := q.Text(ctx, "SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
 	users := make(map[string]string)
 	for _, v := range rows {
@@ -197,7 +199,7 @@ func (mysqlAccounts) PluginUsers(ctx context.Context, q Querier) (map[string]str
 	return users, err
 }
 
-func (mysqlAccounts) HasTLS(ctx context.Context, q Querier) (bool, error) {
+func (accountsPart) HasTLS(ctx context.Context, q flavor.Querier) (bool, error) {
 	var notAfter string
 	err := q.One(ctx, []any{&notAfter}, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after'")
 	if errors.Is(err, sql.ErrNoRows) {
@@ -206,7 +208,7 @@ func (mysqlAccounts) HasTLS(ctx context.Context, q Querier) (bool, error) {
 	return notAfter != "", err
 }
 
-func (mysqlAccounts) RootBySocket(osUser string) (string, error) {
+func (accountsPart) RootBySocket(osUser string) (string, error) {
 	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
-		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS " + Quote(osUser) + ";\n", nil
+		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS " + flavor.Quote(osUser) + ";\n", nil
 }

@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"context"
@@ -7,25 +7,17 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-type mysqlGTIDs struct{}
+type gtidsPart struct{}
 
-// ReadSet returns the GTID set that a query selects.
-func ReadSet(ctx context.Context, q Querier, query string) (gtid.Set, error) {
-	var text string
-	if err := q.One(ctx, []any{&text}, query); err != nil {
-		return gtid.Set{}, err
-	}
-	return gtid.Parse(text)
+func (gtidsPart) Executed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
+	return flavor.ReadSet(ctx, q, "SELECT @@global.gtid_executed")
 }
 
-func (mysqlGTIDs) Executed(ctx context.Context, q Querier) (gtid.Set, error) {
-	return ReadSet(ctx, q, "SELECT @@global.gtid_executed")
-}
-
-func (mysqlGTIDs) History(ctx context.Context, q Querier) (executed, purged gtid.Set, err error) {
+func (gtidsPart) History(ctx context.Context, q flavor.Querier) (executed, purged gtid.Set, err error) {
 	var texts [2]string
 	if err = q.One(ctx, []any{&texts[0], &texts[1]}, "SELECT @@global.gtid_executed, @@global.gtid_purged"); err != nil {
 		return executed, purged, fmt.Errorf("read gtid_executed and gtid_purged: %w", err)
@@ -36,9 +28,9 @@ func (mysqlGTIDs) History(ctx context.Context, q Querier) (executed, purged gtid
 	return executed, purged, err
 }
 
-func (mysqlGTIDs) Position(ctx context.Context, q Querier) (pos Position, running int, err error) {
+func (gtidsPart) Position(ctx context.Context, q flavor.Querier) (pos flavor.Position, running int, err error) {
 	err = q(ctx, func(rows *sql.Rows) error {
-		pos, running = Position{}, 0
+		pos, running = flavor.Position{}, 0
 		for {
 			for rows.Next() {
 				var kind, text string
@@ -71,26 +63,26 @@ func (mysqlGTIDs) Position(ctx context.Context, q Querier) (pos Position, runnin
 }
 
 // Committing finds nothing, because MySQL adds a GTID to gtid_executed after the commit.
-func (g mysqlGTIDs) Committing(ctx context.Context, q Querier) (executed, committing gtid.Set, err error) {
+func (g gtidsPart) Committing(ctx context.Context, q flavor.Querier) (executed, committing gtid.Set, err error) {
 	executed, err = g.Executed(ctx, q)
 	return executed, committing, err
 }
 
 // LogPassed returns nothing, because MySQL logs an empty transaction for each GTID that changes nothing.
-func (mysqlGTIDs) LogPassed(context.Context, Querier) ([]string, error) { return nil, nil }
+func (gtidsPart) LogPassed(context.Context, flavor.Querier) ([]string, error) { return nil, nil }
 
-func (mysqlGTIDs) WaitExecuted(ctx context.Context, q Querier, set gtid.Set, timeout time.Duration) error {
+func (gtidsPart) WaitExecuted(ctx context.Context, q flavor.Querier, set gtid.Set, timeout time.Duration) error {
 	return q.One(ctx, []any{new(int)}, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)", set.String(), timeout.Seconds())
 }
 
-func (mysqlGTIDs) AddExecuted(ctx context.Context, exec Execer, missing gtid.Set) error {
-	return exec(ctx, "SET GLOBAL gtid_purged = "+Quote("+"+missing.String()))
+func (gtidsPart) AddExecuted(ctx context.Context, exec flavor.Execer, missing gtid.Set) error {
+	return exec(ctx, "SET GLOBAL gtid_purged = "+flavor.Quote("+"+missing.String()))
 }
 
-func (mysqlGTIDs) CommitEmpty(ctx context.Context, commit Execer, gtids []string) error {
+func (gtidsPart) CommitEmpty(ctx context.Context, commit flavor.Execer, gtids []string) error {
 	var all strings.Builder
 	for _, one := range gtids {
-		all.WriteString("SET gtid_next = " + Quote(one) + "; BEGIN; COMMIT; ")
+		all.WriteString("SET gtid_next = " + flavor.Quote(one) + "; BEGIN; COMMIT; ")
 	}
 	return commit(ctx, all.String()+"SET gtid_next = 'AUTOMATIC'")
 }

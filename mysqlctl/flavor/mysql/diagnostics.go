@@ -1,4 +1,4 @@
-package flavor
+package mysql
 
 import (
 	"cmp"
@@ -8,26 +8,28 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
-type mysqlDiagnostics struct{ dialect }
+type diagnosticsPart struct{ dialect }
 
 // firstNames reads up to MaxNames+1 values of a query. It also sets a timeout in the server, because on
 // cancellation the driver only closes the connection and the query would keep running.
-func firstNames(ctx context.Context, q Querier, query string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, DiagnosticTimeout)
+func firstNames(ctx context.Context, q flavor.Querier, query string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
-	query = strings.Replace(query, "SELECT ", fmt.Sprintf("SELECT /*+ MAX_EXECUTION_TIME(%d) */ ", DiagnosticTimeout.Milliseconds()), 1)
-	return Collect(ctx, q, func(rows *sql.Rows, name *string) error {
+	query = strings.Replace(query, "SELECT ", fmt.Sprintf("SELECT /*+ MAX_EXECUTION_TIME(%d) */ ", flavor.DiagnosticTimeout.Milliseconds()), 1)
+	return flavor.Collect(ctx, q, func(rows *sql.Rows, name *string) error {
 		var value sql.NullString
 		err := rows.Scan(&value)
 		*name = value.String
 		return err
-	}, fmt.Sprintf("%s LIMIT %d", query, MaxNames+1))
+	}, fmt.Sprintf("%s LIMIT %d", query, flavor.MaxNames+1))
 }
 
 // userSchemas is an SQL condition that excludes the system schemas.
-const userSchemas = "NOT IN " + SystemSchemas
+const userSchemas = "NOT IN " + flavor.SystemSchemas
 
 // noDefiner is an SQL condition that holds if an object's DEFINER matches no account. The account 'app'@'%'
 // matches the definer 'app'@'10.0.0.5', and an account with a netmask is assumed to match any host.
@@ -38,18 +40,18 @@ type hazard struct{ query, explanation string }
 
 // hazards holds the checks that are the same for all versions. Their queries avoid table statistics,
 // because reading those would open every table.
-var hazards = map[Hazard]hazard{
-	TablesWithoutKey: {`SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) FROM information_schema.TABLES t
+var hazards = map[flavor.Hazard]hazard{
+	flavor.TablesWithoutKey: {`SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) FROM information_schema.TABLES t
  WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.ENGINE = 'InnoDB' AND t.TABLE_SCHEMA ` + userSchemas + ` AND NOT EXISTS (SELECT 1 FROM information_schema.STATISTICS s
  WHERE s.TABLE_SCHEMA = t.TABLE_SCHEMA AND s.TABLE_NAME = t.TABLE_NAME AND s.NON_UNIQUE = 0 AND s.NULLABLE <> 'YES')`,
 		"no primary key: to replicate these tables, a replica reads the whole table for each row that changes"},
-	NonTransactionalTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ENGINE, ')') FROM information_schema.TABLES
+	flavor.NonTransactionalTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ENGINE, ')') FROM information_schema.TABLES
  WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE IN ('MyISAM', 'ARCHIVE', 'CSV', 'MRG_MYISAM')`,
 		"not in InnoDB: these tables are not transactional, and a crash may damage them"},
-	MemoryTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES
+	flavor.MemoryTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES
  WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE = 'MEMORY'`,
 		"MEMORY tables: their rows may be lost when mysqld stops on the primary"},
-	MissingDefiners: {`SELECT CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME, ' (', DEFINER, ')') FROM information_schema.EVENTS
+	flavor.MissingDefiners: {`SELECT CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME, ' (', DEFINER, ')') FROM information_schema.EVENTS
  WHERE STATUS <> 'DISABLED' AND ` + noDefiner + `
  UNION ALL SELECT CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME, ' (', DEFINER, ')') FROM information_schema.TRIGGERS
  WHERE TRIGGER_SCHEMA <> 'sys' AND ` + noDefiner + `
@@ -58,10 +60,10 @@ var hazards = map[Hazard]hazard{
  UNION ALL SELECT CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME, ' (', DEFINER, ')') FROM information_schema.VIEWS
  WHERE TABLE_SCHEMA <> 'sys' AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner,
 		"defined by accounts that do not exist: these objects fail whenever they are used"},
-	OtherManager: {`SELECT CONCAT(MEMBER_HOST, ':', MEMBER_PORT) FROM performance_schema.replication_group_members
+	flavor.OtherManager: {`SELECT CONCAT(MEMBER_HOST, ':', MEMBER_PORT) FROM performance_schema.replication_group_members
  WHERE MEMBER_ID <> '' AND MEMBER_STATE <> 'OFFLINE'`,
 		"members of a replication group, which elects its own primary: run STOP GROUP_REPLICATION, and remove the plugin from the configuration"},
-	LoginsWithoutTLS: {`SELECT DISTINCT CONCAT(t.PROCESSLIST_USER, '@', t.PROCESSLIST_HOST) FROM performance_schema.threads t
+	flavor.LoginsWithoutTLS: {`SELECT DISTINCT CONCAT(t.PROCESSLIST_USER, '@', t.PROCESSLIST_HOST) FROM performance_schema.threads t
  JOIN performance_schema.session_connect_attrs a ON a.PROCESSLIST_ID = t.PROCESSLIST_ID AND a.ATTR_NAME = '_client_name'
  WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
  AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
@@ -69,14 +71,14 @@ var hazards = map[Hazard]hazard{
 		"logged in without TLS: with caching_sha2_password, such logins work only while the server has the password cached. After a failover they fail, unless the client is allowed to request the server's public key"},
 }
 
-func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard) ([]string, string, error) {
+func (d diagnosticsPart) FindHazard(ctx context.Context, q flavor.Querier, kind flavor.Hazard) ([]string, string, error) {
 	h := hazards[kind]
 	switch {
-	case kind == TablesWithoutKey && !d.atLeast(8, 0, 0): // too slow on 5.7, which would read all indexes again for each table
+	case kind == flavor.TablesWithoutKey && !d.atLeast(8, 0, 0): // too slow on 5.7, which would read all indexes again for each table
 		return nil, "", nil
-	case kind == DeprecatedLogins && d.atLeast(8, 0, 4): // older versions have no replacement for mysql_native_password
+	case kind == flavor.DeprecatedLogins && d.atLeast(8, 0, 4): // older versions have no replacement for mysql_native_password
 		h = d.nativeLogins()
-	case kind == DeprecatedSemiSync && d.source == "source":
+	case kind == flavor.DeprecatedSemiSync && d.source == "source":
 		h = d.oldSemiSync()
 	case h.query == "":
 		return nil, "", nil
@@ -86,7 +88,7 @@ func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard
 }
 
 // nativeLogins finds the accounts that use mysql_native_password.
-func (d mysqlDiagnostics) nativeLogins() hazard {
+func (d diagnosticsPart) nativeLogins() hazard {
 	text := "MySQL 8.4 disables that authentication plugin by default and MySQL 9 removes it, so these accounts cannot log in after an upgrade"
 	switch {
 	case d.atLeast(9, 0, 0):
@@ -98,7 +100,7 @@ func (d mysqlDiagnostics) nativeLogins() hazard {
 }
 
 // oldSemiSync finds semi-sync plugins that are installed under the names used before MySQL 8.0.26.
-func (d mysqlDiagnostics) oldSemiSync() hazard {
+func (d diagnosticsPart) oldSemiSync() hazard {
 	text := "these semi-sync plugins are installed under their old names and conflict with the current plugins, so ha starts mysqld with the old plugins disabled"
 	if d.atLeast(9, 0, 0) {
 		text = "these plugins are still installed, but were removed from this version of MySQL: mysqld logs an error at each start"
@@ -107,9 +109,9 @@ func (d mysqlDiagnostics) oldSemiSync() hazard {
  UNION SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_NAME IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')`, text}
 }
 
-func (mysqlDiagnostics) ExternalReaders(ctx context.Context, q Querier) ([]string, error) {
+func (diagnosticsPart) ExternalReaders(ctx context.Context, q flavor.Querier) ([]string, error) {
 	return firstNames(ctx, q, `SELECT DISTINCT CONCAT(PROCESSLIST_USER, '@', PROCESSLIST_HOST) FROM performance_schema.threads
- WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
+ WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+flavor.ReplicationUserPrefix+`') <> 1`)
 }
 
 // unloadedTablespaces selects the tablespaces that are in the data dictionary but that InnoDB has not loaded. With
@@ -117,7 +119,7 @@ func (mysqlDiagnostics) ExternalReaders(ctx context.Context, q Querier) ([]strin
 const unloadedTablespaces = `SELECT TABLESPACE_NAME FROM information_schema.FILES WHERE ENGINE = 'InnoDB' AND FILE_TYPE IS NULL
  /*!80021 AND @@global.innodb_validate_tablespace_paths */`
 
-func (d mysqlDiagnostics) UnreadableTablespaces(ctx context.Context, q Querier) ([]string, error) {
+func (d diagnosticsPart) UnreadableTablespaces(ctx context.Context, q flavor.Querier) ([]string, error) {
 	if !d.atLeast(8, 0, 14) {
 		return nil, nil
 	}
@@ -128,7 +130,7 @@ func (d mysqlDiagnostics) UnreadableTablespaces(ctx context.Context, q Querier) 
  (SELECT CAST(NAME AS BINARY) FROM information_schema.INNODB_TABLESPACES WHERE STATE = 'discarded') ORDER BY 1`)
 }
 
-func (mysqlDiagnostics) CertificateExpiry(ctx context.Context, q Querier) (time.Time, error) {
+func (diagnosticsPart) CertificateExpiry(ctx context.Context, q flavor.Querier) (time.Time, error) {
 	values, err := firstNames(ctx, q, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after' AND VARIABLE_VALUE <> ''")
 	if err != nil || len(values) == 0 {
 		return time.Time{}, err
@@ -142,18 +144,18 @@ const ackingReplicas = `SELECT 'acking' AS kind, u.VARIABLE_VALUE AS uuid FROM p
  JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID AND u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid')
  JOIN performance_schema.user_variables_by_thread a ON a.THREAD_ID = t.THREAD_ID AND a.VARIABLE_NAME IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave')
  WHERE t.PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND a.VARIABLE_VALUE = '1'
- AND NOT EXISTS (SELECT 1 FROM performance_schema.user_variables_by_thread f WHERE f.THREAD_ID = t.THREAD_ID AND f.VARIABLE_NAME = '` + AcksFor + `')`
+ AND NOT EXISTS (SELECT 1 FROM performance_schema.user_variables_by_thread f WHERE f.THREAD_ID = t.THREAD_ID AND f.VARIABLE_NAME = '` + flavor.AcksFor + `')`
 
-func (d mysqlDiagnostics) ServerIDs(ctx context.Context, q Querier) (ServerIDs, error) {
+func (d diagnosticsPart) ServerIDs(ctx context.Context, q flavor.Querier) (flavor.ServerIDs, error) {
 	attached := "SHOW REPLICAS"
 	if !d.atLeast(8, 0, 22) {
 		attached = "SHOW SLAVE HOSTS"
 	}
 	sets, err := q.Sets(ctx, "SELECT 'own' AS kind, @@global.server_id AS id; "+d.showReplica()+"; "+ackingReplicas+"; "+attached)
 	if err != nil || len(sets["own"]) != 1 {
-		return ServerIDs{}, err
+		return flavor.ServerIDs{}, err
 	}
-	ids, listed := ServerIDs{Own: sets["own"][0]["id"]}, map[string]bool{}
+	ids, listed := flavor.ServerIDs{Own: sets["own"][0]["id"]}, map[string]bool{}
 	for _, r := range sets["replica"] { // the rows of both SHOW statements
 		id, who := r["Source_Server_Id"], "its source "+r["Source_Host"]
 		if uuid := r["Replica_UUID"]; uuid != "" {
@@ -165,7 +167,7 @@ func (d mysqlDiagnostics) ServerIDs(ctx context.Context, q Querier) (ServerIDs, 
 			return ids, nil
 		}
 	}
-	if i := slices.IndexFunc(sets["acking"], func(r Row) bool { return !listed[strings.ToLower(r["uuid"])] }); i >= 0 {
+	if i := slices.IndexFunc(sets["acking"], func(r flavor.Row) bool { return !listed[strings.ToLower(r["uuid"])] }); i >= 0 {
 		ids.Unlisted = sets["acking"][i]["uuid"]
 	}
 	return ids, nil
@@ -173,7 +175,7 @@ func (d mysqlDiagnostics) ServerIDs(ctx context.Context, q Querier) (ServerIDs, 
 
 // accountQueries each select a user, a host, and some attributes or privileges of that account.
 var accountQueries = []string{
-	`SELECT User, Host, IF(Host IN ` + LocalHosts + `, '', CONCAT(plugin, ' ', HEX(COALESCE(authentication_string, '')))), account_locked,
+	`SELECT User, Host, IF(Host IN ` + flavor.LocalHosts + `, '', CONCAT(plugin, ' ', HEX(COALESCE(authentication_string, '')))), account_locked,
  ssl_type, ssl_cipher, x509_issuer, x509_subject, max_questions, max_updates, max_connections, max_user_connections,
  Select_priv, Insert_priv, Update_priv, Delete_priv, Create_priv, Drop_priv, Reload_priv, Shutdown_priv, Process_priv, File_priv, Grant_priv,
  References_priv, Index_priv, Alter_priv, Show_db_priv, Super_priv, Create_tmp_table_priv, Lock_tables_priv, Execute_priv, Repl_slave_priv,
@@ -196,8 +198,8 @@ var roleQueries = []string{
 const dynamicPrivileges = `SELECT g.USER, g.HOST, g.PRIV, g.WITH_GRANT_OPTION FROM mysql.global_grants g
  JOIN mysql.user u ON u.User = g.USER AND u.Host = g.HOST WHERE u.Super_priv = 'N'`
 
-func (d mysqlDiagnostics) Comparison() Comparison {
-	c := Comparison{
+func (d diagnosticsPart) Comparison() flavor.Comparison {
+	c := flavor.Comparison{
 		Begin: "SET SESSION transaction_isolation = 'REPEATABLE-READ', innodb_lock_wait_timeout = 1, lock_wait_timeout = 1",
 		ShowAll: "SET SESSION sql_quote_show_create = 1, show_create_table_verbosity = 0" +
 			" /*!80018 , show_create_table_skip_secondary_engine = 0 */ /*!80030 , show_gipk_in_create_table_and_information_schema = 1 */",
