@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ha/agent/localdb"
+	"ha/agent/node/nodetest"
 	"ha/internal/config"
 	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
@@ -132,7 +133,7 @@ func (h *bubbleHost) start() {
 	proc := h.proc
 	a.sys.mysqld = func(c mysqlctl.Config) localdb.Base {
 		fake := fakeSQL{s: b.db.server(c.DataDir, h.ip), gone: proc.Dead()}
-		return localdb.Base{Mysqld: fake, ReadID: fake.ServerID}
+		return localdb.Base{Server: nodetest.Parts(fake), ReadID: fake.ServerID}
 	}
 	a.Step = func(step string) {
 		b.mu.Lock()

@@ -13,9 +13,9 @@ import (
 	"ha/agent/membership"
 	"ha/agent/membership/recovery"
 	"ha/agent/monitor"
+	"ha/agent/node"
 	"ha/agent/notify"
 	"ha/agent/restart"
-	"ha/agent/restart/pending"
 	"ha/agent/restart/rolling"
 	"ha/agent/routers"
 	"ha/agent/secrets"
@@ -23,6 +23,7 @@ import (
 	"ha/backup/scheduler"
 	"ha/internal/api/routing"
 	"ha/internal/wire"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -77,33 +78,60 @@ func (a *Agent) routerTrust(id raftfsm.NodeID) routing.Trust {
 	return routing.Trust{}
 }
 
-// build lists the components of a node that has joined. To add a feature, add a line here.
-func (a *Agent) build(s raftfsm.State, db database) []component.Component {
+// build lists the components of a node that has joined. To add a feature, add a line here. It also sets the
+// callbacks in c that one particular component answers.
+func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.Component {
 	env, e := a.env, &a.early
+	var logs *mysqlctl.Binlogs
+	if db.admin != nil {
+		logs = db.admin.Binlogs
+	}
 	archive := binlogs.NewArchive(env, db.admin)
+	if archive != nil {
+		c.AwaitArchived = archive.AwaitArchived
+	}
+	addresses := endpoint.NewAddresses(env)
+	if addresses != nil {
+		c.Lead, c.Leave = addresses.Lead, addresses.Leave
+	}
+	copies := transfer.New(env, s)
+	if copies != nil {
+		c.Stream, c.NoCopy, c.Refill, c.BackingUp = copies.StreamCopy, copies.NoCopy, copies.RefillRows, copies.BackingUp
+	}
 	return configured(
-		archive,
-		binlogs.NewPurger(env, db.admin, archive),
-		binlogs.NewSearch(env, db.admin),
-		binlogs.NewCopy(env, db.admin),
+		optional(archive),
+		binlogs.NewPurger(env, logs, archive),
+		binlogs.NewSearch(env, logs),
+		binlogs.NewCopy(env, logs),
 		db.certs,
-		db.witnessLog,
-		endpoint.NewAddresses(env),
+		db.acks,
+		optional(addresses),
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
-		pending.New(env, db.admin),
+		db.pending,
 		rolling.New(env, a.conn.Coordinator),
 		firststart.New(env, db.admin, a.firstStart),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
 		component.Loop(e.members.RunAsMember),
-		transfer.New(env, s),
-		integrity.NewService(e.comparer, db.admin, e.members.Announce), // must come after transfer, because it adds to transfer's list of copy methods
+		optional(copies),
+		integrity.NewService(e.comparer, db.admin, e.members.Announce),
 	)
 }
 
 // configured drops the nil entries, which stand for features that are turned off.
 func configured(all ...component.Component) []component.Component {
 	return slices.DeleteFunc(all, func(c component.Component) bool { return c == nil })
+}
+
+// optional returns c as a component, or nil if c is a nil pointer.
+func optional[T any, P interface {
+	*T
+	component.Component
+}](c P) component.Component {
+	if c == nil {
+		return nil
+	}
+	return c
 }
 
 // only returns the components that implement the optional interface T.

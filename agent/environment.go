@@ -8,6 +8,7 @@ import (
 
 	"ha/agent/localdb"
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/internal/wire"
 	"ha/mysqlctl"
 )
@@ -24,7 +25,7 @@ type environment struct {
 func realHost(log *slog.Logger) environment {
 	return environment{local: listenUnix, version: mysqlctl.InstalledVersion, mysqld: func(c mysqlctl.Config) localdb.Base {
 		s := mysqlctl.New(c, log)
-		return localdb.Base{Mysqld: s, ReadID: s.ServerID, Admin: s}
+		return localdb.Base{Server: mysqld.Of(s), ReadID: s.Files.ServerID, Admin: s}
 	}}
 }
 

@@ -14,6 +14,8 @@ import (
 	"ha/agent/component"
 	"ha/agent/localdb"
 	"ha/agent/node"
+	"ha/agent/node/mysqld"
+	"ha/agent/restart/pending"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -57,8 +59,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	late := a.build(s, db)
-	connect(&c, slices.Concat(a.early.all, late))
+	late := a.build(&c, s, db)
+	a.connect(&c, slices.Concat(a.early.all, late))
 	n, err := node.New(c)
 	if err != nil {
 		return coded.Failed("node: %w", err)
@@ -79,11 +81,11 @@ func (a *Agent) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect adds the components' callbacks to the node's configuration. The node calls the components, and reports
-// their problems, in the order in which they are listed.
-func connect(c *node.Config, all []component.Component) {
-	for _, configurer := range only[component.NodeConfigurer](all) {
-		configurer.ConfigureNode(c)
+// connect makes the node call every component that implements one of the optional interfaces. Components learn of
+// role changes, and their problems are reported, in the order in which they are listed.
+func (a *Agent) connect(c *node.Config, all []component.Component) {
+	for _, w := range only[component.MysqldWorker](all) {
+		c.Background = append(c.Background, w.RunWithMysqld)
 	}
 	listeners := only[component.RoleListener](all)
 	c.Opened = func(epoch uint64, until time.Duration) {
@@ -96,11 +98,15 @@ func connect(c *node.Config, all []component.Component) {
 			l.Demoted(succession)
 		}
 	}
-	c.Problems = func() (out []raftfsm.Problem) {
-		for _, r := range all {
-			out = append(out, r.Problems()...)
+	reporters := only[component.Reporter](all)
+	c.FillReport = func(r *raftfsm.Report) {
+		r.LastIndex = a.conn.Raft.LastIndex()
+		for _, each := range all {
+			r.Problems = append(r.Problems, each.Problems()...)
 		}
-		return out
+		for _, each := range reporters {
+			each.FillReport(r)
+		}
 	}
 }
 
@@ -117,14 +123,16 @@ func (a *Agent) startGossip() (stop func(), err error) {
 	return stop, err
 }
 
-// nodeConfig returns the node's basic configuration. The caller adds mysqld and the components' callbacks.
+// nodeConfig returns the node's basic configuration. The caller adds mysqld, and the components that exist only
+// once the node has joined.
 func (a *Agent) nodeConfig() node.Config {
 	env := a.env
 	return node.Config{ID: env.ID, Version: env.Version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,
-		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.conn.ClusterID, LastIndex: a.conn.Raft.LastIndex, Send: a.conn.SendReport,
+		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.conn.ClusterID, Send: a.conn.SendReport,
 		Record: a.conn.RecordNow, InMaintenance: env.InMaintenance, Step: a.Step, Clock: a.sys.clock, Log: env.Log,
-		CheckInstalled: a.early.installed.Check,
-		HangUp:         func() { localdb.CloseConnections(env) },
+		CheckInstalled: a.early.installed.Check, Reader: a.early.vip.HoldForReaders,
+		MayRestart: a.early.restart.MayRestart, BeginShutdown: a.early.restart.BeginShutdown,
+		HangUp: func() { localdb.CloseConnections(env) },
 		Alone: func() bool {
 			s := a.conn.State()
 			data := s.DataMembers()
@@ -134,28 +142,33 @@ func (a *Agent) nodeConfig() node.Config {
 
 // database is what stores this node's transactions: a mysqld, a witness's log, or nothing.
 type database struct {
-	admin      *mysqlctl.Server // nil for a witness or a simulated server
-	certs      *certs.Service
-	witnessLog component.Component // nil unless this is a witness that acknowledges
+	admin   *mysqlctl.Server // nil for a witness or a simulated server
+	certs   *certs.Service
+	acks    component.Component // nil for a simulated server, and for a witness that does not acknowledge
+	pending component.Component // nil if admin is nil
 }
 
 // openDatabase sets up the node's mysqld in c or, on a witness, opens the witness's copy of the binary log.
 func (a *Agent) openDatabase(c *node.Config, password string) (db database, err error) {
 	if a.cfg.Witness {
 		db.certs = certs.New(a.env, nil)
-		db.witnessLog, err = acks.OpenWitness(a.env, db.certs.WitnessTLS)
+		db.acks, c.WitnessLog, err = acks.OpenWitness(a.env, db.certs.WitnessTLS)
 		return db, err
 	}
 	run := a.env.MysqldConfig(password)
 	base := a.sys.mysqld(run)
 	db.admin, db.certs = base.Admin, certs.New(a.env, base.Admin)
-	checked := func(b localdb.Base) node.Mysqld { return db.certs.Verifying(a.ids.Checking(b), b.Admin) }
+	checked := func(b localdb.Base) *mysqld.Server { return db.certs.Verifying(a.ids.Checking(b), b.Admin) }
 	c.Mysqld, c.MysqlDir = localdb.NewServer(a.env, checked(base), run, a.sys.mysqld), a.cfg.MySQL.DataDir
-	c.Scratch = func(dir string) node.Mysqld {
+	c.Scratch = func(dir string) *mysqld.Server {
 		return checked(a.sys.mysqld(localdb.ScratchConfig(a.env, dir, password)))
 	}
-	if db.admin != nil {
-		err = acks.Attach(a.env, c, db.admin, a.ids.Used.Load, db.certs.SourceTLS)
+	if db.admin == nil {
+		return db, nil
 	}
-	return db, err
+	if db.acks, c.Mysqld, err = acks.Attach(a.env, c.Mysqld, a.ids.Used.Load, db.certs.SourceTLS); err != nil {
+		return db, err
+	}
+	db.pending, c.Mysqld = pending.Attach(a.env, c.Mysqld, db.admin)
+	return db, nil
 }

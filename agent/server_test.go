@@ -137,11 +137,11 @@ func TestNewServerRestrictsRoot(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Process.PID()))
 	if want := fmt.Sprintf("Uid:\t%d\t%[1]d", mysqlUser); err != nil || !strings.Contains(string(status), want) {
 		t.Errorf("mysqld does not run as mysql: %v %s", err, status)
 	}
-	if st, err := s.Status(ctx); err != nil || !st.Executed.IsEmpty() {
+	if st, err := s.Monitor.Status(ctx); err != nil || !st.Executed.IsEmpty() {
 		t.Errorf("a new server has transactions of its own: %v %v", st.Executed, err)
 	}
 	socket := a.cfg.MySQL.Socket

@@ -343,7 +343,7 @@ func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
 		err = errors.Join(fmt.Errorf("mysqld of %s is not running", d.Node), err)
 	}
 	if err != nil {
-		return nil, errors.Join(err, live.Close())
+		return nil, errors.Join(err, live.Connections.Close())
 	}
 	return live, nil
 }
@@ -354,8 +354,8 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	if err != nil {
 		return nil, err
 	}
-	defer live.Close()
-	if _, err := d.omittedTables(ctx, live, withoutRows); err != nil {
+	defer live.Connections.Close()
+	if _, err := d.omittedTables(ctx, live.Files, withoutRows); err != nil {
 		return nil, err
 	}
 	d.cloning.Store(true)
@@ -381,7 +381,7 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	if err != nil {
 		return nil, err
 	}
-	return d.omittedTables(ctx, live, withoutRows) // a non-InnoDB table may have gained rows meanwhile
+	return d.omittedTables(ctx, live.Files, withoutRows) // a non-InnoDB table may have gained rows meanwhile
 }
 
 // prepare starts a server on the cloned data to fill in the manifest, then removes the donor's UUID, TLS keys and logs from that data.
@@ -394,13 +394,13 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 		return err
 	}
 	server := d.temporaryServer(d.data(), ring.Options...)
-	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).ServerUUIDOnDisk(); err != nil {
+	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).Files.ServerUUIDOnDisk(); err != nil {
 		return err
 	}
 	if err := d.open(ctx, server, m); err != nil {
 		return err
 	}
-	if err := errors.Join(strip(d.data(), server.Inspected().Flavor, m.Executed), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
+	if err := errors.Join(strip(d.data(), server.Cloner.Inspected().Flavor, m.Executed), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
 		return err
 	}
 	m.Keys, err = d.neededKeys(ctx, ring)
@@ -409,22 +409,22 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 
 // open starts the temporary server, records its GTID set, version and options in the manifest, and stops it.
 func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manifest) (err error) {
-	ctx, cancel := server.Starting(ctx, d.StartTimeout)
+	ctx, cancel := server.Process.Starting(ctx, d.StartTimeout)
 	defer cancel()
 	if err := server.Start(ctx); err != nil {
 		return errors.Join(fmt.Errorf("start a temporary mysqld on the cloned data: %w", err), StopTemporary(server, true))
 	}
 	err = func() error {
-		if err := server.ResetReplica(ctx); err != nil {
+		if err := server.Replica.ResetReplica(ctx); err != nil {
 			return err
 		}
-		st, err := server.Status(ctx)
+		st, err := server.Monitor.Status(ctx)
 		if err != nil {
 			return err
 		}
 		m.Executed = st.Executed
-		m.SetServer(server.Inspected().Flavor.Product(), st.Version)
-		m.Options, err = server.CopyOptions(ctx)
+		m.SetServer(server.Cloner.Inspected().Flavor.Product(), st.Version)
+		m.Options, err = server.Cloner.CopyOptions(ctx)
 		return err
 	}()
 	if err = errors.Join(err, StopTemporary(server, err != nil || ctx.Err() != nil)); err != nil {
@@ -438,17 +438,17 @@ func StopTemporary(server *mysqlctl.Server, kill bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if kill {
-		if !server.Alive() {
+		if !server.Process.Alive() {
 			if found, _ := server.Adopt(ctx); !found {
-				return server.Close()
+				return server.Connections.Close()
 			}
 		}
-		return errors.Join(server.Kill(ctx), server.Close())
+		return errors.Join(server.Kill(ctx), server.Connections.Close())
 	}
 	if err := server.Stop(ctx); err != nil {
-		return errors.Join(err, server.Kill(context.WithoutCancel(ctx)), server.Close())
+		return errors.Join(err, server.Kill(context.WithoutCancel(ctx)), server.Connections.Close())
 	}
-	return server.Close()
+	return server.Connections.Close()
 }
 
 // strip removes the server UUID, TLS keys and logs from a stopped server's data directory. The

@@ -44,11 +44,11 @@ func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress fun
 // copy clones the data, normally with CLONE LOCAL. If the data directory is a mount point, the clone
 // must be stored inside it. CLONE LOCAL refuses that, so a temporary server clones the data instead.
 func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(mysqlctl.CloneProgress)) (err error) {
-	if server := live.Inspected(); !server.Flavor.Has(flavor.Clone) {
+	if server := live.Cloner.Inspected(); !server.Flavor.Has(flavor.Clone) {
 		return d.copyByTool(ctx, server, progress)
 	}
 	if !d.place().IsMountPoint() {
-		return live.CloneLocal(ctx, d.data(), progress)
+		return live.Cloner.CloneLocal(ctx, d.data(), progress)
 	}
 	if d.Self == nil {
 		return errors.New("cannot clone the running mysqld from a temporary server: no account is configured for the clone")
@@ -75,7 +75,7 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	if err := server.Start(limited); err != nil {
 		return fmt.Errorf("start a temporary server: %w", err)
 	}
-	return server.Clone(ctx, d.Self(), d.data(), 0, progress)
+	return server.Cloner.Clone(ctx, d.Self(), d.data(), 0, progress)
 }
 
 // copyDirs returns the directories in which an interrupted backup may have left files. Earlier

@@ -17,11 +17,11 @@ func TestSearchEncryptedLogs(t *testing.T) {
 	n := mysqltest.Wrap(t, withKeyring(t, filepath.Join(t.TempDir(), "keys")))
 	must(t, n.Initialize(ctx))
 	must(t, n.Start(ctx))
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	n.Exec("CREATE DATABASE shop", "CREATE TABLE shop.cards (id INT PRIMARY KEY)", "FLUSH BINARY LOGS", "INSERT INTO shop.cards VALUES (7), (8)")
 	f, err := search.Query{Tables: []string{"shop.cards"}, Limit: 10}.Filter()
 	must(t, err)
-	if r, err := search.Live(ctx, n.Server, f, quiet); err != nil || len(r.Transactions) != 2 || r.Transactions[1].Changes[0].Rows != 2 {
+	if r, err := search.Live(ctx, n.Binlogs, f, quiet); err != nil || len(r.Transactions) != 2 || r.Transactions[1].Changes[0].Rows != 2 {
 		t.Errorf("live: %+v, %v", r, err)
 	}
 	files, err := search.OpenDir(n.Config.DataDir, "")

@@ -61,12 +61,12 @@ func TestEncryptedServer(t *testing.T) {
 	n := mysqltest.Wrap(t, withKeyring(t, keys))
 	must(t, n.Initialize(ctx))
 	must(t, n.Start(ctx))
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	n.Exec("CREATE DATABASE shop", "CREATE TABLE shop.cards (id INT PRIMARY KEY) ENCRYPTION='Y'", "INSERT INTO shop.cards VALUES (7)")
 	rows := n.MustStatus().Executed
 	n.Exec("FLUSH STATUS")
 	all := n.MustStatus().Executed
-	if void, err := n.NoOps(ctx, all); err != nil || !void.Equal(all.Minus(rows)) || void.IsEmpty() {
+	if void, err := n.Binlogs.NoOps(ctx, all); err != nil || !void.Equal(all.Minus(rows)) || void.IsEmpty() {
 		t.Errorf("of %s, %s changes no row: %v", all, void, err)
 	}
 	before, err := os.ReadFile(keys)

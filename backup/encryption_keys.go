@@ -25,11 +25,11 @@ func without(keys, have []string) []string {
 // reuseKey gives a CLONE recipient a server UUID for which the live server's keyring has a master key.
 // Otherwise the recipient would encrypt the data with a new key, which is lost with its temporary keyring.
 func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) error {
-	keys, err := live.KeyringKeys(ctx)
+	keys, err := live.Cloner.KeyringKeys(ctx)
 	if err != nil {
 		return fmt.Errorf("list the keys of the keyring: %w", err)
 	}
-	own, err := live.ServerUUIDOnDisk()
+	own, err := live.Files.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}
@@ -55,8 +55,8 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	if err != nil {
 		return nil, err
 	}
-	defer live.Close()
-	have, err := live.KeyringKeys(ctx)
+	defer live.Connections.Close()
+	have, err := live.Cloner.KeyringKeys(ctx)
 	if missing := without(keys, have); err == nil && len(missing) > 0 {
 		return nil, coded.Refused(coded.CodeKeyring, "the cloned data is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
 			WithHint("restart mysqld on that node if the encryption settings in my.cnf have changed, and try again")
@@ -67,7 +67,7 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 // checkKeys checks that the temporary server has the backup's encryption keys. started is the error from starting
 // that server, which may be caused by a missing key. If the server did start, `ha restore --rescue` tolerates
 // missing keys, because the tables that do not need them can still be read.
-func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Restored, started error) error {
+func (r *Restore) checkKeys(ctx context.Context, cloner *mysqlctl.Cloner, m *Restored, started error) error {
 	if len(m.Keys) == 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (r *Restore) checkKeys(ctx context.Context, server *mysqlctl.Server, m *Res
 		}
 		return errors.Join(missingKeys(m, m.Keys), started)
 	}
-	have, err := server.KeyringKeys(ctx)
+	have, err := cloner.KeyringKeys(ctx)
 	if err != nil {
 		return coded.Failed("list the keys of the keyring: %w", err)
 	}

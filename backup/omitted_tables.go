@@ -14,8 +14,8 @@ const maxNames = 5
 
 // omittedTables returns the non-empty tables whose rows CLONE does not copy. Unless allowed is true,
 // any such table is an error. MEMORY tables are ignored, because every restart empties them anyway.
-func (d *Donor) omittedTables(ctx context.Context, live *mysqlctl.Server, allowed bool) ([]string, error) {
-	tables, err := live.Uncloned(ctx)
+func (d *Donor) omittedTables(ctx context.Context, files *mysqlctl.Files, allowed bool) ([]string, error) {
+	tables, err := files.Uncloned(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the tables that CLONE does not copy: %w", err)
 	}

@@ -22,7 +22,7 @@ func TestBackupWithoutRows(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "mariadb-backup copies the tables of all engines")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 5*time.Minute)
-	if err := n.OpenWrites(ctx); err != nil {
+	if err := n.Primary.OpenWrites(ctx); err != nil {
 		t.Fatal(err)
 	}
 	d := &Donor{Server: n.Config, Node: "n1", Cluster: func() string { return "c" }, StartTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)}

@@ -22,7 +22,7 @@ func TestInheritedSettingsDoNotOverrideThrowawayOptions(t *testing.T) {
 	c, off := mysqltest.Config(t, dir), "OFF"
 	c.Options = append(c.Options, "--event-scheduler=OFF")
 	c.Inherited = []mysqlctl.Inherited{{Option: "--loose-event_scheduler=ON", Configured: &off, Dynamic: true}, {Option: "--wait-timeout=33"}}
-	started, err := TemporaryServer(c, filepath.Join(dir, "copy"), filepath.Join(dir, "log"), ".trial", nil).Started(t.Context())
+	started, err := TemporaryServer(c, filepath.Join(dir, "copy"), filepath.Join(dir, "log"), ".trial", nil).Options.Started(t.Context())
 	must(t, err)
 	if slices.ContainsFunc(started.Args, func(arg string) bool { return strings.HasSuffix(arg, "scheduler=ON") }) || !slices.Contains(started.Args, "--wait-timeout=33") {
 		t.Errorf("mysqld %s", started.Args)

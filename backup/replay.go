@@ -175,11 +175,11 @@ func headOf(name string) (binlog.Head, error) {
 }
 
 // prepare extracts the transactions to replay from the binary logs and stores them next to the restored data.
-func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
-	found, err := server.PrepareReplay(ctx, m.Executed, logs, r.Until)
+func (r *Restore) prepare(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, logs []string) (mysqlctl.Replayed, error) {
+	found, err := binlogs.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	if r.Fallback && (errors.Is(err, binlog.ErrGap) || errors.Is(err, binlog.ErrUnreadable)) {
 		m.LogDamage = err.Error()
-		found, err = r.prepareIntact(ctx, server, m, logs, err)
+		found, err = r.prepareIntact(ctx, binlogs, m, logs, err)
 	}
 	switch {
 	case errors.Is(err, binlog.ErrGap):
@@ -199,7 +199,7 @@ func (r *Restore) prepare(ctx context.Context, server *mysqlctl.Server, m *Resto
 }
 
 // prepareIntact prepares the replay again, up to the gap or damage that made it fail with the error cause.
-func (r *Restore) prepareIntact(ctx context.Context, server *mysqlctl.Server, m *Restored, logs []string, cause error) (mysqlctl.Replayed, error) {
+func (r *Restore) prepareIntact(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, logs []string, cause error) (mysqlctl.Replayed, error) {
 	bad := slices.IndexFunc(logs, func(name string) bool { return strings.HasPrefix(cause.Error(), filepath.Base(name)+": ") })
 	if bad < 0 {
 		return mysqlctl.Replayed{}, cause
@@ -214,7 +214,7 @@ func (r *Restore) prepareIntact(ctx context.Context, server *mysqlctl.Server, m 
 			return mysqlctl.Replayed{}, err
 		}
 	}
-	return server.PrepareReplay(ctx, m.Executed, intact, r.Until)
+	return binlogs.PrepareReplay(ctx, m.Executed, intact, r.Until)
 }
 
 // tooLate refuses a backup that already holds transactions after --until.
@@ -223,9 +223,9 @@ func tooLate(err error) error {
 }
 
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
-func (r *Restore) replay(ctx context.Context, server *mysqlctl.Server, m *Restored, progress func(Progress)) error {
+func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, progress func(Progress)) error {
 	all := m.Set.Beyond(m.Executed).Count()
-	err := server.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
+	err := binlogs.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {

@@ -80,7 +80,7 @@ func (r *Restore) removeServerFiles() {
 type Work func(ctx context.Context, m Restored, account mysqlctl.Account) error
 
 // keepOpen runs r.Work, or else waits until ctx is done or the server exits.
-func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Restored) error {
+func (r *Restore) keepOpen(ctx context.Context, process *mysqlctl.Process, m *Restored) error {
 	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Rest
 	if r.Work != nil {
 		return r.Work(ctx, *m, r.Server.Account)
 	}
-	for server.Alive() {
+	for process.Alive() {
 		if err := wait.For(ctx, rescuePoll); err != nil {
 			return err
 		}

@@ -349,7 +349,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	replay := false
 	if len(logs) > 0 {
 		progress(Progress{Phase: "read logs"})
-		found, err := r.prepare(ctx, server, m, logs)
+		found, err := r.prepare(ctx, server.Binlogs, m, logs)
 		if err != nil {
 			return err
 		}
@@ -362,26 +362,26 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		}
 	}
 	progress(Progress{Phase: "open"})
-	starting, cancel := server.Starting(ctx, r.StartTimeout)
+	starting, cancel := server.Process.Starting(ctx, r.StartTimeout)
 	err = server.Start(starting)
 	cancel()
-	if missing := r.checkKeys(ctx, server, m, err); missing != nil {
+	if missing := r.checkKeys(ctx, server.Cloner, m, err); missing != nil {
 		err = missing
 	} else if err != nil && ctx.Err() == nil {
 		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
-		err = r.replay(ctx, server, m, progress)
+		err = r.replay(ctx, server.Binlogs, m, progress)
 	}
 	if err == nil && !r.Member {
-		m.UnknownEvents, err = saveEventStates(ctx, server)
+		m.UnknownEvents, err = saveEventStates(ctx, server.Events)
 	}
 	if err == nil && !r.Member {
-		err = server.ForgetCluster(ctx)
+		err = server.Cloner.ForgetCluster(ctx)
 	}
 	if err == nil && r.Opened != nil {
-		err = r.keepOpen(ctx, server, m)
+		err = r.keepOpen(ctx, server.Process, m)
 	}
 	return cmp.Or(errors.Join(blameKeys(m, err), StopTemporary(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }

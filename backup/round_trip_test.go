@@ -30,7 +30,7 @@ func TestRestoredServerFollowsDonor(t *testing.T) {
 	must(t, n.Insert(ctx, "before"))
 	before := n.MustStatus()
 	path, m := backUp(t, n)
-	if !m.Executed.Equal(before.Executed) || m.ServerUUID != before.ServerUUID || m.Server() != n.Inspected().Flavor.Product() {
+	if !m.Executed.Equal(before.Executed) || m.ServerUUID != before.ServerUUID || m.Server() != n.Cloner.Inspected().Flavor.Product() {
 		t.Errorf("the backup of %s %s has %s; the donor %s had %s", m.Server(), m.ServerUUID, m.Executed, before.ServerUUID, before.Executed)
 	}
 	must(t, n.Insert(ctx, "after"))
@@ -43,7 +43,7 @@ func TestRestoredServerFollowsDonor(t *testing.T) {
 	if st := restored.MustStatus(); !st.Executed.Equal(before.Executed) || st.ServerUUID == before.ServerUUID {
 		t.Errorf("the restored server %s has %s; the donor %s had %s", st.ServerUUID, st.Executed, before.ServerUUID, before.Executed)
 	}
-	must(t, restored.Follow(ctx, n.Source(), false))
+	must(t, restored.Replica.Follow(ctx, n.Source(), false))
 	mysqltest.CaughtUp(t, n, restored)
 	if rows := restored.Rows("SELECT v FROM app.t ORDER BY id"); rows != "before\nafter\n" {
 		t.Errorf("the rows are %q", rows)

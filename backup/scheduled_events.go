@@ -10,8 +10,8 @@ import (
 // saveEventStates records which scheduled events the new cluster's first primary must enable. A restore deletes
 // the sources of this information: the ha schema and the binary logs. Events whose earlier state is unknown
 // stay disabled, and their names are returned.
-func saveEventStates(ctx context.Context, server *mysqlctl.Server) (unknown []string, err error) {
-	states, err := server.EventStates(ctx)
+func saveEventStates(ctx context.Context, events *mysqlctl.Events) (unknown []string, err error) {
+	states, err := events.EventStates(ctx)
 	var known []mysqlctl.EventState
 	for _, e := range states {
 		switch {
@@ -22,7 +22,7 @@ func saveEventStates(ctx context.Context, server *mysqlctl.Server) (unknown []st
 		}
 	}
 	if err == nil {
-		err = server.ExpectEvents(ctx, known)
+		err = events.ExpectEvents(ctx, known)
 	}
 	if err != nil {
 		return nil, coded.Failed("save the state of scheduled events: %w", err)

@@ -21,7 +21,7 @@ import (
 // the server's account limits. If the account is correct (the password is tested by logging in) it
 // writes nothing, not even a GTID. A change is logged and waits for acknowledgements like any commit,
 // and all logins block while it waits. It returns ErrReadOnly if a read-only server needs a change.
-func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, password string) error {
+func (s *Accounts) EnsureReplicationAccount(ctx context.Context, user, password string) error {
 	privileges, grants := s.conn.flavor().ReplicationPrivileges()
 	made, err := s.ensureUser(ctx, user, password, true)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, pas
 	return s.grant(ctx, user, grants)
 }
 
-func (s *accountManager) grant(ctx context.Context, user string, grants []string) error {
+func (s *Accounts) grant(ctx context.Context, user string, grants []string) error {
 	for _, g := range grants {
 		if err := s.conn.commit(ctx, "GRANT "+g+" TO "+flavor.Quote(user)+"@'%'"); err != nil {
 			return fmt.Errorf("grant %s to %s: %w", g, user, readOnly(err))
@@ -49,7 +49,7 @@ func (s *accountManager) grant(ctx context.Context, user string, grants []string
 
 // ensureUser creates the account, or resets its password if that is wrong. For an account of ha (ours is
 // true), it also removes resource limits and requires TLS if the server supports it.
-func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
+func (s *Accounts) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
 	fl := s.conn.flavor()
 	exists, _, err := fl.Account(ctx, s.conn.read, user)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *accountManager) ensureUser(ctx context.Context, user, password string, 
 
 // login tests a password by logging in. An "account is locked" error counts as success, because MySQL
 // checks the password first. TLS is used only because some accounts require it, so no certificate is verified.
-func (s *accountManager) login(ctx context.Context, user, password string) (bool, error) {
+func (s *Accounts) login(ctx context.Context, user, password string) (bool, error) {
 	cfg := conn.NewConfig("unix", s.cfg.Socket, user, password)
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true}
 	cfg.AllowFallbackToPlaintext = true
@@ -103,7 +103,7 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 // LockAccount locks or unlocks 'user'@'%' without writing to the binary log. Existing sessions stay
 // connected (see KillDump). It takes 15 ms, even while commits wait for acknowledgements. A read-only
 // server cannot change a lock and returns ErrReadOnly, so call OpenWrites before unlocking.
-func (s *accountManager) LockAccount(ctx context.Context, user string, locked bool) error {
+func (s *Accounts) LockAccount(ctx context.Context, user string, locked bool) error {
 	fl := s.conn.flavor()
 	exists, is, err := fl.Account(ctx, s.conn.read, user)
 	switch {
@@ -136,7 +136,7 @@ func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
 }
 
 // RequireTLS sets whether the replication accounts require TLS. It alters only accounts that differ.
-func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
+func (s *Accounts) RequireTLS(ctx context.Context, on bool) error {
 	want, others := "NONE", flavor.AccountsWithTLS
 	if on {
 		want, others = "SSL", flavor.AccountsWithoutTLS

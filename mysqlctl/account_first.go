@@ -24,14 +24,14 @@ type FirstStart struct {
 // can be repeated, so any later primary completes an interrupted attempt.
 func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err error) {
 	var begun, done bool
-	err = s.readOne(ctx, []any{&begun}, "SELECT COUNT(*) > 0 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'first_start'")
+	err = s.Connections.readOne(ctx, []any{&begun}, "SELECT COUNT(*) > 0 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'first_start'")
 	if err != nil {
 		return false, err
 	}
 	if begun {
-		err = s.readOne(ctx, []any{&done}, "SELECT COUNT(*) > 0 FROM ha.first_start")
+		err = s.Connections.readOne(ctx, []any{&done}, "SELECT COUNT(*) > 0 FROM ha.first_start")
 	} else {
-		done, err = s.hasUserData(ctx, "root") // a login by socket is stored like a password
+		done, err = s.Tables.hasUserData(ctx, "root") // a login by socket is stored like a password
 	}
 	if done || err != nil {
 		return false, err
@@ -41,7 +41,7 @@ func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err err
 		return false, fmt.Errorf("log in as root@localhost: %w", err)
 	}
 	defer root.Close()
-	for _, statement := range f.statements(s.connections.flavor()) {
+	for _, statement := range f.statements(s.Connections.flavor()) {
 		var fenced string // MariaDB lets root write on a read-only server
 		if err := root.QueryRowContext(ctx, "SELECT @@global.read_only").Scan(&fenced); err != nil {
 			return false, err

@@ -8,7 +8,7 @@ import (
 )
 
 // replicaAccount returns the statements that create or repair a replication account.
-func (s *accountManager) replicaAccount(ctx context.Context, user, password string) ([]string, error) {
+func (s *Accounts) replicaAccount(ctx context.Context, user, password string) ([]string, error) {
 	fl := s.conn.flavor()
 	tls, err := fl.HasTLS(ctx, s.conn.read)
 	if err != nil {
@@ -19,7 +19,7 @@ func (s *accountManager) replicaAccount(ctx context.Context, user, password stri
 
 // LogReplicationAccount writes the statements that create a replication account to the binary log,
 // even if this server already has the account, so that replicas that lack the account get it.
-func (s *accountManager) LogReplicationAccount(ctx context.Context, user, password string) error {
+func (s *Accounts) LogReplicationAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ const refenceTimeout = 5 * time.Second
 
 // EnsureLocalAccount creates a replication account on this replica only, for when its source lacks the account.
 // It turns super_read_only off briefly, so users who are exempt from read_only could write during that time.
-func (s *accountManager) EnsureLocalAccount(ctx context.Context, user, password string) error {
+func (s *Accounts) EnsureLocalAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
 		return err

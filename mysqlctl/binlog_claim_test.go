@@ -34,7 +34,7 @@ func TestClaimAfterCrashes(t *testing.T) {
 					if _, err := os.Stat(quarantinedIndex(index, "new")); id == "new" && errors.Is(err, fs.ErrNotExist) {
 						place.Take = beginsLog
 					}
-					if err := s.claim(place, id); err != nil {
+					if err := s.Files.claim(place, id); err != nil {
 						t.Fatalf("%s: %v", id, err)
 					}
 					text, err := os.ReadFile(index)
@@ -42,7 +42,7 @@ func TestClaimAfterCrashes(t *testing.T) {
 						err = os.WriteFile(index, []byte("new"), 0o600)
 						text = []byte("new")
 					}
-					if err != nil || string(text) != id || s.indexOf(place, id) != index {
+					if err != nil || string(text) != id || s.Files.indexOf(place, id) != index {
 						t.Fatalf("%s has the log of %q, %v", id, text, err)
 					}
 				}

@@ -17,7 +17,7 @@ const maxPacket = 1 << 30
 //
 // Compression stays off where replica_max_allowed_packet was lowered: a compressed transaction is
 // a single event, and a replica cannot receive an event that is larger than that limit.
-func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
+func (s *Monitor) CompressLog(ctx context.Context, on bool) error {
 	fl, err := s.conn.runningFlavor()
 	if err != nil || !fl.Has(flavor.BinlogCompression) {
 		return err
@@ -38,7 +38,7 @@ func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
 
 // compressionHazards returns a problem if the binary log is compressed and a reader may fail on it:
 // either a program outside the cluster, or a replica whose replica_max_allowed_packet was lowered.
-func (s *statusMonitor) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *Monitor) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	if !fl.Has(flavor.BinlogCompression) {
 		return nil, nil
 	}

@@ -18,7 +18,7 @@ func TestCompressLog(t *testing.T) {
 	is := func(n *mysqltest.Node) string {
 		return n.Value("SELECT COALESCE(MAX(VARIABLE_VALUE), 'none') FROM performance_schema.global_variables WHERE VARIABLE_NAME = 'binlog_transaction_compression'")
 	}
-	must(t, told.CompressLog(ctx, true))
+	must(t, told.Monitor.CompressLog(ctx, true))
 	if got := is(told); got == "ON" {
 		t.Error("what is configured is changed")
 	}
@@ -26,18 +26,18 @@ func TestCompressLog(t *testing.T) {
 		on   bool
 		want string
 	}{{true, "ON"}, {false, "OFF"}, {true, "ON"}} {
-		must(t, free.CompressLog(ctx, c.on))
+		must(t, free.Monitor.CompressLog(ctx, c.on))
 		if got := is(free); got != c.want && got != "none" {
 			t.Errorf("after %t it is %s", c.on, got)
 		}
 	}
 	free.Exec("SET GLOBAL replica_max_allowed_packet = 16777216")
-	must(t, free.CompressLog(ctx, true))
+	must(t, free.Monitor.CompressLog(ctx, true))
 	if got := is(free); got == "ON" {
 		t.Error("compression is on although a large transaction would exceed the replicas' packet limit")
 	}
 	free.Exec("SET GLOBAL replica_max_allowed_packet = DEFAULT", "SET GLOBAL binlog_transaction_compression = OFF")
-	must(t, free.CompressLog(ctx, true))
+	must(t, free.Monitor.CompressLog(ctx, true))
 	if got := is(free); got == "ON" {
 		t.Error("a value that an operator has set was changed")
 	}

@@ -22,7 +22,7 @@ const (
 )
 
 // History returns the server's gtid_executed and gtid_purged.
-func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
+func (s *Binlogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	fl := s.conn.flavor()
 	if executed, purged, err = fl.History(ctx, s.conn.read); err == nil {
 		purged, err = s.monitor.purged.read(ctx, fl, purged)
@@ -34,7 +34,7 @@ func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, er
 // have. It passes every event to the callback, in one goroutine, until ctx ends or an error occurs. The
 // server waits for a slow callback, up to net_write_timeout. The connection uses the agent's account,
 // so killing that account's sessions ends the stream.
-func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
+func (s *Binlogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connection to mysqld
 	stream, err := s.subscribe(inner, dumpServerID, have)
@@ -54,7 +54,7 @@ func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.E
 }
 
 // subscribe opens a binary log stream that skips the transactions in the set have, and closes it when ctx ends.
-func (s *binaryLogs) subscribe(ctx context.Context, serverID uint32, have gtid.Set) (*binlog.Stream, error) {
+func (s *Binlogs) subscribe(ctx context.Context, serverID uint32, have gtid.Set) (*binlog.Stream, error) {
 	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
 	if err == nil {
 		_, err = c.Execute(flavor.SessionSetup(true))

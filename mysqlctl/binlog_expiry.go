@@ -22,7 +22,7 @@ const retentionFile = ".ha_binlog_retention"
 // returns the configured retention; 0 means forever. Before MySQL 8.0.29 it returns ErrUnsupported and the
 // server keeps purging. It returns ErrBusy if an earlier statement is stuck, as a PURGE on a full disk is
 // even after KILL, so that the caller sends no further ones.
-func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
+func (s *Binlogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
 	fl := s.conn.flavor()
 	r, err := fl.Retention(ctx, s.conn.read, s.cfg.Account.User)
 	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
@@ -45,7 +45,7 @@ func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err 
 }
 
 // overwriteRetention saves the retention that the server has, and then overwrites it.
-func (s *binaryLogs) overwriteRetention(ctx context.Context, r flavor.Retention) error {
+func (s *Binlogs) overwriteRetention(ctx context.Context, r flavor.Retention) error {
 	if r.After == 0 { // the server purges nothing
 		return nil
 	}
@@ -56,7 +56,7 @@ func (s *binaryLogs) overwriteRetention(ctx context.Context, r flavor.Retention)
 }
 
 // expiryArgs returns the options to append to a command line, so that mysqld purges no binary log when it starts.
-func (s *startOptions) expiryArgs(fl flavor.Flavor, args []string) []string {
+func (s *StartOptions) expiryArgs(fl flavor.Flavor, args []string) []string {
 	if fl.Name(flavor.BinlogAutoPurge) != "" { // the required options turn it off
 		return nil
 	}
@@ -72,7 +72,7 @@ func (s *startOptions) expiryArgs(fl flavor.Flavor, args []string) []string {
 	return []string{overwrite}
 }
 
-func (s *dataFiles) saveRetention(after time.Duration) error {
+func (s *Files) saveRetention(after time.Duration) error {
 	if saved, err := s.savedRetention(); err == nil && saved == after {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *dataFiles) saveRetention(after time.Duration) error {
 }
 
 // savedRetention returns the retention that ha has overwritten, or 0 if there is no record of it.
-func (s *dataFiles) savedRetention() (time.Duration, error) {
+func (s *Files) savedRetention() (time.Duration, error) {
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, retentionFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil

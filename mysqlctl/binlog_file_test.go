@@ -27,7 +27,7 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 	var l *binlog.Writer
 	held := make(map[int64]gtid.Set)
 	var format []byte
-	err := p.Dump(ctx, have, func(s binlog.Event) (err error) {
+	err := p.Binlogs.Dump(ctx, have, func(s binlog.Event) (err error) {
 		switch {
 		case s.Format:
 			format = bytes.Clone(s.Raw)
@@ -138,7 +138,7 @@ func TestLogFileCompressed(t *testing.T) {
 	read := func() (mysqlctl.Replayed, error) {
 		c := mysqltest.Config(t, t.TempDir())
 		must(t, os.MkdirAll(c.DataDir, 0o750))
-		r, err := mysqlctl.New(c, nil).PrepareReplay(t.Context(), gtid.Set{}, []string{packed}, binlog.Until{})
+		r, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(t.Context(), gtid.Set{}, []string{packed}, binlog.Until{})
 		if left, _ := filepath.Glob(filepath.Join(c.DataDir, "*.unpacked")); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}
@@ -165,7 +165,7 @@ func TestLogFileDropsPartialTransaction(t *testing.T) {
 	broken := errors.New("broken")
 	var l *binlog.Writer
 	var format []byte
-	err := p.Dump(mysqltest.Ctx(t, time.Minute), have, func(s binlog.Event) (err error) {
+	err := p.Binlogs.Dump(mysqltest.Ctx(t, time.Minute), have, func(s binlog.Event) (err error) {
 		if s.Format {
 			format = bytes.Clone(s.Raw)
 		}
@@ -212,7 +212,7 @@ func TestCopyTransactions(t *testing.T) {
 	upTo := p.MustStatus().Executed
 	p.Exec("INSERT INTO app.t (v) VALUES ('too late')")
 	var copied bytes.Buffer
-	must(t, p.CopyTransactions(mysqltest.Ctx(t, enough), &copied, have, upTo))
+	must(t, p.Binlogs.CopyTransactions(mysqltest.Ctx(t, enough), &copied, have, upTo))
 	for text, want := range map[string]bool{"first": true, "second": true, "third": true, "too late": false} {
 		if strings.Contains(copied.String(), text) != want {
 			t.Errorf("the copy holds %q: %t", text, !want)

@@ -47,11 +47,11 @@ func ownerFile(index string) string            { return index + ".ha" }
 func quarantinedIndex(index, id string) string { return index + ".of-" + id }
 
 // inDir resolves a path relative to the data directory.
-func (s *dataFiles) inDir(name string) string { return absIn(s.cfg.DataDir, name) }
+func (s *Files) inDir(name string) string { return absIn(s.cfg.DataDir, name) }
 
 // wantedBinary returns where my.cnf and Options put the binary log, by MySQL's rules. The default is
 // DATADIR/binlog, even for versions that have no binary log by default.
-func (s *dataFiles) wantedBinary(userOpts map[string]string) logLocation {
+func (s *Files) wantedBinary(userOpts map[string]string) logLocation {
 	name, named := userOpts["log_bin"]
 	if !named {
 		name = "binlog"
@@ -60,7 +60,7 @@ func (s *dataFiles) wantedBinary(userOpts map[string]string) logLocation {
 }
 
 // wantedRelay returns where my.cnf and Options put the relay log.
-func (s *dataFiles) wantedRelay(userOpts map[string]string) logLocation {
+func (s *Files) wantedRelay(userOpts map[string]string) logLocation {
 	name, named := userOpts["relay_log"]
 	index, indexed := userOpts["relay_log_index"]
 	if !named && !indexed {
@@ -79,7 +79,7 @@ func hostName() string {
 	return host
 }
 
-func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
+func (s *Files) namedLog(option, name, index string) (p logLocation) {
 	base := strings.TrimSuffix(name, filepath.Ext(name)) // mysqld also drops the extension of a log name
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
@@ -96,7 +96,7 @@ func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
 }
 
 // relative makes a path relative to the data directory if it is inside it.
-func (s *dataFiles) relative(path string) string {
+func (s *Files) relative(path string) string {
 	path = s.inDir(path)
 	dir := resolveLinks(filepath.Dir(path))
 	if rel, err := filepath.Rel(resolveLinks(s.cfg.DataDir), filepath.Join(dir, filepath.Base(path))); err == nil && filepath.IsLocal(rel) {
@@ -107,7 +107,7 @@ func (s *dataFiles) relative(path string) string {
 
 // ownerOf returns the data directory that the log at p is recorded as belonging to. Only logs outside
 // the data directory have such a record.
-func (s *dataFiles) ownerOf(p logLocation) (o owner) {
+func (s *Files) ownerOf(p logLocation) (o owner) {
 	if !p.outside() {
 		return o
 	}
@@ -119,7 +119,7 @@ func (s *dataFiles) ownerOf(p logLocation) (o owner) {
 
 // ownerIsElsewhere reports whether a log's recorded owner is a different data directory that still
 // exists and still has the recorded ID.
-func (s *dataFiles) ownerIsElsewhere(o owner) bool {
+func (s *Files) ownerIsElsewhere(o owner) bool {
 	if o.ID == "" || filepath.Clean(o.Dir) == filepath.Clean(s.cfg.DataDir) {
 		return false
 	}
@@ -129,7 +129,7 @@ func (s *dataFiles) ownerIsElsewhere(o owner) bool {
 
 // indexOf returns the path of the log index that belongs to the data directory with this ID. The
 // index may have been renamed by quarantineIndex.
-func (s *dataFiles) indexOf(p logLocation, id string) string {
+func (s *Files) indexOf(p logLocation, id string) string {
 	index := s.inDir(p.Index)
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
@@ -155,7 +155,7 @@ func lastWritten(files []string, err error) (at time.Time) {
 
 // claim records the data directory with this ID as the owner of the log at p, which lies outside it. It renames
 // another owner's index file out of the way, and restores this owner's index file if that was renamed earlier.
-func (s *dataFiles) claim(p logLocation, id string) error {
+func (s *Files) claim(p logLocation, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
 		if err := s.writable(dir); err != nil {
@@ -199,7 +199,7 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 
 // quarantineIndex renames the log index of the data directory with this ID, so that mysqld no longer
 // finds it. It also clears the index's crash recovery files, which the next mysqld would otherwise use.
-func (s *dataFiles) quarantineIndex(index, id string) error {
+func (s *Files) quarantineIndex(index, id string) error {
 	safe := index + "_crash_safe"
 	if fsutil.Exists(safe) {
 		to := index
@@ -232,7 +232,7 @@ func (s *dataFiles) quarantineIndex(index, id string) error {
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)
 
 // dropLog removes the files of a binary or relay log, and then its index file.
-func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done bool, err error) {
+func (s *Files) dropLog(p logLocation, id string, pause func() bool) (done bool, err error) {
 	index := s.indexOf(p, id)
 	files, err := s.logFiles(index)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -258,7 +258,7 @@ func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done b
 }
 
 // writable returns an error if dir is missing, or its permissions keep mysqld from writing to it.
-func (s *dataFiles) writable(dir string) error {
+func (s *Files) writable(dir string) error {
 	who := cmp.Or(s.cfg.User, "the agent's user")
 	var st unix.Stat_t
 	switch err := unix.Stat(dir, &st); {
@@ -276,7 +276,7 @@ func (s *dataFiles) writable(dir string) error {
 }
 
 // mayWrite reports whether a directory's mode bits let mysqld's user write, if that user is not the agent's.
-func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
+func (s *Files) mayWrite(st *unix.Stat_t) bool {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return true
 	}

@@ -78,7 +78,7 @@ func TestOutsideLogAfterTakeover(t *testing.T) {
 		if got := n.Value("SELECT CONCAT(@@log_bin_basename, ' ', @@relay_log_basename, ' ', @@server_id)"); got != logs+"/mysql-bin "+logs+"/relay 77" {
 			t.Errorf("its logs and server_id are %s", got)
 		}
-		files, err := n.Binlogs()
+		files, err := n.Binlogs.List()
 		if err != nil || len(files) < 2 || files[0].Name != "mysql-bin.000001" {
 			t.Errorf("binary logs: %v, %v", files, err)
 		}
@@ -92,7 +92,7 @@ func TestOutsideLogAfterTakeover(t *testing.T) {
 	// From now on they stay there, whatever my.cnf says.
 	rewrite("log_bin = other\nserver_id = 78")
 	must(t, n.Kill(mysqltest.Ctx(t, time.Minute)))
-	if set, err := n.OfflinePosition(); err != nil || !set.Equal(executed) {
+	if set, err := n.Files.OfflinePosition(); err != nil || !set.Equal(executed) {
 		t.Errorf("offline it has %s (%v), and executed %s", set, err, executed)
 	}
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
@@ -135,7 +135,7 @@ func TestOutsideLogAfterRebuild(t *testing.T) {
 
 	data := n.Config.DataDir
 	copied := mysqltest.New(t).Config.DataDir
-	must(t, n.PassLogLocations(copied))
+	must(t, n.Files.PassLogLocations(copied))
 	must(t, os.Rename(data, data+".old"))
 	must(t, os.Rename(copied, data))
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
@@ -148,11 +148,11 @@ func TestOutsideLogAfterRebuild(t *testing.T) {
 	}
 	must(t, n.Kill(mysqltest.Ctx(t, time.Minute)))
 
-	_, err := n.DropLogs(data, nil)
+	_, err := n.Files.DropLogs(data, nil)
 	must(t, err)
 	must(t, os.RemoveAll(data))
 	must(t, os.Rename(data+".old", data))
-	if set, err := n.OfflinePosition(); err != nil || !set.Equal(old) {
+	if set, err := n.Files.OfflinePosition(); err != nil || !set.Equal(old) {
 		t.Errorf("offline the old data have %s (%v), and had %s", set, err, old)
 	}
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
@@ -160,7 +160,7 @@ func TestOutsideLogAfterRebuild(t *testing.T) {
 		t.Errorf("the old data have executed %s, and had %s", set, old)
 	}
 	left, _ := filepath.Glob(filepath.Join(logs, "*.of-*"))
-	files, err := n.Binlogs()
+	files, err := n.Binlogs.List()
 	if err != nil || files[0].Name != "mysql-bin.000001" || len(left) > 0 {
 		t.Errorf("binary logs %v, %v; left is %v", files, err, left)
 	}

@@ -70,13 +70,13 @@ func TestManyLogs(t *testing.T) {
 	forget(t, a)
 	began := time.Now()
 	enough := errors.New("enough")
-	err := a.Dump(ctx, gtid.Set{}, func(binlog.Event) error { return enough })
+	err := a.Binlogs.Dump(ctx, gtid.Set{}, func(binlog.Event) error { return enough })
 	mustBe(t, err, enough)
 	t.Logf("%d logs: an agent got its first event after %s", *manyLogs, time.Since(began))
 
 	forget(t, a)
 	began = time.Now()
-	must(t, b.Follow(ctx, a.Source(), false))
+	must(t, b.Replica.Follow(ctx, a.Source(), false))
 	mysqltest.Eventually(t, 2*time.Minute, "the replica attaches", func() bool {
 		time.Sleep(100 * time.Millisecond)
 		return b.MustStatus().Executed.Contains(end)

@@ -32,7 +32,7 @@ const (
 )
 
 // BinlogSpan returns the path of the oldest binary log file and the identity of the newest. It runs no SQL.
-func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) {
+func (s *Binlogs) BinlogSpan() (oldest string, newest BinlogMark, err error) {
 	files, err := s.files.binlogFiles()
 	if err != nil {
 		return "", newest, err
@@ -46,7 +46,7 @@ func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) 
 
 // FateOf reports whether the given binary log file was kept, removed or replaced. A file that was
 // deleted by hand is still in the index and counts as kept. It runs no SQL.
-func (s *binaryLogs) FateOf(mark BinlogMark) (BinlogFate, error) {
+func (s *Binlogs) FateOf(mark BinlogMark) (BinlogFate, error) {
 	now, err := markBinlog(mark.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -22,7 +22,7 @@ import (
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
 // and the headers of the others. mysqld must be running only if the logs are encrypted. Without the feature
 // EmptyTransactions it returns ErrUnsupported, because a no-op is then as errant as any other transaction.
-func (s *binaryLogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (s *Binlogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	noOps, err := s.findNoOps(ctx, set)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("find no-op transactions: %w", err)
@@ -30,8 +30,8 @@ func (s *binaryLogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) 
 	return noOps, nil
 }
 
-func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	uuid, err := s.files.id.ServerUUIDOnDisk()
+func (s *Binlogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+	uuid, err := s.files.ServerUUIDOnDisk()
 	if err != nil {
 		return gtid.Set{}, err
 	}
@@ -75,7 +75,7 @@ const maxGaps = 100
 // The GTIDs must be those of no-op transactions on replicas; afterwards the primary has them too. The caller
 // must check that this server is the writable primary, because a read-only server also accepts empty
 // transactions. Each commit waits for acknowledgements.
-func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
+func (s *Binlogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	gaps := set.Each(maxGaps)
 	if len(gaps) == 0 {
 		return nil
@@ -94,7 +94,7 @@ var errAllSeen = errors.New("all transactions were seen")
 
 // dumpNoOps finds the no-op transactions in encrypted binary logs. It asks the running server, which decrypts
 // the logs and sends only the requested transactions.
-func (s *binaryLogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
+func (s *Binlogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)
 	if err != nil || left.IsEmpty() {

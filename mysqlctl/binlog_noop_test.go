@@ -32,7 +32,7 @@ func TestNoOpTransactions(t *testing.T) {
 	}
 	void := func(what string, set, want gtid.Set) {
 		t.Helper()
-		got, err := n.NoOps(ctx, set)
+		got, err := n.Binlogs.NoOps(ctx, set)
 		must(t, err)
 		wantSet(t, what, got, want)
 	}
@@ -55,7 +55,7 @@ func TestNoOpTransactions(t *testing.T) {
 	void("in two logs", all, all)
 
 	// Real differences, some of them in disguise.
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	const other = "00000000-0000-0000-0000-00000000000a"
 	for _, s := range []string{"REPAIR TABLE mysql.user USE_FRM", "CREATE DATABASE other", "CREATE TABLE other.t (id INT PRIMARY KEY, v TEXT)", "INSERT INTO other.t VALUES (1, 'FLUSH STATUS')",
 		"/*!80000 DELETE FROM other.t */", "/* FLUSH */ TRUNCATE TABLE other.t", "CREATE USER flush",
@@ -73,23 +73,23 @@ func TestNoOpTransactions(t *testing.T) {
 		void(s, set, gtid.Set{})
 	}
 	mixed := made("BEGIN; INSERT INTO other.t VALUES (3, ''); FLUSH STATUS; FLUSH STATUS; DROP DATABASE other") // FLUSH commits
-	got, err := n.NoOps(ctx, mixed)
+	got, err := n.Binlogs.NoOps(ctx, mixed)
 	must(t, err)
 	if mixed.Count() != 4 || got.Count() != 2 {
 		t.Errorf("rows and FLUSH made %s, of which %s changes nothing", mixed, got)
 	}
 	void("beside differences", n.MustStatus().Executed, all.Union(got))
-	must(t, n.Fence(ctx))
+	must(t, n.Primary.Fence(ctx))
 
 	// The primary fills the gaps, a hundred at a time and only once.
-	must(t, p.FillGaps(ctx, all))
+	must(t, p.Binlogs.FillGaps(ctx, all))
 	if got := p.MustStatus().Executed; !got.Contains(all) {
 		t.Errorf("the primary lacks %s still", all.Minus(got))
 	}
 	filled := p.MustStatus().Executed
-	must(t, p.FillGaps(ctx, all))
+	must(t, p.Binlogs.FillGaps(ctx, all))
 	wantSet(t, "filled again", p.MustStatus().Executed, filled)
-	must(t, p.FillGaps(ctx, gtid.MustParse(other+":1-150")))
+	must(t, p.Binlogs.FillGaps(ctx, gtid.MustParse(other+":1-150")))
 	wantSet(t, "many", p.MustStatus().Executed.Only(other), gtid.MustParse(other+":1-100"))
 	p.Exec("INSERT INTO app.t (v) VALUES ('after it')")
 	wantSet(t, "no row has such a GTID", p.MustStatus().Executed.Only(other), gtid.MustParse(other+":1-100"))
@@ -112,7 +112,7 @@ func TestNoOpTransactions(t *testing.T) {
 	encrypted := slices.Clone(text)
 	encrypted[0] = 0xfd
 	must(t, os.WriteFile(name, encrypted, 0o600))
-	if got, err := n.NoOps(ctx, last); err == nil || !got.IsEmpty() {
+	if got, err := n.Binlogs.NoOps(ctx, last); err == nil || !got.IsEmpty() {
 		t.Errorf("encrypted: %s, %v", got, err)
 	}
 }
@@ -128,12 +128,12 @@ func TestNoOpIsErrantWithoutEmptyTransactions(t *testing.T) {
 	wantSet(t, "with LOCAL", n.MustStatus().Executed, before)
 	n.Exec("FLUSH STATUS")
 	errant := n.MustStatus().Executed.Minus(before)
-	got, err := n.NoOps(ctx, errant)
+	got, err := n.Binlogs.NoOps(ctx, errant)
 	mustBe(t, err, mysqlctl.ErrUnsupported)
 	if errant.IsEmpty() || !got.IsEmpty() {
 		t.Errorf("%q of %q are no-ops", got, errant)
 	}
-	mustBe(t, n.FillGaps(ctx, errant), mysqlctl.ErrUnsupported)
+	mustBe(t, n.Binlogs.FillGaps(ctx, errant), mysqlctl.ErrUnsupported)
 }
 
 // lastLog is the name of the binary log that is written to.

@@ -31,12 +31,12 @@ type base struct {
 
 // dataMark returns the file ID of the system tablespace. That file is created once and never replaced,
 // so the ID changes only when the data directory is reinitialized, restored or copied.
-func (s *dataFiles) dataMark() (string, error) {
+func (s *Files) dataMark() (string, error) {
 	return platform.FileID(filepath.Join(s.cfg.DataDir, "ibdata1"))
 }
 
 // saveBase writes the gtid_executed of a server that has just started to baseFile.
-func (s *binaryLogs) saveBase(ctx context.Context) error {
+func (s *Binlogs) saveBase(ctx context.Context) error {
 	pos, _, err := s.conn.flavor().Position(ctx, s.conn.read)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 
 // saveAdoptedBase is like saveBase, for a server that may be committing. A server that truncates its own log reports
 // its waiting commits as executed. They may still be rolled back, so its own transactions since the start are left out.
-func (s *binaryLogs) saveAdoptedBase(ctx context.Context) error {
+func (s *Binlogs) saveAdoptedBase(ctx context.Context) error {
 	pos, err := s.replica.Position(ctx)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (s *binaryLogs) saveAdoptedBase(ctx context.Context) error {
 	return s.writeBase(pos.Executed)
 }
 
-func (s *binaryLogs) writeBase(executed gtid.Set) error {
+func (s *Binlogs) writeBase(executed gtid.Set) error {
 	if err := s.files.finishCopied(executed); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *binaryLogs) writeBase(executed gtid.Set) error {
 	return nil
 }
 
-func (s *dataFiles) readBase() (gtid.Set, error) {
+func (s *Files) readBase() (gtid.Set, error) {
 	var b base
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -108,7 +108,7 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 // were waiting for an acknowledgement, because crash recovery commits them. It returns ErrRunning while mysqld
 // runs. It returns ErrUnreadable if the log is encrypted or damaged, or the set at the last start is unknown.
 // In that case the server must be started to learn its position.
-func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
+func (s *Files) OfflinePosition() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", ErrRunning)
 	}
@@ -132,7 +132,7 @@ func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 
 // OfflineReceived reads from the relay log the GTIDs of the complete transactions, executed or not, that the
 // stopped server has received since its replication channel was created.
-func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
+func (s *Files) OfflineReceived() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", ErrRunning)
 	}
@@ -155,7 +155,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 }
 
 // binlogFiles lists the binary logs in the index, oldest first.
-func (s *dataFiles) binlogFiles() ([]string, error) {
+func (s *Files) binlogFiles() ([]string, error) {
 	w, err := s.currentSettings()
 	if err != nil {
 		return nil, err
@@ -164,12 +164,12 @@ func (s *dataFiles) binlogFiles() ([]string, error) {
 }
 
 // binlogDir returns the directory of the binary logs.
-func (s *dataFiles) binlogDir() (string, error) {
+func (s *Files) binlogDir() (string, error) {
 	w, err := s.currentSettings()
 	return filepath.Dir(s.inDir(w.Binary.Base)), err
 }
 
-func (s *dataFiles) logFiles(index string) ([]string, error) {
+func (s *Files) logFiles(index string) ([]string, error) {
 	text, err := os.ReadFile(index)
 	if err != nil {
 		return nil, err

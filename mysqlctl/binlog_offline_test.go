@@ -16,7 +16,7 @@ import (
 
 func offline(t *testing.T, n *mysqltest.Node) gtid.Set {
 	t.Helper()
-	set, err := n.OfflinePosition()
+	set, err := n.Files.OfflinePosition()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestOfflinePositionMatchesRecovery(t *testing.T) {
 
 	must(t, n.Start(ctx))
 	wantSet(t, "after the start", n.MustStatus().Executed, before)
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	// Everything a binary log can hold: tags, compression, DDL, XA, big ones, rotation.
 	c, err := n.Root.Conn(ctx)
 	must(t, err)
@@ -59,7 +59,7 @@ func TestOfflinePositionMatchesRecovery(t *testing.T) {
 		must(t, err)
 	}
 	must(t, c.Close())
-	must(t, n.ConfigureSource(ctx, 1))
+	must(t, n.Primary.ConfigureSource(ctx, 1))
 	acknowledged := n.MustStatus().Executed
 	waiting := n.InsertWaiting("waits")
 	_ = n.InsertWaiting("waits behind")
@@ -83,30 +83,30 @@ func TestOfflineReceived(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	received := func() gtid.Set {
 		t.Helper()
-		set, err := r.OfflineReceived()
+		set, err := r.Files.OfflineReceived()
 		must(t, err)
 		return set
 	}
 	must(t, p.Insert(ctx, "applied"))
 	mysqltest.CaughtUp(t, p, r)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	must(t, p.Insert(ctx, "received"))
 	want := r.MustStatus()
 	if want.Executed.Contains(want.Received) {
 		t.Fatal("it was applied")
 	}
-	_, err := r.OfflineReceived()
+	_, err := r.Files.OfflineReceived()
 	mustBe(t, err, mysqlctl.ErrRunning)
 	must(t, r.Kill(ctx))
 	if got := received(); !got.Contains(want.Received.Minus(want.Executed)) || !p.MustStatus().Executed.Contains(got) {
 		t.Errorf("%s, want %s", got, want.Received)
 	}
 	must(t, r.Start(ctx))
-	must(t, r.DiscardReceived(ctx))
+	must(t, r.Replica.DiscardReceived(ctx))
 	must(t, r.Kill(ctx))
 	wantSet(t, "without a channel", received(), gtid.Set{})
 	must(t, p.Kill(ctx))
-	set, err := p.OfflineReceived()
+	set, err := p.Files.OfflineReceived()
 	must(t, err)
 	wantSet(t, "of a primary", set, gtid.Set{})
 }
@@ -115,7 +115,7 @@ func TestOfflineReceived(t *testing.T) {
 func TestOfflinePositionOmitsPartialTransaction(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	must(t, n.ConfigureSource(ctx, 1))
+	must(t, n.Primary.ConfigureSource(ctx, 1))
 	before := n.MustStatus().Executed
 	_ = n.InsertWaiting("whole, then cut")
 	must(t, n.Kill(ctx))
@@ -164,7 +164,7 @@ func TestOfflinePositionFailsWithoutEvidence(t *testing.T) {
 		bad := append([]byte(nil), good...)
 		change(bad)
 		must(t, os.WriteFile(name, bad, 0o600))
-		if set, err := n.OfflinePosition(); !errors.Is(err, binlog.ErrUnreadable) {
+		if set, err := n.Files.OfflinePosition(); !errors.Is(err, binlog.ErrUnreadable) {
 			t.Errorf("%s: %s, %v", what, set, err)
 		}
 	}
@@ -176,11 +176,11 @@ func TestOfflinePositionFailsWithoutEvidence(t *testing.T) {
 	text, err := os.ReadFile(data + ".old")
 	must(t, err)
 	must(t, os.WriteFile(data, text, 0o600))
-	_, err = n.OfflinePosition()
+	_, err = n.Files.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)
 
 	fresh := mysqltest.New(t)
-	_, err = fresh.OfflinePosition()
+	_, err = fresh.Files.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
@@ -192,7 +192,7 @@ func TestOfflinePositionAfterAUUIDWasRemoved(t *testing.T) {
 	old := n.MustStatus()
 	must(t, n.Kill(ctx))
 	must(t, os.Remove(filepath.Join(n.Config.DataDir, "auto.cnf")))
-	if uuid, err := n.ServerUUIDOnDisk(); uuid != "" || err != nil {
+	if uuid, err := n.Files.ServerUUIDOnDisk(); uuid != "" || err != nil {
 		t.Errorf("uuid %q, %v", uuid, err)
 	}
 	wantSet(t, "without auto.cnf", offline(t, n), old.Executed)

@@ -22,9 +22,9 @@ type Binlog struct {
 	Closed time.Time // when the file was last written to
 }
 
-// Binlogs lists the binary logs, oldest first; the last is the active one. It runs no SQL, because
+// List lists the binary logs, oldest first; the last is the active one. It runs no SQL, because
 // SHOW BINARY LOGS blocks behind a rotation that waits for commits.
-func (s *binaryLogs) Binlogs() ([]Binlog, error) {
+func (s *Binlogs) List() ([]Binlog, error) {
 	names, err := s.files.binlogFiles()
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (s *binaryLogs) Binlogs() ([]Binlog, error) {
 }
 
 // BinlogSize returns the size of the active binary log in bytes. It runs no SQL.
-func (s *binaryLogs) BinlogSize() (int64, error) {
+func (s *Binlogs) BinlogSize() (int64, error) {
 	names, err := s.files.binlogFiles()
 	if err != nil || len(names) == 0 {
 		return 0, err
@@ -57,7 +57,7 @@ func (s *binaryLogs) BinlogSize() (int64, error) {
 }
 
 // BinlogSpace returns the size and the free space of the binary logs' file system in bytes.
-func (s *binaryLogs) BinlogSpace() (size, free int64, err error) {
+func (s *Binlogs) BinlogSpace() (size, free int64, err error) {
 	dir, err := s.files.binlogDir()
 	if err != nil {
 		return 0, 0, err
@@ -68,7 +68,7 @@ func (s *binaryLogs) BinlogSpace() (size, free int64, err error) {
 
 // BinlogBefore returns the Previous_gtids of a binary log. It asks the server, because the file may
 // be encrypted.
-func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
+func (s *Binlogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
 	set, err := previousGTIDs(ctx, s.conn.flavor(), s.conn.read, name)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("binary log %s: %w", name, err)
@@ -86,7 +86,7 @@ func previousGTIDs(ctx context.Context, fl flavor.Flavor, q flavor.Querier, name
 
 // PurgeTo removes the binary logs older than the named one, but stops at the first log that a replica
 // is reading. The statement does no harm if it finishes after ctx has ended.
-func (s *binaryLogs) PurgeTo(ctx context.Context, name string) error {
+func (s *Binlogs) PurgeTo(ctx context.Context, name string) error {
 	return s.conn.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
 }
 
@@ -98,7 +98,7 @@ const flushMinFree = 16 << 20
 // position at once instead of scanning a long file. It refuses where the statement could hang and
 // ignore KILL: if commits may wait for acknowledgements (ErrWaitingCommits) or the disk is nearly full
 // (ErrDiskFull).
-func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
+func (s *Binlogs) FlushBinlog(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 // purgedSet finds the purged transactions of a server that has no variable for them. They are the GTIDs
 // that precede its oldest binary log.
 type purgedSet struct {
-	files *dataFiles
-	conn  *connections
+	files *Files
+	conn  *Connections
 
 	mu   sync.Mutex
 	from fs.FileInfo // the file from which set was read; RESET MASTER creates another with the same name

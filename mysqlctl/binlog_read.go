@@ -22,7 +22,7 @@ const maxIdleBeats = 30
 
 // CopyTransactions writes the transactions in the set upTo that are not in the set have to w, as a binary log
 // without a Previous_gtids event. have must contain gtid_purged. The server decrypts encrypted logs.
-func (s *binaryLogs) CopyTransactions(ctx context.Context, w io.Writer, have, upTo gtid.Set) error {
+func (s *Binlogs) CopyTransactions(ctx context.Context, w io.Writer, have, upTo gtid.Set) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connection to mysqld
 	c := transactionCopier{w: w, wanted: upTo.Minus(have), events: binlog.NewDecoder()}

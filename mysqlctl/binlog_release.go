@@ -17,17 +17,17 @@ import (
 // A server that lacks flavor.KeepsRelayLog would discard that log anyway, so the log and the position are removed.
 // The log's files stay if they hold unapplied transactions, of which they may be the last copy.
 func (s *Server) ReleaseRelayLog(ctx context.Context) error {
-	if s.Alive() || s.findRunning() != 0 {
+	if s.Process.Alive() || s.Process.findRunning() != 0 {
 		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
 	}
-	fl, err := s.installed(ctx)
+	fl, err := s.Options.installed(ctx)
 	if err != nil || fl.Has(flavor.KeepsRelayLog) {
 		return err
 	}
-	if err := removeIfExists(s.inDir(skipsFile)); err != nil { // the position is the operator's again
+	if err := removeIfExists(s.Files.inDir(skipsFile)); err != nil { // the position is the operator's again
 		return err
 	}
-	channel, err := os.ReadFile(s.inDir("master.info"))
+	channel, err := os.ReadFile(s.Files.inDir("master.info"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -38,32 +38,32 @@ func (s *Server) ReleaseRelayLog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, err := s.settings(userOpts)
+	w, err := s.Files.settings(userOpts)
 	if err != nil {
 		return err
 	}
 	applied := s.relayLogApplied()
 	if !applied { // if the agent is started again, the server must not count as the acker that has these transactions
-		if err := s.id.forgetIdentity(); err != nil {
+		if err := s.Files.forgetIdentity(); err != nil {
 			return err
 		}
 	}
-	if err := removeIfExists(s.inDir(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info"))); err != nil {
+	if err := removeIfExists(s.Files.inDir(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info"))); err != nil {
 		return err
 	}
 	if w.Relay.outside() { // my.cnf names this log, and a start by ha would report it as missing
 		return nil
 	}
 	if !applied {
-		return removeIfExists(s.inDir(w.Relay.Index))
+		return removeIfExists(s.Files.inDir(w.Relay.Index))
 	}
-	_, err = s.dropLog(w.Relay, w.ID, nil)
+	_, err = s.Files.dropLog(w.Relay, w.ID, nil)
 	return err
 }
 
 // relayLogApplied reports whether a stopped server provably has executed all of its relay log.
 func (s *Server) relayLogApplied() bool {
-	executed, err := s.OfflinePosition()
-	received, unread := s.OfflineReceived()
+	executed, err := s.Files.OfflinePosition()
+	received, unread := s.Files.OfflineReceived()
 	return err == nil && unread == nil && executed.Contains(received)
 }

@@ -26,7 +26,7 @@ func TestReleasedReplicaReplicates(t *testing.T) {
 			ctx, c := mysqltest.Ctx(t, 3*time.Minute), r.Config
 			mysqltest.CaughtUp(t, p, r)
 			if !applied {
-				must(t, r.StopApplier(ctx))
+				must(t, r.Replica.StopApplier(ctx))
 				must(t, p.Insert(ctx, "only received"))
 			}
 			if err := r.ReleaseRelayLog(ctx); !errors.Is(err, mysqlctl.ErrRunning) {
@@ -56,7 +56,7 @@ func TestReleasedReplicaReplicates(t *testing.T) {
 			if same := r.MustStatus().ServerUUID == before; same != applied {
 				t.Errorf("the server has kept its identity: %t", same)
 			}
-			must(t, r.Follow(ctx, p.Source(), true))
+			must(t, r.Replica.Follow(ctx, p.Source(), true))
 			must(t, p.Insert(ctx, "with ha again"))
 			mysqltest.CaughtUp(t, p, r)
 		})

@@ -32,7 +32,7 @@ type Replayed struct {
 // executed GTID set. Logs that hold only executed transactions, and transactions after the stop point
 // until, are left out. It returns ErrGap if transactions are missing before or between the logs,
 // ErrPastTarget if the server is already past the stop point, and ErrUnreadable if a log is damaged.
-func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
+func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
 		return r, fmt.Errorf("%s: %w", until.Transaction(), binlog.ErrPastTarget)
@@ -88,7 +88,7 @@ func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number)
 // Replay applies the logs that PrepareReplay copied before this server started, until the GTID set want
 // is executed. It calls progress with the number of remaining transactions. It returns ErrApplier if a
 // transaction fails or the applier is idle for longer than stall. A single transaction may take hours.
-func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
+func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
 	fl := s.conn.flavor()
 	for _, statement := range fl.Replay(relayName(1)) {
 		if err := s.conn.exec(ctx, statement); err != nil {

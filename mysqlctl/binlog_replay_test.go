@@ -48,7 +48,7 @@ func TestReplay(t *testing.T) {
 		p.Exec("FLUSH BINARY LOGS", "SET gtid_seq_no = 500", "CREATE TABLE app.skipped (id INT PRIMARY KEY)")
 	} else {
 		// What a replica has logged for itself alone, and a row before it that no server has.
-		must(t, p.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:2")))
+		must(t, p.Binlogs.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:2")))
 		p.Exec("FLUSH BINARY LOGS", "SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'",
 			"SET GLOBAL binlog_transaction_compression = ON", "CREATE TABLE app.other (id INT PRIMARY KEY)")
 		insert(10)
@@ -66,16 +66,16 @@ func TestReplay(t *testing.T) {
 		t.Fatal(logs, err)
 	}
 
-	_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
+	_, err = mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
 	mustBe(t, err, binlog.ErrGap)
 	for _, until := range []binlog.Until{{GTID: early}, {Time: time.Unix(1, 0)}} {
-		_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs, until)
+		_, err = mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, logs, until)
 		mustBe(t, err, binlog.ErrPastTarget)
 	}
 	if mysqltest.OnMariaDB(t) {
 		refusesBrokenSequence(t, copies[2], have, logs)
 	}
-	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
+	nothing, err := mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)
 	if nothing.Files != 0 || !nothing.Reached || !nothing.Set.Equal(before) {
 		t.Errorf("where all is there: %+v", nothing)
@@ -86,7 +86,7 @@ func TestReplay(t *testing.T) {
 	text, err := os.ReadFile(logs[len(logs)-1])
 	must(t, err)
 	must(t, os.WriteFile(torn, text[:len(text)-1], 0o600))
-	part, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), binlog.Until{})
+	part, err := mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), binlog.Until{})
 	must(t, err)
 	if all := p.MustStatus().Executed; part.Torn != filepath.Base(torn) || part.Set.Equal(all) || !all.Contains(part.Set) {
 		t.Errorf("a log that is torn: %+v of %s", part, all)
@@ -95,7 +95,7 @@ func TestReplay(t *testing.T) {
 	for i, until := range []binlog.Until{{GTID: drop}, {Time: moment}} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			n := mysqltest.Wrap(t, copies[i])
-			r, err := n.PrepareReplay(ctx, have, logs, until)
+			r, err := n.Binlogs.PrepareReplay(ctx, have, logs, until)
 			must(t, err)
 			wantSet(t, "to be replayed", r.Set, before)
 			wantSet(t, "unknown to the logs", before.Beyond(r.Known), gtid.Set{})
@@ -105,7 +105,7 @@ func TestReplay(t *testing.T) {
 			must(t, n.Start(ctx))
 			var left []uint64
 			wantSet(t, "the copy", n.MustStatus().Executed, have)
-			must(t, n.Replay(ctx, r.Set, time.Minute, func(n uint64) { left = append(left, n) }))
+			must(t, n.Binlogs.Replay(ctx, r.Set, time.Minute, func(n uint64) { left = append(left, n) }))
 			st := n.MustStatus()
 			wantSet(t, "replayed", st.Executed, before)
 			if rows := n.Value("SELECT COUNT(*) FROM app.t"); rows != "48" || st.Replica != nil || !st.SuperReadOnly {
@@ -127,7 +127,7 @@ func TestReplay(t *testing.T) {
 func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs []string) {
 	prepare := func(have gtid.Set, logs ...string) error {
 		c.DataDir = t.TempDir()
-		_, err := mysqlctl.New(c, nil).PrepareReplay(t.Context(), have, logs, binlog.Until{})
+		_, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(t.Context(), have, logs, binlog.Until{})
 		return err
 	}
 	errant := gtid.DomainGTID{ServerID: 88, Number: have.Latest()[0].Number + 1}

@@ -39,7 +39,7 @@ func (p *plannedRollback) valid() bool {
 
 // planRollback checks that mysqld would roll back the transactions that are not in keep, saves a copy of them,
 // and deletes auto.cnf so that the server gets a new server_id. It leaves the binary logs unchanged.
-func (s *binaryLogs) planRollback(ctx context.Context, files []string, keep gtid.Set, inMemory func(schema, table string) bool) (Truncation, error) {
+func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Set, inMemory func(schema, table string) bool) (Truncation, error) {
 	b, err := binlog.ReadRollback(ctx, files, keep, inMemory)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -63,7 +63,7 @@ func (s *binaryLogs) planRollback(ctx context.Context, files []string, keep gtid
 	if err != nil {
 		return Truncation{}, err
 	}
-	if err := s.files.id.forgetIdentity(); err != nil {
+	if err := s.files.forgetIdentity(); err != nil {
 		return Truncation{}, err
 	}
 	pruneCopies(saved)
@@ -84,7 +84,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 	marked := false
 	if plan.spansFiles {
 		var err error
-		if marked, err = s.markUnverified("mysqld was interrupted while it truncated its binary log"); err != nil {
+		if marked, err = s.Files.markUnverified("mysqld was interrupted while it truncated its binary log"); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 			s.log.Warn("this server's data stay marked as unverified", "err", err)
 		}
 	}
-	switch executed, err := s.readBase(); {
+	switch executed, err := s.Files.readBase(); {
 	case err != nil: // saveBase has logged why
 	case plan.keep.Contains(executed):
 		s.log.Warn("binary log truncated", "executed", executed)
@@ -113,7 +113,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 
 // markUnverified makes the agent compare this server's data with the primary's before it trusts them. marked
 // is false if the data were unverified already.
-func (s *dataFiles) markUnverified(why string) (marked bool, err error) {
+func (s *Files) markUnverified(why string) (marked bool, err error) {
 	name := filepath.Join(s.cfg.DataDir, datadir.UnverifiedFile)
 	if _, err := os.Stat(name); err == nil {
 		return false, nil

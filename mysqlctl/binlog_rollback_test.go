@@ -32,7 +32,7 @@ func stall(t *testing.T, n *mysqltest.Node) gtid.Set {
 	for range 3 {
 		must(t, n.Insert(ctx, "acknowledged"))
 	}
-	must(t, n.ConfigureSource(ctx, 1))
+	must(t, n.Primary.ConfigureSource(ctx, 1))
 	return n.MustStatus().Executed
 }
 
@@ -63,7 +63,7 @@ func TestRollbackOnlyAtThePlannedStart(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	crash := func(v string) gtid.Set {
-		must(t, n.OpenWrites(ctx))
+		must(t, n.Primary.OpenWrites(ctx))
 		keep := stall(t, n)
 		n.InsertWaiting(v)
 		loggedBeyond(t, n, keep, 1)
@@ -95,7 +95,7 @@ func TestRollbackOnlyAtThePlannedStart(t *testing.T) {
 	keep = crash("planned again")
 	plan(ctx, mysqlctl.New(n.Config, nil), keep)
 	plan(ctx, n.Server, keep)
-	_, err := n.OfflinePosition()
+	_, err := n.Files.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)
 	must(t, n.Start(ctx))
 	wantRows(t, n, keep, "planned again", "0")
@@ -222,7 +222,7 @@ func TestRollbackRefusesOtherChanges(t *testing.T) {
 		{"SET binlog_format = STATEMENT", "INSERT INTO app.emptied VALUES (1)"},
 		{"XA START 'x'", "INSERT INTO app.emptied VALUES (2)", "XA END 'x'", "XA PREPARE 'x'"},
 	} {
-		must(t, n.OpenWrites(ctx))
+		must(t, n.Primary.OpenWrites(ctx))
 		keep := stall(t, n)
 		c, err := n.Root.Conn(ctx)
 		must(t, err)

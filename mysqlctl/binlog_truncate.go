@@ -84,19 +84,19 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation,
 		}
 	}
 	defer s.starting.Unlock()
-	s.rollback.Store(nil)
-	fl, err := s.installed(ctx)
+	s.Files.rollback.Store(nil)
+	fl, err := s.Options.installed(ctx)
 	if err != nil {
 		return Truncation{}, fmt.Errorf("truncate binary log: %w", cmp.Or(ctx.Err(), err))
 	}
-	cut, err := s.truncateTail(ctx, fl, keep)
+	cut, err := s.Binlogs.truncateTail(ctx, fl, keep)
 	if err != nil {
 		return Truncation{}, fmt.Errorf("truncate binary log: %w", err)
 	}
 	return cut, nil
 }
 
-func (s *binaryLogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.Set) (Truncation, error) {
+func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.Set) (Truncation, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 || s.files.dataLocked() {
 		return Truncation{}, ErrRunning
 	}
@@ -156,14 +156,14 @@ func refuseUnreadable(err error) error {
 
 // dataLocked reports whether a process holds InnoDB's file lock. This also detects a mysqld in
 // another PID namespace.
-func (s *dataFiles) dataLocked() bool {
+func (s *Files) dataLocked() bool {
 	_, locked := process.DataLockedBy(s.cfg.DataDir)
 	return locked
 }
 
 // truncate saves the bytes to be removed, deletes auto.cnf so that the server gets a new server_uuid,
 // and truncates the log. Each step is synced to disk before the next.
-func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
+func (s *Binlogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return Truncation{}, err
@@ -173,7 +173,7 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	if err != nil {
 		return Truncation{}, err
 	}
-	if err := s.files.id.forgetIdentity(); err != nil {
+	if err := s.files.forgetIdentity(); err != nil {
 		return Truncation{}, err
 	}
 	if err := f.Truncate(t.Offset); err != nil {
@@ -193,7 +193,7 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 
 // saveTail copies the bytes that will be truncated to a separate file, and returns its name. The file begins with
 // the first head bytes of the log that holds the first part.
-func (s *binaryLogs) saveTail(head int64, parts ...binlog.Part) (string, error) {
+func (s *Binlogs) saveTail(head int64, parts ...binlog.Part) (string, error) {
 	first := parts[0]
 	saved := filepath.Join(filepath.Dir(first.File), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(first.File), first.Offset))
 	unfinished := saved + ".new"
@@ -270,7 +270,7 @@ func schemaDir(name string) string {
 // removeOrphanSchemaDirs removes the empty directory that a CREATE DATABASE leaves behind, before MySQL 9, when
 // it is cut off the binary log. That directory would make the next CREATE DATABASE of the same name fail and stop
 // the applier. A directory is removed only if the server has no schema of that name.
-func (s *binaryLogs) removeOrphanSchemaDirs(ctx context.Context) {
+func (s *Binlogs) removeOrphanSchemaDirs(ctx context.Context) {
 	s.orphanMu.Lock()
 	names := s.orphanSchemas
 	s.orphanSchemas = nil

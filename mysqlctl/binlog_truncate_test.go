@@ -82,7 +82,7 @@ func (x *pair) crash(t *testing.T, transactions int, wait func(p *mysqltest.Node
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
 	mysqltest.CaughtUp(t, x.p, x.r)
-	_, err := x.r.SealReplica(ctx)
+	_, err := x.r.Replica.SealReplica(ctx)
 	must(t, err)
 	want := transactionsIn(t, x.p) + transactions
 	wait(x.p)
@@ -94,12 +94,12 @@ func (x *pair) crash(t *testing.T, transactions int, wait func(p *mysqltest.Node
 func (x *pair) again(t *testing.T) {
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
-	if !x.p.Alive() {
+	if !x.p.Process.Alive() {
 		must(t, x.p.Start(ctx))
 	}
-	must(t, x.p.OpenWrites(ctx))
-	must(t, x.r.Follow(ctx, x.p.Source(), true))
-	must(t, x.p.ConfigureSource(ctx, 1))
+	must(t, x.p.Primary.OpenWrites(ctx))
+	must(t, x.r.Replica.Follow(ctx, x.p.Source(), true))
+	must(t, x.p.Primary.ConfigureSource(ctx, 1))
 	mysqltest.CaughtUp(t, x.p, x.r)
 }
 
@@ -107,10 +107,10 @@ func (x *pair) again(t *testing.T) {
 func (x *pair) promote(t *testing.T) {
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
-	_, err := x.r.Drain(ctx)
+	_, err := x.r.Replica.Drain(ctx)
 	must(t, err)
-	must(t, x.r.ResetReplica(ctx))
-	must(t, x.r.OpenWrites(ctx))
+	must(t, x.r.Replica.ResetReplica(ctx))
+	must(t, x.r.Primary.OpenWrites(ctx))
 	must(t, x.r.Insert(ctx, "the new primary goes on"))
 }
 
@@ -120,7 +120,7 @@ func (x *pair) rejoin(t *testing.T, transactions int) mysqlctl.Truncation {
 	ctx := mysqltest.Ctx(t, enough)
 	keep := x.r.MustStatus().Executed
 	tail := offline(t, x.p).Beyond(keep)
-	old, err := x.p.ServerUUIDOnDisk()
+	old, err := x.p.Files.ServerUUIDOnDisk()
 	must(t, err)
 	start := time.Now()
 	cut, err := x.p.TruncateBinlog(ctx, keep)
@@ -148,12 +148,12 @@ func (x *pair) rejoin(t *testing.T, transactions int) mysqlctl.Truncation {
 	if (st.ServerUUID == old) != (transactions == 0) {
 		t.Errorf("server_uuid was %s and is %s", old, st.ServerUUID)
 	}
-	must(t, x.p.Follow(ctx, x.r.Source(), true))
+	must(t, x.p.Replica.Follow(ctx, x.r.Source(), true))
 	mysqltest.CaughtUp(t, x.r, x.p)
 	wantSet(t, "both", x.p.MustStatus().Executed, x.r.MustStatus().Executed)
 	sameTables(t, x.r, x.p)
 	x.p, x.r = x.r, x.p
-	must(t, x.p.ConfigureSource(ctx, 1))
+	must(t, x.p.Primary.ConfigureSource(ctx, 1))
 	return cut
 }
 
@@ -495,7 +495,7 @@ func TestTruncateInterrupted(t *testing.T) {
 		t.Errorf("cut %+v", alone)
 	}
 	must(t, p.Start(ctx))
-	must(t, p.Follow(ctx, x.r.Source(), true))
+	must(t, p.Replica.Follow(ctx, x.r.Source(), true))
 	mysqltest.CaughtUp(t, x.r, p)
 	sameTables(t, x.r, p)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // connected returns the connection pool of the running server, or ErrNotRunning.
-func (s *connections) connected() (*conn.Pool, error) {
+func (s *Connections) connected() (*conn.Pool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -25,10 +25,10 @@ func (s *connections) connected() (*conn.Pool, error) {
 
 // flavor returns the flavor (SQL dialect) of the server that the agent last connected to, even if that server has
 // stopped since. To test whether the running server has a feature, use runningFlavor instead.
-func (s *connections) flavor() flavor.Flavor { return s.lastInfo().Flavor }
+func (s *Connections) flavor() flavor.Flavor { return s.lastInfo().Flavor }
 
 // runningFlavor returns the flavor of the running server, or ErrNotRunning.
-func (s *connections) runningFlavor() (flavor.Flavor, error) {
+func (s *Connections) runningFlavor() (flavor.Flavor, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -38,14 +38,14 @@ func (s *connections) runningFlavor() (flavor.Flavor, error) {
 }
 
 // lastInfo returns the server's version, UUID and flavor as they were read when the agent last connected.
-func (s *connections) lastInfo() flavor.Info {
+func (s *Connections) lastInfo() flavor.Info {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.info
 }
 
 // flavorWith returns the flavor of the running server, or ErrUnsupported if it lacks a plugin.
-func (s *connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
+func (s *Connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
 	fl, err := s.runningFlavor()
 	if err == nil && !fl.Has(loaded) {
 		return nil, fmt.Errorf("%w: the %s plugin is not loaded", ErrUnsupported, plugin)
@@ -54,7 +54,7 @@ func (s *connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.F
 }
 
 // read runs a read-only statement and passes its rows to scan. It retries once on a lost connection.
-func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
+func (s *Connections) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
 		return err
@@ -73,20 +73,20 @@ func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, quer
 }
 
 // readOne scans the first row of a query into dest. It returns sql.ErrNoRows if there is no row.
-func (s *connections) readOne(ctx context.Context, dest []any, query string, args ...any) error {
+func (s *Connections) readOne(ctx context.Context, dest []any, query string, args ...any) error {
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 
 // textRows returns all rows of a query as strings, with "\x00" in place of NULL.
-func (s *connections) textRows(ctx context.Context, query string) ([][]string, error) {
+func (s *Connections) textRows(ctx context.Context, query string) ([][]string, error) {
 	return flavor.Querier(s.read).Text(ctx, query)
 }
 
-func (s *connections) commitAs(ctx context.Context, charset, collation, statement string) error {
+func (s *Connections) commitAs(ctx context.Context, charset, collation, statement string) error {
 	return s.commit(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation+"; "+statement)
 }
 
-func (s *connections) setProcess(p *process.Process) {
+func (s *Connections) setProcess(p *process.Process) {
 	s.mu.Lock()
 	old := s.pool
 	s.proc.current.Store(p)
@@ -100,7 +100,7 @@ func (s *connections) setProcess(p *process.Process) {
 
 // connect reads the server's version and plugins, and opens the agent's sessions in advance, because logging in
 // may be impossible later, during a failure.
-func (s *connections) connect(ctx context.Context) error {
+func (s *Connections) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()
 	proc := s.proc.current.Load()
@@ -151,7 +151,7 @@ func readInfo(ctx context.Context, p *conn.Pool) (flavor.Info, error) {
 }
 
 // Close closes the connections and leaves mysqld running.
-func (s *connections) Close() error {
+func (s *Connections) Close() error {
 	s.mu.Lock()
 	p := s.pool
 	s.pool = nil
@@ -164,7 +164,7 @@ func (s *connections) Close() error {
 }
 
 // lockedOut reports whether err means that mysqld refuses logins with the agent's account.
-func (s *connections) lockedOut(ctx context.Context, err error) bool {
+func (s *Connections) lockedOut(ctx context.Context, err error) bool {
 	if errors.Is(err, ErrNotRunning) { // the agent has never connected
 		err = s.connect(ctx)
 	}
@@ -173,7 +173,7 @@ func (s *connections) lockedOut(ctx context.Context, err error) bool {
 
 // TryLogin tests the agent's account by opening and closing a session. Existing sessions keep working
 // when the account is dropped or locked, so only a new login reveals such a change.
-func (s *connections) TryLogin(ctx context.Context) error {
+func (s *Connections) TryLogin(ctx context.Context) error {
 	p, err := s.connected()
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ const (
 
 // exec runs a statement that would be harmful if it took effect late. If ctx ends first, it kills
 // the statement and waits until its session is gone. It returns ErrAbandoned if it cannot confirm that.
-func (s *connections) exec(ctx context.Context, query string, args ...any) error {
+func (s *Connections) exec(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ const uninterruptedTimeout = 5 * time.Second
 // repoints or removes a channel leaves a channel that the server cannot open (errors 1201, 1872), or prevents
 // creating one until a restart (error 1794). The statement that disables the semi-sync source ignores KILL, so exec
 // would return ErrAbandoned for it.
-func (s *connections) execUninterrupted(ctx context.Context, query string, args ...any) error {
+func (s *Connections) execUninterrupted(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (s *connections) execUninterrupted(ctx context.Context, query string, args 
 	return s.exec(ctx, query, args...)
 }
 
-func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Duration, query string, args ...any) (keep bool, err error) {
+func (s *Connections) execOn(ctx context.Context, c *conn.Session, grace time.Duration, query string, args ...any) (keep bool, err error) {
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	gone := make(chan error, 1)
@@ -93,7 +93,7 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 }
 
 // endSession kills one of the agent's sessions, unless its server has exited.
-func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
+func (s *Connections) endSession(c *conn.Session, grace time.Duration) error {
 	if !c.Pool.Proc.Alive() {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 
 // commit runs a statement that may wait for a semi-sync acknowledgement. KILL cannot end that wait, so
 // commit returns at ctx's deadline and leaves the statement running. It must be harmless if it finishes late.
-func (s *connections) commit(ctx context.Context, query string, args ...any) error {
+func (s *Connections) commit(ctx context.Context, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 
 // killSession kills a session and waits up to the duration grace for it to disappear from the server.
 // If grace is 0, it sends the KILL and does not wait.
-func (s *connections) killSession(id uint64, grace time.Duration) error {
+func (s *Connections) killSession(id uint64, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(grace, KillGrace))
 	defer cancel()
 	for first := true; ; first = false {
@@ -217,7 +217,7 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 
 // replenishSessions reopens the sessions that the agent keeps in reserve, if any were lost. It has a short timeout,
 // because a login may hang and must not delay the caller.
-func (s *connections) replenishSessions(ctx context.Context, waitingBarriers int) {
+func (s *Connections) replenishSessions(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
 	if err != nil || !p.NeedsSessions(maxBarriers) {
 		return

@@ -13,7 +13,7 @@ import (
 // hangUp disconnects the given sessions without KILL, by closing mysqld's TCP sockets directly. It returns
 // the sessions that it could not disconnect: those that use the Unix socket or share a client port
 // number, or all of them if the agent may not access mysqld's file descriptors.
-func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
+func (s *Connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
 	proc := s.proc.current.Load()
 	if proc == nil || !proc.HasPidfd() || s.cfg.Port == 0 || len(ids) == 0 {
 		return ids
@@ -41,7 +41,7 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 }
 
 // clientPorts maps each client's TCP port to its session ID, or to 0 if clients on two hosts use the same port number.
-func (s *connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
+func (s *Connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
 	const idColumn, hostColumn = 0, 2
 	sessions, err := s.textRows(ctx, "SHOW PROCESSLIST")
 	from := make(map[int]uint64)

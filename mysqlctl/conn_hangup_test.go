@@ -38,7 +38,7 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'") == "2"
 	})
 	began := time.Now()
-	must(t, p.KillClients(ctx))
+	must(t, p.Primary.KillClients(ctx))
 	for range 2 {
 		if err := <-ended; err == nil {
 			t.Error("a busy client got OK")
@@ -81,7 +81,7 @@ func TestKillClientsThatAlternateIdleAndBusy(t *testing.T) {
 			spared.Add(1)
 		})
 	}
-	must(t, p.KillClients(ctx))
+	must(t, p.Primary.KillClients(ctx))
 	killed.Store(true)
 	clients.Wait()
 	if n := spared.Load(); n > 0 {
@@ -94,12 +94,12 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.ExtendStartTimeout = true })
 	long := mysqltest.Ctx(t, time.Minute)
 	const limit = 3 * time.Second
-	ctx, cancel := n.Starting(long, limit)
+	ctx, cancel := n.Process.Starting(long, limit)
 	defer cancel()
 	slowed := make(chan struct{})
 	go func() { // it works for a moment, stands still for a second, and so on
 		defer close(slowed)
-		for n.PID() == 0 && long.Err() == nil {
+		for n.Process.PID() == 0 && long.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
 		for range 4 {
@@ -116,15 +116,15 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	}
 	<-slowed
 	mysqltest.Eventually(t, 30*time.Second, "an idle server counts as idle", func() bool {
-		before := process.ReadUsage(n.PID())
+		before := process.ReadUsage(n.Process.PID())
 		time.Sleep(2 * time.Second)
-		return !process.ReadUsage(n.PID()).Busy(before, 2*time.Second)
+		return !process.ReadUsage(n.Process.PID()).Busy(before, 2*time.Second)
 	})
 	must(t, n.Kill(long))
-	ctx, cancel = n.Starting(long, 2*time.Second)
+	ctx, cancel = n.Process.Starting(long, 2*time.Second)
 	defer cancel()
 	go func() {
-		for n.PID() == 0 && long.Err() == nil {
+		for n.Process.PID() == 0 && long.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
 		n.Freeze()
@@ -147,7 +147,7 @@ func TestCloneReportsCPUTime(t *testing.T) {
 	dir := t.TempDir() + "/copy"
 	var last mysqlctl.CloneProgress
 	silent := 0
-	must(t, r.Clone(ctx, donor.Source(), dir, 0, func(p mysqlctl.CloneProgress) {
+	must(t, r.Cloner.Clone(ctx, donor.Source(), dir, 0, func(p mysqlctl.CloneProgress) {
 		if p.Work > last.Work && p.Done == last.Done && p.Stage == last.Stage {
 			silent++
 		}
@@ -162,7 +162,7 @@ func TestCloneReportsCPUTime(t *testing.T) {
 	end := make(chan struct{})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err := r.Clone(ctx, donor.Source(), dir, 1<<20, func(p mysqlctl.CloneProgress) {
+	err := r.Cloner.Clone(ctx, donor.Source(), dir, 1<<20, func(p mysqlctl.CloneProgress) {
 		switch {
 		case p.Done == 0:
 		case since.IsZero():

@@ -66,7 +66,7 @@ func (p *pendingStatements) remove(gone pendingStatement) {
 }
 
 // stillRuns reports whether a timed-out statement's session exists. If not, it removes st from the pending list.
-func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
+func (s *Connections) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
 	exists, err := s.flavor().SessionExists(ctx, s.read, st.session)
 	if err != nil {
 		return true, err
@@ -79,7 +79,7 @@ func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool,
 
 // awaitPending waits until all timed-out statements that have any of the effects in e have finished.
 // It returns ErrPending if ctx ends first.
-func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
+func (s *Connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 	for _, st := range s.pending.with(e) {
 		for first := true; ; first = false {
 			runs, err := s.stillRuns(ctx, st)
@@ -101,10 +101,10 @@ func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 }
 
 // HasAbandoned reports whether a statement that timed out may still be running. It runs no SQL.
-func (s *connections) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
+func (s *Connections) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
 
 // StuckStatements returns a problem for each statement that still runs several seconds after it timed out.
-func (s *connections) StuckStatements(ctx context.Context) []Problem {
+func (s *Connections) StuckStatements(ctx context.Context) []Problem {
 	var found []Problem
 	for _, st := range s.pending.with(^flavor.Effect(0)) {
 		if runs, _ := s.stillRuns(ctx, st); runs && time.Since(st.since) >= pendingReported {

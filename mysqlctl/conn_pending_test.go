@@ -28,32 +28,32 @@ func TestAbandonedStatement(t *testing.T) {
 	mysqltest.Eventually(t, 10*time.Second, "the worker waits", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'") == "1"
 	})
-	mustBe(t, r.DiscardReceived(mysqltest.Ctx(t, time.Second)), mysqlctl.ErrAbandoned)
+	mustBe(t, r.Replica.DiscardReceived(mysqltest.Ctx(t, time.Second)), mysqlctl.ErrAbandoned)
 
 	next := mysqlctl.New(r.Config, nil)
-	defer next.Close()
+	defer next.Connections.Close()
 	for _, s := range []*mysqlctl.Server{r.Server, next} {
 		if s == next {
 			_, err := next.Adopt(ctx)
 			must(t, err)
-			must(t, next.KillOwnSessions(mysqltest.Ctx(t, time.Second)))
+			must(t, next.Primary.KillOwnSessions(mysqltest.Ctx(t, time.Second)))
 		}
-		mustBe(t, s.Follow(mysqltest.Ctx(t, 1500*time.Millisecond), p.Source(), false), mysqlctl.ErrPending)
-		must(t, s.Fence(ctx))
-		_, err = s.SealReplica(mysqltest.Ctx(t, 5*time.Second))
+		mustBe(t, s.Replica.Follow(mysqltest.Ctx(t, 1500*time.Millisecond), p.Source(), false), mysqlctl.ErrPending)
+		must(t, s.Primary.Fence(ctx))
+		_, err = s.Replica.SealReplica(mysqltest.Ctx(t, 5*time.Second))
 		must(t, err)
 	}
 	mysqltest.Eventually(t, 10*time.Second, "it is reported", func() bool {
-		found := r.StuckStatements(ctx)
+		found := r.Connections.StuckStatements(ctx)
 		return len(found) == 1 && strings.Contains(found[0].Text, "SQL_THREAD")
 	})
 
 	_, err = locker.ExecContext(ctx, "UNLOCK TABLES")
 	must(t, err)
-	must(t, next.DiscardReceived(ctx))
-	must(t, next.Follow(ctx, p.Source(), false))
+	must(t, next.Replica.DiscardReceived(ctx))
+	must(t, next.Replica.Follow(ctx, p.Source(), false))
 	mysqltest.CaughtUp(t, p, r)
-	if found := r.StuckStatements(ctx); len(found) > 0 {
+	if found := r.Connections.StuckStatements(ctx); len(found) > 0 {
 		t.Errorf("still reported: %v", found)
 	}
 }
@@ -91,8 +91,8 @@ func TestStartReplicaIsNotKilled(t *testing.T) {
 		}()
 	}
 	running("both starts wait", "PROCESSLIST_INFO LIKE 'START REPLICA%'", "2")
-	must(t, r.KillOwnSessions(ctx))
-	must(t, r.KillClients(ctx))
+	must(t, r.Primary.KillOwnSessions(ctx))
+	must(t, r.Primary.KillClients(ctx))
 	must(t, <-started)
 	must(t, <-started)
 }
@@ -101,25 +101,25 @@ func TestStartReplicaIsNotKilled(t *testing.T) {
 func TestAccountRefused(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	account := "'" + n.Config.Account.User + "'@'localhost'"
 	for _, change := range []string{"ALTER USER @ ACCOUNT LOCK", "ALTER USER @ ACCOUNT UNLOCK PASSWORD EXPIRE", "DROP USER @"} {
 		n.Exec(strings.Replace(change, "@", account, 1))
-		if err := n.TryLogin(ctx); !conn.AccountRefused(err) || !conn.Refused(err) {
+		if err := n.Connections.TryLogin(ctx); !conn.AccountRefused(err) || !conn.Refused(err) {
 			t.Errorf("%s: %v", change, err)
 		}
 		for range 20 { // each finds no row
-			must(t, n.LockAccount(ctx, "nobody", true))
+			must(t, n.Accounts.LockAccount(ctx, "nobody", true))
 		}
 		n.MustStatus()
 	}
-	script, err := n.RepairScript(ctx)
+	script, err := n.Options.RepairScript(ctx)
 	must(t, err)
 	n.Exec(strings.Split(strings.TrimSuffix(script, ";\n"), ";\n")...)
-	must(t, n.TryLogin(ctx))
+	must(t, n.Connections.TryLogin(ctx))
 
 	n.Exec("DROP USER " + account)
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx))
-	must(t, n.TryLogin(ctx))
+	must(t, n.Connections.TryLogin(ctx))
 }

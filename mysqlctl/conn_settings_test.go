@@ -74,14 +74,14 @@ func TestHostileSettings(t *testing.T) {
 	if got := n.MustStatus().Executed; !got.IsEmpty() {
 		t.Errorf("starts made GTIDs: %s", got)
 	}
-	must(t, n.Close())
+	must(t, n.Connections.Close())
 	_, err := n.Adopt(ctx) // all of its sessions are new
 	must(t, err)
 
-	must(t, n.ConfigureSource(ctx, 0))
-	must(t, n.OpenWrites(ctx))
-	must(t, n.EnsureSchema(ctx, "test"))
-	must(t, n.Barrier(ctx, 7, 8))
+	must(t, n.Primary.ConfigureSource(ctx, 0))
+	must(t, n.Primary.OpenWrites(ctx))
+	must(t, n.Tables.EnsureSchema(ctx, "test"))
+	must(t, n.Primary.Barrier(ctx, 7, 8))
 	root, err := mysqltest.OpenDB("root@unix(" + n.Config.Socket + ")/")
 	must(t, err)
 	defer root.Close()
@@ -96,7 +96,7 @@ func TestHostileSettings(t *testing.T) {
 		t.Errorf("engines of ha's tables: %q", got)
 	}
 
-	r, err := n.Reader(ctx)
+	r, err := n.Tables.Reader(ctx)
 	must(t, err)
 	tables, err := r.Tables(ctx, "ha")
 	r.Close()
@@ -107,14 +107,14 @@ func TestHostileSettings(t *testing.T) {
 	const hex = "0123456789abcdef0123456789abcdef" // as agents have made passwords since the first release
 	users := []string{"ha_r_0001", "ha_r_0002", "ha_r_0003"}
 	for _, user := range users {
-		must(t, n.EnsureReplicationAccount(ctx, user, hex))
+		must(t, n.Accounts.EnsureReplicationAccount(ctx, user, hex))
 		before := n.MustStatus().Executed
-		must(t, n.EnsureReplicationAccount(ctx, user, hex))
+		must(t, n.Accounts.EnsureReplicationAccount(ctx, user, hex))
 		if now := n.MustStatus().Executed; !now.Equal(before) {
 			t.Errorf("%s is right, and was written again: %s", user, now.Minus(before))
 		}
-		must(t, n.EnsureReplicationAccount(ctx, user, "another"))
-		must(t, n.EnsureReplicationAccount(ctx, user, hex)) // as it was before
+		must(t, n.Accounts.EnsureReplicationAccount(ctx, user, "another"))
+		must(t, n.Accounts.EnsureReplicationAccount(ctx, user, hex)) // as it was before
 	}
 	if mysqltest.OnMariaDB(t) && n.Value("SELECT @@global.strict_password_validation") != "1" {
 		t.Error("strict_password_validation was left off")
@@ -132,11 +132,11 @@ func TestHostileSettings(t *testing.T) {
 	}
 	// One of an earlier release, as the server would make it then.
 	n.Exec("ALTER USER 'ha_r_0002'@'%' WITH MAX_USER_CONNECTIONS 0 PASSWORD EXPIRE")
-	if got, err := n.ReplicationAccounts(ctx); err != nil || !slices.Equal(got, []string{users[0], users[2]}) {
+	if got, err := n.Accounts.ReplicationAccounts(ctx); err != nil || !slices.Equal(got, []string{users[0], users[2]}) {
 		t.Errorf("accounts that can be used: %v, %v", got, err)
 	}
-	must(t, n.EnsureReplicationAccount(ctx, users[1], hex))
-	if got, err := n.ReplicationAccounts(ctx); err != nil || !slices.Equal(got, users) {
+	must(t, n.Accounts.EnsureReplicationAccount(ctx, users[1], hex))
+	if got, err := n.Accounts.ReplicationAccounts(ctx); err != nil || !slices.Equal(got, users) {
 		t.Errorf("accounts that can be used, of those that were mended: %v, %v", got, err)
 	}
 	must(t, n.Stop(ctx))
@@ -147,10 +147,10 @@ func TestBarrierRequiresLoggedCommit(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--binlog-ignore-db=ha") })
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, n.Start(ctx))
-	must(t, n.ConfigureSource(ctx, 0))
-	must(t, n.OpenWrites(ctx))
-	must(t, n.EnsureSchema(ctx, "test"))
-	mustBe(t, n.Barrier(ctx, 1, 1), mysqlctl.ErrUnproven)
+	must(t, n.Primary.ConfigureSource(ctx, 0))
+	must(t, n.Primary.OpenWrites(ctx))
+	must(t, n.Tables.EnsureSchema(ctx, "test"))
+	mustBe(t, n.Primary.Barrier(ctx, 1, 1), mysqlctl.ErrUnproven)
 	if got := n.Value("SELECT COUNT(*) FROM ha.barrier"); got != "1" {
 		t.Errorf("%s rows were committed", got)
 	}

@@ -18,19 +18,19 @@ func TestInterruptedStartDoesNotHangTheServer(t *testing.T) {
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			_, _ = r.Status(ctx)
+			_, _ = r.Monitor.Status(ctx)
 		}
 	}()
 	const starting = "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'START % SQL_THREAD'"
 	for round := range 12 {
-		if err := r.StopApplier(mysqltest.Ctx(t, 20*time.Second)); err != nil {
+		if err := r.Replica.StopApplier(mysqltest.Ctx(t, 20*time.Second)); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
 		following, interrupt := context.WithCancel(ctx)
 		followed := make(chan struct{})
 		go func() {
 			defer close(followed)
-			_ = r.Follow(following, p.Source(), false)
+			_ = r.Replica.Follow(following, p.Source(), false)
 		}()
 		mysqltest.Eventually(t, 20*time.Second, "the applier starts", func() bool {
 			select {

@@ -20,32 +20,32 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	waits(t, p, "CREATE USER waits IDENTIFIED BY 'x'")
 	bounded := func() context.Context { return mysqltest.Ctx(t, unblocked) }
-	within(t, unblocked, "status", func() { _, err = p.Status(bounded()); must(t, err) })
-	within(t, unblocked, "position", func() { _, err = p.Position(bounded()); must(t, err) })
+	within(t, unblocked, "status", func() { _, err = p.Monitor.Status(bounded()); must(t, err) })
+	within(t, unblocked, "position", func() { _, err = p.Replica.Position(bounded()); must(t, err) })
 	within(t, unblocked, "blockers", func() {
-		bs, err := p.Blockers(bounded())
+		bs, err := p.Primary.Blockers(bounded())
 		if err != nil || len(bs) != 1 || bs[0].What != flavor.BlockerCommit {
 			t.Errorf("blockers %v, %v", bs, err)
 		}
 	})
 	if !mysqltest.OnMariaDB(t) {
-		within(t, unblocked, "poison", func() { must(t, p.Poison(bounded())) })
+		within(t, unblocked, "poison", func() { must(t, p.Primary.Poison(bounded())) })
 	}
-	within(t, unblocked, "configure", func() { must(t, p.ConfigureSource(bounded(), 1)) })
-	within(t, unblocked, "seal", func() { _, err = p.SealReplica(bounded()); must(t, err) })
-	within(t, unblocked, "kill clients", func() { must(t, p.KillClients(bounded())) })
+	within(t, unblocked, "configure", func() { must(t, p.Primary.ConfigureSource(bounded(), 1)) })
+	within(t, unblocked, "seal", func() { _, err = p.Replica.SealReplica(bounded()); must(t, err) })
+	within(t, unblocked, "kill clients", func() { must(t, p.Primary.KillClients(bounded())) })
 	within(t, unblocked, "fence", func() {
-		err := p.Fence(mysqltest.Ctx(t, 300*time.Millisecond))
+		err := p.Primary.Fence(mysqltest.Ctx(t, 300*time.Millisecond))
 		mustBe(t, err, mysqlctl.ErrNotFenced)
 		mustBe(t, err, context.DeadlineExceeded)
 	})
 	if st := p.MustStatus(); st.SuperReadOnly || st.Waiting != 1 {
 		t.Errorf("after a fence that failed: super_read_only %v, %d wait", st.SuperReadOnly, st.Waiting)
 	}
-	within(t, unblocked, "let it go", func() { must(t, p.ConfigureSource(ctx, 0)) })
+	within(t, unblocked, "let it go", func() { must(t, p.Primary.ConfigureSource(ctx, 0)) })
 	mysqltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
 }

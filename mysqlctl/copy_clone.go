@@ -51,7 +51,7 @@ type CloneProgress = flavor.CloneProgress
 // data has arrived or 3 s have passed. If the donor is dead, the kill takes up to 3 s more. If the donor
 // is frozen, the statement cannot be killed (ErrAbandoned) and blocks every later clone on this server.
 // A donor sometimes takes the kill for a network failure, and then waits five minutes for the clone to resume.
-func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
+func (s *Cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
 	p, err := s.conn.connected()
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 
 // runClone runs a CLONE statement on the session c, reports its progress, and returns c to its pool. Canceling the
 // second context (running) kills the statement.
-func (s *cloner) runClone(ctx, running context.Context, c *conn.Session, statement string, progress func(CloneProgress)) error {
+func (s *Cloner) runClone(ctx, running context.Context, c *conn.Session, statement string, progress func(CloneProgress)) error {
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.conn.execOn(running, c, cloneGrace, statement)
@@ -106,7 +106,7 @@ var cloneFailures = map[flavor.Class]error{
 
 // cancelAfterFirstData returns a context that delays the cancellation of ctx until the clone has received data or
 // cloneStart has passed. A clone that is killed while its threads start may hang, and blocks the donor for minutes.
-func (s *cloner) cancelAfterFirstData(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *Cloner) cancelAfterFirstData(ctx context.Context) (context.Context, context.CancelFunc) {
 	begun, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		defer end()
@@ -127,7 +127,7 @@ func (s *cloner) cancelAfterFirstData(ctx context.Context) (context.Context, con
 
 // watchClone reports progress until the clone is done. If the server does not answer, it repeats the
 // last value, so that the caller sees the stall.
-func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress func(CloneProgress)) error {
+func (s *Cloner) watchClone(ctx context.Context, done <-chan error, progress func(CloneProgress)) error {
 	if progress == nil {
 		return <-done
 	}
@@ -155,12 +155,12 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 	}
 }
 
-func (s *cloner) cloneProgress(ctx context.Context) (CloneProgress, error) {
+func (s *Cloner) cloneProgress(ctx context.Context) (CloneProgress, error) {
 	return s.conn.flavor().CloneProgress(ctx, s.conn.read)
 }
 
 // withCPUTime wraps progress to add the CPU time of the clone's threads.
-func (s *cloner) withCPUTime(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
+func (s *Cloner) withCPUTime(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
 	if progress == nil {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (s *cloner) withCPUTime(ctx context.Context, session uint64, progress func(
 }
 
 // cpuTime returns the CPU time of a session's thread and of the threads that it has started.
-func (s *cloner) cpuTime(ctx context.Context, session uint64) (time.Duration, error) {
+func (s *Cloner) cpuTime(ctx context.Context, session uint64) (time.Duration, error) {
 	var sum time.Duration
 	pid := s.proc.PID()
 	threads, err := s.conn.flavor().OSThreads(ctx, s.conn.read, session)

@@ -26,14 +26,14 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	}
 	c := mysqltest.Config(t, t.TempDir())
 	var last mysqlctl.CloneProgress
-	must(t, r.Clone(ctx, donor.Source(), c.DataDir, 0, func(p mysqlctl.CloneProgress) { last = p }))
+	must(t, r.Cloner.Clone(ctx, donor.Source(), c.DataDir, 0, func(p mysqlctl.CloneProgress) { last = p }))
 	if last.Done == 0 || last.Estimate == 0 || last.State != "Completed" {
 		t.Errorf("progress %+v", last)
 	}
 	n := mysqltest.Wrap(t, c)
 	c.Account.Password = "the donor's was another"
 	n.Server = mysqlctl.New(c, mysqltest.Logger(t))
-	_, err := n.OfflinePosition()
+	_, err := n.Files.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)
 	must(t, n.Start(ctx))
 	st := n.MustStatus()
@@ -41,10 +41,10 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	if st.ServerUUID == donor.MustStatus().ServerUUID || !st.SuperReadOnly || st.Replica != nil {
 		t.Errorf("the clone is %+v", st)
 	}
-	if id, err := n.ClusterID(ctx); id != "test" || err != nil {
+	if id, err := n.Tables.ClusterID(ctx); id != "test" || err != nil {
 		t.Errorf("cluster %q, %v", id, err)
 	}
-	must(t, n.Follow(ctx, donor.Source(), false))
+	must(t, n.Replica.Follow(ctx, donor.Source(), false))
 	must(t, donor.Insert(ctx, "after the clone"))
 	sameRows(t, donor, n)
 	executed := n.MustStatus().Executed
@@ -52,7 +52,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	wantSet(t, "a dead clone", offline(t, n), executed)
 	// This comes from the base file: the clone's own binary log does not show it.
 	must(t, os.Remove(filepath.Join(c.DataDir, ".ha_gtid_base")))
-	_, err = n.OfflinePosition()
+	_, err = n.Files.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
@@ -69,11 +69,11 @@ func TestCloneCanBeCancelled(t *testing.T) {
 	}
 	// The donor may see the closed connection before the recipient's error, and would wait for the clone to resume.
 	donor.Exec("SET GLOBAL clone_donor_timeout_after_network_failure = 0")
-	mustBe(t, r.Clone(long, wrong, target, 0, nil), mysqlctl.ErrDenied)
+	mustBe(t, r.Cloner.Clone(long, wrong, target, 0, nil), mysqlctl.ErrDenied)
 	ctx, cancel := context.WithCancel(long)
 	var err error
 	within(t, 20*time.Second, "ended clone", func() {
-		err = r.Clone(ctx, donor.Source(), target, 1<<20, func(mysqlctl.CloneProgress) { cancel() })
+		err = r.Cloner.Clone(ctx, donor.Source(), target, 1<<20, func(mysqlctl.CloneProgress) { cancel() })
 	})
 	cancel()
 	mustBe(t, err, context.Canceled)
@@ -87,7 +87,7 @@ func TestCloneCanBeCancelled(t *testing.T) {
 	mysqltest.Eventually(t, enough, "the donor has seen it too", func() bool {
 		return donor.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_COMMAND = 'clone'") == "0"
 	})
-	must(t, r.Clone(long, donor.Source(), target, 0, nil))
+	must(t, r.Cloner.Clone(long, donor.Source(), target, 0, nil))
 }
 
 // A donor's refusal is classified by error number, whatever the language of its messages.
@@ -100,7 +100,7 @@ func TestCloneClassifiesRefusals(t *testing.T) {
 	target := filepath.Join(t.TempDir(), "copy")
 	refused := func(want error) {
 		t.Helper()
-		err := r.Clone(ctx, src, target, 0, nil)
+		err := r.Cloner.Clone(ctx, src, target, 0, nil)
 		mustBe(t, err, want)
 		t.Log(err)
 		must(t, os.RemoveAll(target))
@@ -118,8 +118,8 @@ func TestProbeDiskErrors(t *testing.T) {
 	c := mysqlctl.Config{DataDir: t.TempDir()}
 	s := mysqlctl.New(c, nil)
 	ctx := mysqltest.Ctx(t, enough)
-	must(t, s.ProbeDisk(ctx))
-	must(t, s.ProbeDisk(ctx))
+	must(t, s.Monitor.ProbeDisk(ctx))
+	must(t, s.Monitor.ProbeDisk(ctx))
 	if os.Geteuid() != 0 {
 		t.Skip("the rest mounts file systems")
 	}
@@ -133,12 +133,12 @@ func TestProbeDiskErrors(t *testing.T) {
 	}
 	t.Run("full", func(t *testing.T) {
 		s := mount(t, "size=4m", 0)
-		must(t, s.ProbeDisk(ctx))
+		must(t, s.Monitor.ProbeDisk(ctx))
 		must(t, os.WriteFile(filepath.Join(s.Config().DataDir, "fill"), make([]byte, 4<<20-8192), 0o600))
-		mustBe(t, s.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
+		mustBe(t, s.Monitor.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
 	})
 	t.Run("read-only", func(t *testing.T) {
 		s := mount(t, "size=4m", unix.MS_RDONLY)
-		mustBe(t, s.ProbeDisk(ctx), mysqlctl.ErrDiskReadOnly)
+		mustBe(t, s.Monitor.ProbeDisk(ctx), mysqlctl.ErrDiskReadOnly)
 	})
 }

@@ -30,7 +30,7 @@ func SetCopiedGTIDs(dir string, set gtid.Set) error {
 }
 
 // copiedGTIDs returns the set in copiedFile, which is empty if there is no such file.
-func (s *dataFiles) copiedGTIDs() (gtid.Set, error) {
+func (s *Files) copiedGTIDs() (gtid.Set, error) {
 	name := s.inDir(copiedFile)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,7 +50,7 @@ func (s *dataFiles) copiedGTIDs() (gtid.Set, error) {
 }
 
 // beginCopied prepares the first start on copied data, and returns the statements that it needs in its init file.
-func (s *dataFiles) beginCopied(fl flavor.Flavor) ([]string, error) {
+func (s *Files) beginCopied(fl flavor.Flavor) ([]string, error) {
 	set, err := s.copiedGTIDs()
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (s *dataFiles) beginCopied(fl flavor.Flavor) ([]string, error) {
 // rollBackOption returns the option for one run of mysqld that repairs the cause of a failed start on copied data, or "".
 // A parallel applier lets a copy tool pass while transactions are prepared and wait for an earlier one. They are not in the
 // donor's binary log yet, so they must be rolled back, but a server without a binary log cannot know that.
-func (s *dataFiles) rollBackOption(fl flavor.Flavor, failure error) string {
+func (s *Files) rollBackOption(fl flavor.Flavor, failure error) string {
 	if !errors.Is(failure, ErrExited) || !fsutil.Exists(s.inDir(copiedFile)) {
 		return ""
 	}
@@ -88,7 +88,7 @@ func (s *dataFiles) rollBackOption(fl flavor.Flavor, failure error) string {
 }
 
 // finishCopied removes copiedFile. executed is the set of the running server.
-func (s *dataFiles) finishCopied(executed gtid.Set) error {
+func (s *Files) finishCopied(executed gtid.Set) error {
 	set, err := s.copiedGTIDs()
 	if err != nil || set.IsEmpty() {
 		return err
@@ -106,7 +106,7 @@ func (s *dataFiles) finishCopied(executed gtid.Set) error {
 // ExecutedAt returns the executed set that the running server had at a recent position of its binary log. file
 // is a name without a directory. It adopts the server if it cannot read the file itself, as with an encrypted log.
 func (s *Server) ExecutedAt(ctx context.Context, file string, offset int64) (gtid.Set, error) {
-	dir, unread := s.binlogDir()
+	dir, unread := s.Files.binlogDir()
 	if unread == nil {
 		var set gtid.Set
 		if set, unread = binlog.SetAt(filepath.Join(dir, file), offset); unread == nil {
@@ -116,7 +116,7 @@ func (s *Server) ExecutedAt(ctx context.Context, file string, offset int64) (gti
 	if found, err := s.Adopt(ctx); err != nil || !found {
 		return gtid.Set{}, errors.Join(unread, err)
 	}
-	set, err := s.connections.flavor().ExecutedAt(ctx, s.connections.read, file, offset)
+	set, err := s.Connections.flavor().ExecutedAt(ctx, s.Connections.read, file, offset)
 	if err != nil {
 		return gtid.Set{}, errors.Join(unread, err)
 	}

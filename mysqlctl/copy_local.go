@@ -12,7 +12,7 @@ import (
 // keeps running, in any role. dataDir must not exist, and mysqld must be able to write to its parent.
 // progress, if not nil, is called about every 200 ms. The caller must remove the files of a failed or
 // interrupted clone. A server runs one clone at a time, and MySQL cannot throttle a local one.
-func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
+func (s *Cloner) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
 	fl := s.conn.flavor()
 	if !fl.Has(flavor.CloneLoaded) {
 		return fmt.Errorf("%w: the clone plugin is not loaded", ErrUnsupported)
@@ -32,11 +32,11 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 }
 
 // Inspected returns the flavor and the version of the server that was started or adopted, which decide how it is copied.
-func (s *cloner) Inspected() flavor.Info { return s.conn.lastInfo() }
+func (s *Cloner) Inspected() flavor.Info { return s.conn.lastInfo() }
 
 // CopyOptions returns the options, as --name=value, that mysqld needs to start on a clone of this
 // server. They must have the values that the data directory was initialized with.
-func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
+func (s *Cloner) CopyOptions(ctx context.Context) ([]string, error) {
 	names := []string{"lower_case_table_names", "innodb_page_size", "innodb_data_file_path"}
 	values := make([]string, len(names))
 	dest := make([]any, len(names))
@@ -54,7 +54,7 @@ func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 
 // ForgetCluster drops the ha schema and the replication accounts without writing a GTID. It briefly
 // makes the server writable, so use it only on a server that clients cannot reach.
-func (s *cloner) ForgetCluster(ctx context.Context) error {
+func (s *Cloner) ForgetCluster(ctx context.Context) error {
 	fl := s.conn.flavor()
 	users, err := fl.ReplicationAccounts(ctx, s.conn.read, flavor.AllAccounts)
 	if err != nil {

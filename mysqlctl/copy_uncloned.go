@@ -29,7 +29,7 @@ var rowFiles = map[string]string{"MyISAM": ".MYD", "CSV": ".CSV", "ARCHIVE": ".A
 // Uncloned returns the tables whose rows CLONE does not copy, as "schema.table (engine)". CLONE copies
 // all definitions but only InnoDB rows. No table is opened, because the first access to a MEMORY table
 // after a restart logs a transaction.
-func (s *dataFiles) Uncloned(context.Context) ([]string, error) {
+func (s *Files) Uncloned(context.Context) ([]string, error) {
 	var found []string
 	err := s.otherTables(func(base string, t tableFile) error {
 		rows, err := hasRows(base, t)
@@ -44,7 +44,7 @@ func (s *dataFiles) Uncloned(context.Context) ([]string, error) {
 
 // otherTables calls f for each table that is not InnoDB, with the path of its .sdi file without the
 // extension. It opens no table.
-func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
+func (s *Files) otherTables(f func(base string, t tableFile) error) error {
 	files, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*", "*.sdi"))
 	if err != nil {
 		return err

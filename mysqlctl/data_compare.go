@@ -13,7 +13,7 @@ import (
 
 // Reader opens a session for comparing table data between servers. The values that it reads do not
 // depend on the server's settings.
-func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
+func (s *Tables) Reader(ctx context.Context) (*compare.Reader, error) {
 	p, err := s.conn.connected()
 	if err != nil {
 		return nil, err

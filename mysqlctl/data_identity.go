@@ -25,14 +25,9 @@ const minServerID = 1 << 24
 // ErrOtherFlavor means that the data directory was made by another kind of server than the installed one.
 var ErrOtherFlavor = errors.New("the data directory belongs to another kind of server")
 
-// identity reads, creates and removes the identity of the server in its data directory.
-type identity struct {
-	cfg Config
-}
-
 // ServerUUIDOnDisk returns the server_uuid in auto.cnf, or "" if the file is missing, in which case
 // the server gets a new one at its next start.
-func (s *identity) ServerUUIDOnDisk() (string, error) {
+func (s *Files) ServerUUIDOnDisk() (string, error) {
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, identityFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
@@ -51,13 +46,13 @@ func (s *identity) ServerUUIDOnDisk() (string, error) {
 
 // hasStarted reports whether a server has ever run on the data directory, which is false for a fresh copy.
 // MariaDB creates multi-master.info when it starts.
-func (s *identity) hasStarted() bool {
+func (s *Files) hasStarted() bool {
 	uuid, _ := s.ServerUUIDOnDisk()
 	return uuid != "" || fsutil.Exists(filepath.Join(s.cfg.DataDir, "multi-master.info"))
 }
 
 // identityServerID returns the server_id that identifies the server, if it is identified by one.
-func (s *identity) identityServerID() (uint32, bool) {
+func (s *Files) identityServerID() (uint32, bool) {
 	uuid, _ := s.ServerUUIDOnDisk() // a start reports an unreadable file
 	return gtid.ServerIDOf(uuid)
 }
@@ -65,7 +60,7 @@ func (s *identity) identityServerID() (uint32, bool) {
 // prepareIdentity runs before a start. If the server is identified by its server_id and has none, it draws one.
 // A server_id must never have two histories, because a GTID would then name two transactions, and because
 // the server skips the events that carry its own server_id.
-func (s *identity) prepareIdentity(fl flavor.Flavor) error {
+func (s *Files) prepareIdentity(fl flavor.Flavor) error {
 	_, byServerID := s.identityServerID()
 	switch isMySQL := fsutil.Exists(filepath.Join(s.cfg.DataDir, "mysql.ibd")); {
 	case fl.Has(flavor.OwnUUID) && byServerID, !fl.Has(flavor.OwnUUID) && isMySQL:
@@ -77,7 +72,7 @@ func (s *identity) prepareIdentity(fl flavor.Flavor) error {
 	return s.drawIdentity()
 }
 
-func (s *identity) drawIdentity() error {
+func (s *Files) drawIdentity() error {
 	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID)) //nolint:gosec // the ID is not a secret
 	name := filepath.Join(s.cfg.DataDir, identityFile)
 	if err := datadir.WriteDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n")); err != nil {
@@ -87,7 +82,7 @@ func (s *identity) drawIdentity() error {
 }
 
 // forgetIdentity durably deletes auto.cnf, so that the server gets a new server_uuid at its next start.
-func (s *identity) forgetIdentity() error {
+func (s *Files) forgetIdentity() error {
 	if err := removeIfExists(filepath.Join(s.cfg.DataDir, identityFile)); err != nil {
 		return err
 	}
@@ -95,7 +90,7 @@ func (s *identity) forgetIdentity() error {
 }
 
 // withIdentity returns w with the server_id that identifies the server, if it is identified by one.
-func (s *identity) withIdentity(w ownSettings) ownSettings {
+func (s *Files) withIdentity(w ownSettings) ownSettings {
 	if id, ok := s.identityServerID(); ok {
 		w.ServerID = id
 	}

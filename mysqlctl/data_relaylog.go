@@ -18,7 +18,7 @@ import (
 // relayFiles reads and repairs the files of the relay log.
 type relayFiles struct {
 	log   *slog.Logger
-	files *dataFiles
+	files *Files
 
 	mu       sync.Mutex // guards last, size and received
 	last     string     // the last file when the log was read, and its size

@@ -15,7 +15,7 @@ import (
 )
 
 // ClusterID returns the cluster ID stored in the table ha.cluster, or "" if there is none.
-func (s *tableData) ClusterID(ctx context.Context) (string, error) {
+func (s *Tables) ClusterID(ctx context.Context) (string, error) {
 	var tables int
 	err := s.conn.readOne(ctx, []any{&tables}, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'cluster'")
 	if err != nil || tables == 0 {
@@ -33,7 +33,7 @@ func (s *tableData) ClusterID(ctx context.Context) (string, error) {
 // primary, and records whether all data came through the binary log. If everything exists it writes
 // nothing, not even a GTID. Its commits wait for acknowledgements. It returns ErrForeignCluster if the
 // data belong to another cluster, and ErrReadOnly on a read-only server.
-func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
+func (s *Tables) EnsureSchema(ctx context.Context, clusterID string) error {
 	id, err := s.ClusterID(ctx)
 	if err != nil {
 		return err
@@ -97,13 +97,13 @@ func UnloggedHistory(dataDir string) bool {
 
 // untouched reports whether the server is still freshly initialized: apart from ha's own objects it has
 // no schemas, no accounts and no root password. All its future data will then be in the binary log.
-func (s *tableData) untouched(ctx context.Context) bool {
+func (s *Tables) untouched(ctx context.Context) bool {
 	has, err := s.hasUserData(ctx)
 	return err == nil && !has
 }
 
 // hasUserData reports whether there are schemas or accounts other than the server's, ha's, and the given local users.
-func (s *tableData) hasUserData(ctx context.Context, except ...string) (bool, error) {
+func (s *Tables) hasUserData(ctx context.Context, except ...string) (bool, error) {
 	if !hasOnlySchemas(s.cfg.DataDir, "mysql", "sys", "performance_schema", "ha") {
 		return true, nil
 	}

@@ -54,12 +54,12 @@ const printDefaultsTimeout = 10 * time.Second
 //   - A directory that was copied from elsewhere keeps only the logs that are inside it.
 //   - An operator may move the logs: see currentBinaryLog.
 //   - A server that is identified by its server_id always has that ID: see prepareIdentity.
-func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
+func (s *Files) settings(userOpts map[string]string) (ownSettings, error) {
 	w, err := s.chooseSettings(userOpts)
-	return s.id.withIdentity(w), err
+	return s.withIdentity(w), err
 }
 
-func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, error) {
+func (s *Files) chooseSettings(userOpts map[string]string) (ownSettings, error) {
 	wanted := s.wanted(userOpts)
 	wanted.ID = newSettingsID()
 	var err error
@@ -76,7 +76,7 @@ func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, err
 	if !known {
 		// A clone without a server_uuid has never started, so binary logs at the configured paths are not its own.
 		take := takesLog
-		if !s.id.hasStarted() {
+		if !s.hasStarted() {
 			take = beginsLog
 		}
 		wanted.Binary.Take, wanted.Relay.Take, wanted.Open = take, take, true
@@ -111,7 +111,7 @@ func (s *dataFiles) chooseSettings(userOpts map[string]string) (ownSettings, err
 }
 
 // wanted returns the settings that my.cnf and Options ask for.
-func (s *dataFiles) wanted(userOpts map[string]string) ownSettings {
+func (s *Files) wanted(userOpts map[string]string) ownSettings {
 	w := ownSettings{Binary: s.wantedBinary(userOpts), Relay: s.wantedRelay(userOpts), ServerID: s.cfg.ServerID}
 	if id, err := strconv.ParseUint(userOpts["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
 		w.ServerID = uint32(id)
@@ -121,7 +121,7 @@ func (s *dataFiles) wanted(userOpts map[string]string) ownSettings {
 
 // legacySettings returns the log locations and server_id of a data directory that was last run by a
 // release of ha that did not write settingsFile.
-func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
+func (s *Files) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
 	}
@@ -148,7 +148,7 @@ func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 
 // currentBinaryLog chooses between the binary log's recorded location (now) and its configured location (wanted).
 // It returns wanted only if an operator has moved the log there, or if mysqld has run without ha and logged there.
-func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLocation {
+func (s *Files) currentBinaryLog(now, wanted logLocation, id string) logLocation {
 	if now.Index == wanted.Index || wanted.bad != nil || !fsutil.Exists(s.inDir(wanted.Index)) {
 		return now
 	}
@@ -175,7 +175,7 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 	}
 	// Detect that mysqld ran without ha: the log at the configured location then has GTIDs with this server's UUID
 	// that the recorded log lacks. In that case the next start must recover from the configured location.
-	uuid, err := s.id.ServerUUIDOnDisk()
+	uuid, err := s.ServerUUIDOnDisk()
 	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
 		wanted.Take = takesLog
@@ -186,7 +186,7 @@ func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLoca
 
 // ownsOutsideLogs reports whether this data directory, after being copied or moved to another disk, is still the
 // recorded owner of the binary and relay logs that are stored outside it.
-func (s *dataFiles) ownsOutsideLogs(now ownSettings) bool {
+func (s *Files) ownsOutsideLogs(now ownSettings) bool {
 	for _, log := range []logLocation{now.Binary, now.Relay} {
 		if !log.outside() {
 			continue
@@ -199,7 +199,7 @@ func (s *dataFiles) ownsOutsideLogs(now ownSettings) bool {
 }
 
 // currentSettings returns the settings of the running server, or those that a start would use.
-func (s *dataFiles) currentSettings() (ownSettings, error) {
+func (s *Files) currentSettings() (ownSettings, error) {
 	if w := s.activeSettings.Load(); w != nil && s.proc.Alive() {
 		return *w, nil
 	}
@@ -218,7 +218,7 @@ func (s *dataFiles) currentSettings() (ownSettings, error) {
 
 // ServerID returns the server_id of the running server, or the server_id that the next start would use. kept is
 // true if that ID is already recorded in the data directory.
-func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
+func (s *Files) ServerID() (id uint32, kept bool, err error) {
 	w, err := s.currentSettings()
 	if err != nil {
 		return 0, false, err
@@ -232,7 +232,7 @@ func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 
 // commitSettings stores the settings before a start, and records this data directory as the owner of
 // its external logs. It can be repeated after an interruption at any point.
-func (s *dataFiles) commitSettings(w ownSettings) error {
+func (s *Files) commitSettings(w ownSettings) error {
 	if err := cmp.Or(w.Binary.bad, w.Relay.bad); err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (s *dataFiles) commitSettings(w ownSettings) error {
 
 // beginSettings writes the settings file of a newly initialized server. Any logs that already exist at
 // the configured paths are treated as another server's.
-func (s *dataFiles) beginSettings(ctx context.Context) error {
+func (s *Files) beginSettings(ctx context.Context) error {
 	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return err
@@ -296,7 +296,7 @@ func readSettings(dir string) (w ownSettings, known bool, err error) {
 
 // writeSettings writes settingsFile in dir if its content has changed. If all logs are inside the data
 // directory, a failed write is only logged, so that mysqld can start on a full disk.
-func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
+func (s *Files) writeSettings(dir string, w ownSettings) error {
 	text, err := json.Marshal(w)
 	if err != nil {
 		return err
@@ -321,7 +321,7 @@ func newSettingsID() string {
 // PassLogLocations writes this server's binary and relay log locations into the directory to, a clone that is about
 // to replace the data directory. The clone will start new logs there. The index files of the old logs are renamed
 // at that point, and restored if mysqld is started on the old directory again. mysqld must be stopped.
-func (s *dataFiles) PassLogLocations(to string) error {
+func (s *Files) PassLogLocations(to string) error {
 	s.persistReadOnly(to)
 	now := s.removedSettings.Load() // set if the data were removed before the clone was made
 	if ok, err := s.Initialized(); err != nil {
@@ -342,7 +342,7 @@ func (s *dataFiles) PassLogLocations(to string) error {
 	w := *now
 	other := New(Config{DataDir: to}, s.log)
 	var err error
-	if w.Data, err = other.dataMark(); err != nil {
+	if w.Data, err = other.Files.dataMark(); err != nil {
 		return err
 	}
 	w.ID, w.Binary.Take, w.Relay.Take = newSettingsID(), beginsLog, beginsLog
@@ -355,7 +355,7 @@ func (s *dataFiles) PassLogLocations(to string) error {
 // DropLogs removes the binary and relay logs that are stored outside dir, a data directory that is about
 // to be removed. If pause is not nil, it is called between files. If pause returns false, DropLogs stops early
 // and can be called again later.
-func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
+func (s *Files) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {
 		if w, err := s.currentSettings(); err == nil {
 			s.removedSettings.Store(&w)
@@ -370,7 +370,7 @@ func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err erro
 		if !log.outside() || log.Take != "" {
 			continue
 		}
-		if done, err := there.dropLog(log, w.ID, pause); err != nil || !done {
+		if done, err := there.Files.dropLog(log, w.ID, pause); err != nil || !done {
 			return false, err
 		}
 	}
@@ -378,7 +378,7 @@ func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err erro
 }
 
 // Initialized reports whether the data directory contains MySQL's system files.
-func (s *dataFiles) Initialized() (bool, error) {
+func (s *Files) Initialized() (bool, error) {
 	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
 		_, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
 		if err == nil {

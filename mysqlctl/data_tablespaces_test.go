@@ -14,7 +14,7 @@ func TestUnreadableTablespaces(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 4*enough)
 	expect := func(when, want string) {
 		t.Helper()
-		if got, err := n.UnreadableTablespaces(ctx); got != want || err != nil {
+		if got, err := n.Monitor.UnreadableTablespaces(ctx); got != want || err != nil {
 			t.Errorf("%s: %q, %v; want %q", when, got, err, want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestUnusedTablespacesAreReadable(t *testing.T) {
 		"CREATE TABLE app.words (t TEXT, FULLTEXT (t))")
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx))
-	if got, err := n.UnreadableTablespaces(ctx); got != "" || err != nil {
+	if got, err := n.Monitor.UnreadableTablespaces(ctx); got != "" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -21,13 +21,13 @@ func SetVariables() []string {
 
 // SetGlobal sets a global variable as an agent may.
 func (s *Server) SetGlobal(ctx context.Context, assignment string) error {
-	return s.exec(ctx, "SET GLOBAL "+assignment)
+	return s.Connections.exec(ctx, "SET GLOBAL "+assignment)
 }
 
 // ArrivalColumns returns the columns of the status query that show when the source last sent anything.
 func (s *Server) ArrivalColumns() string {
 	var columns string
-	_, _ = s.info.Flavor.Status(context.Background(), func(_ context.Context, _ func(*sql.Rows) error, query string, _ ...any) error {
+	_, _ = s.Connections.info.Flavor.Status(context.Background(), func(_ context.Context, _ func(*sql.Rows) error, query string, _ ...any) error {
 		_, columns, _ = strings.Cut(query, " AS queueing, ")
 		columns, _, _ = strings.Cut(columns, "\n")
 		return nil
@@ -38,7 +38,7 @@ func (s *Server) ArrivalColumns() string {
 // EnsureAccount makes an ordinary account 'user'@'%', like that of the sandbox's
 // application. The grants ("ALL ON app.*") are given when it is made, not checked
 // later; the agent's own account has to have them (Account.Extra).
-func (s *accountManager) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
+func (s *Accounts) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
 	made, err := s.ensureUser(ctx, user, password, false)
 	if err != nil || !made {
 		return err
@@ -47,14 +47,14 @@ func (s *accountManager) EnsureAccount(ctx context.Context, user, password strin
 }
 
 // Checks returns the problems that Status reports.
-func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
+func (s *Monitor) Checks(ctx context.Context) ([]Problem, error) {
 	st, err := s.Status(ctx)
 	return st.Problems, err
 }
 
 // ScanRelayLog reads the relay log as Status does while the receiver is stopped.
 func (s *Server) ScanRelayLog() error {
-	_, err := s.completeReceived(gtid.Set{}, gtid.Set{})
+	_, err := s.relay.completeReceived(gtid.Set{}, gtid.Set{})
 	return err
 }
 

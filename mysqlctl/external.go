@@ -88,7 +88,7 @@ func (f *Foreign) execAll(ctx context.Context, statements ...string) error {
 }
 
 // CheckProduct returns ErrOtherProduct unless the external server is the same product as own.
-func (f *Foreign) CheckProduct(own *Server) error { return f.checkProduct(own.connections.flavor()) }
+func (f *Foreign) CheckProduct(own *Server) error { return f.checkProduct(own.Connections.flavor()) }
 
 func (f *Foreign) checkProduct(own flavor.Flavor) error {
 	if there, here := f.flavor.Product(), own.Product(); there != here {

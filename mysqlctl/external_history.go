@@ -24,7 +24,7 @@ var ErrIncompleteGTIDs = errors.New("this replica replicates by file position, o
 // replica lists only what it has logged itself: not the contents of the copy that it started from, and nothing
 // if it does not log replicated transactions. ha would take such a replica for one that lacks data.
 type GTIDRepair struct {
-	// Needed reports whether [Server.RepairGTIDs] must run after the replica has stopped.
+	// Needed reports whether [Replica.RepairGTIDs] must run after the replica has stopped.
 	Needed bool
 	// DropsLog reports whether the repair deletes binary logs that hold transactions.
 	DropsLog bool
@@ -34,7 +34,7 @@ type GTIDRepair struct {
 
 // PlanGTIDRepair compares this server's record of applied transactions with source. source is nil if the server
 // is not a replica, or if its source does not answer.
-func (s *replicaRole) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRepair, err error) {
+func (s *Replica) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRepair, err error) {
 	fl := s.conn.flavor()
 	own, err := fl.Applied(ctx, s.conn.read)
 	switch {
@@ -87,7 +87,7 @@ func completeApplied(own *flavor.Applied, source gtid.Set) (gtid.Set, error) {
 }
 
 // CheckGTIDs returns ErrIncompleteGTIDs if this replica of src needs a repair. It accepts a source that does not answer.
-func (s *replicaRole) CheckGTIDs(ctx context.Context, src Source) error {
+func (s *Replica) CheckGTIDs(ctx context.Context, src Source) error {
 	source, err := ConnectForeign(ctx, src)
 	if err == nil {
 		defer source.Close()
@@ -104,7 +104,7 @@ func (s *replicaRole) CheckGTIDs(ctx context.Context, src Source) error {
 
 // RepairGTIDs makes this replica of source list all transactions that it has applied, and continue after them
 // by GTID. Replication must be stopped. After an interruption it can run again.
-func (s *replicaRole) RepairGTIDs(ctx context.Context, source *Foreign) error {
+func (s *Replica) RepairGTIDs(ctx context.Context, source *Foreign) error {
 	r, err := s.PlanGTIDRepair(ctx, source)
 	if err != nil {
 		return err

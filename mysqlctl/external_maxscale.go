@@ -14,7 +14,7 @@ const MaxScaleSettings = "auto_failover, auto_rejoin, switchover_on_low_disk_spa
 	"enforce_writable_master, enforce_read_only_slaves, enforce_read_only_servers"
 
 // MaxScale describes a sign that MaxScale monitors the managed server, or returns "".
-func (s *statusMonitor) MaxScale(ctx context.Context) (string, error) {
+func (s *Monitor) MaxScale(ctx context.Context) (string, error) {
 	return findMaxScale(ctx, s.conn.read)
 }
 

@@ -69,7 +69,7 @@ var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "characte
 	"tx_isolation", "old_mode"}
 
 // Profile reads the profile of the managed server.
-func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
+func (s *Monitor) Profile(ctx context.Context) (Profile, error) {
 	p, err := readProfile(ctx, s.conn.flavor(), s.conn.read)
 	if s.source.SchedulerPaused() {
 		p.Variables["event_scheduler"] = "ON"

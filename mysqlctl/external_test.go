@@ -120,7 +120,7 @@ func TestRepairGTIDs(t *testing.T) {
 	mysqltest.Primary(t, 0, nodes...)
 	f := asExternal(t, p)
 	mysqltest.CaughtUp(t, p, r)
-	if plan, err := r.PlanGTIDRepair(ctx, f); plan.Needed || err != nil {
+	if plan, err := r.Replica.PlanGTIDRepair(ctx, f); plan.Needed || err != nil {
 		t.Fatalf("a complete replica: %+v, %v", plan, err)
 	}
 	if !mysqltest.OnMariaDB(t) {
@@ -135,32 +135,32 @@ func TestRepairGTIDs(t *testing.T) {
 	mysqltest.Eventually(t, enough, "the row arrives", func() bool { return r.Value("SELECT COUNT(*) FROM app.t") == "3" })
 	r.Exec("STOP SLAVE", "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	must(t, p.Insert(ctx, "not replicated yet"))
-	if plan, err := r.PlanGTIDRepair(ctx, f); !plan.Needed || !plan.DropsLog || err != nil {
+	if plan, err := r.Replica.PlanGTIDRepair(ctx, f); !plan.Needed || !plan.DropsLog || err != nil {
 		t.Fatalf("a copy: %+v, %v", plan, err)
 	}
 	source := mysqlctl.Source{Host: p.Config.Host, Port: p.Config.Port, User: "admin", Password: "admin", NoTLS: true}
-	if err := r.CheckGTIDs(ctx, source); !errors.Is(err, mysqlctl.ErrIncompleteGTIDs) {
+	if err := r.Replica.CheckGTIDs(ctx, source); !errors.Is(err, mysqlctl.ErrIncompleteGTIDs) {
 		t.Errorf("before the repair: %v", err)
 	}
-	must(t, r.RepairGTIDs(ctx, f))
-	must(t, r.CheckGTIDs(ctx, source))
+	must(t, r.Replica.RepairGTIDs(ctx, f))
+	must(t, r.Replica.CheckGTIDs(ctx, source))
 	must(t, r.Stop(ctx))
 	must(t, r.Start(ctx))
 	if got := gtid.MustParse(r.Value("SELECT @@gtid_binlog_state")); got.String() != copied.String() {
 		t.Errorf("the replica lists %s, want %s", got, copied)
 	}
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	mysqltest.CaughtUp(t, p, r)
 	if got, want := r.Rows("SELECT * FROM app.t"), p.Rows("SELECT * FROM app.t"); got != want {
 		t.Errorf("the replica has\n%swant\n%s", got, want)
 	}
 
 	r.Exec("CREATE DATABASE own")
-	if _, err := r.PlanGTIDRepair(ctx, f); !errors.Is(err, mysqlctl.ErrOwnTransactions) {
+	if _, err := r.Replica.PlanGTIDRepair(ctx, f); !errors.Is(err, mysqlctl.ErrOwnTransactions) {
 		t.Errorf("after a write on the replica: %v", err)
 	}
 	r.Exec("CHANGE MASTER 'second' TO MASTER_HOST = '127.0.3.251'")
-	if _, err := r.PlanGTIDRepair(ctx, nil); !errors.Is(err, mysqlctl.ErrNamedChannels) {
+	if _, err := r.Replica.PlanGTIDRepair(ctx, nil); !errors.Is(err, mysqlctl.ErrNamedChannels) {
 		t.Errorf("with a named connection: %v", err)
 	}
 }

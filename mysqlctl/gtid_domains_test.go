@@ -71,7 +71,7 @@ func observe(t *testing.T, n *mysqltest.Node, c *sql.Conn) (m moment) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logs, err := n.Binlogs()
+	logs, err := n.Binlogs.List()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ const (
 var defaultKeyrings = []string{"/var/lib/mysql-keyring/keyring", "/usr/local/mysql/keyring/keyring"}
 
 // KeyringKeys lists the ids of the keys in the server's keyring.
-func (s *cloner) KeyringKeys(ctx context.Context) (ids []string, err error) {
+func (s *Cloner) KeyringKeys(ctx context.Context) (ids []string, err error) {
 	return s.conn.flavor().KeyringKeys(ctx, s.conn.read)
 }
 
@@ -112,7 +112,7 @@ func (k *Keyring) copyComponents(ctx context.Context, options map[string]string,
 	}
 	plugins := options["plugin_dir"]
 	if plugins == "" {
-		plugins = k.live.defaultPluginDir(ctx, options["basedir"])
+		plugins = k.live.Options.defaultPluginDir(ctx, options["basedir"])
 	}
 	if global, _ := filepath.Glob(filepath.Join(plugins, componentFiles)); plugins == "" || len(global) == 0 {
 		return nil
@@ -165,7 +165,7 @@ func (k *Keyring) redirect(text []byte, dir, name string) ([]byte, error) {
 }
 
 func (k *Keyring) copyKeys(from, dir, name string) (to string, err error) {
-	keys, err := os.ReadFile(k.live.inDir(from))
+	keys, err := os.ReadFile(k.live.Files.inDir(from))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
@@ -244,7 +244,7 @@ func localKeyringFiles(dataDir string) []string {
 }
 
 // defaultPluginDir returns the default plugin_dir of the mysqld binary, or "" if it prints none.
-func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) string {
+func (s *StartOptions) defaultPluginDir(ctx context.Context, basedir string) string {
 	args := []string{"--no-defaults", "--verbose", "--help"}
 	if basedir != "" {
 		args = append(args, "--basedir="+basedir)

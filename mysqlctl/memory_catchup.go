@@ -15,7 +15,7 @@ import (
 // position at which its MEMORY tables were read.
 
 // startIgnoring only sets the filter. receiveToRefill does the rest.
-func (p discardedRelayLog) startIgnoring(ctx context.Context, s *replicaRole, n refillRecord) error {
+func (p discardedRelayLog) startIgnoring(ctx context.Context, s *Replica, n refillRecord) error {
 	if err := p.ignoreEmptied(ctx, s, n); err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (discardedRelayLog) missedRefill(n refillRecord, executed gtid.Set) bool {
 	return !n.At.IsEmpty() && !n.At.Contains(executed)
 }
 
-func (discardedRelayLog) clearFilter(ctx context.Context, s *replicaRole) error {
+func (discardedRelayLog) clearFilter(ctx context.Context, s *Replica) error {
 	if _, ignoring := s.refills.refilled(); ignoring {
 		if err := s.conn.exec(ctx, s.conn.flavor().IgnoreTables(nil)); err != nil {
 			return fmt.Errorf("resume replication of MEMORY tables: %w", err)
@@ -44,7 +44,7 @@ func (discardedRelayLog) endRefill(refills *refillState, n refillRecord) error {
 
 // ignoreEmptied makes the applier ignore the MEMORY tables in n, if both threads are stopped. If one is
 // running, this was done before it started.
-func (discardedRelayLog) ignoreEmptied(ctx context.Context, s *replicaRole, n refillRecord) error {
+func (discardedRelayLog) ignoreEmptied(ctx context.Context, s *Replica, n refillRecord) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Receivers > 0 {
 		return err
@@ -58,7 +58,7 @@ func (discardedRelayLog) ignoreEmptied(ctx context.Context, s *replicaRole, n re
 // receiveToRefill replaces the start of the receiver while MEMORY tables are ahead of the other data. It replicates
 // up to their position, and then starts both threads without the filter. If that takes too long, the threads
 // stop there later, and the next call continues. started is false if the caller has to start the receiver.
-func (p discardedRelayLog) receiveToRefill(ctx context.Context, s *replicaRole) (started bool, err error) {
+func (p discardedRelayLog) receiveToRefill(ctx context.Context, s *Replica) (started bool, err error) {
 	fl := s.conn.flavor()
 	n, ok := s.refills.refilled()
 	if !ok {
@@ -100,7 +100,7 @@ func (p discardedRelayLog) receiveToRefill(ctx context.Context, s *replicaRole) 
 }
 
 // stopDrained applies the relay log of a stopped receiver, and leaves the channel ready to start.
-func (p discardedRelayLog) stopDrained(ctx context.Context, s *replicaRole) error {
+func (p discardedRelayLog) stopDrained(ctx context.Context, s *Replica) error {
 	if err := p.finishRelayLog(ctx, s); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (p discardedRelayLog) stopDrained(ctx context.Context, s *replicaRole) erro
 }
 
 // replicateUntil starts both threads, and waits briefly until they have stopped at the position of n.
-func (p discardedRelayLog) replicateUntil(ctx context.Context, s *replicaRole, n refillRecord) (reached bool, err error) {
+func (p discardedRelayLog) replicateUntil(ctx context.Context, s *Replica, n refillRecord) (reached bool, err error) {
 	if err := p.ignoreEmptied(ctx, s, n); err != nil {
 		return false, err
 	}

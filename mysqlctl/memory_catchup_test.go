@@ -27,19 +27,19 @@ func TestRefillAtALostCommitIsGivenUp(t *testing.T) {
 		t.Skip("MySQL reports no commit that a failover can lose")
 	}
 	ctx, p, r := stoppedWithMemoryTable(t)
-	fill, err := p.MemoryRows(ctx, nil)
+	fill, err := p.Tables.MemoryRows(ctx, nil)
 	must(t, err)
 	fill.At = fill.At.Union(gtid.MustParse("0-77-1000"))
-	r.RefillNext(&fill)
+	r.Tables.RefillNext(&fill)
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
-	if why := r.UnfilledReason(); why != "" {
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
+	if why := r.Tables.UnfilledReason(); why != "" {
 		t.Fatalf("given up before any later commit: %s", why)
 	}
 	must(t, p.Insert(ctx, "after the failover"))
 	mysqltest.Eventually(t, enough, "the tables are to be read again", func() bool {
 		r.MustStatus()
-		return strings.Contains(r.UnfilledReason(), "newer than the tables' rows")
+		return strings.Contains(r.Tables.UnfilledReason(), "newer than the tables' rows")
 	})
 }
 
@@ -47,21 +47,21 @@ func TestRefillAtALostCommitIsGivenUp(t *testing.T) {
 func TestPromotionEndsTheRefillFilter(t *testing.T) {
 	ctx, p, r := stoppedWithMemoryTable(t)
 	must(t, p.Insert(ctx, "not replicated yet"))
-	fill, err := p.MemoryRows(ctx, nil)
+	fill, err := p.Tables.MemoryRows(ctx, nil)
 	must(t, err)
 	fill.Why = "nobody answers"
-	r.RefillNext(&fill)
+	r.Tables.RefillNext(&fill)
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	mysqltest.CaughtUp(t, p, r)
 	if ignoredTables(t, r) == "" {
 		t.Fatal("no table is ignored")
 	}
-	_, err = r.SealReplica(ctx)
+	_, err = r.Replica.SealReplica(ctx)
 	must(t, err)
-	_, err = r.Drain(ctx)
+	_, err = r.Replica.Drain(ctx)
 	must(t, err)
-	must(t, r.ResetReplica(ctx))
+	must(t, r.Replica.ResetReplica(ctx))
 	if got := ignoredTables(t, r); got != "" {
 		t.Errorf("the promoted server ignores %s", got)
 	}

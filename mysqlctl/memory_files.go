@@ -13,7 +13,7 @@ import (
 )
 
 // MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
-func (s *dataFiles) MemoryTables() ([]MemoryTable, error) {
+func (s *Files) MemoryTables() ([]MemoryTable, error) {
 	found, err := memoryForms(s.cfg.DataDir)
 	if err != nil {
 		return nil, err

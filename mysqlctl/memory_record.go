@@ -42,7 +42,7 @@ func (n refillRecord) quoted() []string {
 // refillState reads and writes refillFile.
 type refillState struct {
 	cfg  Config
-	proc *serverProcess
+	proc *Process
 
 	// passed is the record whose position the applier was seen to have passed. It is not stored, because the
 	// first Status of a restarted agent sees that again.
@@ -104,8 +104,8 @@ func (s *refillState) observeApplier(policy relayPolicy, executed gtid.Set) (ign
 }
 
 // UnfilledReason returns why MEMORY tables are still empty after a restart, or "" if none are.
-func (s *refillState) UnfilledReason() string {
-	n, ok := s.refilled()
+func (s *Tables) UnfilledReason() string {
+	n, ok := s.refills.refilled()
 	if !ok || !s.proc.Alive() {
 		return ""
 	}

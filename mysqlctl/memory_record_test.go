@@ -29,12 +29,12 @@ func TestMissedRefill(t *testing.T) {
 		{discardedRelayLog{}, "0-1-5", ""}, // the same position was recorded again
 		{keptRelayLog{}, "0-1-6", ""},
 	} {
-		if err := s.recordRefill(fill); err != nil {
+		if err := s.refills.recordRefill(fill); err != nil {
 			t.Fatal(err)
 		}
 		before := record()
-		ignoring := s.observeApplier(c.policy, gtid.MustParse(c.executed))
-		if n, _ := s.refilled(); !ignoring || n.Why != c.why || !bytes.Equal(record(), before) {
+		ignoring := s.refills.observeApplier(c.policy, gtid.MustParse(c.executed))
+		if n, _ := s.refills.refilled(); !ignoring || n.Why != c.why || !bytes.Equal(record(), before) {
 			t.Errorf("%T at %s: ignoring %v, reason %q, record %s", c.policy, c.executed, ignoring, n.Why, record())
 		}
 	}

@@ -20,7 +20,7 @@ import (
 //
 // The ignored tables and that position are stored in the data directory, to survive an agent restart.
 
-// Refill is the content of a primary's MEMORY tables, as read by [Server.MemoryRows].
+// Refill is the content of a primary's MEMORY tables, as read by [Tables.MemoryRows].
 type Refill struct {
 	At     gtid.Set      `json:"at"` // the primary's gtid_executed when the rows were read
 	Tables []MemoryTable `json:"tables"`
@@ -43,11 +43,11 @@ func (t MemoryTable) quoted() string {
 }
 
 // RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.
-func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
+func (s *Tables) RefillNext(r *Refill) { s.refill.Store(r) }
 
 // refillScript returns the part of the init file that loads the primary's rows into the MEMORY tables. It
 // comes last, because the user's init_file may fill these tables too.
-func (s *dataFiles) refillScript(fl flavor.Flavor, r *Refill) string {
+func (s *Files) refillScript(fl flavor.Flavor, r *Refill) string {
 	var statements []string
 	if own, err := memoryForms(s.cfg.DataDir); err != nil || len(own) > 0 {
 		statements = fl.OpenMemoryTables()
@@ -69,7 +69,7 @@ const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
 // checkRefill verifies the row counts of the MEMORY tables that the init file loaded. If a statement
 // fails, mysqld skips the rest of the init file and starts anyway.
-func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
+func (s *Tables) checkRefill(ctx context.Context, r *Refill) error {
 	n, ok := s.refills.refilled()
 	if r == nil || !ok {
 		return nil
@@ -107,7 +107,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 // LogEmptiedTables logs, for each MEMORY table that a restart emptied on this primary, a statement that empties the
 // table on the replicas too. Call it before the server accepts writes, while commits need no acknowledgement, and
 // again afterwards: a server with the feature SuperReadOnly does nothing until it is writable.
-func (s *tableData) LogEmptiedTables(ctx context.Context) error {
+func (s *Tables) LogEmptiedTables(ctx context.Context) error {
 	fl := s.conn.flavor()
 	n, ok := s.refills.refilled()
 	if !ok || n.Why == "" {
@@ -135,7 +135,7 @@ func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 
 // startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were
 // reloaded from the primary are ignored until the applier reaches the position at which their rows were read.
-func (s *replicaRole) startApplier(ctx context.Context) error {
+func (s *Replica) startApplier(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.removeLoadFile(ctx, fl); err != nil {
 		return err
@@ -152,11 +152,11 @@ const passRefillTimeout = 2 * time.Second
 
 // applicableRefill returns r without the MEMORY tables whose schema this server does not have yet.
 // Replication will create those tables with all their rows.
-func (s *tableData) applicableRefill(r *Refill) (*Refill, error) {
+func (s *Tables) applicableRefill(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
 	}
-	uuid, err := s.files.id.ServerUUIDOnDisk()
+	uuid, err := s.files.ServerUUIDOnDisk()
 	if err != nil || uuid == "" { // a fresh clone lacks the directories of schemas without InnoDB tables, so keep every table
 		return r, err
 	}

@@ -64,20 +64,20 @@ func TestRefillOfACopy(t *testing.T) {
 	p.Exec("CREATE TABLE app.m (id INT PRIMARY KEY) ENGINE=MEMORY", "CREATE DATABASE other", "CREATE TABLE other.m (id INT PRIMARY KEY) ENGINE=MEMORY",
 		"INSERT INTO app.m VALUES (1)", "INSERT INTO other.m VALUES (1)")
 	c := mysqltest.Config(t, t.TempDir())
-	must(t, r.Clone(ctx, p.Source(), c.DataDir, 0, func(mysqlctl.CloneProgress) {}))
+	must(t, r.Cloner.Clone(ctx, p.Source(), c.DataDir, 0, func(mysqlctl.CloneProgress) {}))
 	n := mysqltest.Wrap(t, c)
 	p.Exec("UPDATE app.m SET id = 2", "UPDATE other.m SET id = 2")
-	fill, err := p.MemoryRows(ctx, nil)
+	fill, err := p.Tables.MemoryRows(ctx, nil)
 	must(t, err)
-	n.RefillNext(&fill)
+	n.Tables.RefillNext(&fill)
 	must(t, n.Start(ctx))
 	p.Exec("UPDATE app.m SET id = 3", "UPDATE other.m SET id = 3")
 	mysqltest.Eventually(t, 10*time.Second, "the copy has all of it", func() bool {
-		must(t, n.Follow(ctx, p.Source(), false))
+		must(t, n.Replica.Follow(ctx, p.Source(), false))
 		return n.MustStatus().Executed.Equal(p.MustStatus().Executed)
 	})
-	if got := n.Rows("SELECT * FROM app.m UNION ALL SELECT * FROM other.m"); got != "3\n3\n" || n.UnfilledReason() != "" {
-		t.Errorf("the copy has %q, unfilled %q\n%s", got, n.UnfilledReason(), n.Log())
+	if got := n.Rows("SELECT * FROM app.m UNION ALL SELECT * FROM other.m"); got != "3\n3\n" || n.Tables.UnfilledReason() != "" {
+		t.Errorf("the copy has %q, unfilled %q\n%s", got, n.Tables.UnfilledReason(), n.Log())
 	}
 }
 
@@ -109,21 +109,21 @@ func TestRefill(t *testing.T) {
 	// What is defined otherwise meanwhile.
 	p.Exec("ALTER TABLE app.m ADD w VARCHAR(9) DEFAULT 'new'", "DROP TRIGGER app.before_it", "DROP TABLE app.later", "CREATE TABLE app.since (id INT PRIMARY KEY) ENGINE=MEMORY", "INSERT INTO app.since VALUES (1)",
 		"CREATE DATABASE later", "CREATE TABLE later.m (id INT PRIMARY KEY) ENGINE=MEMORY", "INSERT INTO later.m VALUES (1)")
-	own, err := r.MemoryTables()
+	own, err := r.Files.MemoryTables()
 	must(t, err)
 	if len(own) != 4 {
 		t.Errorf("the replica has the MEMORY tables %v", own)
 	}
-	fill, err := p.MemoryRows(ctx, own)
+	fill, err := p.Tables.MemoryRows(ctx, own)
 	must(t, err)
-	r.RefillNext(&fill)
+	r.Tables.RefillNext(&fill)
 	must(t, r.Start(ctx))
-	if why := r.UnfilledReason(); why != "" {
+	if why := r.Tables.UnfilledReason(); why != "" {
 		t.Errorf("not refilled: %s\n%s", why, r.Log())
 	}
 	p.Exec("INSERT INTO app.since VALUES (2)", "UPDATE later.m SET id = 2")
 	mysqltest.Eventually(t, 20*time.Second, "the replica follows without leaving out anything", func() bool {
-		must(t, r.Follow(ctx, p.Source(), false))
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
 		st := r.MustStatus()
 		if len(refillProblems(st)) > 0 || st.Replica.SQLError.Number != 0 {
 			t.Fatalf("problems %v, applier %v", st.Problems, st.Replica.SQLError)
@@ -136,7 +136,7 @@ func TestRefill(t *testing.T) {
 	mysqltest.Eventually(t, time.Minute, "all is applied", func() bool {
 		st := r.MustStatus()
 		if st.Replica.SQLError.Number != 0 {
-			t.Fatalf("applier: %v", r.WorkerError(ctx, st.Replica.SQLError))
+			t.Fatalf("applier: %v", r.Replica.WorkerError(ctx, st.Replica.SQLError))
 		}
 		return st.Executed.Equal(p.MustStatus().Executed)
 	})
@@ -156,14 +156,14 @@ func TestRefill(t *testing.T) {
 
 	// Without rows the tables are left out, and all else is applied.
 	must(t, r.Stop(ctx))
-	r.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
+	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	p.Exec("UPDATE app.m SET n = 0", "INSERT INTO app.t (v) VALUES ('last')")
 	mysqltest.CaughtUp(t, p, r)
 	st := r.MustStatus()
-	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != coded.CodeNotRefilled || r.UnfilledReason() != "nobody answers" {
-		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.UnfilledReason())
+	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != coded.CodeNotRefilled || r.Tables.UnfilledReason() != "nobody answers" {
+		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.Tables.UnfilledReason())
 	}
 
 	// Opening an emptied table logs a no-op transaction. MariaDB could not pass that on, so it must log nothing.
@@ -173,7 +173,7 @@ func TestRefill(t *testing.T) {
 	if mysqltest.OnMariaDB(t) {
 		wantSet(t, "logged by reading an emptied table", errant, gtid.Set{})
 	} else {
-		void, err := r.NoOps(ctx, errant)
+		void, err := r.Binlogs.NoOps(ctx, errant)
 		must(t, err)
 		if unlogged--; errant.IsEmpty() || !void.Equal(errant) {
 			t.Errorf("reading an emptied table logged %q, of which %q changes no row", errant, void)
@@ -181,11 +181,11 @@ func TestRefill(t *testing.T) {
 	}
 
 	// It becomes the primary like that: what is empty here is empty for its replicas, too.
-	must(t, r.OpenWrites(ctx))
+	must(t, r.Primary.OpenWrites(ctx))
 	before := r.MustStatus().Executed
-	must(t, r.LogEmptiedTables(ctx))
-	if made := r.MustStatus().Executed.Beyond(before); r.UnfilledReason() != "" || made.Count() != uint64(unlogged) {
-		t.Errorf("%d emptied tables were not logged yet, and it made %s; unfilled %q", unlogged, made, r.UnfilledReason())
+	must(t, r.Tables.LogEmptiedTables(ctx))
+	if made := r.MustStatus().Executed.Beyond(before); r.Tables.UnfilledReason() != "" || made.Count() != uint64(unlogged) {
+		t.Errorf("%d emptied tables were not logged yet, and it made %s; unfilled %q", unlogged, made, r.Tables.UnfilledReason())
 	}
 
 	// A locked table does not block other writers for long.
@@ -196,7 +196,7 @@ func TestRefill(t *testing.T) {
 	must(t, err)
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if _, err := p.MemoryRows(short, own); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := p.Tables.MemoryRows(short, own); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("read although the table is locked: %v", err)
 	}
 }
@@ -212,11 +212,11 @@ func TestEmptiedTablesWithEncodedNames(t *testing.T) {
 	}
 	mysqltest.CaughtUp(t, p, r)
 	must(t, r.Stop(ctx))
-	own, err := r.MemoryTables()
+	own, err := r.Files.MemoryTables()
 	must(t, err)
-	r.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
+	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	for _, table := range tables {
 		p.Exec("UPDATE " + table + " SET id = 2")
 		if got := r.Rows("SELECT * FROM " + table); got != "" {

@@ -33,7 +33,7 @@ var ErrTooManyRows = errors.New("too many rows")
 // MemoryRows reads a consistent snapshot of this primary's MEMORY tables for a replica. The second argument
 // lists the replica's MEMORY tables; those that the primary lacks are marked Gone. Each attempt blocks writes
 // to the tables for at most half a second. It retries until ctx ends.
-func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *Tables) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
 		if err == nil || errors.Is(err, ErrTooManyRows) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNotRunning) {
@@ -45,7 +45,7 @@ func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill,
 	}
 }
 
-func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *Tables) memoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryHold)
 	defer cancel()
 	var out Refill

@@ -72,7 +72,7 @@ func TestStarted(t *testing.T) {
 		if running {
 			must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 		}
-		st, err := n.Started(mysqltest.Ctx(t, time.Minute))
+		st, err := n.Options.Started(mysqltest.Ctx(t, time.Minute))
 		var names []string
 		for _, o := range st.Otherwise {
 			names = append(names, o.Option+" "+o.Configured)

@@ -37,7 +37,7 @@ func NextOptions(ctx context.Context, c Config) (map[string]string, error) {
 var plainVariableName = regexp.MustCompile(`^[a-z]\w*$`)
 
 // KnownGlobals is like Globals, but omits the variables that this server does not have, and those of components.
-func (s *statusMonitor) KnownGlobals(ctx context.Context, names ...string) (map[string]string, error) {
+func (s *Monitor) KnownGlobals(ctx context.Context, names ...string) (map[string]string, error) {
 	var known []string
 	for _, name := range names {
 		has, err := s.conn.flavor().HasVariable(ctx, s.conn.read, name)

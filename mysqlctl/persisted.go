@@ -32,7 +32,7 @@ var harmless = map[string]string{
 
 // resetGuardedPersisted removes the variables that ha sets from mysqld-auto.cnf, as RESET PERSIST
 // does, and keeps a backup of the file next to it.
-func (s *dataFiles) resetGuardedPersisted() {
+func (s *Files) resetGuardedPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
 		s.log.Warn("removed persisted variables from mysqld-auto.cnf, because they would override ha's settings", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
@@ -41,7 +41,7 @@ func (s *dataFiles) resetGuardedPersisted() {
 
 // persisted returns the variables in mysqld-auto.cnf that would override ha's settings. If out is
 // true, it also removes them from the file.
-func (s *dataFiles) persisted(out bool) []string {
+func (s *Files) persisted(out bool) []string {
 	name := filepath.Join(s.cfg.DataDir, datadir.PersistedFile)
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -123,7 +123,7 @@ func StartsReadOnly(ctx context.Context, c Config, variable string) (bool, error
 
 // persistReadOnly sets super_read_only in mysqld-auto.cnf. A failure is only logged, because a full
 // disk must not keep a server from starting.
-func (s *dataFiles) persistReadOnly(dataDir string) {
+func (s *Files) persistReadOnly(dataDir string) {
 	if err := datadir.PersistReadOnly(dataDir); err != nil {
 		s.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
 	}

@@ -21,11 +21,11 @@ import (
 func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	s.starting.Lock()
 	defer s.starting.Unlock()
-	pid := s.findRunning()
+	pid := s.Process.findRunning()
 	if pid == 0 {
 		return false, nil
 	}
-	proc := s.current.Load()
+	proc := s.Process.current.Load()
 	if proc == nil || proc.PID != pid || !proc.Alive() {
 		var err error
 		if proc, err = process.Adopt(pid); errors.Is(err, os.ErrProcessDone) {
@@ -36,16 +36,16 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		if !process.IsServer(pid, s.cfg.DataDir) {
 			return false, nil
 		}
-		s.activeSettings.Store(nil) // this mysqld may have been started without ha, with other settings
-		s.setProcess(proc)
+		s.Files.activeSettings.Store(nil) // this mysqld may have been started without ha, with other settings
+		s.Connections.setProcess(proc)
 		if err := s.distrustUnmanaged(); err != nil {
 			s.log.Error("a failover may rely on transactions that this replica has discarded", "err", err)
 		}
 	}
-	if err := s.connect(ctx); err != nil {
+	if err := s.Connections.connect(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
-	return true, s.saveAdoptedBase(ctx)
+	return true, s.Binlogs.saveAdoptedBase(ctx)
 }
 
 // distrustUnmanaged gives a replica a new identity for its next start, if it is identified by a server_id and now
@@ -53,22 +53,22 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 // acknowledged transactions. A primary keeps its identity. Neither keeps the server_id that it runs with, because
 // that comes from my.cnf, and other hosts may have it too.
 func (s *Server) distrustUnmanaged() error {
-	if _, byServerID := s.identityServerID(); !byServerID || s.cfg.InspectOnly || s.StartedByAgent() || !fsutil.Exists(s.inDir("master.info")) {
+	if _, byServerID := s.Files.identityServerID(); !byServerID || s.cfg.InspectOnly || s.Process.StartedByAgent() || !fsutil.Exists(s.Files.inDir("master.info")) {
 		return nil
 	}
 	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
-	_, err := s.markUnverified("it replicated without ha, and may have skipped transactions")
-	return errors.Join(err, s.drawIdentity())
+	_, err := s.Files.markUnverified("it replicated without ha, and may have skipped transactions")
+	return errors.Join(err, s.Files.drawIdentity())
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.
-func (s *serverProcess) findRunning() int {
+func (s *Process) findRunning() int {
 	return process.Find(s.cfg.DataDir, s.cfg.PidFile, s.cfg.Socket+".lock")
 }
 
 // removeStaleLock removes the socket's lock file unless a live mysqld owns it. mysqld would take a
 // zombie, or a process that has reused the PID, for the owner and refuse to start.
-func (s *serverProcess) removeStaleLock() {
+func (s *Process) removeStaleLock() {
 	lock := s.cfg.Socket + ".lock"
 	if pid := process.ReadPIDFile(lock); pid > 0 && process.IsServer(pid, "") {
 		return
@@ -85,7 +85,7 @@ var alreadyExited = func() chan struct{} {
 }()
 
 // PID returns the process id of mysqld, 0 if none is known or it has ended.
-func (s *serverProcess) PID() int {
+func (s *Process) PID() int {
 	proc := s.current.Load()
 	if proc == nil || !proc.Alive() {
 		return 0
@@ -95,12 +95,12 @@ func (s *serverProcess) PID() int {
 
 // Alive reports whether the mysqld of the last Start or Adopt is still running. A frozen process
 // counts as alive, but a zombie does not.
-func (s *serverProcess) Alive() bool { return s.PID() != 0 }
+func (s *Process) Alive() bool { return s.PID() != 0 }
 
 // Exited returns a channel that is closed when the mysqld of the last Start or Adopt has exited. A
 // crashed mysqld stops working some time before it exits: see Dead and CoreDumping. Each Start or Adopt
 // makes a new channel. Before the first of them, the returned channel is already closed.
-func (s *serverProcess) Exited() <-chan struct{} {
+func (s *Process) Exited() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Exited
 	}
@@ -109,7 +109,7 @@ func (s *serverProcess) Exited() <-chan struct{} {
 
 // CoreDumping reports whether mysqld has crashed and is still writing its core dump. During that time
 // its port still accepts connections, and the channel from Exited stays open.
-func (s *serverProcess) CoreDumping() bool {
+func (s *Process) CoreDumping() bool {
 	pid := s.PID()
 	return pid != 0 && process.CoreDumping(pid)
 }
@@ -117,13 +117,13 @@ func (s *serverProcess) CoreDumping() bool {
 // Kill sends SIGKILL to mysqld, if it runs, and waits until it is gone. This is the only way to end a
 // waiting commit without returning OK to its client.
 func (s *Server) Kill(ctx context.Context) error {
-	proc := s.current.Load()
+	proc := s.Process.current.Load()
 	if proc == nil {
 		return nil
 	}
 	err := proc.Kill(ctx)
 	if err == nil {
-		_ = s.Close()
+		_ = s.Connections.Close()
 	}
 	return err
 }
@@ -131,8 +131,8 @@ func (s *Server) Kill(ctx context.Context) error {
 // StopFast is [Server.Stop] for a server whose data will be replaced. It leaves dirty pages to crash
 // recovery, because flushing them can take minutes and stalls other commits on the same disk.
 func (s *Server) StopFast(ctx context.Context) error {
-	if s.Alive() {
-		if err := s.exec(ctx, "SET GLOBAL innodb_fast_shutdown = 2"); err != nil {
+	if s.Process.Alive() {
+		if err := s.Connections.exec(ctx, "SET GLOBAL innodb_fast_shutdown = 2"); err != nil {
 			s.log.Debug("cannot set innodb_fast_shutdown; mysqld will flush dirty pages", "err", err)
 		}
 	}
@@ -145,12 +145,12 @@ func (s *Server) StopFast(ctx context.Context) error {
 // possibly read-only. A server that refuses the agent's account gets SIGTERM instead, and the next
 // start repairs the account.
 func (s *Server) Stop(ctx context.Context) error {
-	if !s.Alive() {
+	if !s.Process.Alive() {
 		return nil
 	}
-	exited := s.Exited()
-	if err := s.Fence(ctx); err != nil {
-		if s.lockedOut(ctx, err) {
+	exited := s.Process.Exited()
+	if err := s.Primary.Fence(ctx); err != nil {
+		if s.Connections.lockedOut(ctx, err) {
 			return s.Terminate(ctx)
 		}
 		if errors.Is(err, ErrWaitingCommits) {
@@ -158,24 +158,24 @@ func (s *Server) Stop(ctx context.Context) error {
 		}
 		return fmt.Errorf("stop mysqld: %w: %w", ErrWaitingCommits, err)
 	}
-	if _, err := s.SealReplica(ctx); err != nil {
+	if _, err := s.Replica.SealReplica(ctx); err != nil {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
-	if err := s.StopApplier(ctx); err != nil { // otherwise the shutdown waits a minute for a partial transaction
+	if err := s.Replica.StopApplier(ctx); err != nil { // otherwise the shutdown waits a minute for a partial transaction
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
-	if p, err := s.connected(); err == nil { // mysqld gives each open connection 2 s to close by itself
+	if p, err := s.Connections.connected(); err == nil { // mysqld gives each open connection 2 s to close by itself
 		p.CloseFree()
-		s.emergency.reset(p)
+		s.Connections.emergency.reset(p)
 	}
-	if err := s.exec(ctx, "SHUTDOWN"); conn.Refused(err) {
+	if err := s.Connections.exec(ctx, "SHUTDOWN"); conn.Refused(err) {
 		return s.Terminate(ctx)
 	} else if err != nil && !conn.LostConnection(err) {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
 	select {
 	case <-exited:
-		return s.Close()
+		return s.Connections.Close()
 	case <-ctx.Done():
 		return fmt.Errorf("stop mysqld: %w", ctx.Err())
 	}
@@ -183,7 +183,7 @@ func (s *Server) Stop(ctx context.Context) error {
 
 // Dead returns a channel that is closed as soon as mysqld is dead, even if the kernel is still freeing its
 // memory (see Exited). On kernels that cannot report a thread's exit, call CheckDead to detect that early.
-func (s *serverProcess) Dead() <-chan struct{} {
+func (s *Process) Dead() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Dead
 	}
@@ -191,14 +191,14 @@ func (s *serverProcess) Dead() <-chan struct{} {
 }
 
 // CheckDead checks whether all threads of mysqld have stopped for good, and if so closes the channel from Dead.
-func (s *serverProcess) CheckDead() {
+func (s *Process) CheckDead() {
 	if proc := s.current.Load(); proc != nil {
 		proc.CheckDead()
 	}
 }
 
 // ProcessID returns an ID of the running mysqld process that is unique even across reboots, or "" if none runs.
-func (s *serverProcess) ProcessID() string {
+func (s *Process) ProcessID() string {
 	if proc := s.current.Load(); proc != nil {
 		return proc.ID()
 	}
@@ -207,7 +207,7 @@ func (s *serverProcess) ProcessID() string {
 
 // StartedByAgent reports whether ha started the running mysqld, as opposed to an operator, a package or an init
 // system, which may have used other settings.
-func (s *serverProcess) StartedByAgent() bool {
+func (s *Process) StartedByAgent() bool {
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
 	return err != nil || len(args) == 0 || StartedFor(string(args), s.cfg.Socket) // an exiting process has no command line
 }
@@ -220,7 +220,7 @@ func StartedFor(args, socket string) bool {
 // Terminate sends SIGTERM, which needs no login, and waits until mysqld has exited. Do not use it on a
 // primary: during the shutdown, commits that still wait for an acknowledgement return OK to their clients.
 func (s *Server) Terminate(ctx context.Context) error {
-	p := s.current.Load()
+	p := s.Process.current.Load()
 	if p == nil || !p.Alive() {
 		return nil
 	}
@@ -229,7 +229,7 @@ func (s *Server) Terminate(ctx context.Context) error {
 	}
 	select {
 	case <-p.Exited:
-		return s.Close()
+		return s.Connections.Close()
 	case <-ctx.Done():
 		return fmt.Errorf("terminate mysqld %d: %w", p.PID, ctx.Err())
 	}

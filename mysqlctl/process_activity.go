@@ -15,7 +15,7 @@ const startChecks = 20
 // Starting returns a context for starting this server that times out after d. With Config.ExtendStartTimeout it
 // times out only after mysqld has been idle for d, because recovery, an upgrade or many tablespaces
 // can take arbitrarily long.
-func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (s *Process) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if !s.cfg.ExtendStartTimeout {
 		return context.WithTimeout(ctx, d)
 	}

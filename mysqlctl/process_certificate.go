@@ -26,7 +26,7 @@ const certificateYears = 10
 
 // needsCertificate reports whether ha supplies the server's certificate. It does not if the operator has configured
 // one or has turned TLS off, or if the server does not listen on the network.
-func (s *startOptions) needsCertificate(fl flavor.Flavor, configured map[string]string) bool {
+func (s *StartOptions) needsCertificate(fl flavor.Flavor, configured map[string]string) bool {
 	if fl.Has(flavor.OwnCertificate) || s.cfg.Host == "" || configured["ssl_cert"] != "" || configured["ssl_key"] != "" {
 		return false
 	}
@@ -39,7 +39,7 @@ func (s *startOptions) needsCertificate(fl flavor.Flavor, configured map[string]
 }
 
 // certificateArgs returns the options that make the server use the certificate of ensureCertificate.
-func (s *startOptions) certificateArgs(fl flavor.Flavor, configured map[string]string) []string {
+func (s *StartOptions) certificateArgs(fl flavor.Flavor, configured map[string]string) []string {
 	path := filepath.Join(s.cfg.DataDir, certificateFile)
 	if !s.needsCertificate(fl, configured) || !fsutil.Exists(path) {
 		return nil
@@ -49,7 +49,7 @@ func (s *startOptions) certificateArgs(fl flavor.Flavor, configured map[string]s
 
 // ensureCertificate creates the server's certificate if it is missing, damaged, about to expire or made for another
 // address. A failure is only logged: the server then starts without the certificate, which its agent reports.
-func (s *startOptions) ensureCertificate(fl flavor.Flavor) {
+func (s *StartOptions) ensureCertificate(fl flavor.Flavor) {
 	own, inherited := s.userOptions()
 	if !s.needsCertificate(fl, options(append(own, inheritedArgs(inherited)...))) {
 		return

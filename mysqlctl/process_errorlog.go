@@ -23,9 +23,9 @@ const (
 // ErrErrorLog means that mysqld does not write its shutdown messages to the log file that the agent reads.
 var ErrErrorLog = errors.New("mysqld does not log shutdowns to the error log file that the agent reads")
 
-// KeepErrorLog makes mysqld log the messages that [Server.AwaitStop] and [Server.ReleasedUnacked] need. It
+// KeepErrorLog makes mysqld log the messages that [Process.AwaitStop] and [Process.ReleasedUnacked] need. It
 // adds log_sink_internal to log_error_services, and raises log_error_verbosity to include warnings.
-func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
+func (s *Monitor) KeepErrorLog(ctx context.Context) error {
 	fl, err := s.conn.runningFlavor()
 	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
 		return err
@@ -64,7 +64,7 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 
 // markStart appends a startup line for the running mysqld to the error log file, unless the file has
 // one already. That line separates this process's messages from those of earlier processes.
-func (s *serverProcess) markStart() error {
+func (s *Process) markStart() error {
 	pid := s.PID()
 	if process.StartLogged(s.cfg.LogFile, pid) {
 		return nil
@@ -79,15 +79,15 @@ func (s *serverProcess) markStart() error {
 
 // ReleasedUnacked reports whether mysqld's last shutdown returned OK to commits that no replica had
 // acknowledged. Those commits are in this server's binary log.
-func (s *serverProcess) ReleasedUnacked() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
+func (s *Process) ReleasedUnacked() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
 
 // WasStopped returns who requested mysqld's last shutdown, or "" if the error log shows no such request.
-func (s *serverProcess) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }
+func (s *Process) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }
 
 // AwaitStop waits until mysqld gets a SHUTDOWN, RESTART or SIGTERM, and within a millisecond returns who
 // sent it. mysqld then takes seconds to exit and may return OK to unacknowledged commits meanwhile. It
 // returns "" if mysqld exits without a request, ctx ends, or this Server made the request.
-func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
+func (s *Process) AwaitStop(ctx context.Context) (by string) {
 	p := s.current.Load()
 	if p == nil || !p.Alive() {
 		return ""

@@ -19,17 +19,17 @@ func TestKeepErrorLog(t *testing.T) {
 	n.Exec("SET GLOBAL rpl_semi_sync_source_enabled = OFF", "INSTALL COMPONENT 'file://component_log_sink_json'", "SET GLOBAL rpl_semi_sync_source_enabled = ON",
 		"SET GLOBAL log_error_services = 'log_filter_internal, log_sink_json'", "SET GLOBAL log_error_verbosity = 1")
 	must(t, os.Truncate(n.Config.LogFile, 0)) // as if it had been so from the start
-	must(t, n.KeepErrorLog(ctx))
+	must(t, n.Monitor.KeepErrorLog(ctx))
 	if got := n.Value("SELECT @@log_error_services"); got != "log_filter_internal; log_sink_json; log_sink_internal" {
 		t.Errorf("log_error_services is %s", got)
 	}
 	n.InsertWaiting("nobody has it")
 	n.Signal(syscall.SIGTERM)
-	if by := n.AwaitStop(ctx); by != "SIGTERM" {
+	if by := n.Process.AwaitStop(ctx); by != "SIGTERM" {
 		t.Errorf("stopped by %q", by)
 	}
-	<-n.Exited()
-	if !n.ReleasedUnacked() {
+	<-n.Process.Exited()
+	if !n.Process.ReleasedUnacked() {
 		t.Errorf("the unacknowledged commit was not detected:\n%s", n.Log())
 	}
 }

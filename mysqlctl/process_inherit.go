@@ -64,7 +64,7 @@ func inheritable(name string) bool {
 
 // Inheritance returns the settings that a server opened by Inspect has in addition to its Config. args
 // and env are the command line and environment of its process. Settings named in discard are omitted.
-func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
+func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
 	var in Inheritance
 	c := s.cfg
 	c.Inherited = nil
@@ -181,7 +181,7 @@ func afterProgram(args []string) []string {
 }
 
 // addVariables records the variables that were changed with SET GLOBAL, so that a restart keeps them.
-func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []string, running map[string]string) error {
+func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []string, running map[string]string) error {
 	if !s.conn.flavor().ShowsChanges(running) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
@@ -232,7 +232,7 @@ var filterVariable = regexp.MustCompile(`^replicate_(do|ignore|wild|rewrite)_`)
 
 // keepLogNames records the name of a binary log that the server has derived from its other options, as MariaDB
 // does from log_basename or pid_file. Under another name it would start a new log, and forget its GTIDs.
-func (in *Inheritance) keepLogNames(s *startOptions, own []string, running map[string]string) {
+func (in *Inheritance) keepLogNames(s *StartOptions, own []string, running map[string]string) {
 	all := options(slices.Concat(own, inheritedArgs(in.Options)))
 	name, named := all["log_bin"]
 	if now := running["log_bin_basename"]; named && name == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
@@ -282,7 +282,7 @@ func sameSetting(a, b string) bool {
 }
 
 // persistAdvice chooses between the advice for a server with SET PERSIST and for one without.
-func (s *startOptions) persistAdvice(with, without string) string {
+func (s *StartOptions) persistAdvice(with, without string) string {
 	if s.conn.flavor().Has(flavor.Persist) {
 		return with
 	}
@@ -290,7 +290,7 @@ func (s *startOptions) persistAdvice(with, without string) string {
 }
 
 // addOtherLosses records the other things that a restart by ha would change, such as the MySQL version or the port.
-func (in *Inheritance) addOtherLosses(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
+func (in *Inheritance) addOtherLosses(ctx context.Context, s *StartOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func TestInheritedSettings(t *testing.T) {
 			"SET GLOBAL replica_transaction_retries = 7", "SET GLOBAL init_replica = CONCAT('DO ', REPEAT('1 + ', 300), '1')")
 	}
 	args := []string{"ld.so", "--library-path", "/lib", n.Config.Mysqld, "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0", "--ft-min-word-len=3"}
-	in, err := n.Inheritance(ctx, args, nil, []string{"lock-wait-timeout", "init_slave"})
+	in, err := n.Options.Inheritance(ctx, args, nil, []string{"lock-wait-timeout", "init_slave"})
 	must(t, err)
 	var names []string
 	for _, i := range in.Options {
@@ -69,10 +69,10 @@ func TestInitializeWithSemiSyncOptions(t *testing.T) {
 	must(t, os.WriteFile(c.DefaultsFile, fmt.Appendf(nil, "[mysqld]\nrpl_semi_sync_%s_enabled=1\nlower_case_table_names=1\nskip-name-resolve\n", side), 0o600))
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	s := mysqlctl.New(c, nil)
-	t.Cleanup(func() { _ = s.Close(); mysqltest.KillServer(c) })
+	t.Cleanup(func() { _ = s.Connections.Close(); mysqltest.KillServer(c) })
 	must(t, s.Initialize(ctx))
 	must(t, s.Start(ctx))
-	if got, err := s.ReadVariable(ctx, mysqltest.ForVersion(mysqltest.Version(t, c.Mysqld), "rpl_semi_sync_replica_enabled")); got != "0" || err != nil {
+	if got, err := s.Monitor.ReadVariable(ctx, mysqltest.ForVersion(mysqltest.Version(t, c.Mysqld), "rpl_semi_sync_replica_enabled")); got != "0" || err != nil {
 		t.Errorf("rpl_semi_sync_replica_enabled is %q, %v", got, err)
 	}
 }

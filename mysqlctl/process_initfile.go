@@ -14,7 +14,7 @@ func initFileOf(socket string) string { return socket + ".init" }
 // writeInitFile writes the statements that mysqld runs before it listens. The first ones create or repair
 // the agent's account without a GTID. The statements of the user's init_file come next, because mysqld
 // accepts only one init file. The last ones load the rows of MEMORY tables.
-func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
+func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
 	userStatements, err := s.configuredInitFile(ctx, fl)
 	if err != nil {
 		return "", err
@@ -41,7 +41,7 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 // configuredInitFile returns the statements of the user's init_file. They run as they would without
 // ha, but are not logged: a replica would otherwise gain an errant GTID at each start. An error in
 // them also skips the MEMORY table rows that follow. An unreadable file does not prevent the start.
-func (s *startOptions) configuredInitFile(ctx context.Context, fl flavor.Flavor) (string, error) {
+func (s *StartOptions) configuredInitFile(ctx context.Context, fl flavor.Flavor) (string, error) {
 	options, err := configured(ctx, s.cfg)
 	name := options["init_file"]
 	if err != nil || name == "" {

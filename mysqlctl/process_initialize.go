@@ -23,7 +23,7 @@ var ErrStatementRejected = errors.New("the server rejected a statement")
 const initStatementsFile = ".ha_initializing.sql"
 
 // initCommand returns the command that fills an empty data directory. Call cleanUp after it has run.
-func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp func(), err error) {
+func (s *StartOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp func(), err error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -66,7 +66,7 @@ func (s *startOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 }
 
 // initFailure explains why initCommand failed, from its output and from the error log after the offset logEnd.
-func (s *startOptions) initFailure(ctx context.Context, output string, logEnd int64) error {
+func (s *StartOptions) initFailure(ctx context.Context, output string, logEnd int64) error {
 	cause := process.LastErrors(strings.NewReader(output))
 	if fl, err := s.installed(ctx); err == nil && fl.Initializer().Program != "" {
 		for _, advice := range fl.Initializer().Advice {
@@ -85,7 +85,7 @@ func (s *startOptions) initFailure(ctx context.Context, output string, logEnd in
 
 // RootBySocket returns statements for Config.BootstrapFile, after which only osUser can log in as root.
 func RootBySocket(ctx context.Context, mysqld, osUser string) (string, error) {
-	fl, err := New(Config{Mysqld: mysqld}, nil).installed(ctx)
+	fl, err := New(Config{Mysqld: mysqld}, nil).Options.installed(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -100,10 +100,10 @@ func TestStatementsFollowUsersInitFile(t *testing.T) {
 		ctx, id := mysqltest.Ctx(t, 2*time.Minute), strconv.Itoa(i+1)
 		must(t, os.WriteFile(theirs, []byte("INSERT INTO app.t VALUES ("+id+", 'init')"+end), 0o600))
 		must(t, n.Stop(ctx))
-		n.RefillNext(&mysqlctl.Refill{Tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m", Rows: 1,
+		n.Tables.RefillNext(&mysqlctl.Refill{Tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m", Rows: 1,
 			Statements: []string{"CREATE TABLE app.m (v INT) ENGINE=MEMORY", "INSERT INTO app.m VALUES (" + id + ")"}}}})
 		must(t, n.Start(ctx))
-		if rows, why := n.Value("SELECT COUNT(*) FROM app.t WHERE v = 'init'"), n.UnfilledReason(); rows != id || why != "" {
+		if rows, why := n.Value("SELECT COUNT(*) FROM app.t WHERE v = 'init'"), n.Tables.UnfilledReason(); rows != id || why != "" {
 			t.Errorf("with %q at its end, the file has added %s of %s rows; the MEMORY table: %s", end, rows, id, why)
 		}
 	}

@@ -13,7 +13,7 @@ func TestOptionsThatMysqldMasks(t *testing.T) {
 	must(t, n.Start(ctx))
 	n.Exec("SET GLOBAL read_only = OFF", "INSTALL COMPONENT 'file://component_validate_password'")
 	rewrite("password_history=5\nvalidate_password.policy=LOW")
-	if err := n.ValidateConfig(ctx); err != nil {
+	if err := n.Options.ValidateConfig(ctx); err != nil {
 		t.Errorf("a valid configuration is refused: %v", err)
 	}
 
@@ -25,7 +25,7 @@ func TestOptionsThatMysqldMasks(t *testing.T) {
 	if _, err := other.Adopt(ctx); err != nil {
 		t.Fatal(err)
 	}
-	in, err := other.Inheritance(ctx, []string{c.Mysqld, "--defaults-file=" + file}, nil, nil)
+	in, err := other.Options.Inheritance(ctx, []string{c.Mysqld, "--defaults-file=" + file}, nil, nil)
 	must(t, err)
 	if len(in.Lost) != 1 || in.Lost[0].Name != "password" {
 		t.Errorf("lost: %v; kept: %v", in.Lost, in.Options)

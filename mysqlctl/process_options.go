@@ -18,7 +18,7 @@ const relayLogSize = 32 << 20
 
 // installed returns the flavor of the installed mysqld binary. It runs the binary on every call,
 // because a package upgrade may have replaced it.
-func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
+func (s *StartOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	version, err := InstalledVersion(ctx, s.cfg.Mysqld)
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func InstalledVersion(ctx context.Context, mysqld string) (string, error) {
 	return strings.TrimSpace(version), nil
 }
 
-func (s *startOptions) firstArgs() []string {
+func (s *StartOptions) firstArgs() []string {
 	args := []string{"--no-defaults"}
 	if s.cfg.DefaultsFile != "" {
 		args = []string{"--defaults-file=" + s.cfg.DefaultsFile}
@@ -49,12 +49,12 @@ func (s *startOptions) firstArgs() []string {
 
 // startArgs returns the command line. The options that ha's guarantees depend on come last, so that
 // neither my.cnf nor Options can override them.
-func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
+func (s *StartOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
 	return s.commandLine(fl, initFile, w, false)
 }
 
 // commandLine is like startArgs, but can also ask mysqld to truncate its binary log.
-func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSettings, truncate bool) []string {
+func (s *StartOptions) commandLine(fl flavor.Flavor, initFile string, w ownSettings, truncate bool) []string {
 	c := s.cfg
 	args := s.firstArgs()
 	if c.DefaultsFile == "" {
@@ -90,7 +90,7 @@ func (s *startOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 
 // RepairScript returns the SQL that an operator can run to restore the agent's account. It is replicated,
 // so running it on the primary repairs all members. The script contains the account's password hash.
-func (s *startOptions) RepairScript(ctx context.Context) (string, error) {
+func (s *StartOptions) RepairScript(ctx context.Context) (string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return "", err

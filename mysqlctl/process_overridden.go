@@ -63,7 +63,7 @@ func overrideReason(name string) string {
 }
 
 // logOverridden logs each of the user's options that the command line overrides.
-func (s *startOptions) logOverridden(userOpts map[string]string, args []string) {
+func (s *StartOptions) logOverridden(userOpts map[string]string, args []string) {
 	for _, o := range overridden(s.normalizeLogOptions(userOpts), args) {
 		name, _, _ := strings.Cut(o[0], "=")
 		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", overrideReason(name))
@@ -88,7 +88,7 @@ type OverriddenOption struct {
 }
 
 // Started returns the command line of the running server, or the one that a start would use.
-func (s *startOptions) Started(ctx context.Context) (Started, error) {
+func (s *StartOptions) Started(ctx context.Context) (Started, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return Started{}, err
@@ -118,7 +118,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 }
 
 // Overridden returns each overridden option as a pair: the configured and the effective setting.
-func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
+func (s *StartOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 
 // normalizeLogOptions converts the user's binary and relay log options to the form that ha puts on the
 // command line, so that the two can be compared.
-func (s *startOptions) normalizeLogOptions(userOpts map[string]string) map[string]string {
+func (s *StartOptions) normalizeLogOptions(userOpts map[string]string) map[string]string {
 	out := maps.Clone(userOpts)
 	wanted := s.files.wanted(userOpts)
 	for name, value := range map[string]string{

@@ -22,7 +22,7 @@ func TestEachOptionHasItsReason(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).startArgs(fl, "/init", ownSettings{})
+		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).Options.startArgs(fl, "/init", ownSettings{})
 		for name := range options(args[slices.Index(args, "--theirs")+1:]) {
 			if overrideReason(name) == "" && name != "init_file" && name != "plugin_load_add" {
 				t.Errorf("%s: no reason for %s", version, name)

@@ -53,7 +53,7 @@ func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 
 // ReadOnlyVariable returns the name of the variable that makes the installed mysqld read-only.
 func ReadOnlyVariable(ctx context.Context, c Config) (string, error) {
-	fl, err := New(c, nil).installed(ctx)
+	fl, err := New(c, nil).Options.installed(ctx)
 	if err != nil {
 		return "", err
 	}

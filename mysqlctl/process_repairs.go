@@ -26,28 +26,28 @@ func runRepairs(steps []repair) {
 func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 	mayEdit, persists := !s.cfg.InspectOnly, fl.Has(flavor.Persist)
 	return []repair{
-		{true, s.removeStaleLock},
-		{mayEdit, s.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
-		{mayEdit && persists, s.resetGuardedPersisted},
-		{mayEdit && persists, func() { s.persistReadOnly(s.cfg.DataDir) }},
-		{mayEdit && !fl.Has(flavor.OwnCertificate), func() { s.ensureCertificate(fl) }},
-		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.repairRelayLog(w.Relay.Index) }},
+		{true, s.Process.removeStaleLock},
+		{mayEdit, s.Files.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
+		{mayEdit && persists, s.Files.resetGuardedPersisted},
+		{mayEdit && persists, func() { s.Files.persistReadOnly(s.cfg.DataDir) }},
+		{mayEdit && !fl.Has(flavor.OwnCertificate), func() { s.Options.ensureCertificate(fl) }},
+		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.relay.repairRelayLog(w.Relay.Index) }},
 	}
 }
 
 // repairsAfterStart returns, in order, the cleanup steps that run once mysqld accepts queries.
 func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 	return []repair{
-		{true, func() { s.removeOrphanSchemaDirs(ctx) }},
+		{true, func() { s.Binlogs.removeOrphanSchemaDirs(ctx) }},
 		{fill != nil, func() {
-			if err := s.checkRefill(ctx, fill); err != nil {
+			if err := s.Tables.checkRefill(ctx, fill); err != nil {
 				s.log.Warn("this replica ignores changes to MEMORY tables, because the agent cannot record the result of reloading them", "err", err)
 			}
 		}},
 	}
 }
 
-func (s *dataFiles) restoreCarriedPersisted() {
+func (s *Files) restoreCarriedPersisted() {
 	if err := datadir.AdoptPersisted(s.cfg.DataDir); err != nil {
 		s.log.Warn("cannot restore the variables that were persisted before the rebuild", "err", err)
 	}

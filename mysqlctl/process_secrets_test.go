@@ -47,13 +47,13 @@ init_connect="SET @a = \"#\\\\\""
 	must(t, os.WriteFile(c.DefaultsFile, []byte(cnf), 0o600))
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	s := mysqlctl.New(c, nil)
-	t.Cleanup(func() { _ = s.Close(); mysqltest.KillServer(c) })
+	t.Cleanup(func() { _ = s.Connections.Close(); mysqltest.KillServer(c) })
 	must(t, s.Initialize(ctx))
 	n := mysqltest.Wrap(t, c)
 	must(t, n.Start(ctx)) // only with the lower_case_table_names that it was initialised with
 	n.Exec("SET GLOBAL read_only = OFF", "INSTALL COMPONENT 'file://component_validate_password'")
 	must(t, os.WriteFile(c.DefaultsFile, []byte(cnf+"validate_password.policy=LOW\n"), 0o600))
-	must(t, n.ValidateConfig(ctx))
+	must(t, n.Options.ValidateConfig(ctx))
 
 	text, err := os.ReadFile(calls)
 	must(t, err)

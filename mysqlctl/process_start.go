@@ -44,18 +44,18 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if err := s.cfg.chown(s.cfg.DataDir); err != nil {
 		return err
 	}
-	log, err := s.openLog()
+	log, err := s.Process.openLog()
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
-	cmd, cleanUp, err := s.initCommand(ctx)
+	cmd, cleanUp, err := s.Options.initCommand(ctx)
 	if err != nil {
 		return err
 	}
 	defer cleanUp()
-	marker := s.inDir(initializingFile)
+	marker := s.Files.inDir(initializingFile)
 	if err := fsutil.ReplaceDurably(marker, nil, 0o600); err != nil {
 		return err
 	}
@@ -64,11 +64,11 @@ func (s *Server) Initialize(ctx context.Context) error {
 	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		cause := s.initFailure(ctx, string(out), logEnd) // first, because the error log may be in the data directory
+		cause := s.Options.initFailure(ctx, string(out), logEnd) // first, because the error log may be in the data directory
 		_ = removeContents(s.cfg.DataDir)
 		return fmt.Errorf("initialise %s: %w: %w", s.cfg.DataDir, errors.Join(ctx.Err(), err), cause)
 	}
-	return s.beginSettings(ctx)
+	return s.Files.beginSettings(ctx)
 }
 
 // Start starts mysqld and returns when it answers queries from the agent's account. mysqld starts with
@@ -82,7 +82,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 func (s *Server) Start(ctx context.Context) error {
 	s.starting.Lock()
 	defer s.starting.Unlock()
-	if plan := s.rollback.Swap(nil); plan.valid() {
+	if plan := s.Files.rollback.Swap(nil); plan.valid() {
 		return s.startRollingBack(ctx, plan)
 	}
 	return s.start(ctx, false)
@@ -90,13 +90,13 @@ func (s *Server) Start(ctx context.Context) error {
 
 // start does the work of Start. With truncate, mysqld rolls back the transactions that a crash left uncommitted.
 func (s *Server) start(ctx context.Context, truncate bool) error {
-	if s.Alive() || s.findRunning() != 0 {
+	if s.Process.Alive() || s.Process.findRunning() != 0 {
 		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
 	}
 	if ok, err := s.Initialized(); err != nil || !ok {
 		return errors.Join(err, fmt.Errorf("%w: %s is not an initialized data directory", ErrNotRunning, s.cfg.DataDir))
 	}
-	fl, err := s.installed(ctx)
+	fl, err := s.Options.installed(ctx)
 	if err != nil {
 		return err
 	}
@@ -107,38 +107,38 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err := refuseUnmanageable(fl, userOpts); err != nil {
 		return err
 	}
-	w, err := s.settings(userOpts) // first, because a copy is recognized by its missing identity
+	w, err := s.Files.settings(userOpts) // first, because a copy is recognized by its missing identity
 	if err == nil {
-		err = s.prepareIdentity(fl)
+		err = s.Files.prepareIdentity(fl)
 	}
 	if err == nil {
-		w = s.withIdentity(w)
-		err = s.commitSettings(w)
+		w = s.Files.withIdentity(w)
+		err = s.Files.commitSettings(w)
 	}
 	if err != nil {
 		return fmt.Errorf("start mysqld: %w", err)
 	}
-	fill, err := s.applicableRefill(s.refill.Swap(nil))
+	fill, err := s.Tables.applicableRefill(s.Tables.refill.Swap(nil))
 	if err != nil {
 		return err
 	}
-	initFile, err := s.writeInitFile(ctx, fl, fill)
+	initFile, err := s.Options.writeInitFile(ctx, fl, fill)
 	if err != nil {
 		return err
 	}
-	if err := s.recordRefill(fill); err != nil {
+	if err := s.refills.recordRefill(fill); err != nil {
 		return err
 	}
 	runRepairs(s.repairsBeforeStart(fl, w))
-	args := s.commandLine(fl, initFile, w, truncate)
-	s.logOverridden(userOpts, args)
-	s.scheduler.set(s.cfg.DataDir, startsPaused(fl, userOpts))
-	args = append(args, s.expiryArgs(fl, args)...)
+	args := s.Options.commandLine(fl, initFile, w, truncate)
+	s.Options.logOverridden(userOpts, args)
+	s.Primary.scheduler.set(s.cfg.DataDir, startsPaused(fl, userOpts))
+	args = append(args, s.Options.expiryArgs(fl, args)...)
 	err = s.launch(ctx, args)
-	if option := s.rollBackOption(fl, err); option != "" {
+	if option := s.Files.rollBackOption(fl, err); option != "" {
 		s.log.Info("rolling back the transactions that were only prepared when the data were copied")
 		if err = s.launch(ctx, append(args, option)); errors.Is(err, ErrExited) {
-			_, err = s.writeInitFile(ctx, fl, fill)
+			_, err = s.Options.writeInitFile(ctx, fl, fill)
 		}
 		if err == nil {
 			err = s.launch(ctx, args)
@@ -149,21 +149,21 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
 	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.
-	s.startedUntouched.Store(s.untouched(ctx))
-	info := s.lastInfo()
-	s.log.Info("mysqld started", "pid", s.PID(), "server_uuid", info.UUID, "version", info.Version)
+	s.Tables.startedUntouched.Store(s.Tables.untouched(ctx))
+	info := s.Connections.lastInfo()
+	s.log.Info("mysqld started", "pid", s.Process.PID(), "server_uuid", info.UUID, "version", info.Version)
 	return nil
 }
 
 // launch runs mysqld with a complete command line, and waits until it answers queries.
 func (s *Server) launch(ctx context.Context, args []string) error {
 	logEnd := fileSize(s.cfg.LogFile)
-	proc, err := s.spawn(args)
+	proc, err := s.Process.spawn(args)
 	if err != nil {
 		_ = os.Remove(initFileOf(s.cfg.Socket))
 		return err
 	}
-	s.setProcess(proc)
+	s.Connections.setProcess(proc)
 	if err := s.becomeReady(ctx, proc); err != nil {
 		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
@@ -171,7 +171,7 @@ func (s *Server) launch(ctx context.Context, args []string) error {
 }
 
 // openLog opens mysqld's error log for appending, and makes mysqld's user its owner.
-func (s *serverProcess) openLog() (*os.File, error) {
+func (s *Process) openLog() (*os.File, error) {
 	out, err := os.OpenFile(s.cfg.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func (s *serverProcess) openLog() (*os.File, error) {
 }
 
 // spawn starts mysqld as a child in its own session.
-func (s *serverProcess) spawn(args []string) (*process.Process, error) {
+func (s *Process) spawn(args []string) (*process.Process, error) {
 	out, err := s.openLog()
 	if err != nil {
 		return nil, err
@@ -216,20 +216,20 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 		select {
 		case <-proc.Exited:
 			_ = os.Remove(initFileOf(s.cfg.Socket))
-			if other := s.findRunning(); other != 0 {
+			if other := s.Process.findRunning(); other != 0 {
 				return lockedByOther(other) // the new mysqld exited because another mysqld holds the file locks
 			}
 			return ErrExited
 		default:
 		}
 		// A connection may be refused at first, because the socket file of an earlier mysqld can still exist.
-		if last = s.connect(ctx); last == nil {
+		if last = s.Connections.connect(ctx); last == nil {
 			if other := process.ReadPIDFile(s.cfg.PidFile); other != proc.PID && other > 0 && process.IsServer(other, s.cfg.DataDir) {
 				// Another mysqld started at the same time and holds the file locks. Kill the one started here, which
 				// is waiting for the locks and would take over when the other exits.
 				return errors.Join(lockedByOther(other), s.Kill(ctx))
 			}
-			return s.saveBase(ctx)
+			return s.Binlogs.saveBase(ctx)
 		}
 		select {
 		case <-proc.Exited:

@@ -18,23 +18,23 @@ func TestAwaitStop(t *testing.T) {
 	told := make(chan string, 1)
 	stopped := func(want string, stop func()) {
 		t.Helper()
-		go func() { told <- n.AwaitStop(ctx) }()
+		go func() { told <- n.Process.AwaitStop(ctx) }()
 		time.Sleep(100 * time.Millisecond) // AwaitStop is watching by now, or finds the earlier lines
 		stop()
 		select {
 		case by := <-told:
-			if by != want || want != "" && !n.Alive() {
-				t.Errorf("stopped by %q, want %q, alive %v", by, want, n.Alive())
+			if by != want || want != "" && !n.Process.Alive() {
+				t.Errorf("stopped by %q, want %q, alive %v", by, want, n.Process.Alive())
 			}
 		case <-time.After(30 * time.Second):
 			t.Fatalf("nothing is seen of %q", want)
 		}
-		<-n.Exited()
+		<-n.Process.Exited()
 	}
 	must(t, os.Rename(n.Config.LogFile, n.Config.LogFile+".1"))
 	n.Exec("FLUSH ERROR LOGS")
 	stopped("SHUTDOWN by root", func() { n.Exec("SHUTDOWN") })
-	if n.ReleasedUnacked() {
+	if n.Process.ReleasedUnacked() {
 		t.Error("ReleasedUnacked is true although no commit was waiting")
 	}
 
@@ -45,12 +45,12 @@ func TestAwaitStop(t *testing.T) {
 	mysqltest.Primary(t, 1, n)
 	answer := n.InsertWaiting("nobody has it")
 	stopped("SIGTERM", func() { n.Signal(syscall.SIGTERM) })
-	if err := <-answer; err != nil || !n.ReleasedUnacked() {
-		t.Errorf("MySQL answered the commit that waited: %v, and that is seen: %v", err, n.ReleasedUnacked())
+	if err := <-answer; err != nil || !n.Process.ReleasedUnacked() {
+		t.Errorf("MySQL answered the commit that waited: %v, and that is seen: %v", err, n.Process.ReleasedUnacked())
 	}
 
 	must(t, n.Start(ctx))
-	if n.ReleasedUnacked() {
+	if n.Process.ReleasedUnacked() {
 		t.Error("ReleasedUnacked reports the shutdown of an earlier mysqld")
 	}
 	stopped("", func() { must(t, n.Stop(ctx)) })

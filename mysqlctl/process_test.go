@@ -79,7 +79,7 @@ func TestInitializeOnlyIntoAnEmptyDirectory(t *testing.T) {
 	if !st.Executed.IsEmpty() {
 		t.Errorf("a new server has executed %s", st.Executed)
 	}
-	if id, err := n.ClusterID(ctx); id != "" || err != nil {
+	if id, err := n.Tables.ClusterID(ctx); id != "" || err != nil {
 		t.Errorf("ClusterID = %q, %v", id, err)
 	}
 }
@@ -115,7 +115,7 @@ func TestStartIsReadOnly(t *testing.T) {
 	if !st.Source.Plugin || len(st.Problems) > 0 {
 		t.Errorf("problems: %v", st.Problems)
 	}
-	if uuid, err := n.ServerUUIDOnDisk(); uuid != st.ServerUUID || err != nil {
+	if uuid, err := n.Files.ServerUUIDOnDisk(); uuid != st.ServerUUID || err != nil {
 		t.Errorf("uuid on disk %q, %v, server says %s", uuid, err, st.ServerUUID)
 	}
 	for name, want := range map[string]string{
@@ -135,7 +135,7 @@ func TestStartIsReadOnly(t *testing.T) {
 		t.Errorf("the init file with the password is still there: %v", err)
 	}
 	mustBe(t, n.Start(ctx), mysqlctl.ErrRunning)
-	_, err := n.OfflinePosition()
+	_, err := n.Files.OfflinePosition()
 	mustBe(t, err, mysqlctl.ErrRunning)
 }
 
@@ -147,7 +147,7 @@ func TestStartReportsFailure(t *testing.T) {
 		t.Errorf("error does not say why: %v", err)
 	}
 	select {
-	case <-n.Exited():
+	case <-n.Process.Exited():
 	default:
 		t.Error("Exited is open")
 	}
@@ -163,21 +163,21 @@ func TestAStaleSocketLockDoesNotStopAStart(t *testing.T) {
 func TestAdoptAfterTheAgentDied(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
-	pid := n.PID()
-	must(t, n.Close())
+	pid := n.Process.PID()
+	must(t, n.Connections.Close())
 	again := mysqlctl.New(n.Config, mysqltest.Logger(t))
-	defer again.Close()
-	if again.Alive() {
+	defer again.Connections.Close()
+	if again.Process.Alive() {
 		t.Error("alive before Adopt")
 	}
-	if ok, err := again.Adopt(ctx); !ok || err != nil || again.PID() != pid {
-		t.Fatalf("Adopt = %v, %v, pid %d, want %d", ok, err, again.PID(), pid)
+	if ok, err := again.Adopt(ctx); !ok || err != nil || again.Process.PID() != pid {
+		t.Fatalf("Adopt = %v, %v, pid %d, want %d", ok, err, again.Process.PID(), pid)
 	}
-	if _, err := again.Status(ctx); err != nil {
+	if _, err := again.Monitor.Status(ctx); err != nil {
 		t.Fatal(err)
 	}
 	mustBe(t, again.Start(ctx), mysqlctl.ErrRunning)
-	exited := again.Exited()
+	exited := again.Process.Exited()
 	select {
 	case <-exited:
 		t.Fatal("Exited is closed while it runs")
@@ -191,19 +191,19 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 			t.Fatal("exit not seen")
 		}
 	})
-	if again.Alive() || again.CoreDumping() {
+	if again.Process.Alive() || again.Process.CoreDumping() {
 		t.Error("alive after its end")
 	}
 	if ok, err := again.Adopt(ctx); ok || err != nil {
 		t.Errorf("Adopt of nothing = %v, %v", ok, err)
 	}
 	must(t, again.Start(ctx)) // the lock files of the dead one are in the way
-	if again.PID() == pid || again.Exited() == exited {
+	if again.Process.PID() == pid || again.Process.Exited() == exited {
 		t.Error("a new process has its own pid and channel")
 	}
 	must(t, again.Kill(ctx))
 	must(t, again.Kill(ctx))
-	if _, err := again.Status(ctx); err == nil {
+	if _, err := again.Monitor.Status(ctx); err == nil {
 		t.Error("status of a killed server")
 	}
 }
@@ -212,7 +212,7 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts
-	argv, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.PID()))
+	argv, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.Process.PID()))
 	must(t, err)
 	args := strings.Split(strings.TrimRight(string(argv), "\x00"), "\x00")
 	args = slices.DeleteFunc(args, func(a string) bool { return strings.HasPrefix(a, "--init-file=") })
@@ -225,8 +225,8 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 		first := stranger.Process.Pid
 		err := n.Start(ctx)
 		if err == nil { // ours came first
-			if text, _ := os.ReadFile(n.Config.PidFile); strings.TrimSpace(string(text)) != strconv.Itoa(n.PID()) {
-				t.Fatalf("the server that answers is process %s, not %d", text, n.PID())
+			if text, _ := os.ReadFile(n.Config.PidFile); strings.TrimSpace(string(text)) != strconv.Itoa(n.Process.PID()) {
+				t.Fatalf("the server that answers is process %s, not %d", text, n.Process.PID())
 			}
 			must(t, stranger.Process.Kill())
 			_ = stranger.Wait()
@@ -237,8 +237,8 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 		for errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) { // it is starting yet
 			ok, err = n.Adopt(ctx)
 		}
-		if !ok || err != nil || n.PID() != first {
-			t.Fatalf("Adopt = %v, %v, pid %d, want %d", ok, err, n.PID(), first)
+		if !ok || err != nil || n.Process.PID() != first {
+			t.Fatalf("Adopt = %v, %v, pid %d, want %d", ok, err, n.Process.PID(), first)
 		}
 		n.MustStatus()
 		in, _ := filepath.Glob("/proc/[0-9]*/cwd")
@@ -274,7 +274,7 @@ esac
 exec %q "$@"
 `, cfg.DataDir, ids, n.Config.Mysqld), 0o755))
 	ours := mysqlctl.New(cfg, mysqltest.Logger(t))
-	defer ours.Close()
+	defer ours.Connections.Close()
 	for range 10 {
 		release := lockBetween(t, cfg.DataDir)
 		err := ours.Start(ctx)
@@ -345,7 +345,7 @@ func TestStopEndsCleanly(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
 	within(t, 20*time.Second, "stop", func() { must(t, n.Stop(ctx)) })
-	if n.Alive() || !strings.Contains(n.Log(), "Shutdown complete") {
+	if n.Process.Alive() || !strings.Contains(n.Log(), "Shutdown complete") {
 		t.Error("no clean shutdown")
 	}
 	for line := range strings.Lines(n.Log()) {
@@ -364,7 +364,7 @@ func TestStopFastFlushesNothing(t *testing.T) {
 	n.Exec("CREATE TABLE app.fast (i INT PRIMARY KEY)", "INSERT INTO app.fast VALUES (1), (2)")
 	held := n.MustStatus().Executed
 	must(t, n.StopFast(ctx))
-	if log := n.Log(); n.Alive() || !strings.Contains(log, mysqltest.ByFlavor(t, "very fast shutdown", "innodb_fast_shutdown=2")) || !strings.Contains(log, "Shutdown complete") {
+	if log := n.Log(); n.Process.Alive() || !strings.Contains(log, mysqltest.ByFlavor(t, "very fast shutdown", "innodb_fast_shutdown=2")) || !strings.Contains(log, "Shutdown complete") {
 		t.Errorf("flushed, or no clean end:\n%s", log)
 	}
 	must(t, n.StopFast(ctx)) // nothing to do
@@ -384,22 +384,22 @@ func TestCallsReturnAtTheirDeadlineOnAFrozenServer(t *testing.T) {
 	first, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()
 	within(t, limit, "abandon", func() {
-		mustBe(t, n.OpenWrites(first), mysqlctl.ErrAbandoned)
+		mustBe(t, n.Primary.OpenWrites(first), mysqlctl.ErrAbandoned)
 	})
 	calls := map[string]func(context.Context) error{
-		"Status":          func(ctx context.Context) error { _, err := n.Status(ctx); return err },
-		"Position":        func(ctx context.Context) error { _, err := n.Position(ctx); return err },
-		"ClusterID":       func(ctx context.Context) error { _, err := n.ClusterID(ctx); return err },
-		"Fence":           n.Fence,
-		"Poison":          n.Poison,
-		"OpenWrites":      n.OpenWrites,
-		"KillClients":     n.KillClients,
-		"KillOwnSessions": n.KillOwnSessions,
-		"SealReplica":     func(ctx context.Context) error { _, err := n.SealReplica(ctx); return err },
-		"Drain":           func(ctx context.Context) error { _, err := n.Drain(ctx); return err },
-		"ConfigureSource": func(ctx context.Context) error { return n.ConfigureSource(ctx, 1) },
-		"Follow":          func(ctx context.Context) error { return n.Follow(ctx, n.Source(), true) },
-		"Barrier":         func(ctx context.Context) error { return n.Barrier(ctx, 1, 1) },
+		"Status":          func(ctx context.Context) error { _, err := n.Monitor.Status(ctx); return err },
+		"Position":        func(ctx context.Context) error { _, err := n.Replica.Position(ctx); return err },
+		"ClusterID":       func(ctx context.Context) error { _, err := n.Tables.ClusterID(ctx); return err },
+		"Fence":           n.Primary.Fence,
+		"Poison":          n.Primary.Poison,
+		"OpenWrites":      n.Primary.OpenWrites,
+		"KillClients":     n.Primary.KillClients,
+		"KillOwnSessions": n.Primary.KillOwnSessions,
+		"SealReplica":     func(ctx context.Context) error { _, err := n.Replica.SealReplica(ctx); return err },
+		"Drain":           func(ctx context.Context) error { _, err := n.Replica.Drain(ctx); return err },
+		"ConfigureSource": func(ctx context.Context) error { return n.Primary.ConfigureSource(ctx, 1) },
+		"Follow":          func(ctx context.Context) error { return n.Replica.Follow(ctx, n.Source(), true) },
+		"Barrier":         func(ctx context.Context) error { return n.Primary.Barrier(ctx, 1, 1) },
 		"Stop":            n.Stop,
 	}
 	for name, call := range calls {
@@ -412,7 +412,7 @@ func TestCallsReturnAtTheirDeadlineOnAFrozenServer(t *testing.T) {
 			t.Errorf("%s: %v after %s", name, err, took)
 		}
 	}
-	if !n.Alive() {
+	if !n.Process.Alive() {
 		t.Error("a frozen server is alive")
 	}
 	must(t, n.Kill(mysqltest.Ctx(t, enough)))

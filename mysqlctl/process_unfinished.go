@@ -19,13 +19,13 @@ func (s *Server) Initialized() (bool, error) {
 	if s.unfinished() {
 		return false, nil
 	}
-	return s.dataFiles.Initialized()
+	return s.Files.Initialized()
 }
 
 // unfinished reports whether the data directory holds only the remains of an interrupted Initialize. The marker
 // alone is no proof, because an operator may have put other data there since.
 func (s *Server) unfinished() bool {
-	if !fsutil.Exists(s.inDir(initializingFile)) {
+	if !fsutil.Exists(s.Files.inDir(initializingFile)) {
 		return false
 	}
 	return hasOnlySchemas(s.cfg.DataDir, "mysql", "sys", "performance_schema")

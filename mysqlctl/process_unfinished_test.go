@@ -24,7 +24,7 @@ func TestOnlyAnUnfinishedServerIsDiscarded(t *testing.T) {
 		if ok, err := s.Initialized(); err != nil || ok != tc.kept {
 			t.Errorf("%s: initialized: %v, %v", name, ok, err)
 		}
-		if err := s.discardUnfinished(); err != nil || fsutil.Exists(s.inDir("ibdata1")) != tc.kept {
+		if err := s.discardUnfinished(); err != nil || fsutil.Exists(s.Files.inDir("ibdata1")) != tc.kept {
 			t.Errorf("%s: want kept=%v: %v", name, tc.kept, err)
 		}
 	}

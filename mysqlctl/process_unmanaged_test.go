@@ -25,12 +25,12 @@ func TestUnmanagedMysqld(t *testing.T) {
 		found, _ := n.Adopt(ctx)
 		return found
 	})
-	if n.StartedByAgent() {
+	if n.Process.StartedByAgent() {
 		t.Error("taken for one of ours")
 	}
 	must(t, n.Terminate(ctx))
 	must(t, n.Start(ctx))
-	if !n.StartedByAgent() {
+	if !n.Process.StartedByAgent() {
 		t.Error("a mysqld that ha started is reported as unmanaged")
 	}
 }
@@ -43,8 +43,8 @@ func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 	}
 	nodes := mysqltest.Start(t, 2)
 	ctx := mysqltest.Ctx(t, enough*12)
-	must(t, nodes[0].Follow(ctx, nodes[1].Source(), false)) // the primary was once a replica
-	must(t, nodes[0].ResetReplica(ctx))
+	must(t, nodes[0].Replica.Follow(ctx, nodes[1].Source(), false)) // the primary was once a replica
+	must(t, nodes[0].Replica.ResetReplica(ctx))
 	p := mysqltest.Primary(t, 1, nodes...)
 	for _, n := range nodes {
 		c, before := n.Config, n.MustStatus().ServerUUID

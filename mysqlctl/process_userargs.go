@@ -119,7 +119,7 @@ func inheritedArgs(all []Inherited) (args []string) {
 
 // userOptions returns the configured and inherited options for building a command line. It ignores an
 // unreadable my.cnf, because Start reports that error.
-func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
+func (s *StartOptions) userOptions() (own []string, inherited []Inherited) {
 	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
 	defer cancel()
 	own, inherited, _ = configuredArgs(ctx, s.cfg)
@@ -127,7 +127,7 @@ func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
 }
 
 // userArgs returns the mysqld arguments that come from the user's configuration, as userOptions returns it.
-func (s *startOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inherited) []string {
+func (s *StartOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inherited) []string {
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
 	all := options(slices.Concat(own, args))
 	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
@@ -142,7 +142,7 @@ func (s *startOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inhe
 // userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its
 // standard input. That mode loads no plugins and rejects their options, so if plugins are configured,
 // all options get the --loose prefix. The first real start still rejects a misspelled option.
-func (s *startOptions) userInitArgs() (args, piped []string) {
+func (s *StartOptions) userInitArgs() (args, piped []string) {
 	own, inherited := s.userOptions()
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
 	all := slices.Concat(own, static)
@@ -172,7 +172,7 @@ func (s *startOptions) userInitArgs() (args, piped []string) {
 
 // inheritedStatements returns SET GLOBAL statements for the inherited variables that have no
 // command-line option and are not persisted.
-func (s *startOptions) inheritedStatements() string {
+func (s *StartOptions) inheritedStatements() string {
 	var persisted map[string]any
 	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, datadir.PersistedFile)); err == nil {
 		_ = json.Unmarshal(text, &persisted) // mysqld reports a damaged file

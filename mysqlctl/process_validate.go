@@ -23,7 +23,7 @@ var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=
 // ValidateConfig has the installed mysqld check the options of the next start, without starting a server.
 // The server must be running: validation loads neither components nor installed plugins, so only the
 // running server can distinguish their options from misspelt ones.
-func (s *startOptions) ValidateConfig(ctx context.Context) error {
+func (s *StartOptions) ValidateConfig(ctx context.Context) error {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
@@ -89,7 +89,7 @@ func refuseUnmanageable(fl flavor.Flavor, userOpts map[string]string) error {
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the
 // running server.
-func (s *startOptions) isExtensionOption(ctx context.Context, name string) (bool, error) {
+func (s *StartOptions) isExtensionOption(ctx context.Context, name string) (bool, error) {
 	isVariable, err := s.conn.flavor().HasVariable(ctx, s.conn.read, name)
 	if err != nil {
 		return false, err

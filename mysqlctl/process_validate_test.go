@@ -37,7 +37,7 @@ func TestChecksBeforeRestart(t *testing.T) {
 			strings.Replace(setting, "=", "x=", 1): "x=",
 		} {
 			rewrite(text)
-			switch err := n.ValidateConfig(ctx); {
+			switch err := n.Options.ValidateConfig(ctx); {
 			case want == "" && err != nil:
 				t.Errorf("%q is refused: %v", text, err)
 			case want != "" && (!errors.Is(err, mysqlctl.ErrInvalidConfig) || !strings.Contains(err.Error(), want)):
@@ -49,12 +49,12 @@ func TestChecksBeforeRestart(t *testing.T) {
 		}
 	})
 	t.Run("logins", func(t *testing.T) {
-		if got, err := n.LockedOutAccounts(ctx); len(got) > 0 || err != nil {
+		if got, err := n.Accounts.LockedOutAccounts(ctx); len(got) > 0 || err != nil {
 			t.Errorf("with the plugin: %v, %v", got, err)
 		}
 		n.Exec("UNINSTALL PLUGIN " + plugin)
 		want := mysqlctl.LockedOut{Plugin: plugin, Accounts: 1, Example: "shop@%"}
-		if got, err := n.LockedOutAccounts(ctx); len(got) != 1 || got[0] != want {
+		if got, err := n.Accounts.LockedOutAccounts(ctx); len(got) != 1 || got[0] != want {
 			t.Errorf("without the plugin: %v, %v", got, err)
 		}
 	})
@@ -65,6 +65,6 @@ func TestMySQLStartsWithLooseOptionsOfMariaDB(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "it refuses these options")
 	n, _, _ := withCnf(t, "loose-encrypt_binlog\nloose-wsrep_provider=/usr/lib/libgalera_smm.so")
 	ctx := mysqltest.Ctx(t, enough*6)
-	must(t, n.ValidateConfig(ctx))
+	must(t, n.Options.ValidateConfig(ctx))
 	must(t, n.Start(ctx))
 }

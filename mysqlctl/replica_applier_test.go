@@ -25,7 +25,7 @@ func TestApplierErrorComesFromTheWorker(t *testing.T) {
 	}
 	stands := func(number int, words ...string) {
 		t.Helper()
-		e := r.WorkerError(ctx, r.AwaitApplierError())
+		e := r.Replica.WorkerError(ctx, r.AwaitApplierError())
 		if e.Number != number {
 			t.Errorf("%d %s, want %d", e.Number, e.Text, number)
 		}
@@ -57,12 +57,12 @@ func TestDrainOfAFormerPrimary(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, 20*time.Second)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	must(t, p.Insert(ctx, "received"))
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	r.Exec("SET GLOBAL rpl_semi_sync_source_enabled = ON")
-	executed, err := r.Drain(ctx)
+	executed, err := r.Replica.Drain(ctx)
 	must(t, err)
 	wantSet(t, "drained", executed, p.MustStatus().Executed)
 }
@@ -75,9 +75,9 @@ func TestDrainOfAnApplierThatWaitsAsASource(t *testing.T) {
 	r.Exec("SET GLOBAL rpl_semi_sync_source_enabled = ON")
 	must(t, p.Insert(ctx, "first"))
 	must(t, p.Insert(ctx, "second"))
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
-	executed, err := r.Drain(ctx)
+	executed, err := r.Replica.Drain(ctx)
 	must(t, err)
 	wantSet(t, "drained", executed, p.MustStatus().Executed)
 }

@@ -60,7 +60,7 @@ func TestFollowLeavesTheWrongServer(t *testing.T) {
 	src.UUID = p.MustStatus().ServerUUID
 	for _, n := range []*mysqltest.Node{nodes[1], p} {
 		reached.Store(n)
-		must(t, r.Follow(mysqltest.Ctx(t, time.Minute), src, false))
+		must(t, r.Replica.Follow(mysqltest.Ctx(t, time.Minute), src, false))
 		mysqltest.Eventually(t, 20*time.Second, "the replica receives from "+n.Config.Host, func() bool {
 			return r.MustStatus().Replica.SourceUUID == n.MustStatus().ServerUUID
 		})
@@ -83,7 +83,7 @@ func TestLargeEventIsNotSilence(t *testing.T) {
 			time.Sleep(tick)
 		}
 	})
-	must(t, b.Follow(ctx, slow, false))
+	must(t, b.Replica.Follow(ctx, slow, false))
 	mysqltest.CaughtUp(t, a, b)
 	a.Exec("INSERT INTO app.large VALUES (REPEAT('x', 100000000))") // 5 s on this link
 	end := a.MustStatus().Executed
@@ -130,7 +130,7 @@ func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 		}
 	}, copyAll)
 	defer watch(t, b)()
-	must(t, b.Follow(ctx, link, false))
+	must(t, b.Replica.Follow(ctx, link, false))
 	end := a.MustStatus().Executed
 	mysqltest.Eventually(t, 30*time.Second, "the replica attaches", func() bool {
 		time.Sleep(100 * time.Millisecond)

@@ -17,7 +17,7 @@ func TestAddExecuted(t *testing.T) {
 	before := n.MustStatus().Executed
 	other := gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5")
 	for _, set := range []gtid.Set{other, other, gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:3-9"), before} {
-		must(t, n.AddExecuted(ctx, set))
+		must(t, n.Replica.AddExecuted(ctx, set))
 	}
 	want := before.Union(gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9"))
 	st := n.MustStatus()

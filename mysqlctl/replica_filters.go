@@ -26,7 +26,7 @@ type filters struct {
 
 // filterProblems returns the cached problems with binary log and replication filters. The query that fills
 // the cache can block behind waiting commits, so it runs in the background and only when no commit waits.
-func (s *statusMonitor) filterProblems(st *Status) []Problem {
+func (s *Monitor) filterProblems(st *Status) []Problem {
 	p, err := s.conn.connected()
 	if err != nil {
 		return nil
@@ -44,7 +44,7 @@ func (s *statusMonitor) filterProblems(st *Status) []Problem {
 	return nil
 }
 
-func (s *statusMonitor) readFilters(of *conn.Pool) {
+func (s *Monitor) readFilters(of *conn.Pool) {
 	ctx, cancel := context.WithTimeout(context.Background(), filterTimeout)
 	defer cancel()
 	f, err := of.Flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)

@@ -25,7 +25,7 @@ import (
 //
 // It returns ErrNotFenced and ErrWaitingCommits if the server may be a primary with commits in
 // progress, and ErrNotConnected if the channel is set up but the source has not answered within ctx.
-func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
+func (s *Replica) Follow(ctx context.Context, src Source, ack bool) error {
 	// Fence first to prove that no commit is waiting, because disabling semi-sync would return OK for such a commit.
 	if err := s.source.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
@@ -80,7 +80,7 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 }
 
 // delay sets the configured replication delay if the channel lacks it, as it does when it is new or after a clone.
-func (s *replicaRole) delay(ctx context.Context, st *Status) error {
+func (s *Replica) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 }
 
 // KeepDelay applies the configured replication delay to a running replica.
-func (s *replicaRole) KeepDelay(ctx context.Context) error {
+func (s *Replica) KeepDelay(ctx context.Context) error {
 	if s.cfg.Delay == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ const (
 
 // awaitAckListenerIdle waits until a former primary stops listening for semi-sync acknowledgements. It
 // gives up after ackersLeave if a semi-sync replica stays connected.
-func (s *replicaRole) awaitAckListenerIdle(ctx context.Context) error {
+func (s *Replica) awaitAckListenerIdle(ctx context.Context) error {
 	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
 		st, err := s.monitor.Status(ctx)
 		if err != nil {
@@ -146,7 +146,7 @@ func (st *Status) hasAckers() bool {
 // startApplying disables the source side of semi-sync and starts the applier. On a former primary, it first waits
 // until mysqld stops listening for acknowledgements. Disabling semi-sync sooner would block logins and reads of
 // global variables for up to a second, which would delay clients that search for the new primary.
-func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
+func (s *Replica) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() && s.conn.flavor().Has(flavor.AckListenerLingers) {
 			if err := s.awaitAckListenerIdle(ctx); err != nil {
@@ -170,7 +170,7 @@ func follows(r *ReplicaStatus, src Source) bool {
 }
 
 // changeSource points the channel at src, with the TLS verification that src.Trust asks for.
-func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
+func (s *Replica) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
 	var verify *flavor.TLS
 	if src.Trust != nil {
 		if err := s.SaveTrust(*src.Trust); err != nil {
@@ -183,7 +183,7 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 }
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
-func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
+func (s *Replica) followFirst(ctx context.Context, src Source, ack bool) error {
 	// Set the position first, because with a channel the server would count a stale one as executed.
 	if err := s.resumeByGTID(ctx); err != nil {
 		return err
@@ -198,7 +198,7 @@ func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) err
 }
 
 // followOn starts the stopped receiver of a correctly configured channel.
-func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
+func (s *Replica) followOn(ctx context.Context, st Status, ack bool) error {
 	if err := s.SetReplicaAck(ctx, ack); err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
 }
 
 // repoint points an existing channel at another source.
-func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
+func (s *Replica) repoint(ctx context.Context, src Source, ack bool) error {
 	before, err := s.SealReplica(ctx)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ type handshakeGuard struct {
 func (g *handshakeGuard) begin() { g.deadline.Store(new(time.Now().Add(handshakeTimeout))) }
 
 // await returns when the handshake is over, or handshakeTimeout after begin. Later calls send no query.
-func (g *handshakeGuard) await(ctx context.Context, c *connections) {
+func (g *handshakeGuard) await(ctx context.Context, c *Connections) {
 	deadline := g.deadline.Load()
 	for deadline != nil && time.Now().Before(*deadline) {
 		unsafe, err := c.flavor().InUnsafeHandshake(ctx, c.read)

@@ -17,12 +17,12 @@ func TestStopDoesNotInterruptHandshake(t *testing.T) {
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
 	interrupted := regexp.MustCompile(`.*(Get (source|master) .* failed|Setting .* failed|COM_REGISTER|request_dump).*`)
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	for round := range 30 {
 		logged, began := len(r.Log()), time.Now()
-		must(t, r.Follow(ctx, p.Source(), true))
-		_, err = r.SealReplica(ctx)
+		must(t, r.Replica.Follow(ctx, p.Source(), true))
+		_, err = r.Replica.SealReplica(ctx)
 		must(t, err)
 		if line := interrupted.FindString(r.Log()[logged:]); line != "" && time.Since(began) < mysqlctl.HandshakeTimeout {
 			t.Fatalf("round %d: %s", round, line)

@@ -14,7 +14,7 @@ func TestStaleLoadFileIsRemoved(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough*3)
-	uuid, err := r.ServerUUIDOnDisk()
+	uuid, err := r.Files.ServerUUIDOnDisk()
 	must(t, err)
 	left := filepath.Join(os.TempDir(), "SQL_LOAD-"+uuid)
 	defer os.Remove(left)
@@ -22,7 +22,7 @@ func TestStaleLoadFileIsRemoved(t *testing.T) {
 	must(t, r.Kill(ctx))
 	must(t, os.WriteFile(left, nil, 0o640))
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	must(t, p.Insert(ctx, "after a kill"))
 	mysqltest.CaughtUp(t, p, r)
 
@@ -30,7 +30,7 @@ func TestStaleLoadFileIsRemoved(t *testing.T) {
 	must(t, os.WriteFile(left, nil, 0o640))
 	r.Exec("START REPLICA SQL_THREAD")
 	r.AwaitApplierError()
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	must(t, p.Insert(ctx, "after an applier that failed"))
 	mysqltest.CaughtUp(t, p, r)
 }

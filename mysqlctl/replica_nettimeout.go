@@ -38,7 +38,7 @@ type attaching struct {
 
 // adjustNetTimeout raises replica_net_timeout while the source is connected but sends nothing, and
 // restores it afterwards.
-func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
+func (s *Monitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
 	now := time.Now()
 	name := "@@global." + fl.Name(flavor.ReplicaNetTimeout)
 	if !s.attaching.isKnown() {

@@ -39,7 +39,7 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set, source m
 		_, _ = io.CopyN(client, server, limit)
 		_, _ = io.Copy(io.Discard, server)
 	})
-	must(t, r.Follow(ctx, source, true))
+	must(t, r.Replica.Follow(ctx, source, true))
 	before = p.MustStatus().Executed
 	p.Exec("UPDATE app.big SET v = CONCAT('updated', v)")
 	mysqltest.Eventually(t, enough, "the start of the transaction arrives", func() bool {
@@ -49,7 +49,7 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set, source m
 			return bytes.Count(events, []byte("updatedx")) > 50
 		})
 	})
-	pos, err := r.SealReplica(ctx)
+	pos, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	if !before.Contains(pos.Received.Union(pos.Executed)) {
 		t.Fatalf("the whole transaction arrived: the replica is at %+v, and was at %s", pos, before)
@@ -65,12 +65,12 @@ func TestPartialTransactionFromFormerSource(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
 	mysqltest.CaughtUp(t, p, next)
 	must(t, p.Kill(ctx))
-	_, err := next.SealReplica(ctx)
+	_, err := next.Replica.SealReplica(ctx)
 	must(t, err)
-	_, err = next.Drain(ctx)
+	_, err = next.Replica.Drain(ctx)
 	must(t, err)
-	must(t, next.OpenWrites(ctx))
-	must(t, r.Follow(ctx, next.Source(), true))
+	must(t, next.Primary.OpenWrites(ctx))
+	must(t, r.Replica.Follow(ctx, next.Source(), true))
 	must(t, next.Insert(ctx, "from the next"))
 	mysqltest.CaughtUp(t, next, r)
 }

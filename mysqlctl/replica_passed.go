@@ -12,7 +12,7 @@ const logPassedTimeout = time.Second
 // LogPassed makes sure that the binary log has the GTID of the last transaction that the applier has passed. MariaDB
 // does not log a transaction that changes nothing on a replica, and forgets its GTID with the next one. If that comes
 // from another primary, the server would lack the GTID forever. The server must be sealed and drained.
-func (s *replicaRole) LogPassed(ctx context.Context) error {
+func (s *Replica) LogPassed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, logPassedTimeout)
 	defer cancel()
 	statements, err := s.conn.flavor().LogPassed(ctx, s.conn.read)

@@ -13,7 +13,7 @@ func TestLastTransactionChangesNothing(t *testing.T) {
 	nodes := mysqltest.Start(t, 4)
 	p, next, behind := mysqltest.Primary(t, 0, nodes...), nodes[1], nodes[3]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	_, err := behind.SealReplica(ctx)
+	_, err := behind.Replica.SealReplica(ctx)
 	must(t, err)
 	tx, err := p.App.BeginTx(ctx, nil)
 	must(t, err)
@@ -27,17 +27,17 @@ func TestLastTransactionChangesNothing(t *testing.T) {
 	mysqltest.CaughtUp(t, p, nodes[2])
 	floor := p.MustStatus().Executed
 
-	_, err = next.SealReplica(ctx)
+	_, err = next.Replica.SealReplica(ctx)
 	must(t, err)
-	must(t, next.LogPassed(ctx))
-	must(t, next.OpenWrites(ctx))
-	must(t, next.EnsureSchema(ctx, "test")) // on the agent's sessions, which must have their own server_id again
+	must(t, next.Replica.LogPassed(ctx))
+	must(t, next.Primary.OpenWrites(ctx))
+	must(t, next.Tables.EnsureSchema(ctx, "test")) // on the agent's sessions, which must have their own server_id again
 	must(t, next.Insert(ctx, "next epoch"))
 	if now := next.MustStatus(); !now.Executed.Minus(now.Executed.Only(now.ServerUUID)).Equal(floor) {
 		t.Errorf("the new primary has %s after %s", now.Executed, floor)
 	}
 	for i, r := range nodes[2:] {
-		must(t, r.Follow(ctx, next.Source(), false))
+		must(t, r.Replica.Follow(ctx, next.Source(), false))
 		mysqltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == next.Rows(allRows) })
 		if has := r.MustStatus().Executed; !has.Contains(floor) {
 			t.Errorf("replica %d lacks %s", i, floor.Beyond(has))

@@ -16,22 +16,22 @@ import (
 // the policy has made sure that it loses nothing.
 type relayPolicy interface {
 	// start starts the receiver or the applier, and loses no received transaction.
-	start(ctx context.Context, s *replicaRole, thread flavor.Threads) error
+	start(ctx context.Context, s *Replica, thread flavor.Threads) error
 	// resumeApplier makes sure that the applier runs at the end of Follow. before is the status at its beginning.
-	resumeApplier(ctx context.Context, s *replicaRole, before Status) error
+	resumeApplier(ctx context.Context, s *Replica, before Status) error
 	// keepReceived prepares a sealed replica for a change of its source, so that it loses no received transaction.
-	keepReceived(ctx context.Context, s *replicaRole) error
+	keepReceived(ctx context.Context, s *Replica) error
 	// fetchesAgain reports whether a replica with this delay gives up its relay log when its source changes.
 	fetchesAgain(delay time.Duration) bool
 	// stopForDelay returns the threads that must be stopped to set the delay.
 	stopForDelay() flavor.Threads
 
 	// startIgnoring starts the applier while it must ignore the MEMORY tables in n.
-	startIgnoring(ctx context.Context, s *replicaRole, n refillRecord) error
+	startIgnoring(ctx context.Context, s *Replica, n refillRecord) error
 	// missedRefill reports whether the applier has gone past the position of n without stopping there.
 	missedRefill(n refillRecord, executed gtid.Set) bool
 	// clearFilter removes the filter for MEMORY tables, if the removal of the channel has left it behind.
-	clearFilter(ctx context.Context, s *replicaRole) error
+	clearFilter(ctx context.Context, s *Replica) error
 	// endRefill records that a primary has logged the MEMORY tables in n as empty.
 	endRefill(refills *refillState, n refillRecord) error
 }
@@ -43,10 +43,10 @@ func relayPolicyOf(fl flavor.Flavor) relayPolicy {
 	return discardedRelayLog{}
 }
 
-func (s *replicaRole) policy() relayPolicy { return relayPolicyOf(s.conn.flavor()) }
+func (s *Replica) policy() relayPolicy { return relayPolicyOf(s.conn.flavor()) }
 
 // startThread starts the receiver or the applier, and loses no received transaction.
-func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) error {
+func (s *Replica) startThread(ctx context.Context, thread flavor.Threads) error {
 	// A thread that is being stopped still shows as running, but would be gone when the other one starts.
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
@@ -55,12 +55,12 @@ func (s *replicaRole) startThread(ctx context.Context, thread flavor.Threads) er
 }
 
 // execStart runs a statement that starts replication threads. Only a relayPolicy may call it.
-func (s *replicaRole) execStart(ctx context.Context, statement string) error {
+func (s *Replica) execStart(ctx context.Context, statement string) error {
 	defer s.relay.discarding()()
 	return s.conn.exec(ctx, statement)
 }
 
-func (s *replicaRole) resumeByGTID(ctx context.Context) error {
+func (s *Replica) resumeByGTID(ctx context.Context) error {
 	fl := s.conn.flavor()
 	statements, err := fl.ResumeByGTID(ctx, s.conn.read)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *replicaRole) resumeByGTID(ctx context.Context) error {
 }
 
 // changeChannel runs statements that change or remove the replication channel.
-func (s *replicaRole) changeChannel(ctx context.Context, statements ...string) error {
+func (s *Replica) changeChannel(ctx context.Context, statements ...string) error {
 	defer s.relay.discarding()()
 	for _, statement := range statements {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
@@ -92,7 +92,7 @@ var errSourceBehind = errors.New("the source lacks this replica's last transacti
 
 // startReceiver starts the receiver, and waits until it is connected with semi-sync on or off, as ack requests.
 // The target of a switchover may be a moment behind this replica, and MariaDB then refuses the replica.
-func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
+func (s *Replica) startReceiver(ctx context.Context, ack bool) error {
 	for end := time.Now().Add(sourceCatchUp); ; {
 		if err := s.startThread(ctx, flavor.ReceiverThread); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (s *replicaRole) startReceiver(ctx context.Context, ack bool) error {
 }
 
 // stopReceiver stops the receiver of every channel.
-func (s *replicaRole) stopReceiver(ctx context.Context) error {
+func (s *Replica) stopReceiver(ctx context.Context) error {
 	s.handshake.await(ctx, s.conn)
 	return s.conn.exec(ctx, s.conn.flavor().StopReplica(flavor.ReceiverThread))
 }

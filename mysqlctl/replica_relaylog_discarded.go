@@ -12,7 +12,7 @@ import (
 // while both are stopped, and when its channel is changed. Its steps for MEMORY tables are in memory_catchup.go.
 type discardedRelayLog struct{}
 
-func (p discardedRelayLog) start(ctx context.Context, s *replicaRole, thread flavor.Threads) error {
+func (p discardedRelayLog) start(ctx context.Context, s *Replica, thread flavor.Threads) error {
 	if thread == flavor.ReceiverThread {
 		if started, err := p.receiveToRefill(ctx, s); started || err != nil {
 			return err
@@ -28,7 +28,7 @@ func (p discardedRelayLog) start(ctx context.Context, s *replicaRole, thread fla
 // it makes the applier continue in that log, and lets the receiver start only when the applier has finished. A
 // delayed replica never acknowledges, so it fetches its relay log again instead. It also clears a skip counter,
 // which would drop the next transaction; a running applier is stopped for that before the receiver starts.
-func (p discardedRelayLog) protectRelayLog(ctx context.Context, s *replicaRole, thread flavor.Threads) error {
+func (p discardedRelayLog) protectRelayLog(ctx context.Context, s *Replica, thread flavor.Threads) error {
 	fl := s.conn.flavor()
 	a, err := fl.ApplierStatus(ctx, s.conn.read)
 	if err == nil && a.Skips && a.Running == 0 {
@@ -62,7 +62,7 @@ func (p discardedRelayLog) protectRelayLog(ctx context.Context, s *replicaRole, 
 
 // finishRelayLog applies the relay log of a stopped receiver, and stops the applier. After that, nothing is lost
 // if the server discards the log.
-func (discardedRelayLog) finishRelayLog(ctx context.Context, s *replicaRole) error {
+func (discardedRelayLog) finishRelayLog(ctx context.Context, s *Replica) error {
 	if s.cfg.Delay == 0 {
 		if _, err := s.Drain(ctx); err != nil {
 			return fmt.Errorf("apply the relay log: %w", err)
@@ -72,11 +72,11 @@ func (discardedRelayLog) finishRelayLog(ctx context.Context, s *replicaRole) err
 }
 
 // resumeApplier ignores the earlier status, because the applier may have been stopped since.
-func (discardedRelayLog) resumeApplier(ctx context.Context, s *replicaRole, _ Status) error {
+func (discardedRelayLog) resumeApplier(ctx context.Context, s *Replica, _ Status) error {
 	return s.startApplier(ctx)
 }
 
-func (p discardedRelayLog) keepReceived(ctx context.Context, s *replicaRole) error {
+func (p discardedRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 	return p.finishRelayLog(ctx, s)
 }
 

@@ -13,11 +13,11 @@ import (
 // keptRelayLog is the relayPolicy of a server that keeps its relay log while the replication threads are stopped.
 type keptRelayLog struct{}
 
-func (keptRelayLog) start(ctx context.Context, s *replicaRole, thread flavor.Threads) error {
+func (keptRelayLog) start(ctx context.Context, s *Replica, thread flavor.Threads) error {
 	return s.execStart(ctx, s.conn.flavor().StartReplica(thread))
 }
 
-func (p keptRelayLog) resumeApplier(ctx context.Context, s *replicaRole, before Status) error {
+func (p keptRelayLog) resumeApplier(ctx context.Context, s *Replica, before Status) error {
 	if before.Replica != nil && before.Replica.SQLState == "Yes" {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (p keptRelayLog) resumeApplier(ctx context.Context, s *replicaRole, before 
 
 // keepReceived makes sure that the applier is running or has executed everything. Otherwise CHANGE
 // REPLICATION SOURCE would discard received transactions.
-func (keptRelayLog) keepReceived(ctx context.Context, s *replicaRole) error {
+func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Drained() {
 		return err
@@ -52,7 +52,7 @@ func (keptRelayLog) fetchesAgain(time.Duration) bool { return false }
 func (keptRelayLog) stopForDelay() flavor.Threads { return flavor.ApplierThread }
 
 // startIgnoring makes the applier stop at the position of reloaded tables. It must then be started again.
-func (keptRelayLog) startIgnoring(ctx context.Context, s *replicaRole, n refillRecord) error {
+func (keptRelayLog) startIgnoring(ctx context.Context, s *Replica, n refillRecord) error {
 	fl := s.conn.flavor()
 	pos, err := s.Position(ctx)
 	if err != nil {
@@ -78,7 +78,7 @@ func (keptRelayLog) startIgnoring(ctx context.Context, s *replicaRole, n refillR
 
 // passRefill waits briefly for the applier to stop at the position where the MEMORY tables were read
 // from the primary, and then restarts it. If the applier stops later than that, a later call restarts it.
-func (keptRelayLog) passRefill(ctx context.Context, s *replicaRole) error {
+func (keptRelayLog) passRefill(ctx context.Context, s *Replica) error {
 	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {
 		if n, ok := s.refills.refilled(); !ok || n.Why != "" {
 			return nil
@@ -99,7 +99,7 @@ func (keptRelayLog) passRefill(ctx context.Context, s *replicaRole) error {
 
 func (keptRelayLog) missedRefill(refillRecord, gtid.Set) bool { return false }
 
-func (keptRelayLog) clearFilter(context.Context, *replicaRole) error { return nil }
+func (keptRelayLog) clearFilter(context.Context, *Replica) error { return nil }
 
 func (keptRelayLog) endRefill(refills *refillState, _ refillRecord) error {
 	return refills.forgetRefill()

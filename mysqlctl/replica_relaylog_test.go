@@ -22,7 +22,7 @@ func TestRestartedAckerKeepsItsRelayLog(t *testing.T) {
 	nodes := mysqltest.Start(t, 3, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-relay-log-size=8192") })
 	p, empty, r := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
-	_, err := empty.SealReplica(ctx)
+	_, err := empty.Replica.SealReplica(ctx)
 	must(t, err)
 	nowhere := p.Source()
 	nowhere.Port = 1
@@ -31,17 +31,17 @@ func TestRestartedAckerKeepsItsRelayLog(t *testing.T) {
 		do   func()
 	}{
 		{"drain", func() {}},
-		{"follow another source", func() { mustBe(t, r.Follow(ctx, nowhere, true), mysqlctl.ErrNotConnected) }},
+		{"follow another source", func() { mustBe(t, r.Replica.Follow(ctx, nowhere, true), mysqlctl.ErrNotConnected) }},
 		{"follow the same source, which is frozen", func() {
 			p.Freeze()
 			defer p.Thaw()
-			_ = r.Follow(mysqltest.Ctx(t, 2*time.Second), p.Source(), true)
-			_, err := r.Drain(ctx)
+			_ = r.Replica.Follow(mysqltest.Ctx(t, 2*time.Second), p.Source(), true)
+			_, err := r.Replica.Drain(ctx)
 			must(t, err)
 		}},
 	} {
-		must(t, r.Follow(ctx, p.Source(), true))
-		must(t, r.StopApplier(ctx))
+		must(t, r.Replica.Follow(ctx, p.Source(), true))
+		must(t, r.Replica.StopApplier(ctx))
 		for i := range 40 {
 			must(t, p.Insert(ctx, fmt.Sprint(first.name, i)))
 		}
@@ -52,7 +52,7 @@ func TestRestartedAckerKeepsItsRelayLog(t *testing.T) {
 			t.Errorf("%s: after the restart it has executed %s and received %s, want %s received", first.name, st.Executed, st.Received, want)
 		}
 		first.do()
-		executed, err := r.Drain(ctx)
+		executed, err := r.Replica.Drain(ctx)
 		must(t, err)
 		if !executed.Contains(want) || r.Rows(allRows) != p.Rows(allRows) {
 			t.Fatalf("%s: acknowledged transactions are gone: %s", first.name, want.Beyond(executed))
@@ -67,8 +67,8 @@ func TestDumpThreadsNameTheirReplicas(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	for round := range 4 {
 		acker, other := nodes[1+round%2], nodes[2-round%2]
-		must(t, acker.SetReplicaAck(ctx, true))
-		must(t, other.SetReplicaAck(ctx, false))
+		must(t, acker.Replica.SetReplicaAck(ctx, true))
+		must(t, other.Replica.SetReplicaAck(ctx, false))
 		want := []string{acker.MustStatus().ServerUUID + " true", other.MustStatus().ServerUUID + " false"}
 		slices.Sort(want)
 		mysqltest.Eventually(t, enough, strings.Join(want, ", "), func() bool {
@@ -81,8 +81,8 @@ func TestDumpThreadsNameTheirReplicas(t *testing.T) {
 		})
 	}
 	gone := nodes[1].MustStatus().ServerUUID
-	must(t, p.LockAccount(ctx, mysqltest.ReplUser, true))
-	must(t, p.KillDump(ctx, gone, ""))
+	must(t, p.Accounts.LockAccount(ctx, mysqltest.ReplUser, true))
+	must(t, p.Primary.KillDump(ctx, gone, ""))
 	if left := p.MustStatus().DumpThreads; len(left) != 1 || left[0].ReplicaUUID == gone {
 		t.Errorf("after killing the thread of %s: %+v", gone, left)
 	}
@@ -101,7 +101,7 @@ func TestIdentityIsKeptAndRenewed(t *testing.T) {
 	must(t, n.Kill(ctx))
 	must(t, os.Remove(filepath.Join(n.Config.DataDir, "auto.cnf")))
 	must(t, n.Start(ctx))
-	onDisk, err := n.ServerUUIDOnDisk()
+	onDisk, err := n.Files.ServerUUIDOnDisk()
 	if now := n.MustStatus().ServerUUID; now == first || now != onDisk || err != nil {
 		t.Errorf("the identity was %s, and is %s with %s on disk: %v", first, now, onDisk, err)
 	}
@@ -113,12 +113,12 @@ func TestStoppingReceiverDoesNotKeepTheRelayLog(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	must(t, p.Insert(ctx, "acknowledged"))
 	want := p.MustStatus().Executed
 	p.Freeze()
-	_, _ = r.SealReplica(mysqltest.Ctx(t, 100*time.Millisecond))
-	if executed, err := r.Drain(mysqltest.Ctx(t, 10*time.Second)); err != nil {
+	_, _ = r.Replica.SealReplica(mysqltest.Ctx(t, 100*time.Millisecond))
+	if executed, err := r.Replica.Drain(mysqltest.Ctx(t, 10*time.Second)); err != nil {
 		t.Fatalf("acknowledged transactions are gone: %s: %v", want.Beyond(executed), err)
 	}
 }
@@ -138,10 +138,10 @@ func TestImportedPositionIsNotExecuted(t *testing.T) {
 		t.Fatalf("a replica that has every row lacks %s", lacks)
 	}
 
-	must(t, p.Fence(ctx))
-	must(t, r.ResetReplica(ctx))
-	must(t, r.OpenWrites(ctx))
-	must(t, p.Follow(ctx, r.Source(), false))
+	must(t, p.Primary.Fence(ctx))
+	must(t, r.Replica.ResetReplica(ctx))
+	must(t, r.Primary.OpenWrites(ctx))
+	must(t, p.Replica.Follow(ctx, r.Source(), false))
 	must(t, r.Insert(ctx, "after the switchover"))
 	mysqltest.CaughtUp(t, r, p)
 	if errant := p.MustStatus().Executed.Beyond(r.MustStatus().Executed); !errant.IsEmpty() {
@@ -170,8 +170,8 @@ func TestStatusDuringChangesOfTheChannel(t *testing.T) {
 		}
 	})
 	for range 8 {
-		must(t, r.DiscardReceived(ctx))
-		must(t, r.Follow(ctx, p.Source(), false))
+		must(t, r.Replica.DiscardReceived(ctx))
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
 	}
 }
 
@@ -215,7 +215,7 @@ func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
 	mysqltest.Eventually(t, enough, "the other domain is applied", func() bool { return r.Value("SELECT COUNT(*) FROM app.other") == "2" })
 	must(t, r.Kill(ctx))
 	must(t, r.Start(ctx))
-	_, err = r.Drain(ctx)
+	_, err = r.Replica.Drain(ctx)
 	must(t, err)
 	if got, want := r.Rows(allRows), p.Rows(allRows); got != want {
 		t.Errorf("rows after the drain:\n%swant:\n%s", got, want)

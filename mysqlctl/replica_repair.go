@@ -13,14 +13,14 @@ import (
 
 // WorkerError returns the specific error of a failed applier worker, which is more useful than the
 // generic error e that Status shows for the coordinator thread. It returns e if no worker has an error.
-func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaError {
+func (s *Replica) WorkerError(ctx context.Context, e ReplicaError) ReplicaError {
 	return s.conn.flavor().WorkerError(ctx, s.conn.read, e)
 }
 
 // removeLoadFile removes the SQL_LOAD file left by an applier that was killed while it started. The
 // applier tests its temporary directory by creating that file, and fails if the file exists (seen in
 // 9.7.4: "Can't create/write to file", error 17).
-func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
+func (s *Replica) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
 	file, err := fl.LoadFile(ctx, s.conn.read)
 	if err != nil || file == "" {
 		return err
@@ -36,7 +36,7 @@ func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) erro
 
 // DiscardReceived removes the channel, if any, with its unapplied transactions. The caller must know
 // that no client received OK for them.
-func (s *replicaRole) DiscardReceived(ctx context.Context) error {
+func (s *Replica) DiscardReceived(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil && !errors.Is(err, binlog.ErrUnreadable) {
 		return err
 	}
@@ -47,7 +47,7 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 }
 
 // discardUnreadable is DiscardReceived for a channel that the server cannot open. MariaDB does not list such a channel.
-func (s *replicaRole) discardUnreadable(ctx context.Context) error {
+func (s *Replica) discardUnreadable(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil && !errors.Is(err, binlog.ErrUnreadable) {
 		return err
 	}
@@ -55,7 +55,7 @@ func (s *replicaRole) discardUnreadable(ctx context.Context) error {
 }
 
 // removeChannel removes the channel of a sealed replica.
-func (s *replicaRole) removeChannel(ctx context.Context) error {
+func (s *Replica) removeChannel(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (s *replicaRole) removeChannel(ctx context.Context) error {
 
 // AddExecuted marks the transactions in set as executed, for a server that already has their rows. It
 // skips those that are executed, writes no GTID of its own, and works on a read-only server.
-func (s *replicaRole) AddExecuted(ctx context.Context, set gtid.Set) error {
+func (s *Replica) AddExecuted(ctx context.Context, set gtid.Set) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return err

@@ -25,13 +25,13 @@ const applierStopGrace = 40 * time.Millisecond
 
 // Position reads the GTIDs that the server has received, and then those that it has executed. The sets
 // can still grow unless the receiver and writes have been stopped: see SealReplica and Fence.
-func (s *replicaRole) Position(ctx context.Context) (Position, error) {
+func (s *Replica) Position(ctx context.Context) (Position, error) {
 	pos, _, err := s.position(ctx)
 	return pos, err
 }
 
 // position also returns the number of running receivers.
-func (s *replicaRole) position(ctx context.Context) (pos Position, receivers int, err error) {
+func (s *Replica) position(ctx context.Context) (pos Position, receivers int, err error) {
 	pos, receivers, err = s.conn.flavor().Position(ctx, s.conn.read)
 	if err == nil && pos.Partial {
 		pos.Partial = false
@@ -43,7 +43,7 @@ func (s *replicaRole) position(ctx context.Context) (pos Position, receivers int
 // SealReplica stops the receiver of every channel, confirms that, and then reads the position. Nothing
 // is acknowledged afterwards, so the position is final. The applier keeps running. It takes 5 ms, and
 // returns ErrNotSealed if a receiver still runs.
-func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
+func (s *Replica) SealReplica(ctx context.Context) (Position, error) {
 	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.StartsReceiver); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
@@ -64,7 +64,7 @@ func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 	return pos, err
 }
 
-func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error) {
+func (s *Replica) applier(ctx context.Context) (flavor.ApplierStatus, error) {
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
 	if err == nil && a.Partial {
 		a.Received, err = s.relay.completeReceived(a.Received, a.Executed)
@@ -75,7 +75,7 @@ func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error)
 // Drain waits until everything received before the call is executed, and returns the executed set. It
 // starts a stopped applier and does not wait for a partly received transaction. It returns ErrApplier
 // if the applier stops with an error, and takes 1 ms if there is nothing to drain.
-func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
+func (s *Replica) Drain(ctx context.Context) (gtid.Set, error) {
 	fl := s.conn.flavor()
 	first, err := s.Position(ctx)
 	if err != nil {
@@ -124,7 +124,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 // disableSemiSyncSource turns off the source side of semi-sync on a replica, where it would make the
 // applier wait forever for an acknowledgement. It can be on because an operator enabled it, or because a
 // former primary was interrupted while becoming a replica.
-func (s *replicaRole) disableSemiSyncSource(ctx context.Context) error {
+func (s *Replica) disableSemiSyncSource(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil || !st.Source.Enabled {
 		return err
@@ -138,7 +138,7 @@ func (s *replicaRole) disableSemiSyncSource(ctx context.Context) error {
 // StopApplier stops the applier without waiting for the rest of a partly received transaction, for
 // which STOP REPLICA waits a minute. It kills the threads that have such a transaction open, which rolls
 // it back; it is applied again once it is complete. The receiver must be stopped.
-func (s *replicaRole) StopApplier(ctx context.Context) error {
+func (s *Replica) StopApplier(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
@@ -174,7 +174,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 
 // killApplier kills the coordinator thread and the workers that apply a partly received transaction.
 // The other workers stop at the end of their transactions.
-func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
+func (s *Replica) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 
 // ResetReplica removes the replication channels of a new primary that already accepts writes. It takes 30 ms.
 // If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
-func (s *replicaRole) ResetReplica(ctx context.Context) error {
+func (s *Replica) ResetReplica(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 // setting takes effect only when the receiver starts, so a running receiver is restarted if necessary.
 // Avoid that on the only acknowledging replica, because commits then wait for up to a second. A stopped
 // receiver stays stopped. Turning acknowledgements off succeeds even if the receiver cannot reconnect.
-func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
+func (s *Replica) SetReplicaAck(ctx context.Context, on bool) error {
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
@@ -256,7 +256,7 @@ const lazyRelaySync = 10000
 
 // setAckFlag sets rpl_semi_sync_replica_enabled while the receiver is stopped. When enabling, it first
 // syncs the relay logs, so that an acknowledgement also covers everything received earlier.
-func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
+func (s *Replica) setAckFlag(ctx context.Context, on bool) error {
 	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return err
@@ -280,7 +280,7 @@ func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
 }
 
 // syncRelayLogs sets sync_relay_log to 1 and syncs the existing relay log files to disk.
-func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
+func (s *Replica) syncRelayLogs(ctx context.Context) error {
 	var base string
 	if err := s.conn.readOne(ctx, []any{&base}, "SELECT @@global.relay_log_basename"); err != nil {
 		return err
@@ -316,7 +316,7 @@ const receiverPoll = 2 * time.Millisecond
 // awaitReceiver waits until the receiver is connected with semi-sync on or off, as ack requests. It returns a
 // receiver or connection error at once. It uses a query ten times cheaper than Status, because several
 // replicas poll here while clients wait for a new primary.
-func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
+func (s *Replica) awaitReceiver(ctx context.Context, ack bool) error {
 	fl := s.conn.flavor()
 	last := errors.New("the server has no replication channel")
 	for {

@@ -34,7 +34,7 @@ func TestSkipCounterIsClearedAndReported(t *testing.T) {
 		if st := r.MustStatus(); reportsProblem(st, "HA-SKIP-ERRORS") != c.reported {
 			t.Errorf("%s: problems: %v", c.name, st.Problems)
 		}
-		must(t, r.Follow(ctx, p.Source(), true))
+		must(t, r.Replica.Follow(ctx, p.Source(), true))
 		must(t, p.Insert(ctx, c.name))
 		mysqltest.CaughtUp(t, p, r)
 		if r.Value("SELECT COUNT(*) FROM app.t WHERE v = '"+c.name+"'") != "1" {
@@ -109,7 +109,7 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 			must(t, r.Kill(ctx))
 			r = mysqltest.Wrap(t, r.Config) // as a restarted agent does
 			must(t, r.Start(ctx))
-			must(t, r.Follow(ctx, p.Source(), false))
+			must(t, r.Replica.Follow(ctx, p.Source(), false))
 		}
 		if why := takeDoubt(t, r); !strings.Contains(why, c.want) {
 			t.Errorf("%s: the data are marked with %q", c.name, why)
@@ -123,7 +123,7 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 	r.Exec("STOP SLAVE", "CHANGE MASTER TO MASTER_USE_GTID = slave_pos")
 	must(t, p.Insert(ctx, "last"))
 	r.Exec("SET GLOBAL gtid_slave_pos = '" + p.Value("SELECT @@gtid_binlog_pos") + "'")
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	_, err = os.Stat(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile))
 	must(t, err)
@@ -164,17 +164,17 @@ func TestOrdinaryWorkIsNoSkip(t *testing.T) {
 	trusted("a restart of replication by hand")
 
 	for range 2 {
-		must(t, p.Fence(ctx))
-		_, err := r.SealReplica(ctx)
+		must(t, p.Primary.Fence(ctx))
+		_, err := r.Replica.SealReplica(ctx)
 		must(t, err)
-		must(t, r.ResetReplica(ctx))
-		must(t, r.OpenWrites(ctx))
+		must(t, r.Replica.ResetReplica(ctx))
+		must(t, r.Primary.OpenWrites(ctx))
 		p, r = r, p
 		p.Exec("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos") // as a dump does
-		must(t, r.Follow(ctx, p.Source(), false))
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
 		must(t, r.Kill(ctx)) // just after ha has set the position
 		must(t, r.Start(ctx))
-		must(t, r.Follow(ctx, p.Source(), false))
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
 		trusted("a switchover and a crash")
 	}
 }

@@ -56,7 +56,7 @@ func (t skipTraces) since(earlier skipTraces) string {
 // skipWatch notices that a replica was made to skip transactions. It watches a server from the time at which ha
 // first starts its replication, so it ignores how a copy, a restore or a takeover has set the position.
 type skipWatch struct {
-	files *dataFiles
+	files *Files
 
 	mu      sync.Mutex
 	setting int    // how many of ha's own statements are setting the position

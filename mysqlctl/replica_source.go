@@ -12,7 +12,7 @@ import (
 var ErrNoGTIDs = errors.New("the source does not assign GTIDs to its transactions")
 
 // Origin reads this replica's source and replication credentials from the server's own tables.
-func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
+func (s *Replica) Origin(ctx context.Context) (Source, error) {
 	src, autoPosition, err := s.conn.flavor().SavedSource(ctx, s.conn.read)
 	if err != nil || autoPosition { // auto-positioning requires GTIDs
 		return src, err
@@ -22,7 +22,7 @@ func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
 
 // sourceHasGTIDs returns ErrNoGTIDs if the source does not use GTIDs. If the source is unreachable, it
 // is assumed to use them if this replica has executed a GTID of any other server.
-func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
+func (s *Replica) sourceHasGTIDs(ctx context.Context, src Source) error {
 	has := false
 	f, err := ConnectForeign(ctx, src)
 	if err == nil {
@@ -44,7 +44,7 @@ func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 
 // Rejoin points the channel back at src, with the replication account that this server used before ha took it
 // over. Replication resumes when mysqld next starts.
-func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
+func (s *Replica) Rejoin(ctx context.Context, src Source) error {
 	fl := s.conn.flavor()
 	for _, statement := range []string{fl.StopReplica(flavor.BothThreads), fl.RestoreChannel(src)} {
 		if err := s.conn.execUninterrupted(ctx, statement); err != nil {

@@ -55,31 +55,31 @@ func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	must(t, r.StopApplier(ctx))
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	for i := range 20 {
 		must(t, p.Insert(ctx, fmt.Sprint(i))) // acknowledged, not applied
 	}
 	want := p.MustStatus().Executed
 	var pos mysqlctl.Position
 	var err error
-	within(t, 500*time.Millisecond, "seal", func() { pos, err = r.SealReplica(ctx) })
+	within(t, 500*time.Millisecond, "seal", func() { pos, err = r.Replica.SealReplica(ctx) })
 	must(t, err)
 	if !pos.All().Equal(want) || pos.Executed.Contains(want) {
 		t.Errorf("sealed at %+v, the primary has executed %s", pos, want)
 	}
 	answer := p.InsertWaiting("after the seal")
-	again, err := r.SealReplica(ctx)
+	again, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	if !again.All().Equal(pos.All()) {
 		t.Errorf("a sealed replica went from %s to %s", pos.All(), again.All())
 	}
-	drained, err := r.Drain(ctx)
+	drained, err := r.Replica.Drain(ctx)
 	must(t, err)
 	if !drained.Equal(want) {
 		t.Errorf("drained to %s, want %s", drained, want)
 	}
-	if took := medianTime(9, func() { _, err := r.Drain(ctx); must(t, err) }); took > 50*time.Millisecond {
+	if took := medianTime(9, func() { _, err := r.Replica.Drain(ctx); must(t, err) }); took > 50*time.Millisecond {
 		t.Errorf("a drain of nothing takes %s", took)
 	}
 	select {
@@ -90,7 +90,7 @@ func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	if st := r.MustStatus(); st.Replica.IOState != "No" || st.Replica.SQLState != "Yes" || st.ReplicaAck {
 		t.Errorf("after seal and drain %+v", st.Replica)
 	}
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	must(t, <-answer)
 	sameRows(t, p, r)
 }
@@ -111,16 +111,16 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 	if e := r.AwaitApplierError(); e.Number != 1062 {
 		t.Errorf("the applier stopped with %d %s", e.Number, e.Text)
 	}
-	_, err = r.SealReplica(ctx)
+	_, err = r.Replica.SealReplica(ctx)
 	must(t, err)
-	within(t, unblocked, "drain of a stopped applier", func() { _, err = r.Drain(ctx) })
+	within(t, unblocked, "drain of a stopped applier", func() { _, err = r.Replica.Drain(ctx) })
 	mustBe(t, err, mysqlctl.ErrApplier)
 	// A repoint would throw the received row away.
 	other := p.Source()
 	other.Host = "127.0.3.254"
-	mustBe(t, r.Follow(ctx, other, true), mysqlctl.ErrApplier)
-	mustBe(t, r.ResetReplica(ctx), mysqlctl.ErrApplier)
-	pos, err := r.Position(ctx)
+	mustBe(t, r.Replica.Follow(ctx, other, true), mysqlctl.ErrApplier)
+	mustBe(t, r.Replica.ResetReplica(ctx), mysqlctl.ErrApplier)
+	pos, err := r.Replica.Position(ctx)
 	must(t, err)
 	if !pos.All().Contains(p.MustStatus().Executed) {
 		t.Errorf("received rows are gone: %+v", pos)
@@ -130,7 +130,7 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 		_, err = c.ExecContext(ctx, mysqltest.ForVersion(r.Version(), s))
 		must(t, err)
 	}
-	executed, err := r.Drain(ctx)
+	executed, err := r.Replica.Drain(ctx)
 	must(t, err)
 	if !executed.Contains(p.MustStatus().Executed) {
 		t.Errorf("drained to %s", executed)
@@ -145,16 +145,16 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	must(t, p.Insert(ctx, "whole"))
 	mysqltest.CaughtUp(t, p, r)
 	before, source := halfReceived(t, p, r)
-	pos, err := r.Position(ctx)
+	pos, err := r.Replica.Position(ctx)
 	must(t, err)
 	if !pos.All().Equal(before) {
 		t.Errorf("half a transaction counts: %s, want %s", pos.All(), before)
 	}
 	var drained error
-	within(t, unblocked, "drain with a partial transaction", func() { _, drained = r.Drain(ctx) })
+	within(t, unblocked, "drain with a partial transaction", func() { _, drained = r.Replica.Drain(ctx) })
 	must(t, drained)
 	within(t, unblocked, "status", func() { r.MustStatus() })
-	within(t, 5*time.Second, "stop the applier", func() { must(t, r.StopApplier(ctx)) })
+	within(t, 5*time.Second, "stop the applier", func() { must(t, r.Replica.StopApplier(ctx)) })
 	if st := r.MustStatus(); st.Replica.SQLState != "No" {
 		t.Errorf("applier %s", st.Replica.SQLState)
 	}
@@ -165,11 +165,11 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	mysqltest.Eventually(t, enough, "applier at the end", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE '% has read all%'") == "1"
 	})
-	within(t, 5*time.Second, "stop the applier", func() { must(t, r.StopApplier(ctx)) })
+	within(t, 5*time.Second, "stop the applier", func() { must(t, r.Replica.StopApplier(ctx)) })
 	if st := r.MustStatus(); st.Replica.SQLState != "No" {
 		t.Errorf("applier %s", st.Replica.SQLState)
 	}
-	must(t, r.Follow(ctx, source, true))
+	must(t, r.Replica.Follow(ctx, source, true))
 	mysqltest.CaughtUp(t, p, r)
 	if a, b := p.Rows("SELECT id, v FROM app.big"), r.Rows("SELECT id, v FROM app.big"); a != b {
 		t.Error("rows differ")
@@ -184,14 +184,14 @@ func TestFollowRepointsUnderLoadAndLosesNothing(t *testing.T) {
 	for i := range 8 { // c goes to and fro between the primary and b
 		src := []*mysqltest.Node{b, p}[i%2]
 		start := time.Now()
-		must(t, c.Follow(ctx, src.Source(), true))
+		must(t, c.Replica.Follow(ctx, src.Source(), true))
 		t.Logf("repoint: %s", time.Since(start))
 		if st := c.MustStatus(); st.Replica.SourcePort != src.Config.Port || !st.ReplicaAck || st.Replica.SQLState != "Yes" {
 			t.Fatalf("follows %+v", st.Replica)
 		}
 	}
 	start := time.Now()
-	must(t, c.Follow(ctx, p.Source(), true)) // already so
+	must(t, c.Replica.Follow(ctx, p.Source(), true)) // already so
 	t.Logf("nothing to do: %s", time.Since(start))
 	if ok := stop(); ok == 0 {
 		t.Error("nothing was written")
@@ -220,17 +220,17 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, b, r := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	_, err := b.SealReplica(ctx) // r is the only acker
+	_, err := b.Replica.SealReplica(ctx) // r is the only acker
 	must(t, err)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	for i := range 50 {
 		must(t, p.Insert(ctx, fmt.Sprint(i)))
 	}
 	want := p.MustStatus().Executed
-	_, err = r.SealReplica(ctx)
+	_, err = r.Replica.SealReplica(ctx)
 	must(t, err)
 	// b has none of the rows: what r loses now is lost.
-	if err := r.Follow(ctx, b.Source(), true); !mysqltest.OnMariaDB(t) {
+	if err := r.Replica.Follow(ctx, b.Source(), true); !mysqltest.OnMariaDB(t) {
 		must(t, err)
 	} else {
 		mustBe(t, err, mysqlctl.ErrNotConnected) // it refuses a replica that is ahead
@@ -238,7 +238,7 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 	if all := (mysqlctl.Position{Executed: r.MustStatus().Executed, Received: r.MustStatus().Received}).All(); !all.Contains(want) {
 		t.Fatalf("acknowledged transactions are gone: %s", want.Minus(all))
 	}
-	got, err := r.Drain(ctx)
+	got, err := r.Replica.Drain(ctx)
 	must(t, err)
 	t.Logf("drained to %s", got)
 	sameRows(t, p, r)
@@ -249,11 +249,11 @@ func TestFollowWithTransactionReadOnly(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	must(t, r.SetGlobal(ctx, mysqltest.ForVersion(r.Version(), "transaction_read_only = 1")))
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	must(t, p.Insert(ctx, "row"))
 	sameRows(t, p, r)
 }
@@ -262,17 +262,17 @@ func TestDiscardReceivedDropsWhatIsNotApplied(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	before := r.MustStatus().Executed
 	must(t, p.Insert(ctx, "surplus"))
 	want := p.MustStatus().Executed
 	mysqltest.Eventually(t, enough, "received", func() bool { return r.MustStatus().Received.Contains(want.Minus(before)) })
-	must(t, r.DiscardReceived(ctx))
-	must(t, r.DiscardReceived(ctx))
-	pos, err := r.Position(ctx)
+	must(t, r.Replica.DiscardReceived(ctx))
+	must(t, r.Replica.DiscardReceived(ctx))
+	pos, err := r.Replica.Position(ctx)
 	must(t, err)
 	wantSet(t, "after discarding", pos.All(), before)
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	sameRows(t, p, r)
 }
 
@@ -282,20 +282,20 @@ func TestFollowAfterInterruptedChannelChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	sources := []*mysqltest.Node{p, nodes[2]}
-	must(t, nodes[2].Follow(mysqltest.Ctx(t, enough), p.Source(), false))
+	must(t, nodes[2].Replica.Follow(mysqltest.Ctx(t, enough), p.Source(), false))
 	ended := map[string]func(ctx, short context.Context, i int){
-		"reset": func(_, short context.Context, _ int) { _ = r.ResetReplica(short) },
+		"reset": func(_, short context.Context, _ int) { _ = r.Replica.ResetReplica(short) },
 		"first follow": func(ctx, short context.Context, i int) {
-			must(t, r.ResetReplica(ctx))
-			_ = r.Follow(short, sources[i%2].Source(), true)
+			must(t, r.Replica.ResetReplica(ctx))
+			_ = r.Replica.Follow(short, sources[i%2].Source(), true)
 		},
-		"repoint": func(_, short context.Context, i int) { _ = r.Follow(short, sources[(i+1)%2].Source(), true) },
+		"repoint": func(_, short context.Context, i int) { _ = r.Replica.Follow(short, sources[(i+1)%2].Source(), true) },
 	}
 	for name, end := range ended {
 		t.Run(name, func(t *testing.T) {
 			for i := range 40 {
 				ctx := mysqltest.Ctx(t, enough)
-				if err := r.Follow(ctx, sources[i%2].Source(), true); err != nil {
+				if err := r.Replica.Follow(ctx, sources[i%2].Source(), true); err != nil {
 					t.Fatalf("after %d times: %v", i, err)
 				}
 				short, cancel := context.WithTimeout(ctx, time.Duration(i)*time.Millisecond)
@@ -312,7 +312,7 @@ func TestFollowWithoutItsRelayLogs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	must(t, r.Kill(ctx))
 	logs, err := filepath.Glob(filepath.Join(r.Config.DataDir, "relay-bin.*"))
 	must(t, err)
@@ -320,13 +320,13 @@ func TestFollowWithoutItsRelayLogs(t *testing.T) {
 		must(t, os.Remove(l))
 	}
 	must(t, r.Server.Start(ctx))
-	if err := r.Follow(ctx, p.Source(), true); !flavor.Is(err, flavor.ChannelUnreadable) {
+	if err := r.Replica.Follow(ctx, p.Source(), true); !flavor.Is(err, flavor.ChannelUnreadable) {
 		t.Fatalf("an acker follows without its relay logs: %v", err)
 	}
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	must(t, p.Insert(ctx, "after"))
 	mysqltest.CaughtUp(t, p, r)
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 }
 
 func TestFollowReportsUnreachableSource(t *testing.T) {
@@ -335,16 +335,16 @@ func TestFollowReportsUnreachableSource(t *testing.T) {
 	ctx := mysqltest.Ctx(t, enough)
 	wrong := p.Source()
 	wrong.Password = "wrong"
-	err := r.Follow(ctx, wrong, true)
+	err := r.Replica.Follow(ctx, wrong, true)
 	mustBe(t, err, mysqlctl.ErrNotConnected)
 	if !strings.Contains(err.Error(), "1045") {
 		t.Errorf("does not say why: %v", err)
 	}
-	must(t, r.Follow(ctx, p.Source(), true)) // the same place, another password
+	must(t, r.Replica.Follow(ctx, p.Source(), true)) // the same place, another password
 	nowhere := p.Source()
 	nowhere.Port = 1
-	mustBe(t, r.Follow(ctx, nowhere, false), mysqlctl.ErrNotConnected)
-	must(t, r.Follow(ctx, p.Source(), false))
+	mustBe(t, r.Replica.Follow(ctx, nowhere, false), mysqlctl.ErrNotConnected)
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	if r.MustStatus().ReplicaAck {
 		t.Error("acknowledges unasked")
 	}
@@ -358,29 +358,29 @@ func TestPromoteAndDemote(t *testing.T) {
 	stop := load(t, a, 2)
 	mysqltest.Eventually(t, enough, "load", func() bool { return a.Value("SELECT COUNT(*) > 20 FROM app.t") == "1" })
 	start := time.Now()
-	must(t, a.Fence(ctx))
-	pos, err := b.SealReplica(ctx)
+	must(t, a.Primary.Fence(ctx))
+	pos, err := b.Replica.SealReplica(ctx)
 	must(t, err)
 	t.Logf("fenced and sealed: %s", time.Since(start))
 	// The rest may not have come yet: the old primary has all.
-	must(t, b.Follow(ctx, a.Source(), true))
+	must(t, b.Replica.Follow(ctx, a.Source(), true))
 	mysqltest.CaughtUp(t, a, b)
-	_, err = b.SealReplica(ctx)
+	_, err = b.Replica.SealReplica(ctx)
 	must(t, err)
-	_, err = b.Drain(ctx)
+	_, err = b.Replica.Drain(ctx)
 	must(t, err)
-	must(t, b.ConfigureSource(ctx, 1))
-	must(t, c.Follow(ctx, b.Source(), true))
-	must(t, b.OpenWrites(ctx))
-	must(t, b.Barrier(ctx, 2, 1))
+	must(t, b.Primary.ConfigureSource(ctx, 1))
+	must(t, c.Replica.Follow(ctx, b.Source(), true))
+	must(t, b.Primary.OpenWrites(ctx))
+	must(t, b.Primary.Barrier(ctx, 2, 1))
 	t.Logf("open and settled: %s", time.Since(start))
 	stop()
-	must(t, b.ResetReplica(ctx))
-	must(t, b.ResetReplica(ctx))
+	must(t, b.Replica.ResetReplica(ctx))
+	must(t, b.Replica.ResetReplica(ctx))
 	if st := b.MustStatus(); st.Replica != nil || st.SuperReadOnly || !st.Source.On {
 		t.Errorf("the new primary: %+v", st)
 	}
-	must(t, a.Follow(ctx, b.Source(), true))
+	must(t, a.Replica.Follow(ctx, b.Source(), true))
 	if st := a.MustStatus(); st.Source.Enabled || !st.SuperReadOnly || !st.ReplicaAck {
 		t.Errorf("the old primary: %+v", st)
 	}
@@ -395,34 +395,34 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	must(t, p.ConfigureSource(ctx, 0))
+	must(t, p.Primary.ConfigureSource(ctx, 0))
 	const user, password = "ha_r_x", `it's "quoted" \ here`
-	must(t, p.EnsureReplicationAccount(ctx, user, password))
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, password))
 	made := p.MustStatus().Executed
-	must(t, p.EnsureReplicationAccount(ctx, user, password))
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, password))
 	if now := p.MustStatus().Executed; !now.Equal(made) {
 		t.Errorf("an account that is right made GTIDs: %s", now.Minus(made))
 	}
 	src := p.Source()
 	src.User, src.Password = user, password
-	must(t, r.Follow(ctx, src, true))
-	must(t, p.ConfigureSource(ctx, 1))
+	must(t, r.Replica.Follow(ctx, src, true))
+	must(t, p.Primary.ConfigureSource(ctx, 1))
 	mysqltest.CaughtUp(t, p, r)
 	uuid := r.MustStatus().ServerUUID
-	mustBe(t, r.LockAccount(ctx, user, true), mysqlctl.ErrReadOnly)
-	must(t, r.LockAccount(ctx, user, false))
+	mustBe(t, r.Accounts.LockAccount(ctx, user, true), mysqlctl.ErrReadOnly)
+	must(t, r.Accounts.LockAccount(ctx, user, false))
 
-	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 1 || users[0] != user {
+	if users, err := p.Accounts.ReplicationAccounts(ctx); err != nil || len(users) != 1 || users[0] != user {
 		t.Errorf("replication accounts %v, %v", users, err)
 	}
 	// One that has logged in and asks for no binary log yet would do so after the lock.
 	early := p.Session(user, password)
-	must(t, p.LockAccount(ctx, user, true))
-	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 0 {
+	must(t, p.Accounts.LockAccount(ctx, user, true))
+	if users, err := p.Accounts.ReplicationAccounts(ctx); err != nil || len(users) != 0 {
 		t.Errorf("replication accounts %v, %v", users, err)
 	}
-	within(t, 2*time.Second, "dump thread gone", func() { must(t, p.KillDump(ctx, uuid, user)) })
-	must(t, p.KillDump(ctx, uuid, user))
+	within(t, 2*time.Second, "dump thread gone", func() { must(t, p.Primary.KillDump(ctx, uuid, user)) })
+	must(t, p.Primary.KillDump(ctx, uuid, user))
 	if _, err := early.ExecContext(ctx, "DO 1"); err == nil {
 		t.Error("a session of a locked account goes on")
 	}
@@ -435,47 +435,47 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 		return e.Class() == flavor.AccountLocked
 	})
 	before := p.MustStatus().Executed
-	must(t, p.EnsureReplicationAccount(ctx, user, password)) // locked, and right
-	must(t, p.LockAccount(ctx, user, true))
-	must(t, p.LockAccount(ctx, user, false))
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, password)) // locked, and right
+	must(t, p.Accounts.LockAccount(ctx, user, true))
+	must(t, p.Accounts.LockAccount(ctx, user, false))
 	must(t, <-answer) // the replica came back by itself
 	after := p.MustStatus().Executed.Minus(before)
 	if after.Count() > 1 {
 		t.Errorf("locks made GTIDs: %s", after)
 	}
-	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
-	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, "another"))
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, "another"))
 	// Half made: the coordinator has to see that it is not there yet.
 	if _, err := p.Root.ExecContext(ctx, "REVOKE "+mysqltest.ByFlavor(t, "BACKUP_ADMIN", "CONNECTION ADMIN")+" ON *.* FROM '"+user+"'@'%'"); err != nil {
 		t.Fatal(err)
 	}
-	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 0 {
+	if users, err := p.Accounts.ReplicationAccounts(ctx); err != nil || len(users) != 0 {
 		t.Errorf("replication accounts %v, %v: one lacks a privilege", users, err)
 	}
-	must(t, p.EnsureReplicationAccount(ctx, user, "another"))
-	if users, err := p.ReplicationAccounts(ctx); err != nil || len(users) != 1 {
+	must(t, p.Accounts.EnsureReplicationAccount(ctx, user, "another"))
+	if users, err := p.Accounts.ReplicationAccounts(ctx); err != nil || len(users) != 1 {
 		t.Errorf("replication accounts %v, %v", users, err)
 	}
-	if err := p.LockAccount(ctx, "nobody", false); err == nil {
+	if err := p.Accounts.LockAccount(ctx, "nobody", false); err == nil {
 		t.Error("an account that is not there was unlocked")
 	}
-	must(t, p.LockAccount(ctx, "nobody", true))
+	must(t, p.Accounts.LockAccount(ctx, "nobody", true))
 	mysqltest.CaughtUp(t, p, r)
 
 	// A lock from when the replica was the primary: it cannot take it off itself.
 	locked := func() string {
-		users, err := r.LockedAccounts(ctx)
+		users, err := r.Accounts.LockedAccounts(ctx)
 		must(t, err)
 		return strings.Join(users, " ")
 	}
-	must(t, r.OpenWrites(ctx))
-	must(t, r.LockAccount(ctx, user, true))
-	must(t, r.Fence(ctx))
+	must(t, r.Primary.OpenWrites(ctx))
+	must(t, r.Accounts.LockAccount(ctx, user, true))
+	must(t, r.Primary.Fence(ctx))
 	if got := locked(); got != user {
 		t.Errorf("locked on the replica: %q", got)
 	}
-	mustBe(t, r.UnlockEverywhere(ctx, user), mysqlctl.ErrReadOnly)
-	must(t, p.UnlockEverywhere(ctx, user))
+	mustBe(t, r.Accounts.UnlockEverywhere(ctx, user), mysqlctl.ErrReadOnly)
+	must(t, p.Accounts.UnlockEverywhere(ctx, user))
 	mysqltest.CaughtUp(t, p, r)
 	if got := locked(); got != "" {
 		t.Errorf("still locked on the replica: %q", got)
@@ -483,34 +483,34 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 
 	// Without its account the replica cannot connect; that it is not to acknowledge
 	// holds nevertheless.
-	must(t, p.ConfigureSource(ctx, 0))
+	must(t, p.Primary.ConfigureSource(ctx, 0))
 	_, err := p.Root.ExecContext(ctx, "DROP USER '"+user+"'@'%'")
 	must(t, err)
-	must(t, p.KillDump(ctx, uuid, ""))
-	within(t, 5*time.Second, "the flag is off", func() { must(t, r.SetReplicaAck(ctx, false)) })
+	must(t, p.Primary.KillDump(ctx, uuid, ""))
+	within(t, 5*time.Second, "the flag is off", func() { must(t, r.Replica.SetReplicaAck(ctx, false)) })
 	if st := r.MustStatus(); st.ReplicaAck || st.ReplicaAckWanted || st.Replica.IOState != "Connecting" {
 		t.Errorf("%+v", st)
 	}
-	mustBe(t, r.EnsureReplicationAccount(ctx, "ha_r_y", "y"), mysqlctl.ErrReadOnly)
+	mustBe(t, r.Accounts.EnsureReplicationAccount(ctx, "ha_r_y", "y"), mysqlctl.ErrReadOnly)
 }
 
 func TestEnsureSchemaAndAccounts(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
-	mustBe(t, n.EnsureSchema(ctx, "one"), mysqlctl.ErrReadOnly)
-	must(t, n.OpenWrites(ctx))
-	must(t, n.EnsureSchema(ctx, "one"))
+	mustBe(t, n.Tables.EnsureSchema(ctx, "one"), mysqlctl.ErrReadOnly)
+	must(t, n.Primary.OpenWrites(ctx))
+	must(t, n.Tables.EnsureSchema(ctx, "one"))
 	before := n.MustStatus().Executed
-	must(t, n.EnsureSchema(ctx, "one"))
+	must(t, n.Tables.EnsureSchema(ctx, "one"))
 	if now := n.MustStatus().Executed; !now.Equal(before) {
 		t.Errorf("a schema that is there made GTIDs: %s", now.Minus(before))
 	}
-	mustBe(t, n.EnsureSchema(ctx, "two"), mysqlctl.ErrForeignCluster)
-	if id, err := n.ClusterID(ctx); id != "one" || err != nil {
+	mustBe(t, n.Tables.EnsureSchema(ctx, "two"), mysqlctl.ErrForeignCluster)
+	if id, err := n.Tables.ClusterID(ctx); id != "one" || err != nil {
 		t.Errorf("ClusterID = %q, %v", id, err)
 	}
-	must(t, n.EnsureAccount(ctx, "person", "secret", "ALL ON app.*"))
-	must(t, n.EnsureAccount(ctx, "person", "secret", "ALL ON app.*"))
+	must(t, n.Accounts.EnsureAccount(ctx, "person", "secret", "ALL ON app.*"))
+	must(t, n.Accounts.EnsureAccount(ctx, "person", "secret", "ALL ON app.*"))
 	if got := n.Rows("SHOW GRANTS FOR person"); !strings.Contains(got, "`app`.*") {
 		t.Errorf("grants %s", got)
 	}
@@ -524,7 +524,7 @@ func TestRelayLogsAreShort(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	p.Exec("CREATE TABLE app.big (v LONGBLOB)")
 	mysqltest.CaughtUp(t, p, r)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	for range 4 {
 		p.Exec(fmt.Sprintf("INSERT INTO app.big VALUES (REPEAT('x', %d))", row))
 	}
@@ -557,10 +557,10 @@ func TestFormerPrimaryDoesNotBlockLogins(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, a.Insert(ctx, "on the old one"))
 	mysqltest.CaughtUp(t, a, b)
-	must(t, a.Fence(ctx))
-	_, err := b.SealReplica(ctx)
+	must(t, a.Primary.Fence(ctx))
+	_, err := b.Replica.SealReplica(ctx)
 	must(t, err)
-	must(t, a.Follow(ctx, b.Source(), true))
+	must(t, a.Replica.Follow(ctx, b.Source(), true))
 	ms := a.Value(`SELECT MAX(MAX_TIMER_WAIT) DIV 1000000000 FROM performance_schema.events_statements_summary_by_digest
  WHERE DIGEST_TEXT LIKE 'SET GLOBAL _rpl_semi_sync_source_enabled%OFF%' OR DIGEST_TEXT LIKE 'SET GLOBAL _rpl_semi_sync_master_enabled%OFF%'`)
 	if took, err := time.ParseDuration(ms + "ms"); err != nil || took > 250*time.Millisecond {

@@ -29,7 +29,7 @@ type Certificates struct {
 }
 
 // Certificates logs in to the server to obtain its certificates.
-func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
+func (s *Replica) Certificates(ctx context.Context) (Certificates, error) {
 	var ca, dir string
 	if err := s.conn.readOne(ctx, []any{&ca, &dir}, "SELECT COALESCE(@@ssl_ca, ''), @@datadir"); err != nil {
 		return Certificates{}, err
@@ -163,7 +163,7 @@ func caFile(t Trust) string {
 
 // SaveTrust writes the source's CA file. A receiver rereads it at each connection, so new certificates
 // need no change to the channel.
-func (s *replicaRole) SaveTrust(t Trust) error {
+func (s *Replica) SaveTrust(t Trust) error {
 	if t.CA == "" {
 		return nil
 	}
@@ -186,7 +186,7 @@ func (s *replicaRole) SaveTrust(t Trust) error {
 }
 
 // SavedTrust returns the CA that SaveTrust last wrote for a source. CA is empty if there is none.
-func (s *replicaRole) SavedTrust(source string) Trust {
+func (s *Replica) SavedTrust(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, caFile(t)))
 	t.CA = string(text)
@@ -219,13 +219,13 @@ func (c Channel) Matches(t Trust) bool {
 }
 
 // Channel reads the channel's state. Host is empty if there is no channel.
-func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
+func (s *Replica) Channel(ctx context.Context) (Channel, error) {
 	c, err := s.conn.flavor().Channel(ctx, s.conn.read)
 	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
 // verifies reports whether the channel's TLS settings match t. Any settings match a nil t.
-func (s *replicaRole) verifies(ctx context.Context, t *Trust) (bool, error) {
+func (s *Replica) verifies(ctx context.Context, t *Trust) (bool, error) {
 	if t == nil {
 		return true, nil
 	}
@@ -235,7 +235,7 @@ func (s *replicaRole) verifies(ctx context.Context, t *Trust) (bool, error) {
 
 // SetDonorCA sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
 // by the user is kept.
-func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
+func (s *Replica) SetDonorCA(ctx context.Context, t Trust) error {
 	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return err

@@ -99,9 +99,9 @@ func TestSourceIsVerified(t *testing.T) {
 	must(t, donor.Start(ctx))
 	mysqltest.Primary(t, 0, donor)
 
-	own, err := r.Certificates(ctx)
+	own, err := r.Replica.Certificates(ctx)
 	must(t, err)
-	its, err := donor.Certificates(ctx)
+	its, err := donor.Replica.Certificates(ctx)
 	must(t, err)
 	right, err := its.Trust(donor.Source().Host, time.Now())
 	must(t, err)
@@ -118,25 +118,25 @@ func TestSourceIsVerified(t *testing.T) {
 		return src
 	}
 	short := mysqltest.Ctx(t, 3*time.Second)
-	if err := r.Follow(short, trusted(wrong), true); err == nil || !strings.Contains(err.Error(), "SSL connection error") {
+	if err := r.Replica.Follow(short, trusted(wrong), true); err == nil || !strings.Contains(err.Error(), "SSL connection error") {
 		t.Errorf("a replica and a source of another CA: %v", err)
 	}
-	if c, err := r.Channel(ctx); err != nil || !c.VerificationFailed() {
+	if c, err := r.Replica.Channel(ctx); err != nil || !c.VerificationFailed() {
 		t.Errorf("its channel: %+v, %v", c, err)
 	}
-	if kept := r.SavedTrust("donor"); kept.CA != wrong.CA || r.SavedTrust("nobody").CA != "" {
+	if kept := r.Replica.SavedTrust("donor"); kept.CA != wrong.CA || r.Replica.SavedTrust("nobody").CA != "" {
 		t.Errorf("kept: %+v", kept)
 	}
-	must(t, r.SaveTrust(right)) // with the new certificates the receiver reconnects by itself
+	must(t, r.Replica.SaveTrust(right)) // with the new certificates the receiver reconnects by itself
 	mysqltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
-		c, err := r.Channel(ctx)
+		c, err := r.Replica.Channel(ctx)
 		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)
 	})
-	must(t, r.Follow(ctx, trusted(right), true)) // nothing to do
+	must(t, r.Replica.Follow(ctx, trusted(right), true)) // nothing to do
 	must(t, donor.Insert(ctx, "over a verified channel"))
 	sameRows(t, donor, r)
-	must(t, r.Follow(ctx, trusted(mysqlctl.Trust{}), true))
-	if c, err := r.Channel(ctx); err != nil || c.Verifies || !c.Matches(mysqlctl.Trust{}) || c.Host != donor.Source().Host {
+	must(t, r.Replica.Follow(ctx, trusted(mysqlctl.Trust{}), true))
+	if c, err := r.Replica.Channel(ctx); err != nil || c.Verifies || !c.Matches(mysqlctl.Trust{}) || c.Host != donor.Source().Host {
 		t.Errorf("a source that cannot be verified any more: %+v, %v", c, err)
 	}
 
@@ -145,12 +145,12 @@ func TestSourceIsVerified(t *testing.T) {
 	}
 	parent := t.TempDir()
 	must(t, os.Chmod(parent, 0o755))
-	must(t, r.SetDonorCA(ctx, wrong))
-	if err := r.Clone(ctx, donor.Source(), filepath.Join(parent, "a"), 0, nil); err == nil {
+	must(t, r.Replica.SetDonorCA(ctx, wrong))
+	if err := r.Cloner.Clone(ctx, donor.Source(), filepath.Join(parent, "a"), 0, nil); err == nil {
 		t.Error("a copy is taken from a donor of another CA")
 	}
-	must(t, r.SetDonorCA(ctx, right))
-	must(t, r.Clone(ctx, donor.Source(), filepath.Join(parent, "b"), 0, nil))
-	must(t, r.SetDonorCA(ctx, mysqlctl.Trust{}))
-	must(t, r.Clone(ctx, donor.Source(), filepath.Join(parent, "c"), 0, nil))
+	must(t, r.Replica.SetDonorCA(ctx, right))
+	must(t, r.Cloner.Clone(ctx, donor.Source(), filepath.Join(parent, "b"), 0, nil))
+	must(t, r.Replica.SetDonorCA(ctx, mysqlctl.Trust{}))
+	must(t, r.Cloner.Clone(ctx, donor.Source(), filepath.Join(parent, "c"), 0, nil))
 }

@@ -25,7 +25,7 @@ func TestFollowReplacesAChannelWithEmptyFiles(t *testing.T) {
 		}
 		must(t, p.Insert(ctx, "while the replica is down"))
 		must(t, r.Start(ctx))
-		if err := r.Follow(ctx, p.Source(), false); err != nil {
+		if err := r.Replica.Follow(ctx, p.Source(), false); err != nil {
 			t.Fatalf("with empty %v: %v", files, err)
 		}
 		mysqltest.CaughtUp(t, p, r)

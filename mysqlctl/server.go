@@ -14,24 +14,23 @@ import (
 // Server is one mysqld: a data directory, and the process on it if there is one.
 // Its methods may be called from several goroutines.
 //
-// Server is composed of embedded parts. Each part owns its state and uses only the parts listed before
-// it. Operations that need several parts, such as Start and Stop, are methods of Server itself.
+// Each part owns its state and uses only the parts listed before it. Pass a function the part that it needs, not the
+// whole Server. Operations that need several parts, such as Start and Stop, are methods of Server itself.
 type Server struct {
-	*serverProcess
-	*identity
-	*dataFiles
-	*relayFiles
-	*refillState
-	*connections
-	*startOptions
-	*sourceRole
-	*statusMonitor
-	*accountManager
-	*replicaRole
-	*binaryLogs
-	*eventScheduler
-	*cloner
-	*tableData
+	Process     *Process
+	Files       *Files
+	relay       *relayFiles
+	refills     *refillState
+	Connections *Connections
+	Options     *StartOptions
+	Primary     *Primary
+	Monitor     *Monitor
+	Accounts    *Accounts
+	Replica     *Replica
+	Binlogs     *Binlogs
+	Events      *Events
+	Cloner      *Cloner
+	Tables      *Tables
 
 	cfg      Config
 	log      *slog.Logger
@@ -44,59 +43,57 @@ func New(cfg Config, log *slog.Logger) *Server {
 		log = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{cfg: cfg, log: log}
-	s.serverProcess = &serverProcess{cfg: cfg}
-	s.identity = &identity{cfg: cfg}
-	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess, id: s.identity}
-	s.relayFiles = &relayFiles{log: log, files: s.dataFiles}
-	s.refillState = &refillState{cfg: cfg, proc: s.serverProcess}
-	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess, info: flavor.Info{Flavor: detect.ForProduct("")}}
-	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
-	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
-	s.statusMonitor = &statusMonitor{
-		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, relay: s.relayFiles, refills: s.refillState,
-		conn: s.connections, source: s.sourceRole, purged: &purgedSet{files: s.dataFiles, conn: s.connections},
-		skips: &skipWatch{files: s.dataFiles},
+	s.Process = &Process{cfg: cfg}
+	s.Files = &Files{cfg: cfg, log: log, proc: s.Process}
+	s.relay = &relayFiles{log: log, files: s.Files}
+	s.refills = &refillState{cfg: cfg, proc: s.Process}
+	s.Connections = &Connections{cfg: cfg, log: log, proc: s.Process, info: flavor.Info{Flavor: detect.ForProduct("")}}
+	s.Options = &StartOptions{cfg: cfg, log: log, proc: s.Process, files: s.Files, conn: s.Connections}
+	s.Primary = &Primary{cfg: cfg, conn: s.Connections}
+	s.Monitor = &Monitor{
+		cfg: cfg, log: log, proc: s.Process, files: s.Files, relay: s.relay, refills: s.refills,
+		conn: s.Connections, source: s.Primary, purged: &purgedSet{files: s.Files, conn: s.Connections},
+		skips: &skipWatch{files: s.Files},
 	}
-	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
-	s.replicaRole = &replicaRole{
-		cfg: cfg, log: log, relay: s.relayFiles, refills: s.refillState, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
+	s.Accounts = &Accounts{cfg: cfg, conn: s.Connections}
+	s.Replica = &Replica{
+		cfg: cfg, log: log, relay: s.relay, refills: s.refills, conn: s.Connections, source: s.Primary, monitor: s.Monitor,
 	}
-	s.binaryLogs = &binaryLogs{
-		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, monitor: s.statusMonitor, replica: s.replicaRole,
+	s.Binlogs = &Binlogs{
+		cfg: cfg, log: log, proc: s.Process, files: s.Files, conn: s.Connections, monitor: s.Monitor, replica: s.Replica,
 	}
-	s.eventScheduler = &eventScheduler{cfg: cfg, log: log, files: s.dataFiles, conn: s.connections}
-	s.cloner = &cloner{proc: s.serverProcess, conn: s.connections}
-	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, refills: s.refillState, conn: s.connections}
+	s.Events = &Events{cfg: cfg, log: log, files: s.Files, conn: s.Connections}
+	s.Cloner = &Cloner{proc: s.Process, conn: s.Connections}
+	s.Tables = &Tables{cfg: cfg, log: log, proc: s.Process, files: s.Files, refills: s.refills, conn: s.Connections}
 	return s
 }
 
 // Config returns the configuration that was passed to New.
 func (s *Server) Config() Config { return s.cfg }
 
-// serverProcess finds, spawns and watches the mysqld process.
-type serverProcess struct {
+// Process finds, spawns and watches the mysqld process.
+type Process struct {
 	cfg Config
 
 	current atomic.Pointer[process.Process] // the process from the last Start or Adopt; nil before the first
 }
 
-// dataFiles reads and writes the files of the data directory and the logs. It needs no connection.
-type dataFiles struct {
+// Files reads and writes the files of the data directory and the logs. It needs no connection.
+type Files struct {
 	cfg  Config
 	log  *slog.Logger
-	proc *serverProcess
-	id   *identity
+	proc *Process
 
 	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
 	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
 	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
 }
 
-// connections holds the agent's sessions and runs statements on them.
-type connections struct {
+// Connections holds the agent's sessions and runs statements on them.
+type Connections struct {
 	cfg  Config
 	log  *slog.Logger
-	proc *serverProcess
+	proc *Process
 
 	mu   sync.Mutex // guards pool and info
 	pool *conn.Pool // nil while there is no process
@@ -107,34 +104,34 @@ type connections struct {
 	replenished atomic.Int64 // time of the last replenishSessions, in Unix nanoseconds
 }
 
-// startOptions builds and checks mysqld's command line and init file.
-type startOptions struct {
+// StartOptions builds and checks mysqld's command line and init file.
+type StartOptions struct {
 	cfg   Config
 	log   *slog.Logger
-	proc  *serverProcess
-	files *dataFiles
-	conn  *connections
+	proc  *Process
+	files *Files
+	conn  *Connections
 }
 
-// sourceRole controls writes, semi-sync and client sessions on a source.
-type sourceRole struct {
+// Primary controls writes, semi-sync and client sessions on a source.
+type Primary struct {
 	cfg  Config
-	conn *connections
+	conn *Connections
 
 	barriers  barriers
 	scheduler pausedScheduler
 }
 
-// statusMonitor reads the server's status, and checks and corrects its variables.
-type statusMonitor struct {
+// Monitor reads the server's status, and checks and corrects its variables.
+type Monitor struct {
 	cfg     Config
 	log     *slog.Logger
-	proc    *serverProcess
-	files   *dataFiles
+	proc    *Process
+	files   *Files
 	relay   *relayFiles
 	refills *refillState
-	conn    *connections
-	source  *sourceRole
+	conn    *Connections
+	source  *Primary
 	purged  *purgedSet
 	skips   *skipWatch
 
@@ -145,61 +142,61 @@ type statusMonitor struct {
 	disk      diskProbe
 }
 
-// accountManager creates, locks and unlocks MySQL accounts.
-type accountManager struct {
+// Accounts creates, locks and unlocks MySQL accounts.
+type Accounts struct {
 	cfg  Config
-	conn *connections
+	conn *Connections
 }
 
-// replicaRole controls the replication channel: its source, receiver and applier.
-type replicaRole struct {
+// Replica controls the replication channel: its source, receiver and applier.
+type Replica struct {
 	cfg     Config
 	log     *slog.Logger
 	relay   *relayFiles
 	refills *refillState
-	conn    *connections
-	source  *sourceRole
-	monitor *statusMonitor
+	conn    *Connections
+	source  *Primary
+	monitor *Monitor
 
 	handshake handshakeGuard
 }
 
-// binaryLogs lists, purges, replays and truncates the server's binary logs.
-type binaryLogs struct {
+// Binlogs lists, purges, replays and truncates the server's binary logs.
+type Binlogs struct {
 	cfg     Config
 	log     *slog.Logger
-	proc    *serverProcess
-	files   *dataFiles
-	conn    *connections
-	monitor *statusMonitor
-	replica *replicaRole
+	proc    *Process
+	files   *Files
+	conn    *Connections
+	monitor *Monitor
+	replica *Replica
 
 	orphanMu      sync.Mutex
 	orphanSchemas []string // databases whose CREATE was truncated from the binary log before the next Start
 }
 
-// eventScheduler records and restores the state of scheduled events.
-type eventScheduler struct {
+// Events records and restores the state of scheduled events.
+type Events struct {
 	cfg   Config
 	log   *slog.Logger
-	files *dataFiles
-	conn  *connections
+	files *Files
+	conn  *Connections
 }
 
-// cloner copies data with the clone plugin.
-type cloner struct {
-	proc *serverProcess
-	conn *connections
+// Cloner copies data with the clone plugin.
+type Cloner struct {
+	proc *Process
+	conn *Connections
 }
 
-// tableData reads table contents, and maintains the ha schema and the MEMORY tables.
-type tableData struct {
+// Tables reads table contents, and maintains the ha schema and the MEMORY tables.
+type Tables struct {
 	cfg     Config
 	log     *slog.Logger
-	proc    *serverProcess
-	files   *dataFiles
+	proc    *Process
+	files   *Files
 	refills *refillState
-	conn    *connections
+	conn    *Connections
 
 	startedUntouched atomic.Bool            // the server had no user data or accounts when it was started
 	refill           atomic.Pointer[Refill] // the rows that the next Start loads into the MEMORY tables

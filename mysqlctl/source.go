@@ -24,7 +24,7 @@ const (
 // returned and no commit waits for an acknowledgement, so no client can commit or receive OK from then on.
 // Otherwise it returns ErrNotFenced, and also ErrAbandoned if the SET could not be cancelled. Waiting
 // commits block the SET, and new writes queue behind it meanwhile.
-func (s *sourceRole) Fence(ctx context.Context) error {
+func (s *Primary) Fence(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.conn.exec(ctx, fl.Fence()); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
@@ -55,14 +55,14 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 }
 
 // FenceQueued reports whether Fence's SET super_read_only is waiting for its lock, which blocks all new writes.
-func (s *sourceRole) FenceQueued(ctx context.Context) (bool, error) {
+func (s *Primary) FenceQueued(ctx context.Context) (bool, error) {
 	return s.conn.flavor().FenceQueued(ctx, s.conn.read, s.cfg.Account.User)
 }
 
 // Poison prevents a running server from completing any commit, waiting or new, by requiring more
 // acknowledgements than are possible. It takes 1 ms and needs no lock that a waiting commit holds.
 // ConfigureSource undoes it. It has no effect on commits while semi-sync is off: see Fence.
-func (s *sourceRole) Poison(ctx context.Context) error {
+func (s *Primary) Poison(ctx context.Context) error {
 	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (s *sourceRole) Poison(ctx context.Context) error {
 
 // OpenWrites makes the server writable for clients. It is the last step of a promotion, and does not
 // check whether that is safe.
-func (s *sourceRole) OpenWrites(ctx context.Context) error {
+func (s *Primary) OpenWrites(ctx context.Context) error {
 	if err := s.conn.exec(ctx, s.conn.flavor().OpenWrites()); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *sourceRole) OpenWrites(ctx context.Context) error {
 // implies AFTER_SYNC, an infinite timeout, wait_no_replica ON and the status ON. k = 0 disables waiting,
 // which takes a second with replicas attached. Lowering k releases commits that wait for more
 // acknowledgements, so the caller must record the lower number in the cluster state first.
-func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
+func (s *Primary) ConfigureSource(ctx context.Context, k int) error {
 	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 //
 // Each KILL takes as long as its target thread needs to wake up, which adds up to many seconds for
 // thousands of sessions on a busy host. Idle connections are therefore closed from outside if possible.
-func (s *sourceRole) KillClients(ctx context.Context) error {
+func (s *Primary) KillClients(ctx context.Context) error {
 	p, err := s.conn.connected()
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (s *sourceRole) KillClients(ctx context.Context) error {
 // their SET statements could still take effect. Commits that wait for an acknowledgement cannot be killed
 // and stay; they only write to ha.barrier or change accounts. Any other statement that ignores KILL is
 // tracked until it ends. If such a statement sets super_read_only, the error is ErrAbandoned.
-func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
+func (s *Primary) KillOwnSessions(ctx context.Context) error {
 	p, err := s.conn.connected()
 	if err != nil {
 		return err
@@ -182,14 +182,14 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 // KillDump kills the connections of the replica with this server UUID, and all connections of account
 // if that is not empty. It waits until they are gone, for up to a second. A replica that has not yet
 // requested the binary log is known only by its account. Call LockAccount first, or it will reconnect.
-func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) error {
+func (s *Primary) KillDump(ctx context.Context, replicaUUID, account string) error {
 	return s.endAll(ctx, "connections of replica "+replicaUUID, func() ([]uint64, error) {
 		return s.conn.flavor().DumpSessions(ctx, s.conn.read, replicaUUID, account)
 	})
 }
 
 // endAll calls list repeatedly and kills each session that it returns, until none is left or ctx ends.
-func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
+func (s *Primary) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
 	killSent := make(map[uint64]bool)
 	for {
 		ids, err := list()
@@ -213,7 +213,7 @@ func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uin
 
 // KillReadLocks kills the client sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
 // as mysqldump does, and returns their IDs. Those locks would block writes on a promoted replica.
-func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
+func (s *Primary) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	p, err := s.conn.connected()
 	if err != nil {
 		return nil, err
@@ -224,12 +224,12 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 
 // GlobalLockers names the client sessions whose FLUSH TABLES WITH READ LOCK or similar lock keeps other clients
 // waiting. It returns "" if there are none.
-func (s *statusMonitor) GlobalLockers(ctx context.Context) (string, error) {
+func (s *Monitor) GlobalLockers(ctx context.Context) (string, error) {
 	found, err := s.conn.flavor().GlobalLockers(ctx, s.conn.read, s.cfg.Account.User)
 	return coded.List(found), err
 }
 
 // ReceivingAgents counts the agents that stream this server's binary log to keep their own, unencrypted copy.
-func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
+func (s *Monitor) ReceivingAgents(ctx context.Context) (n int, err error) {
 	return s.conn.flavor().ReceivingAgents(ctx, s.conn.read)
 }

@@ -34,7 +34,7 @@ type barriers struct {
 // acknowledgements throughout. Otherwise the error is ErrUnproven. If ctx ends first, the commit keeps
 // waiting in the server and cannot be killed; with maxBarriers waiting, the error is ErrBusy. It returns
 // ErrReadOnly on a read-only server.
-func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
+func (s *Primary) Barrier(ctx context.Context, epoch, index uint64) error {
 	if s.barriers.waiting.Add(1) > maxBarriers {
 		s.barriers.waiting.Add(-1)
 		return fmt.Errorf("barrier: %w", ErrBusy)
@@ -90,7 +90,7 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 // remind makes an extra commit to ha.barrier if a replica connects while an earlier commit is waiting. A
 // replica never acknowledges a transaction that it received before it turned semi-sync on, and all clients
 // may be queued behind that transaction. Acknowledging any later commit releases them.
-func (s *sourceRole) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
+func (s *Primary) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
 	var seen, reminded uint64 // IDs of the newest Binlog Dump thread that was seen, and of the newest that got an extra commit
 	for began := time.Now(); wait.Sleep(ctx, remindEvery); {
 		if seen > reminded { // the new replica has had one interval to acknowledge, but the commit still waits
@@ -103,7 +103,7 @@ func (s *sourceRole) remind(ctx context.Context, fl flavor.Flavor, epoch, index 
 	}
 }
 
-func (s *sourceRole) reminder(ctx context.Context, epoch, index uint64) {
+func (s *Primary) reminder(ctx context.Context, epoch, index uint64) {
 	defer s.barriers.reminders.Add(-1)
 	p, err := s.conn.connected()
 	if s.barriers.reminders.Add(1) > maxBarriers || err != nil {
@@ -116,7 +116,7 @@ func (s *sourceRole) reminder(ctx context.Context, epoch, index uint64) {
 }
 
 // barrier commits one row to ha.barrier, blocks until the commit is acknowledged, and returns its GTID.
-func (s *sourceRole) barrier(c *conn.Tracker, epoch, index uint64) (gtid string, err error) {
+func (s *Primary) barrier(c *conn.Tracker, epoch, index uint64) (gtid string, err error) {
 	for try := 0; ; try++ {
 		row := s.barriers.next.Add(1) % barrierRows
 		gtid, err = c.Commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))

@@ -135,7 +135,7 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 
 // DisabledEvents counts the scheduled events that are disabled only because they were replicated. It
 // returns 0 once EnableEvents has run on a new primary.
-func (s *eventScheduler) DisabledEvents(ctx context.Context) (n int, err error) {
+func (s *Events) DisabledEvents(ctx context.Context) (n int, err error) {
 	err = s.conn.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
 	if fsutil.Exists(s.expectedEventsPath()) {
 		n = max(n, 1)
@@ -144,13 +144,13 @@ func (s *eventScheduler) DisabledEvents(ctx context.Context) (n int, err error) 
 }
 
 // EventStates returns the state that each event would have if this server were the primary.
-func (s *eventScheduler) EventStates(ctx context.Context) ([]EventState, error) {
+func (s *Events) EventStates(ctx context.Context) ([]EventState, error) {
 	_, states, err := s.resolveEvents(ctx, nil)
 	return states, err
 }
 
 // resolveEvents lists the scheduled events and decides whether each should be enabled on the primary.
-func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
+func (s *Events) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
 	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil || len(events) == 0 {
 		return nil, nil, err
@@ -189,7 +189,7 @@ func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventNa
 }
 
 // EnableEvents calls RestoreEvents and returns only its error. Events whose state is unknown are logged.
-func (s *eventScheduler) EnableEvents(ctx context.Context) error {
+func (s *Events) EnableEvents(ctx context.Context) error {
 	_, err := s.RestoreEvents(ctx)
 	return err
 }
@@ -198,7 +198,7 @@ func (s *eventScheduler) EnableEvents(ctx context.Context) error {
 // the previous primary. It returns the events that stay disabled because that state is unknown.
 // Each change is a commit that waits for acknowledgements. One event that cannot be changed does
 // not hold up the others. The error is ErrReadOnly if the server cannot write.
-func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventState, err error) {
+func (s *Events) RestoreEvents(ctx context.Context) (unknown []EventState, err error) {
 	expected, err := s.expectedEvents()
 	if err != nil {
 		return nil, fmt.Errorf("restore events: %w", err)
@@ -229,14 +229,14 @@ func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventStat
 	return unknown, s.ExpectEvents(ctx, nil)
 }
 
-func (s *eventScheduler) expectedEventsPath() string {
+func (s *Events) expectedEventsPath() string {
 	return filepath.Join(s.cfg.DataDir, expectedEventsFile)
 }
 
 // ExpectEvents stores the states that events have on the external source, for RestoreEvents.
 // The source must be read-only, and this server must have applied all its transactions. A
 // stored state is invalid once the event is altered.
-func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) error {
+func (s *Events) ExpectEvents(ctx context.Context, source []EventState) error {
 	if len(source) == 0 {
 		return removeIfExists(s.expectedEventsPath())
 	}
@@ -259,7 +259,7 @@ func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) 
 	return datadir.WriteDurably(s.expectedEventsPath(), text)
 }
 
-func (s *eventScheduler) expectedEvents() (map[eventName]EventState, error) {
+func (s *Events) expectedEvents() (map[eventName]EventState, error) {
 	text, err := os.ReadFile(s.expectedEventsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -29,7 +29,7 @@ type eventStatement struct {
 
 // loggedEventStates searches the binary logs to find out whether each of the given scheduled events was
 // enabled. It omits an event if the relevant log is encrypted or purged, or if the search times out.
-func (s *eventScheduler) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
+func (s *Events) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
 	if len(events) == 0 {
 		return nil, nil
 	}

@@ -44,7 +44,7 @@ func (n eventRecords) stateOf(e scheduledEvent) (enabled, known bool) {
 	return false, ok && (record.altered > e.altered || record.altered == e.altered && record.settled)
 }
 
-func (s *eventScheduler) readEventRecords(ctx context.Context) (eventRecords, error) {
+func (s *Events) readEventRecords(ctx context.Context) (eventRecords, error) {
 	n := eventRecords{states: make(map[eventName]eventRecord), off: make(map[eventName]bool)}
 	tables, err := s.conn.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *eventScheduler) readEventRecords(ctx context.Context) (eventRecords, er
 
 // RecordEvents records the state of each event on the writable primary, for the next primary. It
 // writes nothing if the recorded states are up to date. Its commits wait for acknowledgements.
-func (s *eventScheduler) RecordEvents(ctx context.Context) error {
+func (s *Events) RecordEvents(ctx context.Context) error {
 	records, err := s.readEventRecords(ctx)
 	if err != nil {
 		return fmt.Errorf("record the states of scheduled events: %w", err)

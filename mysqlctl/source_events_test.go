@@ -31,36 +31,36 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		t.Fatal(states)
 	}
 	time.Sleep(2 * time.Second) // until the notes are final
-	must(t, p.RecordEvents(ctx))
+	must(t, p.Events.RecordEvents(ctx))
 	was := p.MustStatus().Executed
-	must(t, p.RecordEvents(ctx))
-	must(t, p.EnableEvents(ctx)) // nothing to do
+	must(t, p.Events.RecordEvents(ctx))
+	must(t, p.Events.EnableEvents(ctx)) // nothing to do
 	wantSet(t, "noted and enabled already", p.MustStatus().Executed, was)
 	count := func(n *mysqltest.Node, want int) {
 		t.Helper()
-		if got, err := n.DisabledEvents(ctx); err != nil || got != want {
+		if got, err := n.Events.DisabledEvents(ctx); err != nil || got != want {
 			t.Errorf("%d events disabled, %v, want %d", got, err, want)
 		}
 	}
 	mysqltest.CaughtUp(t, x.p, x.r)
 	count(x.p, 0)
 	count(x.r, 4)
-	mustBe(t, x.r.EnableEvents(ctx), mysqlctl.ErrReadOnly)
+	mustBe(t, x.r.Events.EnableEvents(ctx), mysqlctl.ErrReadOnly)
 
 	for range 2 { // there and back
-		must(t, x.p.Fence(ctx))
+		must(t, x.p.Primary.Fence(ctx))
 		mysqltest.CaughtUp(t, x.p, x.r)
-		must(t, x.r.ResetReplica(ctx))
-		must(t, x.p.ConfigureSource(ctx, 0))
+		must(t, x.r.Replica.ResetReplica(ctx))
+		must(t, x.p.Primary.ConfigureSource(ctx, 0))
 		x.p, x.r = x.r, x.p
-		must(t, x.p.OpenWrites(ctx))
-		must(t, x.p.RecordEvents(ctx)) // before the others: what it knows is not lost
-		must(t, x.p.EnableEvents(ctx))
+		must(t, x.p.Primary.OpenWrites(ctx))
+		must(t, x.p.Events.RecordEvents(ctx)) // before the others: what it knows is not lost
+		must(t, x.p.Events.EnableEvents(ctx))
 		count(x.p, 0)
 		was := x.p.MustStatus().Executed
-		must(t, x.p.EnableEvents(ctx))
+		must(t, x.p.Events.EnableEvents(ctx))
 		wantSet(t, "done already", x.p.MustStatus().Executed, was)
-		must(t, x.r.Follow(ctx, x.p.Source(), true))
+		must(t, x.r.Replica.Follow(ctx, x.p.Source(), true))
 		mysqltest.CaughtUp(t, x.p, x.r)
 		count(x.r, 4)
 		if got := look(x.p); got != states {
@@ -74,7 +74,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	}
 	// Those of other sessions, with names that only these can write; what ran once is over.
 	p = x.p
-	must(t, p.RecordEvents(ctx))
+	must(t, p.Events.RecordEvents(ctx))
 	c, err := p.Root.Conn(ctx)
 	must(t, err)
 	for _, s := range []string{
@@ -90,12 +90,12 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	before = p.Rows(rest)
 	mysqltest.CaughtUp(t, x.p, x.r)
 	time.Sleep(1100 * time.Millisecond)
-	must(t, x.p.Fence(ctx))
-	must(t, x.r.ResetReplica(ctx))
-	must(t, x.p.ConfigureSource(ctx, 0))
+	must(t, x.p.Primary.Fence(ctx))
+	must(t, x.r.Replica.ResetReplica(ctx))
+	must(t, x.p.Primary.ConfigureSource(ctx, 0))
 	x.p, x.r = x.r, x.p
-	must(t, x.p.OpenWrites(ctx))
-	must(t, x.p.EnableEvents(ctx))
+	must(t, x.p.Primary.OpenWrites(ctx))
+	must(t, x.p.Events.EnableEvents(ctx))
 	if got := x.p.Rows(rest); got != before {
 		t.Errorf("changed:\n%s\n%s", before, got)
 	}
@@ -104,7 +104,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	}
 	// An event that an operator enables or drops is forgotten.
 	x.p.Exec("ALTER EVENT app.stopped ENABLE", "DROP EVENT app.never", "DROP EVENT app.once")
-	must(t, x.p.RecordEvents(ctx))
+	must(t, x.p.Events.RecordEvents(ctx))
 	if got := x.p.Rows("SELECT * FROM ha.event_off"); strings.TrimSpace(got) != "" {
 		t.Errorf("still noted: %s", got)
 	}
@@ -115,7 +115,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
-	must(t, p.EnsureSchema(ctx, "test"))
+	must(t, p.Tables.EnsureSchema(ctx, "test"))
 	create := func(names ...string) {
 		for _, name := range names {
 			p.Exec("CREATE EVENT app." + name + " ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DO 1")
@@ -131,7 +131,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 		must(t, err)
 	}
 	must(t, unlogged.Close())
-	must(t, p.RecordEvents(ctx))
+	must(t, p.Events.RecordEvents(ctx))
 	p.Exec("ALTER EVENT app.off_and_purged DISABLE")
 	mysqltest.CaughtUp(t, p, r)
 	r.Exec("FLUSH LOCAL BINARY LOGS")
@@ -140,21 +140,21 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	} else {
 		r.Exec("SET GLOBAL binlog_transaction_compression = ON", "STOP REPLICA", "START REPLICA")
 	}
-	logs, err := r.Binlogs()
+	logs, err := r.Binlogs.List()
 	must(t, err)
 	mysqltest.Eventually(t, enough, "the old logs are purged", func() bool { // MariaDB keeps a log until its next checkpoint
-		err := r.PurgeTo(ctx, logs[len(logs)-1].Name)
-		left, _ := r.Binlogs()
+		err := r.Binlogs.PurgeTo(ctx, logs[len(logs)-1].Name)
+		left, _ := r.Binlogs.List()
 		return err == nil && len(left) == 1
 	})
 	p.Exec("ALTER EVENT app.off_after_note DISABLE", "CREATE EVENT app.replica_side ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
 	create("fresh")
 	mysqltest.CaughtUp(t, p, r)
 
-	must(t, r.ExpectEvents(ctx, []mysqlctl.EventState{{Schema: "app", Name: "on_at_source", Enabled: true}, {Schema: "app", Name: "off_at_source"}}))
-	must(t, r.ResetReplica(ctx))
-	must(t, r.OpenWrites(ctx))
-	unknown, err := r.RestoreEvents(ctx)
+	must(t, r.Events.ExpectEvents(ctx, []mysqlctl.EventState{{Schema: "app", Name: "on_at_source", Enabled: true}, {Schema: "app", Name: "off_at_source"}}))
+	must(t, r.Replica.ResetReplica(ctx))
+	must(t, r.Primary.OpenWrites(ctx))
+	unknown, err := r.Events.RestoreEvents(ctx)
 	must(t, err)
 	if len(unknown) != 1 || unknown[0].String() != "app.off_and_purged" {
 		t.Errorf("unknown: %v", unknown)
@@ -163,7 +163,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	if got := r.Rows(enabled); got != "fresh\nnoted\non_at_source\n" {
 		t.Errorf("not disabled:\n%s", got)
 	}
-	if n, err := r.DisabledEvents(ctx); n != 0 || err != nil {
+	if n, err := r.Events.DisabledEvents(ctx); n != 0 || err != nil {
 		t.Errorf("%d events still wait, %v", n, err)
 	}
 }
@@ -172,7 +172,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 func TestEventsDoNotWriteWhileReadOnly(t *testing.T) {
 	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--event-scheduler=ON") })[0]
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	n.Exec("CREATE TABLE app.ticks (id INT AUTO_INCREMENT PRIMARY KEY)", "CREATE EVENT app.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO app.ticks VALUES ()")
 	ticks := func() string { return n.Value("SELECT COUNT(*) FROM app.ticks") }
 	runs := func() {
@@ -189,13 +189,13 @@ func TestEventsDoNotWriteWhileReadOnly(t *testing.T) {
 		}
 	}
 	runs()
-	must(t, n.Fence(ctx))
+	must(t, n.Primary.Fence(ctx))
 	rests("fenced")
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	runs()
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx))
 	rests("restarted")
-	must(t, n.OpenWrites(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
 	runs()
 }

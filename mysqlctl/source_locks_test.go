@@ -69,7 +69,7 @@ func TestKillReadLocks(t *testing.T) {
 					return p.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND ID = "+id) == "1"
 				})
 			}
-			if ids, err := p.KillReadLocks(ctx); len(ids) != c.killed || err != nil {
+			if ids, err := p.Primary.KillReadLocks(ctx); len(ids) != c.killed || err != nil {
 				t.Fatalf("killed %v, %v; want %d sessions", ids, err, c.killed)
 			}
 			for _, write := range []string{"REPLACE INTO app.held VALUES (1)", "DELETE FROM app.myisam"} {
@@ -97,7 +97,7 @@ func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 		})
 	}
 	for range 200 {
-		if ids, err := p.KillReadLocks(ctx); len(ids) > 0 || err != nil {
+		if ids, err := p.Primary.KillReadLocks(ctx); len(ids) > 0 || err != nil {
 			t.Fatalf("killed %v, %v", ids, err)
 		}
 	}
@@ -121,7 +121,7 @@ func TestKillReadLocksFindsBusySession(t *testing.T) {
 			}
 			mysqltest.DiscardSession(conn)
 		})
-		if ids, err := p.KillReadLocks(ctx); len(ids) != 1 || err != nil {
+		if ids, err := p.Primary.KillReadLocks(ctx); len(ids) != 1 || err != nil {
 			t.Fatalf("round %d: killed %v, %v", round, ids, err)
 		}
 		reader.Wait()

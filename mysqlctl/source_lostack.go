@@ -31,7 +31,7 @@ const (
 type lostAcks struct{ searching atomic.Bool }
 
 // repeatLostAck runs in the background, if a commit has waited for a while although a replica acknowledges.
-func (s *statusMonitor) repeatLostAck(fl flavor.Flavor, st *Status) {
+func (s *Monitor) repeatLostAck(fl flavor.Flavor, st *Status) {
 	if fl.Has(flavor.LogsBehindWaiters) || st.WaitingFor < lostAckAfter || !st.hasAckers() || !s.lostAcks.searching.CompareAndSwap(false, true) {
 		return
 	}
@@ -47,7 +47,7 @@ func (s *statusMonitor) repeatLostAck(fl flavor.Flavor, st *Status) {
 
 // acknowledgeHeld acknowledges the whole binary log if a semi-sync replica had all of it when it connected. It
 // reads the end of the log first, so that the position covers no transaction that was written after the check.
-func (s *statusMonitor) acknowledgeHeld(ctx context.Context, fl flavor.Flavor) error {
+func (s *Monitor) acknowledgeHeld(ctx context.Context, fl flavor.Flavor) error {
 	files, err := s.files.binlogFiles()
 	if err != nil || len(files) == 0 {
 		return err

@@ -16,11 +16,11 @@ func TestLostAcknowledgementIsRepeated(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	must(t, r.SetReplicaAck(ctx, false))
+	must(t, r.Replica.SetReplicaAck(ctx, false))
 	first := p.InsertWaiting("first group")
-	must(t, r.WaitReceived(ctx, p.MustStatus().Executed))
+	must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
 	second := p.InsertWaiting("second group")
-	must(t, r.WaitReceived(ctx, p.MustStatus().Executed))
+	must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
 	stillWait := func(n int) {
 		t.Helper()
 		for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -37,7 +37,7 @@ func TestLostAcknowledgementIsRepeated(t *testing.T) {
 	for p.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'INSERT%'") != "3" && ctx.Err() == nil {
 		time.Sleep(10 * time.Millisecond)
 	}
-	must(t, r.SetReplicaAck(ctx, true))
+	must(t, r.Replica.SetReplicaAck(ctx, true))
 	mysqltest.Eventually(t, enough, "the replica is connected", func() bool { // Status would already release the commits
 		return p.Value("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'Rpl_semi_sync_master_clients'") == "1"
 	})

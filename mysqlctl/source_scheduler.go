@@ -59,12 +59,12 @@ func startsPaused(fl flavor.Flavor, configured map[string]string) bool {
 }
 
 // SchedulerPaused reports whether the event scheduler is off only until the server accepts writes.
-func (s *sourceRole) SchedulerPaused() bool {
+func (s *Primary) SchedulerPaused() bool {
 	return !s.conn.flavor().Has(flavor.SuperReadOnly) && s.scheduler.get(s.cfg.DataDir)
 }
 
 // pauseScheduler stops the event scheduler of a server that has become read-only.
-func (s *sourceRole) pauseScheduler(ctx context.Context) error {
+func (s *Primary) pauseScheduler(ctx context.Context) error {
 	if s.conn.flavor().Has(flavor.SuperReadOnly) {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (s *sourceRole) pauseScheduler(ctx context.Context) error {
 }
 
 // resumeScheduler undoes pauseScheduler on a server that accepts writes.
-func (s *sourceRole) resumeScheduler(ctx context.Context) error {
+func (s *Primary) resumeScheduler(ctx context.Context) error {
 	if !s.SchedulerPaused() {
 		return nil
 	}

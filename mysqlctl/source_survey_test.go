@@ -28,19 +28,19 @@ func TestSurveySessions(t *testing.T) {
 	}
 	clean, variable := session("DO 1"), session("SELECT 1 INTO @`ä b`")
 	locks := []uint32{session("DO GET_LOCK('a', 0)"), session("HANDLER app.held OPEN")}
-	found, err := p.SurveySessions(ctx)
+	found, err := p.Primary.SurveySessions(ctx)
 	must(t, err)
 	if slices.Sort(found.Locks); !slices.Equal(found.Locks, locks) || found.Variables[clean] != nil || !reflect.DeepEqual(found.Variables[variable], []string{"ä b"}) {
 		t.Errorf("found %+v, want locks of %v and a variable of %d", found, locks, variable)
 	}
-	found, err = p.SurveySessions(ctx, clean, variable, locks[1])
+	found, err = p.Primary.SurveySessions(ctx, clean, variable, locks[1])
 	if err != nil || !slices.Equal(found.Locks, locks[1:]) || !reflect.DeepEqual(found.Variables, map[uint32][]string{variable: {"ä b"}}) {
 		t.Errorf("three sessions: %+v, %v", found, err)
 	}
 
 	fails := func(want string) {
 		t.Helper()
-		if _, err := p.SurveySessions(ctx); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := p.Primary.SurveySessions(ctx); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
@@ -76,7 +76,7 @@ func BenchmarkSurveySessions(b *testing.B) {
 	for name, ids := range map[string][]uint32{"all": nil, "20": ids[500:520]} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if found, err := p.SurveySessions(b.Context(), ids...); err != nil || len(found.Variables) < 20 {
+				if found, err := p.Primary.SurveySessions(b.Context(), ids...); err != nil || len(found.Variables) < 20 {
 					b.Fatal(len(found.Variables), err)
 				}
 			}

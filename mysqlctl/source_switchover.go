@@ -14,7 +14,7 @@ import (
 const positionPoll = 2 * time.Millisecond
 
 // WaitReceived waits until the server has received or executed the set, or ctx ends.
-func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
+func (s *Replica) WaitReceived(ctx context.Context, set gtid.Set) error {
 	for {
 		pos, err := s.Position(ctx)
 		if err != nil || pos.All().Contains(set) {
@@ -28,7 +28,7 @@ func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
 
 // WaitExecuted waits until the server has executed the set and its rows are visible, or ctx ends. It returns
 // what the server has executed.
-func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (s *Replica) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	fl := s.conn.flavor()
 	for {
 		executed, committing, err := fl.Committing(ctx, s.conn.read)
@@ -50,7 +50,7 @@ type Blocker = flavor.Blocker
 // statements (DML, DDL, SELECT FOR UPDATE) and commits that wait for an acknowledgement. It does not wait
 // for sessions queued behind it, idle open transactions, a global read lock or plain reads. The agent's
 // sessions and replication threads are omitted.
-func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
+func (s *Primary) Blockers(ctx context.Context) ([]Blocker, error) {
 	out, err := s.conn.flavor().Blockers(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
 		return nil, fmt.Errorf("list blocking sessions: %w", err)
@@ -60,6 +60,6 @@ func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
 
 // SurveySessions returns the state that sessions cannot see themselves, which routers need in order to move them.
 // Without connection IDs it surveys all sessions, which is slow if there are thousands.
-func (s *sourceRole) SurveySessions(ctx context.Context, ids ...uint32) (flavor.SessionSurvey, error) {
+func (s *Primary) SurveySessions(ctx context.Context, ids ...uint32) (flavor.SessionSurvey, error) {
 	return s.conn.flavor().Survey(ctx, s.conn.read, ids)
 }

@@ -19,14 +19,14 @@ func TestWaitExecuted(t *testing.T) {
 	p := mysqltest.Primary(t, 1, nodes...)
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, p.Insert(ctx, "one"))
-	have, err := nodes[1].WaitExecuted(ctx, p.MustStatus().Executed)
+	have, err := nodes[1].Replica.WaitExecuted(ctx, p.MustStatus().Executed)
 	must(t, err)
 	if !have.Contains(p.MustStatus().Executed) {
 		t.Errorf("has %s", have)
 	}
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := nodes[1].WaitExecuted(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := nodes[1].Replica.WaitExecuted(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("for what never comes: %v", err)
 	}
 }
@@ -39,19 +39,19 @@ func TestWaitExecutedWaitsForTheCommit(t *testing.T) {
 	ctx := mysqltest.Ctx(t, enough)
 	mysqltest.CaughtUp(t, p, replica)
 	before := p.MustStatus().Executed
-	must(t, replica.ConfigureSource(ctx, 1))
+	must(t, replica.Primary.ConfigureSource(ctx, 1))
 	must(t, p.Insert(ctx, "one"))
 	mysqltest.Eventually(t, enough, "the applier's commit waits", func() bool {
 		return replica.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'") != "0"
 	})
 	set := p.MustStatus().Executed
-	if _, err := replica.WaitExecuted(mysqltest.Ctx(t, time.Second), set); err == nil {
+	if _, err := replica.Replica.WaitExecuted(mysqltest.Ctx(t, time.Second), set); err == nil {
 		t.Errorf("the wait for %s ended while the replica had %s rows", set, replica.Value("SELECT COUNT(*) FROM app.t"))
 	}
-	_, err := replica.WaitExecuted(ctx, before)
+	_, err := replica.Replica.WaitExecuted(ctx, before)
 	must(t, err)
-	must(t, replica.ConfigureSource(ctx, 0))
-	_, err = replica.WaitExecuted(ctx, set)
+	must(t, replica.Primary.ConfigureSource(ctx, 0))
+	_, err = replica.Replica.WaitExecuted(ctx, set)
 	must(t, err)
 	if rows := replica.Value("SELECT COUNT(*) FROM app.t"); rows != "1" {
 		t.Errorf("the replica has %s rows", rows)
@@ -63,16 +63,16 @@ func TestWaitReceived(t *testing.T) {
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
 	mysqltest.CaughtUp(t, p, r)
-	must(t, r.StopApplier(ctx))
+	must(t, r.Replica.StopApplier(ctx))
 	must(t, p.Insert(ctx, "received"))
 	all := p.MustStatus().Executed
-	must(t, r.WaitReceived(ctx, all))
+	must(t, r.Replica.WaitReceived(ctx, all))
 	if r.MustStatus().Executed.Contains(all) {
 		t.Error("the row was executed, too")
 	}
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if err := r.WaitReceived(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
+	if err := r.Replica.WaitReceived(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("for what never comes: %v", err)
 	}
 }
@@ -103,8 +103,8 @@ func TestReadersAreNotWaitingCommits(t *testing.T) {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'waiting for handler commit'") != "0"
 	})
 	for range 30 {
-		must(t, r.FlushBinlog(ctx))
-		must(t, r.Fence(ctx))
+		must(t, r.Binlogs.FlushBinlog(ctx))
+		must(t, r.Primary.Fence(ctx))
 	}
 }
 
@@ -116,14 +116,14 @@ func TestFlushBinlog(t *testing.T) {
 	ctx := mysqltest.Ctx(t, enough)
 	before := nodes[1].Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'")
 	executed := nodes[1].MustStatus().Executed
-	must(t, nodes[1].FlushBinlog(ctx))
+	must(t, nodes[1].Binlogs.FlushBinlog(ctx))
 	if after := nodes[1].Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'"); after == before {
 		t.Errorf("%s binary logs, as before", after)
 	}
 	if now := nodes[1].MustStatus().Executed; !now.Equal(executed) {
 		t.Errorf("it made transactions: %s became %s", executed, now)
 	}
-	if err := p.FlushBinlog(ctx); !errors.Is(err, mysqlctl.ErrWaitingCommits) {
+	if err := p.Binlogs.FlushBinlog(ctx); !errors.Is(err, mysqlctl.ErrWaitingCommits) {
 		t.Errorf("on a primary: %v", err)
 	}
 }
@@ -187,12 +187,12 @@ func TestBlockers(t *testing.T) {
 			}
 			short, cancel := context.WithTimeout(ctx, timeout)
 			began := time.Now()
-			err = p.Fence(short)
+			err = p.Primary.Fence(short)
 			cancel()
 			if took := time.Since(began); (err == nil) != tc.fenced || took > timeout+time.Second {
 				t.Errorf("fence: %v after %s", err, took)
 			}
-			bs, lookErr := p.Blockers(ctx)
+			bs, lookErr := p.Primary.Blockers(ctx)
 			must(t, lookErr)
 			switch {
 			case tc.want == "" && len(bs) > 0, tc.want != "" && (len(bs) != 1 || bs[0].What != tc.want || !strings.HasPrefix(bs[0].User, "root@") || bs[0].For < 200*time.Millisecond && tc.hang != ""):
@@ -207,18 +207,18 @@ func TestBlockers(t *testing.T) {
 				t.Errorf("super_read_only is %s", ro)
 			}
 			if tc.fenced {
-				must(t, p.OpenWrites(ctx))
+				must(t, p.Primary.OpenWrites(ctx))
 			}
 			p.Exec("KILL " + id) // its locks go with it
 			<-hung
 			mysqltest.Eventually(t, enough, "writes work", func() bool { return p.Insert(ctx, "after "+tc.name) == nil })
 		})
 	}
-	_, err = nodes[1].SealReplica(ctx)
+	_, err = nodes[1].Replica.SealReplica(ctx)
 	must(t, err)
 	p.InsertWaiting("waits")
 	p.InsertWaiting("waits behind it")
-	bs, err := p.Blockers(ctx)
+	bs, err := p.Primary.Blockers(ctx)
 	must(t, err)
 	for _, b := range bs {
 		if t.Log(b); b.What != flavor.BlockerCommit || !strings.HasPrefix(b.User, mysqltest.AppUser) {

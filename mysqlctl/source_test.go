@@ -53,7 +53,7 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	mysqltest.Eventually(t, enough, "silence of the source", func() bool { return nodes[1].MustStatus().Replica.HeartbeatAge > time.Second })
 	p.Thaw()
 
-	_, err := nodes[1].SealReplica(ctx)
+	_, err := nodes[1].Replica.SealReplica(ctx)
 	must(t, err)
 	p.InsertWaiting("one")
 	go func() { _, _ = p.Root.ExecContext(t.Context(), "FLUSH BINARY LOGS") }() // hangs, and holds locks
@@ -72,7 +72,7 @@ func TestChecksReportUnsafeSettings(t *testing.T) {
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.1', SOURCE_DELAY=10, SOURCE_AUTO_POSITION=1",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.2' FOR CHANNEL 'two'",
 		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", mysqltest.ByFlavor(t, "SET GLOBAL offline_mode = ON", "SET GLOBAL gtid_strict_mode = OFF"))
-	problems, err := n.Checks(mysqltest.Ctx(t, enough))
+	problems, err := n.Monitor.Checks(mysqltest.Ctx(t, enough))
 	must(t, err)
 	found := fmt.Sprint(problems)
 	for _, code := range []string{"HA-SYNC-BINLOG", "HA-FLUSH-LOG", "HA-SYNC-RELAY", "HA-WAIT-NO-REPLICA", "HA-CHANNELS", "HA-DELAY", "HA-FILTER",
@@ -81,7 +81,7 @@ func TestChecksReportUnsafeSettings(t *testing.T) {
 			t.Errorf("%s is not in %s", code, found)
 		}
 	}
-	mustBe(t, n.Follow(mysqltest.Ctx(t, enough), n.Source(), true), mysqlctl.ErrChannels)
+	mustBe(t, n.Replica.Follow(mysqltest.Ctx(t, enough), n.Source(), true), mysqlctl.ErrChannels)
 }
 
 // watch reads a server's status regularly until stop is called, as its agent does.
@@ -91,7 +91,7 @@ func watch(t *testing.T, n *mysqltest.Node) (stop func()) {
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			_, _ = n.Status(ctx)
+			_, _ = n.Monitor.Status(ctx)
 		}
 	})
 	return func() { cancel(); polling.Wait() }
@@ -103,8 +103,8 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "acknowledged"))
-	must(t, r.SetReplicaAck(ctx, true)) // already so
-	must(t, r.SetReplicaAck(ctx, false))
+	must(t, r.Replica.SetReplicaAck(ctx, true)) // already so
+	must(t, r.Replica.SetReplicaAck(ctx, false))
 	if st := r.MustStatus(); st.ReplicaAck || st.Replica.IOState != "Yes" {
 		t.Fatalf("acks after SetReplicaAck(false): %+v", st)
 	}
@@ -115,7 +115,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	t.Run("fence", func(t *testing.T) {
 		short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 		defer cancel()
-		within(t, 300*time.Millisecond+mysqlctl.KillGrace, "fence that fails", func() { mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced) })
+		within(t, 300*time.Millisecond+mysqlctl.KillGrace, "fence that fails", func() { mustBe(t, p.Primary.Fence(short), mysqlctl.ErrNotFenced) })
 		if n := p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super%' AND PROCESSLIST_USER = 'ha_agent'"); n != "0" {
 			t.Error("the SET is still in the server")
 		}
@@ -127,14 +127,14 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		longer, endFirst := context.WithCancel(ctx)
 		defer endFirst()
 		first := make(chan error, 1)
-		go func() { first <- p.Fence(longer) }()
+		go func() { first <- p.Primary.Fence(longer) }()
 		mysqltest.Eventually(t, enough, "the first fence waits", func() bool {
-			queued, err := p.FenceQueued(ctx)
+			queued, err := p.Primary.FenceQueued(ctx)
 			return err == nil && queued
 		})
 		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
-		mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced) // though MySQL already shows the variable as on
+		mustBe(t, p.Primary.Fence(short), mysqlctl.ErrNotFenced) // though MySQL already shows the variable as on
 		endFirst()
 		mustBe(t, <-first, mysqlctl.ErrNotFenced)
 	})
@@ -142,12 +142,12 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 		defer cancel()
 		mustBe(t, p.Stop(short), mysqlctl.ErrWaitingCommits)
-		mustBe(t, p.Follow(short, r.Source(), true), mysqlctl.ErrNotFenced)
+		mustBe(t, p.Replica.Follow(short, r.Source(), true), mysqlctl.ErrNotFenced)
 	})
 	t.Run("poison", func(t *testing.T) {
 		mysqltest.SkipOnMariaDB(t, "it waits for one acknowledgement only")
-		within(t, unblocked, "poison", func() { must(t, p.Poison(ctx)) })
-		must(t, r.SetReplicaAck(ctx, true))
+		within(t, unblocked, "poison", func() { must(t, p.Primary.Poison(ctx)) })
+		must(t, r.Replica.SetReplicaAck(ctx, true))
 		if st := p.MustStatus(); st.Source.WaitForCount != 100 || st.Waiting != 2 {
 			t.Errorf("poisoned: %+v, waiting %d", st.Source, st.Waiting)
 		}
@@ -159,7 +159,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 				return d.SemiSync == want.SemiSync && d.ReplicaUUID == want.ReplicaUUID
 			})
 		})
-		must(t, p.KillClients(ctx))
+		must(t, p.Primary.KillClients(ctx))
 		for _, a := range []<-chan error{answer, behind} {
 			select {
 			case err := <-a:
@@ -177,19 +177,19 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	})
 	// Back to k=1. The row that waits was received while the replica did not
 	// acknowledge: only a barrier lets it go.
-	must(t, r.SetReplicaAck(ctx, true))
-	must(t, p.ConfigureSource(ctx, 1))
+	must(t, r.Replica.SetReplicaAck(ctx, true))
+	must(t, p.Primary.ConfigureSource(ctx, 1))
 	defer watch(t, p)()
-	must(t, p.Barrier(ctx, 7, 8))
+	must(t, p.Primary.Barrier(ctx, 7, 8))
 	mysqltest.Eventually(t, enough, "all acknowledged", func() bool { return p.MustStatus().Waiting == 0 })
 	if got := p.Value("SELECT CONCAT(epoch, ' ', token) FROM ha.barrier"); got != "7 8" {
 		t.Errorf("barrier row %q", got)
 	}
-	must(t, p.Fence(ctx))
+	must(t, p.Primary.Fence(ctx))
 	if err := p.Insert(ctx, "fenced"); mysqltest.ErrorNumber(err) != 1290 {
 		t.Errorf("write on a fenced server: %v", err)
 	}
-	mustBe(t, p.Barrier(ctx, 7, 9), mysqlctl.ErrReadOnly)
+	mustBe(t, p.Primary.Barrier(ctx, 7, 9), mysqlctl.ErrReadOnly)
 	mysqltest.CaughtUp(t, p, r)
 	if a, b := p.Rows("SELECT * FROM app.t"), r.Rows("SELECT * FROM app.t"); a != b || !strings.Contains(a, "waits behind it") {
 		t.Errorf("rows differ:\n%s\n%s", a, b)
@@ -199,13 +199,13 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 func TestBarriersWaitConcurrently(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, enough)
-	must(t, p.ConfigureSource(ctx, 1))
+	must(t, p.Primary.ConfigureSource(ctx, 1))
 	var wg sync.WaitGroup
 	errs := make([]error, 5)
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for i := range errs {
-		wg.Go(func() { errs[i] = p.Barrier(waiting, 1, uint64(i)) })
+		wg.Go(func() { errs[i] = p.Primary.Barrier(waiting, 1, uint64(i)) })
 	}
 	mysqltest.Eventually(t, enough, "four wait", func() bool { return p.MustStatus().Waiting == 4 })
 	cancel()
@@ -223,13 +223,13 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 	}
 	// The next agent ends none of them, and does not hang on them.
 	next := mysqlctl.New(p.Config, mysqltest.Logger(t))
-	defer next.Close()
+	defer next.Connections.Close()
 	_, err := next.Adopt(ctx)
 	must(t, err)
-	must(t, next.KillOwnSessions(ctx))
-	must(t, next.ConfigureSource(ctx, 0)) // all go
+	must(t, next.Primary.KillOwnSessions(ctx))
+	must(t, next.Primary.ConfigureSource(ctx, 0)) // all go
 	mysqltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
-	must(t, next.Barrier(ctx, 2, 1))
+	must(t, next.Primary.Barrier(ctx, 2, 1))
 }
 
 // A commit that was flushed before semi-sync was enabled, and ends afterwards, counts as unacknowledged.
@@ -256,10 +256,10 @@ func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
 	late := int64(0)
 	rounds := 0
 	for ; rounds < 20 && late == 0; rounds++ { // one late commit in some 40 rounds
-		must(t, p.ConfigureSource(ctx, 0))
-		must(t, p.ConfigureSource(ctx, 1))
+		must(t, p.Primary.ConfigureSource(ctx, 0))
+		must(t, p.Primary.ConfigureSource(ctx, 1))
 		told := noTx()
-		must(t, p.Barrier(ctx, 1, uint64(rounds)))
+		must(t, p.Primary.Barrier(ctx, 1, uint64(rounds)))
 		through := noTx()
 		late += through - told
 		for range 5 {
@@ -282,14 +282,14 @@ func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 	_, err = lock.ExecContext(ctx, "LOCK TABLES app.t WRITE") // super_read_only waits for it
 	must(t, err)
 	early := make(chan error, 1)
-	go func() { early <- p.Fence(context.WithoutCancel(ctx)) }()
+	go func() { early <- p.Primary.Fence(context.WithoutCancel(ctx)) }()
 	pending := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super%' AND PROCESSLIST_USER = 'ha_agent'"
 	mysqltest.Eventually(t, enough, "the SET waits", func() bool { return p.Value(pending) == "1" })
 	next := mysqlctl.New(p.Config, mysqltest.Logger(t))
-	defer next.Close()
+	defer next.Connections.Close()
 	_, err = next.Adopt(ctx)
 	must(t, err)
-	must(t, next.KillOwnSessions(ctx))
+	must(t, next.Primary.KillOwnSessions(ctx))
 	if got := p.Value(pending); got != "0" {
 		t.Errorf("%s still wait", got)
 	}
@@ -333,27 +333,27 @@ func TestConfigureSourceEnablesAndDisables(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "both"))
 	if mysqltest.OnMariaDB(t) {
-		mustBe(t, p.ConfigureSource(ctx, 2), mysqlctl.ErrUnsupported)
+		mustBe(t, p.Primary.ConfigureSource(ctx, 2), mysqlctl.ErrUnsupported)
 	} else {
-		_, err := nodes[2].SealReplica(ctx)
+		_, err := nodes[2].Replica.SealReplica(ctx)
 		must(t, err)
 		answer := p.InsertWaiting("one of two")
-		must(t, p.ConfigureSource(ctx, 2)) // again: changes nothing
+		must(t, p.Primary.ConfigureSource(ctx, 2)) // again: changes nothing
 		if st := p.MustStatus(); st.Waiting != 1 {
 			t.Fatalf("%d wait", st.Waiting)
 		}
-		must(t, p.ConfigureSource(ctx, 1))
+		must(t, p.Primary.ConfigureSource(ctx, 1))
 		must(t, <-answer)
 	}
 	for _, setting := range []string{"wait_no_replica = OFF", "timeout = 1000", "wait_point = AFTER_COMMIT"} {
 		if p.Exec("SET GLOBAL rpl_semi_sync_source_" + setting); p.MustStatus().Source.Enforced() {
 			t.Errorf("with %s commits count as waiting", setting)
 		}
-		if must(t, p.ConfigureSource(ctx, 1)); !p.MustStatus().Source.Enforced() {
+		if must(t, p.Primary.ConfigureSource(ctx, 1)); !p.MustStatus().Source.Enforced() {
 			t.Errorf("%s is not repaired", setting)
 		}
 	}
-	must(t, p.ConfigureSource(ctx, 0))
+	must(t, p.Primary.ConfigureSource(ctx, 0))
 	if st := p.MustStatus(); st.Source.Enabled || st.Source.On {
 		t.Errorf("still on: %+v", st.Source)
 	}
@@ -369,7 +369,7 @@ func TestStatementsPastTheirDeadlineAreGone(t *testing.T) {
 	must(t, err)
 	for range 3 {
 		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-		err = p.Fence(short)
+		err = p.Primary.Fence(short)
 		cancel()
 		mustBe(t, err, mysqlctl.ErrNotFenced)
 		mustBe(t, err, context.DeadlineExceeded)
@@ -388,12 +388,12 @@ func TestStatementsPastTheirDeadlineAreGone(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced)
+	mustBe(t, p.Primary.Fence(short), mysqlctl.ErrNotFenced)
 	p.MustStatus()
 	_, err = lock.ExecContext(ctx, "UNLOCK TABLES")
 	must(t, err)
-	must(t, p.Fence(ctx))
-	must(t, p.KillClients(ctx))
+	must(t, p.Primary.Fence(ctx))
+	must(t, p.Primary.KillClients(ctx))
 	mysqltest.Eventually(t, enough, "clients gone", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_USER = 'app'") == "0"
 	})
@@ -410,8 +410,8 @@ func TestRelaySyncFollowsTheAckFlag(t *testing.T) {
 	r := nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	for _, ack := range []bool{false, true, false} {
-		must(t, r.SetReplicaAck(ctx, !ack)) // so that there is something to do
-		must(t, r.SetReplicaAck(ctx, ack))
+		must(t, r.Replica.SetReplicaAck(ctx, !ack)) // so that there is something to do
+		must(t, r.Replica.SetReplicaAck(ctx, ack))
 		want := "10000"
 		if ack {
 			want = "1"
@@ -422,7 +422,7 @@ func TestRelaySyncFollowsTheAckFlag(t *testing.T) {
 	}
 	must(t, r.Kill(ctx))
 	must(t, r.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	if got := r.Value("SELECT @@global.sync_relay_log"); got != "10000" {
 		t.Errorf("after a start sync_relay_log is %s", got)
 	}
@@ -455,13 +455,13 @@ func TestFenceAfterKillingClients(t *testing.T) {
 			return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'") == fmt.Sprint(slow)
 		})
 		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-		mustBe(t, p.Fence(short), mysqlctl.ErrNotFenced)
+		mustBe(t, p.Primary.Fence(short), mysqlctl.ErrNotFenced)
 		cancel()
-		must(t, p.KillClients(ctx))
-		if err := p.Fence(ctx); err != nil {
+		must(t, p.Primary.KillClients(ctx))
+		if err := p.Primary.Fence(ctx); err != nil {
 			t.Errorf("round %d: %v", round, err)
 		}
-		must(t, p.OpenWrites(ctx))
+		must(t, p.Primary.OpenWrites(ctx))
 		clients.Wait()
 	}
 }
@@ -476,7 +476,7 @@ func TestDisablingSemiSyncIsNotInterrupted(t *testing.T) {
 	defer cancel()
 	began := time.Now()
 	done := make(chan error, 1)
-	go func() { done <- p.ConfigureSource(short, 0) }()
+	go func() { done <- p.Primary.ConfigureSource(short, 0) }()
 	mysqltest.Eventually(t, enough, "the SET has begun", func() bool {
 		return len(done) > 0 || p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL%enabled%OFF%'") != "0"
 	})

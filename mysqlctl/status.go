@@ -59,7 +59,7 @@ type Problem struct {
 }
 
 // Status reads the server's state in one round trip. Commits that wait for an acknowledgement do not block it.
-func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
+func (s *Monitor) Status(ctx context.Context) (Status, error) {
 	info, raw, err := s.conn.queryStatus(ctx)
 	if err != nil {
 		return Status{}, err
@@ -100,7 +100,7 @@ func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 
 // queryStatus reads the server's status. If a semi-sync plugin has been installed or uninstalled since the last
 // call, it detects the server's features again and repeats the query.
-func (s *connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, error) {
+func (s *Connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, error) {
 	s.mu.Lock()
 	p, info := s.pool, s.info
 	s.mu.Unlock()

@@ -46,7 +46,7 @@ const (
 )
 
 // SyncTime returns the median sync time of the recent probes, or 0 if there are too few.
-func (s *statusMonitor) SyncTime() time.Duration {
+func (s *Monitor) SyncTime() time.Duration {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	if len(s.disk.syncs) < syncsKnown {
@@ -59,7 +59,7 @@ func (s *statusMonitor) SyncTime() time.Duration {
 // ProbeDisk tests the file systems of the data directory and the binary log by writing and syncing one
 // block, which it reuses each time. It returns ErrDiskFull, ErrDiskReadOnly or ErrDataRemoved for those
 // conditions, ErrDiskHung if ctx ends first, and ErrDiskWait if mysqld still waits although space was freed.
-func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
+func (s *Monitor) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
 		s.disk.mu.Unlock()
@@ -99,7 +99,7 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 // mysqld retries only after a minute, however soon space is freed, and only killing it ends the wait.
 // Commits are not counted if one of them reports waiting for an acknowledgement. A server that cannot be
 // queried, or is older than 8.0.22 and so has no error log table, counts as healthy.
-func (s *statusMonitor) checkDiskWait(ctx context.Context) error {
+func (s *Monitor) checkDiskWait(ctx context.Context) error {
 	fl := s.conn.flavor()
 	stalls, err := fl.Stalls(ctx, s.conn.read)
 	held, what := stalls.Longest, "commits have been"

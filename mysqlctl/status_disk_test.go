@@ -45,7 +45,7 @@ func seenToWait(t *testing.T, n *mysqltest.Node) {
 	t.Helper()
 	var err error
 	mysqltest.Eventually(t, 10*time.Second, "seen", func() bool {
-		err = n.ProbeDisk(t.Context())
+		err = n.Monitor.ProbeDisk(t.Context())
 		return err != nil
 	})
 	mustBe(t, err, mysqlctl.ErrDiskWait)
@@ -71,12 +71,12 @@ func TestDiskWaitOfCommits(t *testing.T) {
 		answer <- err
 	}()
 	mysqltest.Eventually(t, enough, "commit waits", func() bool { return n.MustStatus().WaitingFor > 300*time.Millisecond })
-	mustBe(t, n.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
+	mustBe(t, n.Monitor.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
 	give()
 	seenToWait(t, n)
 	// Every probe reports it, because the caller acts only if it persists.
 	for i := range 200 {
-		if err := n.ProbeDisk(ctx); !errors.Is(err, mysqlctl.ErrDiskWait) {
+		if err := n.Monitor.ProbeDisk(ctx); !errors.Is(err, mysqlctl.ErrDiskWait) {
 			t.Fatalf("probe %d: %v", i, err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestDiskWaitOfCommits(t *testing.T) {
 	must(t, n.Server.Start(ctx))
 	n.Exec("SET GLOBAL super_read_only = OFF, GLOBAL read_only = OFF")
 	must(t, n.Insert(ctx, "there is room again"))
-	must(t, n.ProbeDisk(ctx))
+	must(t, n.Monitor.ProbeDisk(ctx))
 }
 
 // The binary log is not rotated on a nearly full disk: the statement would hang and ignore KILL.
@@ -101,9 +101,9 @@ func TestFlushBinlogRefusedOnFullDisk(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, n.Server.Start(ctx))
 	fill()
-	mustBe(t, n.FlushBinlog(ctx), mysqlctl.ErrDiskFull)
+	mustBe(t, n.Binlogs.FlushBinlog(ctx), mysqlctl.ErrDiskFull)
 	give()
-	must(t, n.ProbeDisk(ctx)) // nothing waits
+	must(t, n.Monitor.ProbeDisk(ctx)) // nothing waits
 }
 
 // A receiver also stalls for a minute after the relay log's disk was full.
@@ -117,7 +117,7 @@ func TestDiskWaitOfReceiver(t *testing.T) {
 	must(t, r.Server.Start(ctx))
 	mysqltest.Primary(t, 0, p, r)
 	mysqltest.CaughtUp(t, p, r)
-	must(t, r.ProbeDisk(ctx))
+	must(t, r.Monitor.ProbeDisk(ctx))
 
 	fill()
 	for range 5 {
@@ -130,9 +130,9 @@ func TestDiskWaitOfReceiver(t *testing.T) {
 	// The cure.
 	must(t, r.Kill(ctx))
 	must(t, r.Server.Start(ctx))
-	must(t, r.Follow(ctx, p.Source(), false))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	sameRows(t, p, r)
-	mysqltest.Eventually(t, enough, "well", func() bool { return r.ProbeDisk(ctx) == nil })
+	mysqltest.Eventually(t, enough, "well", func() bool { return r.Monitor.ProbeDisk(ctx) == nil })
 }
 
 // Commits that take long for want of an acknowledgement have nothing to do with the disk.
@@ -140,12 +140,12 @@ func TestAckWaitIsNotDiskWait(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
-	_, err := r.SealReplica(ctx)
+	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	first, second := p.InsertWaiting("first"), p.InsertWaiting("second")
 	mysqltest.Eventually(t, enough, "commits wait", func() bool { st := p.MustStatus(); return st.Waiting > 1 && st.WaitingFor > 1200*time.Millisecond })
-	must(t, p.ProbeDisk(ctx))
-	must(t, r.Follow(ctx, p.Source(), true))
+	must(t, p.Monitor.ProbeDisk(ctx))
+	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	must(t, <-first)
 	must(t, <-second)
 }
@@ -153,9 +153,9 @@ func TestAckWaitIsNotDiskWait(t *testing.T) {
 func TestProbeDiskSeesRemovedData(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
-	must(t, n.ProbeDisk(ctx))
+	must(t, n.Monitor.ProbeDisk(ctx))
 	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
 		must(t, os.RemoveAll(filepath.Join(n.Config.DataDir, name)))
 	}
-	mustBe(t, n.ProbeDisk(ctx), mysqlctl.ErrDataRemoved)
+	mustBe(t, n.Monitor.ProbeDisk(ctx), mysqlctl.ErrDataRemoved)
 }

@@ -46,7 +46,7 @@ var hazards = []struct {
 
 // Hazards returns problems in tables, accounts and plugins that break no guarantee yet but may later.
 // If some checks fail, it returns their errors along with the other findings.
-func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
+func (s *Monitor) Hazards(ctx context.Context) ([]Problem, error) {
 	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 }
 
 // HazardsWithCode is like Hazards, but runs only the checks of tables, accounts and plugins that have one of the codes.
-func (s *statusMonitor) HazardsWithCode(ctx context.Context, codes ...string) ([]Problem, error) {
+func (s *Monitor) HazardsWithCode(ctx context.Context, codes ...string) ([]Problem, error) {
 	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (s *statusMonitor) HazardsWithCode(ctx context.Context, codes ...string) ([
 	return s.findHazards(ctx, fl, func(code string) bool { return slices.Contains(codes, code) })
 }
 
-func (s *statusMonitor) findHazards(ctx context.Context, fl flavor.Flavor, wanted func(code string) bool) (found []Problem, _ error) {
+func (s *Monitor) findHazards(ctx context.Context, fl flavor.Flavor, wanted func(code string) bool) (found []Problem, _ error) {
 	var errs []error
 	for _, h := range hazards {
 		if !wanted(h.code) {
@@ -100,7 +100,7 @@ func listed(names []string) string {
 var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO \S+@`)
 
 // missingPrivileges returns a problem if the agent's account lacks privileges that Start grants it.
-func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *Monitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	const agents = "ha_agent"
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
@@ -126,7 +126,7 @@ func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor)
 
 // sharedID returns a problem if this server has the same server_id as its source or one of its replicas,
 // or if two of its replicas have the same server_id.
-func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *Monitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
 	for again := false; ; again = true {
@@ -145,7 +145,7 @@ func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Probl
 }
 
 // certificate reports a server certificate that expires soon.
-func (s *statusMonitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *Monitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	end, err := fl.CertificateExpiry(ctx, s.conn.read)
 	if err != nil || end.IsZero() || time.Until(end) > certificateLeft {
 		return nil, err
@@ -154,7 +154,7 @@ func (s *statusMonitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Pr
 }
 
 // connectionHazards reports a max_connections that may be too low for the replicas.
-func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
+func (s *Monitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
 	values, err := s.Globals(ctx, "max_connections")
 	if n, _ := strconv.Atoi(values["max_connections"]); err != nil || n >= fewConnections {
 		return nil, err
@@ -163,7 +163,7 @@ func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) 
 }
 
 // Globals reads the named global variables, which must exist in every supported MySQL version.
-func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[string]string, error) {
+func (s *Monitor) Globals(ctx context.Context, names ...string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
 	query := "SELECT 'global' AS kind"
@@ -180,7 +180,7 @@ func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[strin
 // UnreadableTablespaces lists the first few tablespaces whose file is missing or cannot be decrypted, or
 // returns "". mysqld starts without them, and CLONE omits them without an error. A tablespace that is being
 // created or dropped may be listed too. The query takes seconds on a server with very many tables.
-func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, error) {
+func (s *Monitor) UnreadableTablespaces(ctx context.Context) (string, error) {
 	fl, err := s.conn.runningFlavor()
 	if err != nil {
 		return "", err
@@ -191,11 +191,11 @@ func (s *statusMonitor) UnreadableTablespaces(ctx context.Context) (string, erro
 
 // UnloggedSessions describes the client sessions that have sql_log_bin=0. It reads the variables of every
 // session, which is slow, so call it only when an import that bypasses the binary log is suspected.
-func (s *statusMonitor) UnloggedSessions(ctx context.Context) ([]string, error) {
+func (s *Monitor) UnloggedSessions(ctx context.Context) ([]string, error) {
 	return s.conn.flavor().UnloggedSessions(ctx, s.conn.read, s.cfg.Account.User)
 }
 
 // DumpLoads returns a counter that grows whenever a client imports a mysqldump file with sql_log_bin=0.
-func (s *statusMonitor) DumpLoads(ctx context.Context) (int64, error) {
+func (s *Monitor) DumpLoads(ctx context.Context) (int64, error) {
 	return s.conn.flavor().DumpLoads(ctx, s.conn.read)
 }

@@ -17,7 +17,7 @@ func TestSilentHazards(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	expect := func(code, want string) {
 		t.Helper()
-		found, err := n.HazardsWithCode(mysqltest.Ctx(t, 4*enough), code)
+		found, err := n.Monitor.HazardsWithCode(mysqltest.Ctx(t, 4*enough), code)
 		got := ""
 		for _, p := range found {
 			got, _, _ = strings.Cut(p.Text, ":")

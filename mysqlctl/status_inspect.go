@@ -32,13 +32,13 @@ func Inspect(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, conn.OrDeadline(ctx, err)
 	}
 	p.Flavor = info.Flavor
-	s.pool, s.info = p, info
-	s.replenished.Store(math.MaxInt64) // inspection needs no reserved connections
+	s.Connections.pool, s.Connections.info = p, info
+	s.Connections.replenished.Store(math.MaxInt64) // inspection needs no reserved connections
 	return s, nil
 }
 
 // InspectStatus is like Status, but also reads the replication filters, which Status reads only in the background.
-func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
+func (s *Monitor) InspectStatus(ctx context.Context) (Status, error) {
 	st, err := s.Status(ctx)
 	if err != nil || st.Waiting > 0 {
 		return st, err
@@ -52,14 +52,14 @@ func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
 }
 
 // Flavor returns the flavor of the connected server.
-func (s *statusMonitor) Flavor() flavor.Flavor { return s.conn.flavor() }
+func (s *Monitor) Flavor() flavor.Flavor { return s.conn.flavor() }
 
 // settable lists the required variables that ha can correct with SET GLOBAL without affecting clients or replicas.
 var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog_error_action"}
 
 // FixProblem resets the variables that cause the Problem with this code to the values that ha requires. It
 // returns the SET statement that it ran, or "" if the variables cannot be changed at run time.
-func (s *statusMonitor) FixProblem(ctx context.Context, code string) (string, error) {
+func (s *Monitor) FixProblem(ctx context.Context, code string) (string, error) {
 	var set []string
 	for _, c := range checks {
 		if c.code == code && slices.Contains(settable, c.name) {
@@ -88,7 +88,7 @@ func (s *statusMonitor) FixProblem(ctx context.Context, code string) (string, er
 
 // syncBinlog syncs the binary log, which sync_binlog=1 would do only at the next commit. InnoDB syncs
 // its own log every second.
-func (s *statusMonitor) syncBinlog(ctx context.Context) error {
+func (s *Monitor) syncBinlog(ctx context.Context) error {
 	v, err := s.Globals(ctx, "log_bin_basename")
 	if err != nil || v["log_bin_basename"] == "" {
 		return err

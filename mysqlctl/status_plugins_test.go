@@ -26,7 +26,7 @@ func TestStatusFollowsSemiSyncPlugins(t *testing.T) {
 			t.Errorf("with the %s plugin back: %+v, %v", side, st.Source, st.Problems)
 		}
 	}
-	must(t, n.ConfigureSource(mysqltest.Ctx(t, enough), 1))
+	must(t, n.Primary.ConfigureSource(mysqltest.Ctx(t, enough), 1))
 	if st := n.MustStatus(); !st.Source.Enforced() {
 		t.Errorf("source %+v", st.Source)
 	}

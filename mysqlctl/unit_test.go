@@ -17,12 +17,12 @@ func TestStartArgsOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Options: []string{"--super-read-only=OFF", "--max-relay-log-size=0"}}, nil).startArgs(fl, "/init", ownSettings{})
+		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Options: []string{"--super-read-only=OFF", "--max-relay-log-size=0"}}, nil).Options.startArgs(fl, "/init", ownSettings{})
 		if args[0] != "--defaults-file=/my.cnf" || slices.Index(args, "--super-read-only=ON") < slices.Index(args, "--super-read-only=OFF") {
 			t.Errorf("%s: the order of %q", version, args)
 		}
 		// Tuning options apply only without a my.cnf.
-		bare := New(Config{DataDir: "/none"}, nil).startArgs(fl, "/init", ownSettings{})
+		bare := New(Config{DataDir: "/none"}, nil).Options.startArgs(fl, "/init", ownSettings{})
 		for _, tuned := range fl.TuningOptions() {
 			if slices.Contains(args, tuned) || !slices.Contains(bare, tuned) {
 				t.Errorf("%s: %s: %q, without a my.cnf %q", version, tuned, args, bare)
@@ -51,7 +51,7 @@ func TestPersisted(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s.resetGuardedPersisted()
+		s.Files.resetGuardedPersisted()
 		got, err := os.ReadFile(file)
 		if err != nil || string(got) != cmp.Or(want, text) {
 			t.Errorf("%s became %s: %v", text, got, err)
@@ -66,7 +66,7 @@ func TestPersisted(t *testing.T) {
 func TestCloneProgressRepeatsWithoutAnswer(t *testing.T) {
 	s := New(Config{DataDir: t.TempDir()}, nil)
 	calls, done, ended := 0, make(chan error, 1), errors.New("ended")
-	err := s.watchClone(t.Context(), done, func(p CloneProgress) {
+	err := s.Cloner.watchClone(t.Context(), done, func(p CloneProgress) {
 		if calls++; calls == 3 {
 			done <- ended
 		}

@@ -58,7 +58,7 @@ var ErrStaticVariable = errors.New("it cannot be changed while mysqld runs: set 
 
 // SetVariable sets a global variable until mysqld exits, and returns the resulting value. The string
 // DEFAULT selects the server's default.
-func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, error) {
+func (s *Monitor) SetVariable(ctx context.Context, v Variable) (string, error) {
 	if VariableName(v.Name) != v.Name || v.Name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", v.Name)
 	}
@@ -93,7 +93,7 @@ func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, er
 }
 
 // ReadVariable returns the value of a global variable, or "" if it is NULL.
-func (s *statusMonitor) ReadVariable(ctx context.Context, name string) (string, error) {
+func (s *Monitor) ReadVariable(ctx context.Context, name string) (string, error) {
 	if VariableName(name) != name || name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", name)
 	}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/agent/acks/agentlog"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -37,7 +37,7 @@ const (
 
 // Config configures a Server.
 type Config struct {
-	Mysqld node.Mysqld
+	Mysqld *mysqld.Server
 	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held and Pause
 	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
@@ -52,7 +52,7 @@ type Config struct {
 
 // Server wraps a replica's mysqld so that the agent can send the semi-sync acknowledgements for it.
 type Server struct {
-	node.Mysqld
+	md  *mysqld.Server // the unwrapped server
 	cfg Config
 	own *agentlog.Log
 	log *slog.Logger
@@ -82,7 +82,7 @@ type polledStatus struct {
 
 // New opens the agent's copy of the binary log and returns a Server that wraps c.Mysqld.
 func New(c Config) (*Server, error) {
-	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
+	s := &Server{md: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
 	var errs [4]error
 	s.owner, errs[0] = readStateFile(filepath.Join(c.Log.Dir, ownerFile), true)
@@ -119,7 +119,7 @@ func (s *Server) agentOnly(pos mysqlctl.Position) gtid.Set {
 
 // Position returns mysqld's position. The received set includes the transactions that only the agent has.
 func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err == nil {
 		pos.Received = pos.Received.Union(s.agentOnly(pos))
 	}
@@ -129,7 +129,7 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 // Status returns mysqld's status, adjusted to include what the agent has received and whether the agent acknowledges.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	changes := s.lock.stepRunning()
-	st, err := s.Mysqld.Status(ctx)
+	st, err := s.md.Monitor.Status(ctx)
 	if err != nil {
 		return st, err
 	}
@@ -185,7 +185,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	s.logServer.end()
 	if !ack {
 		s.leave()
-		return s.Mysqld.Follow(ctx, src, false)
+		return s.md.Replica.Follow(ctx, src, false)
 	}
 	// Keep an existing connection: a source takes up to a second to notice a new one.
 	from, connected := s.own.Receives()
@@ -212,7 +212,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		}
 		return nil
 	})
-	both.Go(func() error { return s.Mysqld.Follow(ctx, src, false) })
+	both.Go(func() error { return s.md.Replica.Follow(ctx, src, false) })
 	err = both.Wait()
 	switch {
 	case received == nil:
@@ -249,7 +249,7 @@ func (s *Server) prepareLog(ctx context.Context) error {
 	if err := s.own.Seal(); err != nil { // the log's position is exact only while its receiver is stopped
 		return err
 	}
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err != nil {
 		return err
 	}
@@ -292,7 +292,7 @@ func (s *Server) stop() {
 func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
 	defer s.lock.acquire()()
 	s.leave()
-	return s.Mysqld.SetReplicaAck(ctx, ack)
+	return s.md.Replica.SetReplicaAck(ctx, ack)
 }
 
 // SealReplica stops both mysqld and the agent from acknowledging.
@@ -309,7 +309,7 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 		s.awaitCatchUp(ctx)
 	}
 	defer s.logServer.end()
-	pos, err := s.Mysqld.SealReplica(ctx)
+	pos, err := s.md.Replica.SealReplica(ctx)
 	if err == nil {
 		pos.Received = pos.Received.Union(s.agentOnly(pos))
 	}
@@ -321,7 +321,7 @@ func (s *Server) awaitCatchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	for {
-		pos, err := s.Mysqld.Position(ctx)
+		pos, err := s.md.Replica.Position(ctx)
 		if err != nil || s.agentOnly(pos).IsEmpty() || wait.For(ctx, catchUpPoll) != nil {
 			return
 		}
@@ -332,7 +332,7 @@ func (s *Server) awaitCatchUp(ctx context.Context) {
 func (s *Server) DiscardReceived(ctx context.Context) error {
 	defer s.lock.acquire()()
 	s.leave()
-	if err := s.Mysqld.DiscardReceived(ctx); err != nil {
+	if err := s.md.Replica.DiscardReceived(ctx); err != nil {
 		return err
 	}
 	return s.dropLog(ctx)
@@ -340,7 +340,7 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 
 // dropLog empties the agent's log if it holds transactions that mysqld lacks.
 func (s *Server) dropLog(ctx context.Context) error {
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err != nil || s.agentOnly(pos).IsEmpty() {
 		return err
 	}
@@ -349,11 +349,11 @@ func (s *Server) dropLog(ctx context.Context) error {
 
 // OfflineReceived returns the transactions that a stopped mysqld or its agent has received.
 func (s *Server) OfflineReceived() (gtid.Set, error) {
-	set, err := s.Mysqld.OfflineReceived()
+	set, err := s.md.Files.OfflineReceived()
 	if err != nil {
 		return set, err
 	}
-	uuid, err := s.ServerUUIDOnDisk()
+	uuid, err := s.md.Files.ServerUUIDOnDisk()
 	return set.Union(s.agentOnly(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
 }
 
@@ -361,7 +361,7 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 func (s *Server) Start(ctx context.Context) error {
 	defer s.lock.acquire()()
 	s.leave()
-	if err := s.Mysqld.Start(ctx); err != nil {
+	if err := s.md.Start(ctx); err != nil {
 		return err
 	}
 	if err := s.dropUnsynced(ctx); err != nil {

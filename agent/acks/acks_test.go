@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ha/agent/acks/agentlog"
+	"ha/agent/node/mysqld"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -36,7 +37,7 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, a: nodes[0], b: nodes[1]}
 	mysqltest.Primary(t, 0, r.a)
 	r.wanted.Store(true)
-	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() time.Duration { return time.Minute },
+	r.cfg = Config{Mysqld: mysqld.Of(r.b.Server), Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() time.Duration { return time.Minute },
 		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
 		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
@@ -63,7 +64,7 @@ func (r *rig) start() {
 	go func() { // polls the status, as a node does
 		defer close(looking)
 		for ctx.Err() == nil {
-			if s.Alive() {
+			if s.md.Process.Alive() {
 				_, _ = s.Status(ctx)
 			}
 			time.Sleep(50 * time.Millisecond)
@@ -87,7 +88,7 @@ func (r *rig) follow() {
 
 // by returns who acknowledges for the replica: its mysqld, its agent, or both.
 func (r *rig) by() string {
-	st, err := r.b.Status(r.t.Context())
+	st, err := r.b.Monitor.Status(r.t.Context())
 	if err != nil {
 		return err.Error()
 	}
@@ -143,7 +144,7 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()
-	must(t, r.a.ConfigureSource(ctx, 1))
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.eventuallyBy("agent")
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	end := r.load()
@@ -155,7 +156,7 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 		t.Fatalf("%d rows were acknowledged", acked)
 	}
 	relay := r.b.Value("SELECT @@relay_log_basename")
-	must(t, r.Kill(ctx))
+	must(t, r.md.Kill(ctx))
 	files, err := filepath.Glob(relay + ".0*")
 	must(t, err)
 	for _, name := range files {
@@ -181,14 +182,14 @@ func TestDamagedRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()
-	must(t, r.a.ConfigureSource(ctx, 1))
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.eventuallyBy("agent")
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	end := r.load()
 	time.Sleep(time.Second)
 	end()
 	relay := r.b.Value("SELECT @@relay_log_basename")
-	must(t, r.Kill(ctx))
+	must(t, r.md.Kill(ctx))
 	files, err := filepath.Glob(relay + ".0*")
 	must(t, err)
 	for _, name := range files {
@@ -231,7 +232,7 @@ func TestLostLog(t *testing.T) {
 	written := r.a.MustStatus().Executed // the commit did not wait for the agent
 	mysqltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
 	r.stop()
-	must(t, r.b.SetReplicaAck(ctx, false))
+	must(t, r.b.Replica.SetReplicaAck(ctx, false))
 	files, err := filepath.Glob(filepath.Join(r.cfg.Log.Dir, "binlog.*"))
 	must(t, err)
 	for _, name := range files {
@@ -253,7 +254,7 @@ func TestWhoAcknowledges(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()
-	must(t, r.a.ConfigureSource(ctx, 1))
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.eventuallyBy("agent")
 	end := r.load()
 	r.wanted.Store(false)
@@ -286,7 +287,7 @@ func TestHandoverIsTransparent(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()
-	must(t, r.a.ConfigureSource(ctx, 1))
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.eventuallyBy("agent")
 	must(t, r.a.Insert(ctx, "first"))
 	late := 0

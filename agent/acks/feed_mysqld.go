@@ -14,7 +14,7 @@ import (
 
 // Drain has mysqld apply all received transactions, including those that only the agent has.
 func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err != nil {
 		return gtid.Set{}, err
 	}
@@ -23,11 +23,11 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 			return pos.Executed, fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
 		}
 	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
-		if _, err := s.Mysqld.SealReplica(ctx); err != nil {
+		if _, err := s.md.Replica.SealReplica(ctx); err != nil {
 			return pos.Executed, err
 		}
 	}
-	return s.Mysqld.Drain(ctx)
+	return s.md.Replica.Drain(ctx)
 }
 
 // fetchMissing has mysqld replicate the missing transactions from the agent's log.
@@ -39,7 +39,7 @@ func (s *Server) fetchMissing(ctx context.Context, missing gtid.Set) error {
 	}
 	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
 	src.User, src.Password = s.cfg.Account()
-	if err := node.Fetch(ctx, s.Mysqld, src, missing); err != nil {
+	if err := node.Fetch(ctx, s.md.Replica, s.md.Monitor, src, missing); err != nil {
 		return err
 	}
 	s.logServer.end()

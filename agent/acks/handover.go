@@ -97,7 +97,7 @@ func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 // takeOver turns off mysqld's semi-sync acknowledgements once the agent, which also sends them, has caught up.
 func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 	overlap(ctx, func() time.Duration { silence, _ := s.own.Activity(); return silence })
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err != nil || !s.catchesUp(ctx, func() bool { has, _ := s.own.Position(); return has.Contains(pos.Received.Only(st.Replica.SourceUUID)) }) {
 		return
 	}
@@ -105,7 +105,7 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 		s.failures.add(err)
 		return
 	}
-	if err := s.Mysqld.SetReplicaAck(ctx, false); err != nil {
+	if err := s.md.Replica.SetReplicaAck(ctx, false); err != nil {
 		s.log.Debug("cannot turn off mysqld's acknowledgements", "err", err)
 		return
 	}
@@ -125,7 +125,7 @@ func (s *Server) lagsBehind(st *mysqlctl.Status) bool {
 func (s *Server) askMysqld(ctx context.Context, _ *mysqlctl.Status) { _ = s.mysqldAcks(ctx) }
 
 func (s *Server) mysqldAcks(ctx context.Context) error {
-	err := s.Mysqld.SetReplicaAck(ctx, true)
+	err := s.md.Replica.SetReplicaAck(ctx, true)
 	if err != nil && !errors.Is(err, mysqlctl.ErrNotConnected) { // the receiver retries by itself
 		s.log.Warn("cannot hand acknowledgements back to mysqld yet", "err", err)
 		return err
@@ -162,7 +162,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		s.throttle.yield(time.Now())
 		has, _ := s.own.Position()
 		if !s.catchesUp(ctx, func() bool {
-			pos, err := s.Mysqld.Position(ctx)
+			pos, err := s.md.Replica.Position(ctx)
 			return err == nil && pos.All().Contains(has.Only(r.SourceUUID))
 		}) {
 			return true
@@ -201,7 +201,7 @@ func waitBriefly(ctx context.Context, reached func() bool) bool {
 }
 
 func (s *Server) mysqldSilence(ctx context.Context) time.Duration {
-	st, err := s.Mysqld.Status(ctx)
+	st, err := s.md.Monitor.Status(ctx)
 	if err != nil || st.Replica == nil || st.Replica.IOState != "Yes" || st.Replica.HeartbeatAge < 0 {
 		return time.Hour
 	}

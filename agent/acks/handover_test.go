@@ -49,7 +49,7 @@ func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.wanted.Store(false)
 	r.follow()
-	must(t, r.a.ConfigureSource(ctx, 1))
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	r.a.Exec("CREATE TABLE app.big (b LONGBLOB) ENGINE=BLACKHOLE")
 	for range 50 {

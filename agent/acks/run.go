@@ -45,7 +45,7 @@ func (s *Server) Run(ctx context.Context) error {
 		var exited <-chan struct{}
 		var again <-chan time.Time // a hung mysqld produces no status polls
 		if from, _ := s.own.Receives(); from != nil {
-			exited, again = s.Exited(), time.After(dismissedAfter)
+			exited, again = s.md.Process.Exited(), time.After(dismissedAfter)
 		}
 		select {
 		case <-s.polled:
@@ -70,7 +70,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) stopAfterMysqldExit() {
 	defer s.lock.acquire()()
 	select {
-	case <-s.Exited():
+	case <-s.md.Process.Exited():
 		s.leave()
 	default: // mysqld was restarted meanwhile
 	}
@@ -80,7 +80,7 @@ func (s *Server) stopAfterMysqldExit() {
 func (s *Server) handBackAtShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
-	for again := true; again && ctx.Err() == nil && s.acking.Load() && s.Alive(); {
+	for again := true; again && ctx.Err() == nil && s.acking.Load() && s.md.Process.Alive(); {
 		again = false
 		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
 			again = s.acksFor(st) && s.handBack(ctx, st, errors.New("the agent is stopping"))
@@ -103,7 +103,7 @@ func (s *Server) runNextStep(ctx context.Context) {
 		return
 	}
 	seen := s.seen.Load()
-	if seen == nil || time.Since(seen.at) > maxStatusAge || !s.Alive() {
+	if seen == nil || time.Since(seen.at) > maxStatusAge || !s.md.Process.Alive() {
 		return
 	}
 	if s.lost.present() && s.recovered(&seen.Status) {
@@ -122,7 +122,7 @@ func (s *Server) runNextStep(ctx context.Context) {
 func (s *Server) run(ctx context.Context, f step) {
 	s.lock.tryStep(ctx, func(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, statusTimeout)
-		st, err := s.Mysqld.Status(limited)
+		st, err := s.md.Monitor.Status(limited)
 		cancel()
 		if err == nil {
 			f(ctx, &st)

@@ -13,6 +13,7 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
@@ -29,8 +30,6 @@ type witnessLog struct {
 	log *agentlog.Log
 }
 
-func (w *witnessLog) ConfigureNode(c *node.Config) { c.WitnessLog = w.log }
-
 func (w *witnessLog) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(func(context.Context) (mysqlctl.Certificates, error) {
 		return w.log.Certificates(), nil
@@ -41,40 +40,48 @@ func (w *witnessLog) Routes(mux *http.ServeMux) {
 const logDir = "log"
 
 // OpenWitness opens a witness's copy of the binary log. It returns nil unless the node is a witness that acknowledges.
-func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, error) {
+func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, node.WitnessLog, error) {
 	if !env.Config.Acknowledge {
-		return nil, nil //nolint:nilnil // there is no log
+		return nil, nil, nil
 	}
 	cfg, err := logConfig(env, sourceTLS)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	cfg.Host, cfg.Port, cfg.ServerID = env.Config.MySQL.Host, env.Config.MySQL.Port, env.ServerID
 	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.State()) }
 	l, err := agentlog.Open(cfg)
 	if err != nil {
-		return nil, coded.Failed("open the witness log in %s: %w", cfg.Dir, err)
+		return nil, nil, coded.Failed("open the witness log in %s: %w", cfg.Dir, err)
 	}
-	return &witnessLog{log: l}, nil
+	return &witnessLog{log: l}, l, nil
 }
 
-// Attach wraps c.Mysqld so that the agent can acknowledge instead of mysqld. server is the unwrapped
-// mysqld. usedID returns mysqld's server_id, or 0 if that is not known yet.
-func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID func() uint32, sourceTLS SourceTLS) error {
+// acknowledger is the agent component that acknowledges for a replica's mysqld.
+type acknowledger struct {
+	component.Defaults
+	server *Server
+}
+
+func (a *acknowledger) RunWithMysqld(ctx context.Context) error { return a.server.Run(ctx) }
+
+// Attach returns the component that acknowledges instead of mysqld, and md wrapped for that purpose. usedID
+// returns mysqld's server_id, or 0 if that is not known yet.
+func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceTLS SourceTLS) (component.Component, *mysqld.Server, error) {
 	cfg, err := logConfig(env, sourceTLS)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	cfg.Host, cfg.ServerID = "127.0.0.1", func() uint32 { return cmp.Or(usedID(), env.ServerID()) }
 	var slow Slow
-	s, err := New(Config{Mysqld: c.Mysqld, Log: cfg,
+	s, err := New(Config{Mysqld: md, Log: cfg,
 		Wanted: func() bool {
 			s := env.Cluster.State()
 			if s.External != nil && s.External.Receiver == env.ID {
 				return false // an external source expects acknowledgements from mysqld itself
 			}
 			by := s.Policy.AcksBy
-			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), server.SyncTime())
+			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), md.Monitor.SyncTime())
 		},
 		Dismissed: func() bool {
 			s, n := env.Cluster.State(), env.Node()
@@ -94,11 +101,9 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 		},
 	})
 	if err != nil {
-		return coded.Failed("open the agent's acknowledgement log in %s: %w", cfg.Dir, err)
+		return nil, nil, coded.Failed("open the agent's acknowledgement log in %s: %w", cfg.Dir, err)
 	}
-	c.Mysqld = s
-	c.Background = append(c.Background, s.Run)
-	return nil
+	return &acknowledger{server: s}, s.Mysqld(), nil
 }
 
 // logConfig creates the log's directory, and returns the settings that a witness and a replica have in common.

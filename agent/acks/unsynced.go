@@ -28,7 +28,7 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	pos, err := s.Mysqld.Position(ctx)
+	pos, err := s.md.Replica.Position(ctx)
 	if err != nil {
 		return err
 	}
@@ -36,12 +36,12 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 	if s.owner.text() != pos.ServerUUID || !has.Union(pos.Executed).Contains(pos.Received) {
 		return nil
 	}
-	return s.Mysqld.DiscardReceived(ctx)
+	return s.md.Replica.DiscardReceived(ctx)
 }
 
 // follow has mysqld replicate from src and acknowledge, and records that the relay logs are synced.
 func (s *Server) follow(ctx context.Context, src mysqlctl.Source) error {
-	err := s.Mysqld.Follow(ctx, src, true)
+	err := s.md.Replica.Follow(ctx, src, true)
 	if err == nil {
 		s.relaySynced()
 	}

@@ -11,7 +11,6 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/monitor/metrics"
-	"ha/agent/node"
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/s3"
@@ -25,7 +24,7 @@ import (
 	"ha/raftfsm"
 )
 
-type archiver struct {
+type Archiver struct {
 	*component.Env
 	archive  *archive.Archive
 	point    *recoveryPoint // nil if the node knows of no place for backups
@@ -33,16 +32,16 @@ type archiver struct {
 }
 
 // NewArchive returns the component that archives this server's binary logs, or nil if no archive is configured.
-func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component {
+func NewArchive(env *component.Env, admin *mysqlctl.Server) *Archiver {
 	if admin == nil || env.Config.Archive.Dir == "" {
 		return nil
 	}
-	svc := &archiver{Env: env}
+	svc := &Archiver{Env: env}
 	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
-	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
+	source := fitSource{Source: admin.Binlogs, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	origins := logOrigins{dir: svc.Config.Archive.Dir, self: svc.ID}
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
+	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin.Monitor, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
 		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
 		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
 	var store *s3.Store
@@ -55,7 +54,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 }
 
 // newRecoveryPoint tracks the recovery point of the bucket or, if none is configured, of the directories.
-func (svc *archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
+func (svc *Archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
 	var place backup.Store
 	switch c := &svc.Config.Backup; {
 	case store != nil:
@@ -83,7 +82,7 @@ func (svc *archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
 		}}
 }
 
-func (svc *archiver) Run(ctx context.Context) error {
+func (svc *Archiver) Run(ctx context.Context) error {
 	if svc.point != nil {
 		done := make(chan struct{})
 		defer component.AwaitStop(done)
@@ -96,16 +95,21 @@ func (svc *archiver) Run(ctx context.Context) error {
 	return nil
 }
 
-func (svc *archiver) Measure(in *metrics.Input) {
+func (svc *Archiver) Measure(in *metrics.Input) {
 	in.Archive, in.ArchiveFails = true, svc.archive.Status().Code != ""
 }
 
-func (svc *archiver) ConfigureNode(c *node.Config) {
-	c.Archived = func() time.Time { return svc.archive.Status().UpTo }
+// FillReport adds how far the archive and the recovery point reach.
+func (svc *Archiver) FillReport(r *raftfsm.Report) {
+	r.Archived = svc.archive.Status().UpTo
 	if svc.point != nil {
-		c.RecoveryPoint = svc.point.report
+		r.RecoveryPoint = svc.point.report()
 	}
-	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
+}
+
+// AwaitArchived waits until the archive has the transactions in set, or cannot get them.
+func (svc *Archiver) AwaitArchived(ctx context.Context, set gtid.Set) {
+	awaitArchived(ctx, svc.archive.Status, set, svc.Log)
 }
 
 // primaryReport returns the primary's last report, or nil unless the primary answers and accepts writes.
@@ -177,7 +181,7 @@ const archivedPause = 100 * time.Millisecond
 // is in progress, because a crashed server may report transactions that no replica acknowledged. That set
 // omits commits that wait for an acknowledgement, even if the primary reports them as executed. Before a cutover,
 // the member that replicates from the external source counts as the primary.
-func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
+func (svc *Archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
 	if s = s.WithReceiverAsPrimary(); s.Phase != raftfsm.PhaseSettled {
 		return s.Floor, false, changed
@@ -185,7 +189,7 @@ func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}
 	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed
 }
 
-func (svc *archiver) Problems() []raftfsm.Problem {
+func (svc *Archiver) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	if s := svc.archive.Status(); s.Code != "" {
 		out = append(out, raftfsm.Problem{Code: s.Code, Text: s.Problem})

@@ -27,15 +27,15 @@ const maxCopyRequest = 16 << 20
 type copyService struct {
 	*component.Env
 	component.Defaults
-	admin *mysqlctl.Server
+	logs *mysqlctl.Binlogs
 }
 
 // NewCopy returns the component that sends this server's transactions to another node's archive, or nil on a witness.
-func NewCopy(env *component.Env, admin *mysqlctl.Server) component.Component {
-	if admin == nil {
+func NewCopy(env *component.Env, logs *mysqlctl.Binlogs) component.Component {
+	if logs == nil {
 		return nil
 	}
-	return &copyService{Env: env, admin: admin}
+	return &copyService{Env: env, logs: logs}
 }
 
 func (svc *copyService) Routes(mux *http.ServeMux) {
@@ -58,7 +58,7 @@ func (svc *copyService) Routes(mux *http.ServeMux) {
 
 // send writes the copy. It gives up if the receiver stops reading.
 func (svc *copyService) send(ctx context.Context, w http.ResponseWriter, ask api.AskBinlogCopy) error {
-	return svc.admin.CopyTransactions(ctx, stream.NewWriter(ctx, w, 0), ask.Have, ask.UpTo)
+	return svc.logs.CopyTransactions(ctx, stream.NewWriter(ctx, w, 0), ask.Have, ask.UpTo)
 }
 
 // check refuses unless this server is fit for archiving, and its binary logs hold all that is asked for.
@@ -69,7 +69,7 @@ func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error 
 	if no := fitness(raftfsm.UseArchive); no.Code != "" {
 		return coded.Refused(no.Code, "%s", no.Text)
 	}
-	executed, purged, err := svc.admin.History(ctx)
+	executed, purged, err := svc.logs.History(ctx)
 	if err != nil {
 		return coded.Failed("read the GTIDs of %s: %w", svc.Config.Name, err)
 	}
@@ -82,7 +82,7 @@ func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error 
 // otherLogs reads transactions from the binary logs of the other members.
 type otherLogs struct {
 	env     *component.Env
-	admin   *mysqlctl.Server
+	monitor *mysqlctl.Monitor
 	origins logOrigins
 }
 
@@ -90,7 +90,7 @@ type otherLogs struct {
 // chosen at every attempt.
 func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error {
 	s := o.env.Cluster.State()
-	members := raftfsm.ArchiveSources(&s, o.admin.Flavor().Has(flavor.EmptyTransactions))
+	members := raftfsm.ArchiveSources(&s, o.monitor.Flavor().Has(flavor.EmptyTransactions))
 	refusals := errors.New("no other member sends them")
 	for _, i := range rand.Perm(len(members)) {
 		m := members[i]

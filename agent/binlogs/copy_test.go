@@ -21,7 +21,7 @@ func (r *deadlineRecorder) SetWriteDeadline(at time.Time) error {
 
 // A frozen receiver must not hold the sender forever.
 func TestCopyHasAWriteDeadline(t *testing.T) {
-	svc := copyService{admin: mysqlctl.New(mysqlctl.Config{DataDir: t.TempDir()}, nil)}
+	svc := copyService{logs: mysqlctl.New(mysqlctl.Config{DataDir: t.TempDir()}, nil).Binlogs}
 	w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 	if err := svc.send(t.Context(), w, api.AskBinlogCopy{}); err != nil || w.Body.Len() == 0 || w.deadline.IsZero() {
 		t.Errorf("%d bytes with the deadline %v: %v", w.Body.Len(), w.deadline, err)

@@ -13,16 +13,16 @@ import (
 
 // NewPurger returns the component that purges binary logs, or nil if this node has no mysqld. archived is the
 // result of [NewArchive].
-func NewPurger(env *component.Env, admin *mysqlctl.Server, archived component.Component) component.Component {
-	if admin == nil {
+func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archived *Archiver) component.Component {
+	if logs == nil {
 		return nil
 	}
 	var own *archive.Archive
-	if a, ok := archived.(*archiver); ok {
-		own = a.archive
+	if archived != nil {
+		own = archived.archive
 	}
 	holders := func() []purge.Holder { return holdersOf(env.Cluster.State(), env.ID, own) }
-	return &purger{purge.New(purge.Config{Server: admin, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
+	return &purger{purge.New(purge.Config{Server: logs, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
 }
 
 type purger struct{ purge *purge.Purger }

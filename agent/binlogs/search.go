@@ -18,16 +18,16 @@ const maxSearches = 2
 type searchService struct {
 	component.Defaults
 	name    string
-	admin   *mysqlctl.Server
+	logs    *mysqlctl.Binlogs
 	running chan struct{}
 }
 
 // NewSearch returns the component that searches this server's binary logs for `ha binlog search`, or nil on a witness.
-func NewSearch(env *component.Env, admin *mysqlctl.Server) component.Component {
-	if admin == nil {
+func NewSearch(env *component.Env, logs *mysqlctl.Binlogs) component.Component {
+	if logs == nil {
 		return nil
 	}
-	return &searchService{name: env.Config.Name, admin: admin, running: make(chan struct{}, maxSearches)}
+	return &searchService{name: env.Config.Name, logs: logs, running: make(chan struct{}, maxSearches)}
 }
 
 func (svc *searchService) Routes(mux *http.ServeMux) {
@@ -53,7 +53,7 @@ func (svc *searchService) search(ctx context.Context, q search.Query, report fun
 	default:
 		return search.Result{}, coded.Busy("%s is running %d searches already", svc.name, maxSearches).WithHint("Try again later, or choose another node with --node.")
 	}
-	result, err := search.Live(ctx, svc.admin, f, report)
+	result, err := search.Live(ctx, svc.logs, f, report)
 	if err != nil {
 		return result, coded.Failed("search the binary logs of %s: %w", svc.name, err).WithHint("Choose another node with --node.")
 	}

@@ -13,7 +13,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -25,7 +25,6 @@ import (
 // exchange the certificates in advance, so that replicas can verify a new primary without delaying a failover.
 type Service struct {
 	*component.Env
-	md    node.Mysqld      // set by ConfigureNode
 	admin *mysqlctl.Server // nil for a witness or a simulated server
 
 	mu       sync.Mutex
@@ -41,12 +40,17 @@ func New(env *component.Env, admin *mysqlctl.Server) *Service {
 	return &Service{Env: env, admin: admin, others: map[raftfsm.NodeID]peerCerts{}}
 }
 
-// ConfigureNode saves a reference to the node's mysqld.
-func (t *Service) ConfigureNode(c *node.Config) { t.md = c.Mysqld }
+// md returns the node's mysqld, or nil for a witness.
+func (t *Service) md() *mysqld.Server {
+	if n := t.Node(); n != nil {
+		return n.Mysqld
+	}
+	return nil
+}
 
 // Run keeps the certificates of all servers up to date.
 func (t *Service) Run(ctx context.Context) error {
-	if t.md != nil {
+	if t.md() != nil {
 		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers)
 	}
 	return nil
@@ -54,7 +58,7 @@ func (t *Service) Run(ctx context.Context) error {
 
 // Routes serves the certificates of this node's mysqld to other agents.
 func (t *Service) Routes(mux *http.ServeMux) {
-	if t.md != nil {
+	if t.md() != nil {
 		mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(t.certificates))
 	}
 }
@@ -108,7 +112,7 @@ func (t *Service) local() *mysqlctl.Certificates {
 
 // restarted reports whether mysqld has restarted since its certificates were read.
 func (t *Service) restarted() bool {
-	pid, alive := t.md.PID(), t.md.Alive()
+	pid, alive := t.md().Process.PID(), t.md().Process.Alive()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return alive && pid != t.ownPID
@@ -116,13 +120,13 @@ func (t *Service) restarted() bool {
 
 // readLocal reads the local server's certificates.
 func (t *Service) readLocal(ctx context.Context) (ok bool) {
-	pid := t.md.PID()
+	pid := t.md().Process.PID()
 	var c mysqlctl.Certificates
 	if t.admin != nil {
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		var err error
-		if c, err = t.admin.Certificates(ctx); err != nil {
+		if c, err = t.admin.Replica.Certificates(ctx); err != nil {
 			t.Log.Debug("cannot read mysqld's certificates", "err", err)
 			if c.Chain == "" {
 				return false
@@ -142,7 +146,7 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 func (t *Service) refreshLocal(ctx context.Context) {
 	var at time.Time
 	for wait.Idle(ctx, localInterval) == nil {
-		if t.md.Alive() && (t.restarted() || time.Since(at) > localMaxAge) && t.readLocal(ctx) {
+		if t.md().Process.Alive() && (t.restarted() || time.Since(at) > localMaxAge) && t.readLocal(ctx) {
 			at = time.Now()
 		}
 	}
@@ -157,8 +161,8 @@ func (t *Service) refreshPeers(ctx context.Context) {
 					continue
 				}
 				k, err := t.fetch(ctx, m)
-				if err == nil && t.admin != nil && t.md.Alive() {
-					err = t.admin.SaveTrust(k.Trust)
+				if err == nil && t.admin != nil && t.md().Process.Alive() {
+					err = t.admin.Replica.SaveTrust(k.Trust)
 				}
 				if err != nil { // the previous certificates stay in use
 					t.Log.Debug("cannot refresh the certificates of another member's mysqld", "name", m.Name, "err", err)
@@ -234,8 +238,8 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		answered := (*coded.Error)(nil)
 		switch {
 		case err == nil:
-		case t.admin != nil && t.admin.SavedTrust(string(m.ID)).CA != "": // saved by an earlier run of this agent
-			k = peerCerts{Trust: t.admin.SavedTrust(string(m.ID))}
+		case t.admin != nil && t.admin.Replica.SavedTrust(string(m.ID)).CA != "": // saved by an earlier run of this agent
+			k = peerCerts{Trust: t.admin.Replica.SavedTrust(string(m.ID))}
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld
@@ -280,7 +284,7 @@ func (k peerCerts) trustUnder(policy raftfsm.SourceTLS, name string) (trust mysq
 // checkSource checks that the local server can verify its source, and reports any problem.
 func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.Problem {
 	p, ok := s.Member(s.Primary)
-	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md.Alive() {
+	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md().Process.Alive() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -288,7 +292,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	own, allowAny := t.local(), s.Policy.SourceTLS == raftfsm.TLSAny
 	noTLS := own != nil && own.Off
 	if p.ID == t.ID && own != nil && (allowAny || !noTLS) {
-		if err := t.admin.RequireTLS(ctx, !allowAny); err != nil {
+		if err := t.admin.Accounts.RequireTLS(ctx, !allowAny); err != nil {
 			t.Log.Warn("cannot update the TLS requirement of the replication accounts", "err", err)
 		}
 	}
@@ -306,7 +310,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		}
 		return []raftfsm.Problem{{Code: code, Text: "this replica refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
 	}
-	c, err := t.admin.Channel(ctx)
+	c, err := t.admin.Replica.Channel(ctx)
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
 		return nil
 	}
@@ -314,7 +318,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		// The source has new certificates, so reconnecting cannot succeed. Once the receiver thread is
 		// stopped, the coordinator reconfigures it.
 		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
-		if _, err := t.md.SealReplica(ctx); err != nil {
+		if _, err := t.md().Replica.SealReplica(ctx); err != nil {
 			t.Log.Warn("cannot stop the replication receiver thread", "err", err)
 		}
 	}

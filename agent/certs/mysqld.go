@@ -6,20 +6,24 @@ import (
 	"fmt"
 
 	"ha/agent/component"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 // Verifying wraps md so that it replicates and clones only from servers whose certificates it has verified.
 // admin is the unwrapped server, or nil.
-func (t *Service) Verifying(md node.Mysqld, admin *mysqlctl.Server) node.Mysqld {
-	return verified{Mysqld: md, Env: t.Env, admin: admin, certs: t}
+func (t *Service) Verifying(md *mysqld.Server, admin *mysqlctl.Server) *mysqld.Server {
+	v := verified{Replica: md.Replica, Cloner: md.Cloner, Env: t.Env, admin: admin, certs: t}
+	wrapped := *md
+	wrapped.Replica, wrapped.Cloner = v, v
+	return &wrapped
 }
 
-// verified is a mysqld that replicates and clones only from verified servers.
+// verified is the parts of a mysqld that replicate and clone, only from verified servers.
 type verified struct {
-	node.Mysqld
+	mysqld.Replica
+	mysqld.Cloner
 	*component.Env
 	admin *mysqlctl.Server
 	certs *Service
@@ -34,13 +38,13 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 		}
 		trusted := src
 		trusted.Trust = &trust
-		err = v.Mysqld.Follow(ctx, trusted, ack)
+		err = v.Replica.Follow(ctx, trusted, ack)
 		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, trust) {
 			return v.Follow(ctx, src, ack)
 		}
 		return err
 	}
-	return v.Mysqld.Follow(ctx, src, ack)
+	return v.Replica.Follow(ctx, src, ack)
 }
 
 // verifiesExternal reports whether the server already replicates from the external source and verifies it with
@@ -49,7 +53,7 @@ func (v verified) verifiesExternal(ctx context.Context, s *raftfsm.State, src my
 	if o := s.External; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
 		return false
 	}
-	c, err := v.admin.Channel(ctx)
+	c, err := v.admin.Replica.Channel(ctx)
 	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
 }
 
@@ -60,13 +64,13 @@ func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src 
 	if v.admin == nil || i < 0 {
 		return false
 	}
-	if c, err := v.admin.Channel(ctx); err != nil || !c.VerificationFailed() {
+	if c, err := v.admin.Replica.Channel(ctx); err != nil || !c.VerificationFailed() {
 		return false
 	}
 	if k, err := v.certs.fetch(ctx, s.Members[i]); err != nil || k.Trust == trust {
 		return false
 	}
-	_, err := v.SealReplica(ctx)
+	_, err := v.Replica.SealReplica(ctx)
 	return err == nil
 }
 
@@ -81,9 +85,9 @@ func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, 
 			v.Log.Warn("cloning from a donor whose certificate is not verified", "donor", donor.Host, "why", why)
 		}
 		donor.NoTLS = trust.Plain
-		if err := v.admin.SetDonorCA(ctx, trust); err != nil {
+		if err := v.admin.Replica.SetDonorCA(ctx, trust); err != nil {
 			return fmt.Errorf("set the donor's CA: %w", err)
 		}
 	}
-	return v.Mysqld.Clone(ctx, donor, dir, limit, progress)
+	return v.Cloner.Clone(ctx, donor, dir, limit, progress)
 }

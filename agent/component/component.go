@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/node"
 	"ha/raftfsm"
 )
 
@@ -41,10 +40,16 @@ type LocalHandler interface {
 	LocalRoutes(mux *http.ServeMux)
 }
 
-// NodeConfigurer is a component that adds callbacks to the node's configuration. ConfigureNode is called once,
-// before the node is created.
-type NodeConfigurer interface {
-	ConfigureNode(c *node.Config)
+// Reporter is a component that adds to the node's reports. FillReport must not block, and must give the same result
+// whichever components have added to the report before.
+type Reporter interface {
+	FillReport(r *raftfsm.Report)
+}
+
+// MysqldWorker is a component with work that must not begin until the node has adopted mysqld and, if necessary,
+// fenced it. RunWithMysqld is otherwise like [Component.Run].
+type MysqldWorker interface {
+	RunWithMysqld(ctx context.Context) error
 }
 
 // Cluster gives components access to the cluster's replicated state and event history.

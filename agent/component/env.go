@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/config"
@@ -48,7 +48,7 @@ type Node interface {
 type LocalNode struct {
 	Node
 	// Mysqld is nil on a witness.
-	Mysqld node.Mysqld
+	Mysqld *mysqld.Server
 	// Admin gives direct access to the same server as Mysqld. It is nil on a witness and for a simulated server.
 	Admin *mysqlctl.Server
 }

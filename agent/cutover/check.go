@@ -105,7 +105,7 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 // eventsAndSettings refuses the cutover if this node would run scheduled events that are disabled on the
 // external source, or if this node's settings would lock clients out or turn encryption off.
 func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
-	here, err := c.own.EventStates(ctx)
+	here, err := c.own.Events.EventStates(ctx)
 	if err != nil {
 		return coded.Failed("read the scheduled events of %s: %w", c.Config.Name, err)
 	}
@@ -159,7 +159,7 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 		return coded.Refused(coded.CodeNotReady, "%s does not log the transactions that it replicates, so the cluster could not replicate from it afterwards", c.address).
 			WithHint("nothing has changed: add log_slave_updates=ON and read_only=ON to its my.cnf, restart it, and try again")
 	}
-	events, err := c.own.EventStates(ctx)
+	events, err := c.own.Events.EventStates(ctx)
 	if err != nil {
 		return coded.Failed("read the scheduled events of %s: %w", c.Config.Name, err)
 	}
@@ -183,7 +183,7 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 // profiles reads the settings of this node and of the external source. For this node it returns the values
 // that would apply if it were the primary.
 func (c *cutoverCheck) profiles(ctx context.Context) (own, external mysqlctl.Profile, err error) {
-	if own, err = c.own.Profile(ctx); err != nil {
+	if own, err = c.own.Monitor.Profile(ctx); err != nil {
 		return own, external, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
 	}
 	for _, v := range c.Config.MySQL.PrimaryVariables.List() {

@@ -207,7 +207,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	}
 	events, err := f.EventStates(ctx)
 	if err == nil {
-		err = check.own.ExpectEvents(ctx, events)
+		err = check.own.Events.ExpectEvents(ctx, events)
 	}
 	if err != nil {
 		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("could not save which scheduled events are enabled on %s: %w", o.Address(), err), "try again")
@@ -376,7 +376,7 @@ func (svc *Service) awaitLastTransaction(ctx context.Context, f *mysqlctl.Foreig
 	if err != nil {
 		return last, err
 	}
-	_, err = svc.Node().Mysqld.WaitExecuted(ctx, last)
+	_, err = svc.Node().Mysqld.Replica.WaitExecuted(ctx, last)
 	return last, err
 }
 
@@ -387,7 +387,7 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, 
 		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
 	}
 	began := time.Now()
-	executed, err := svc.Node().Mysqld.Drain(ctx)
+	executed, err := svc.Node().Mysqld.Replica.Drain(ctx)
 	if err != nil {
 		return done, coded.Refused(coded.CodeNotReady, "%s cannot apply its relay log: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
 	}

@@ -80,7 +80,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, coded.Failed("%s was not made writable: %w", o.Address(), err).
 			WithHint("the cluster is read-only and has every transaction. Repair that server and run this again, or continue with the cluster: ha cutover --source-is-off")
 	}
-	events, eventsErr := check.own.EventStates(ctx) // the cluster is read-only, so the states are final
+	events, eventsErr := check.own.Events.EventStates(ctx) // the cluster is read-only, so the states are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
 		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("that server has every transaction: run %s on it", f.ReadOnlyRules().Undo)
 	}
@@ -106,7 +106,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 		return coded.Failed("read gtid_executed of %s: %w", o.Address(), err)
 	}
 	md := svc.Node().Mysqld
-	own, err := md.WaitExecuted(ctx, gtid.Set{}) // returns the current gtid_executed
+	own, err := md.Replica.WaitExecuted(ctx, gtid.Set{}) // returns the current gtid_executed
 	if err != nil {
 		return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 	}
@@ -134,7 +134,7 @@ func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *r
 		if time.Since(began) < handBackLag {
 			return nil
 		}
-		if own, err = md.WaitExecuted(ctx, own); err != nil { // returns the current gtid_executed
+		if own, err = md.Replica.WaitExecuted(ctx, own); err != nil { // returns the current gtid_executed
 			return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 		}
 	}

@@ -1,35 +1,41 @@
 package endpoint
 
 import (
+	"context"
 	"path/filepath"
 
 	"ha/agent/component"
 	"ha/agent/endpoint/address"
 	"ha/agent/endpoint/hook"
-	"ha/agent/node"
 	"ha/raftfsm"
 )
 
-type addresses struct {
+type Addresses struct {
 	*component.Env
 	component.Defaults
 	mover *address.Mover
 }
 
-func (svc *addresses) Problems() []raftfsm.Problem { return svc.mover.Problems() }
+func (svc *Addresses) Problems() []raftfsm.Problem { return svc.mover.Problems() }
 
-func (svc *addresses) ConfigureNode(c *node.Config) {
-	c.Lead, c.Leave = svc.mover.Take, svc.mover.Leave
-	c.Background = append(c.Background, svc.mover.Run) // starts once the node has adopted mysqld
+// RunWithMysqld runs the commands.
+func (svc *Addresses) RunWithMysqld(ctx context.Context) error { return svc.mover.Run(ctx) }
+
+// Lead starts to point the addresses at this node.
+func (svc *Addresses) Lead(epoch uint64, held func() bool) (await func(context.Context) error) {
+	return svc.mover.Take(epoch, held)
 }
+
+// Leave starts to release the addresses.
+func (svc *Addresses) Leave() { svc.mover.Leave() }
 
 // addressState is the file in the agent's data_dir that records which client addresses point to this node.
 const addressState = "addresses.json"
 
 // NewAddresses returns the component that runs the operator's commands to point addresses at the primary,
 // or nil if no addresses are configured.
-func NewAddresses(env *component.Env) component.Component {
-	svc := &addresses{Env: env}
+func NewAddresses(env *component.Env) *Addresses {
+	svc := &Addresses{Env: env}
 	if len(svc.Config.Addresses) == 0 {
 		return nil
 	}
@@ -39,7 +45,7 @@ func NewAddresses(env *component.Env) component.Component {
 }
 
 // addressEnv returns the environment variables for an address command: those of a hook, plus the address's name.
-func (svc *addresses) addressEnv(name string, e address.Event, epoch uint64) []string {
+func (svc *Addresses) addressEnv(name string, e address.Event, epoch uint64) []string {
 	role := hook.Promote
 	if e == address.Demote {
 		role = hook.Demote

@@ -1,5 +1,5 @@
 // Package endpoint routes clients to the primary: with virtual IPs, with commands that move other
-// addresses, and with hooks.
+// Addresses, and with hooks.
 package endpoint
 
 import (
@@ -17,7 +17,6 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/agent/node/lease"
 	"ha/gossip"
 	"ha/internal/api"
@@ -92,18 +91,21 @@ func (svc *VIP) Demoted(succession bool) {
 	}
 }
 
-// ConfigureNode lets the node report the state of the virtual IPs, and acquire and release those for read traffic.
-func (svc *VIP) ConfigureNode(c *node.Config) {
-	if svc.vip == nil {
-		return
+// FillReport adds the state of the virtual IPs.
+func (svc *VIP) FillReport(r *raftfsm.Report) {
+	if svc.vip != nil {
+		r.VIPs = svc.vipReports()
 	}
-	c.VIPs = svc.vipReports
-	c.Reader = func(until time.Duration) {
-		if until > 0 {
-			svc.vip.Hold(vip.Reader, until)
-		} else {
-			svc.vip.Drop(vip.Reader)
-		}
+}
+
+// HoldForReaders holds the readers' virtual IP until the given time since boot, or releases it if that is 0.
+func (svc *VIP) HoldForReaders(until time.Duration) {
+	switch {
+	case svc.vip == nil:
+	case until > 0:
+		svc.vip.Hold(vip.Reader, until)
+	default:
+		svc.vip.Drop(vip.Reader)
 	}
 }
 

@@ -117,7 +117,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(
 			return api.VerifyResult{}, err
 		}
 		defer free()
-		c.Own = own
+		c.Own = own.Tables
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -167,7 +167,7 @@ func (cp *Comparer) tables(ctx context.Context, m raftfsm.Member) (lacks, extra 
 	}
 	defer cp.reader.Close()
 	defer free()
-	lacks, extra, err = verify.Outline(ctx, cp.Config.Name, own, verify.Remote{Name: m.Name, Addr: m.Address, Client: cp.Streams})
+	lacks, extra, err = verify.Outline(ctx, cp.Config.Name, own.Tables, verify.Remote{Name: m.Name, Addr: m.Address, Client: cp.Streams})
 	if errors.Is(err, verify.ErrLate) {
 		err = ErrBehind
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
@@ -38,9 +37,9 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	if admin == nil {
 		return svc
 	}
-	svc.hazards = &hazardCheck{find: admin.HazardsWithCode, log: svc.Log}
+	svc.hazards = &hazardCheck{find: admin.Monitor.HazardsWithCode, log: svc.Log}
 	peers := NewComparer(comparer.Env) // a second comparer, because the watcher closes its connections after each use
-	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: admin, Log: svc.Log,
+	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: serverOf(admin), Log: svc.Log,
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
 		Distrust: func(why string) error {
@@ -75,19 +74,14 @@ func (svc *service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher))
 }
 
-// ConfigureNode adds the watcher's findings to the node's reports. It must run after c.Engines is set.
-func (svc *service) ConfigureNode(c *node.Config) {
-	w := svc.watcher
-	if w == nil {
+// FillReport adds the watcher's findings. While members differ, it rules out a rebuild from the binary logs.
+func (svc *service) FillReport(r *raftfsm.Report) {
+	if svc.watcher == nil {
 		return
 	}
-	c.Integrity = w.Integrity
-	engines := c.Engines
-	c.Engines = func() []raftfsm.EngineReport {
-		if found := w.Differences(); len(found) > 0 {
-			return append(slices.Clip(engines()), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: strings.Join(found, "; ")})
-		}
-		return engines()
+	r.Integrity = svc.watcher.Integrity()
+	if found := svc.watcher.Differences(); len(found) > 0 {
+		r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: strings.Join(found, "; ")})
 	}
 }
 

@@ -31,6 +31,15 @@ type Server interface {
 	DumpLoads(ctx context.Context) (int64, error)
 }
 
+// serverOf returns those parts of a real server.
+func serverOf(s *mysqlctl.Server) Server {
+	return struct {
+		*mysqlctl.Process
+		*mysqlctl.Binlogs
+		*mysqlctl.Monitor
+	}{s.Process, s.Binlogs, s.Monitor}
+}
+
 // Config configures a Watcher.
 type Config struct {
 	Self   raftfsm.NodeID

@@ -28,7 +28,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{T: t, Node: mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)}
-	r.cfg = Config{Self: "a", File: filepath.Join(t.TempDir(), "history.json"), Server: r.Server, Log: slog.New(slog.DiscardHandler), Notify: func() {},
+	r.cfg = Config{Self: "a", File: filepath.Join(t.TempDir(), "history.json"), Server: serverOf(r.Server), Log: slog.New(slog.DiscardHandler), Notify: func() {},
 		State:    func() (raftfsm.State, <-chan struct{}) { return r.state, nil },
 		Distrust: func(why string) error { r.distrusted = why; return nil },
 		Report: func() raftfsm.Report {
@@ -80,7 +80,7 @@ func (r *rig) awaitSaved() {
 
 func (r *rig) purge() {
 	r.Exec("FLUSH BINARY LOGS")
-	_, newest, err := r.Server.BinlogSpan()
+	_, newest, err := r.Server.Binlogs.BinlogSpan()
 	if err != nil {
 		r.Fatal(err)
 	}

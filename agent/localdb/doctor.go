@@ -43,7 +43,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	checked := err == nil
 	if n := svc.Node(); n != nil && n.Admin != nil {
-		d.Advice = doctor.Advise(&s, n.Admin.SyncTime())
+		d.Advice = doctor.Advise(&s, n.Admin.Monitor.SyncTime())
 	}
 	svc.addDifferences(ctx, &s, &d)
 	st, err := svc.clusterStatus(ctx)

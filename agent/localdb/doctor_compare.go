@@ -26,7 +26,7 @@ func (svc *diagnosis) comparedVariables(ctx context.Context) (map[string]string,
 	if n == nil || n.Admin == nil || !svc.MysqldRuns() {
 		return nil, coded.Failed("mysqld is not running")
 	}
-	return n.Admin.KnownGlobals(ctx, slices.DeleteFunc(doctor.ComparedVariables(), func(name string) bool {
+	return n.Admin.Monitor.KnownGlobals(ctx, slices.DeleteFunc(doctor.ComparedVariables(), func(name string) bool {
 		_, asPrimary := svc.Config.MySQL.PrimaryVariables[name]
 		_, asReplica := svc.Config.MySQL.ReplicaVariables[name]
 		return asPrimary || asReplica

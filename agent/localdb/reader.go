@@ -38,13 +38,13 @@ func (d *Reader) Open(ctx context.Context) (server *mysqlctl.Server, free func()
 		s := d.Cluster.State()
 		d.server = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
 	}
-	if !d.up || !d.server.Alive() { // mysqld may have restarted
+	if !d.up || !d.server.Process.Alive() { // mysqld may have restarted
 		found, err := d.server.Adopt(ctx)
 		if err == nil && !found {
 			err = mysqlctl.ErrNotRunning
 		}
 		if err != nil {
-			return nil, nil, coded.Failed("connect to mysqld of %s: %w", d.Config.Name, errors.Join(err, d.server.Close()))
+			return nil, nil, coded.Failed("connect to mysqld of %s: %w", d.Config.Name, errors.Join(err, d.server.Connections.Close()))
 		}
 		d.up = true
 	}
@@ -68,7 +68,7 @@ func (d *Reader) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.users == 0 && d.up {
-		_ = d.server.Close()
+		_ = d.server.Connections.Close()
 		d.up = false
 	}
 }

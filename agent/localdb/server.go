@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"ha/agent/component"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/backup"
 	"ha/internal/config"
 	"ha/internal/config/host"
@@ -23,13 +23,15 @@ import (
 
 // NewServer wraps the local server md so that the host is prepared before mysqld starts. run is md's
 // configuration, and open creates the temporary server that initializes a new data directory.
-func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open func(mysqlctl.Config) Base) node.Mysqld {
-	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
+func NewServer(env *component.Env, md *mysqld.Server, run mysqlctl.Config, open func(mysqlctl.Config) Base) *mysqld.Server {
+	wrapped := *md
+	wrapped.Lifecycle = ownServer{Lifecycle: md.Lifecycle, cfg: env.Config, run: run, open: open, log: env.Log}
+	return &wrapped
 }
 
 // Base is the plain local mysqld, before the agent wraps it with the checks that run at each start.
 type Base struct {
-	node.Mysqld
+	*mysqld.Server
 	// ReadID returns the server_id that mysqld has or will start with, and whether it has run with that ID before.
 	ReadID func() (id uint32, kept bool, err error)
 	// Admin gives the agent's components direct access to the server. It is nil for a simulated server.
@@ -38,16 +40,16 @@ type Base struct {
 
 // ownServer wraps the local mysqld. It checks that the data disk is mounted, and sets up file ownership and root's login.
 type ownServer struct {
-	node.Mysqld
-	cfg    *config.Config
-	run    mysqlctl.Config
-	mysqld func(mysqlctl.Config) Base
-	log    *slog.Logger
+	mysqld.Lifecycle
+	cfg  *config.Config
+	run  mysqlctl.Config
+	open func(mysqlctl.Config) Base
+	log  *slog.Logger
 }
 
 // Initialized reports whether the data directory is initialized. It fails if the data may be on an unmounted disk.
 func (s ownServer) Initialized() (bool, error) {
-	ok, err := s.Mysqld.Initialized()
+	ok, err := s.Lifecycle.Initialized()
 	if ok || err != nil {
 		return ok, err
 	}
@@ -73,7 +75,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	}
 	closed := s.run
 	closed.BootstrapFile = file
-	if err = s.mysqld(closed).Initialize(ctx); !errors.Is(err, mysqlctl.ErrStatementRejected) || ctx.Err() != nil {
+	if err = s.open(closed).Initialize(ctx); !errors.Is(err, mysqlctl.ErrStatementRejected) || ctx.Err() != nil {
 		return err
 	}
 	return s.initializeOpen(ctx, err)
@@ -82,7 +84,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 // initializeOpen creates a server that cannot let root log in by socket, for the given cause.
 func (s ownServer) initializeOpen(ctx context.Context, cause error) error {
 	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", cause)
-	return s.Mysqld.Initialize(ctx)
+	return s.Lifecycle.Initialize(ctx)
 }
 
 // Start starts mysqld, after making mysqld's user the owner of the data directory if necessary.
@@ -103,7 +105,7 @@ func (s ownServer) Start(ctx context.Context) error {
 	if err := host.LinkSocket(m); err != nil {
 		s.log.Warn("mysqld's socket is not at the path in my.cnf, so clients will not find it", "err", err)
 	}
-	err := s.Mysqld.Start(ctx)
+	err := s.Lifecycle.Start(ctx)
 	if err == nil {
 		host.RecordMount(m.DataDir)
 	}

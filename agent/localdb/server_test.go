@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
@@ -16,7 +16,7 @@ import (
 
 // openRoot records that a server was initialized with an empty root password.
 type openRoot struct {
-	node.Mysqld
+	mysqld.Lifecycle
 	initialized bool
 }
 
@@ -32,7 +32,7 @@ func TestFailedWriteDoesNotLeaveRootOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := &config.Config{MySQL: config.MySQL{Socket: run.Socket, PidFile: filepath.Join(dir, "mysqld.pid")}}
-	s := ownServer{Mysqld: open, cfg: cfg, run: run, log: slog.New(slog.DiscardHandler)}
+	s := ownServer{Lifecycle: open, cfg: cfg, run: run, log: slog.New(slog.DiscardHandler)}
 	if err := s.Initialize(t.Context()); err == nil || open.initialized {
 		t.Errorf("error %v; initialized with an empty password: %v", err, open.initialized)
 	}
@@ -49,9 +49,9 @@ func TestRootIsOpenOnlyWithoutSocketLogin(t *testing.T) {
 		run, open := mysqltest.Config(t, t.TempDir()), &openRoot{}
 		run.Options = append(run.Options, option)
 		s := ownServer{
-			Mysqld: open, run: run, log: slog.New(slog.DiscardHandler),
-			cfg:    &config.Config{MySQL: config.MySQL{Socket: run.Socket, PidFile: run.PidFile}},
-			mysqld: func(c mysqlctl.Config) Base { return Base{Mysqld: mysqlctl.New(c, nil)} },
+			Lifecycle: open, run: run, log: slog.New(slog.DiscardHandler),
+			cfg:  &config.Config{MySQL: config.MySQL{Socket: run.Socket, PidFile: run.PidFile}},
+			open: func(c mysqlctl.Config) Base { return Base{Server: mysqld.Of(mysqlctl.New(c, nil))} },
 		}
 		err := s.Initialize(mysqltest.Ctx(t, 3*time.Minute))
 		if open.initialized != wantOpen || (err == nil) != wantOpen {

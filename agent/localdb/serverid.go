@@ -10,10 +10,11 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config/host"
+	"ha/mysqlctl"
 )
 
 // pingTimeout is how long to wait for another agent to return its server_id. It is short because no query is needed.
@@ -27,12 +28,19 @@ type ServerIDs struct {
 }
 
 // Checking wraps a server so that its server_id and inherited settings are checked before it starts.
-func (ids *ServerIDs) Checking(server Base) node.Mysqld { return checkedServer{server, ids.Env, ids} }
+func (ids *ServerIDs) Checking(server Base) *mysqld.Server {
+	wrapped := *server.Server
+	wrapped.Lifecycle = checkedServer{server.Lifecycle, server, ids}
+	if server.Admin != nil {
+		wrapped.Events = recordedEvents{server.Events, server.Admin.Events, ids.Cluster}
+	}
+	return &wrapped
+}
 
 type checkedServer struct {
-	Base
-	*component.Env
-	ids *ServerIDs
+	mysqld.Lifecycle
+	base Base
+	ids  *ServerIDs
 }
 
 // claim fails if another member has the same server_id, because such replicas disconnect each other. It asks
@@ -83,34 +91,38 @@ func (ids *ServerIDs) memberWithID(ctx context.Context, id uint32) string {
 // Start starts mysqld. It fails if another member has the same server_id, or if the settings that were saved
 // when ha took over the server cannot be read.
 func (v checkedServer) Start(ctx context.Context) error {
-	if err := v.ids.claim(ctx, v.Base); err != nil {
+	if err := v.ids.claim(ctx, v.base); err != nil {
 		return component.WithCodeInText(err)
 	}
-	if _, err := host.ReadInheritance(v.Config); err != nil {
-		return fmt.Errorf("the settings that were saved when ha took over this server cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.Config.DataDir, host.InheritedFile), err)
+	if _, err := host.ReadInheritance(v.ids.Config); err != nil {
+		return fmt.Errorf("the settings that were saved when ha took over this server cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.ids.Config.DataDir, host.InheritedFile), err)
 	}
-	return v.Mysqld.Start(ctx)
+	return v.Lifecycle.Start(ctx)
 }
 
 // Adopt attaches to a running mysqld and records its server_id, so that other agents can check for duplicates.
 func (v checkedServer) Adopt(ctx context.Context) (bool, error) {
-	found, err := v.Mysqld.Adopt(ctx)
+	found, err := v.Lifecycle.Adopt(ctx)
 	if found {
-		if id, _, err := v.ReadID(); err == nil {
+		if id, _, err := v.base.ReadID(); err == nil {
 			v.ids.Used.Store(id)
 		}
 	}
 	return found, err
 }
 
+// recordedEvents wraps the scheduled events of a real server.
+type recordedEvents struct {
+	mysqld.Events
+	events  *mysqlctl.Events
+	cluster component.Cluster
+}
+
 // EnableEvents enables the scheduled events, and records in the cluster's history which of them stay disabled.
-func (v checkedServer) EnableEvents(ctx context.Context) error {
-	if v.Admin == nil {
-		return v.Mysqld.EnableEvents(ctx)
-	}
-	unknown, err := v.Admin.RestoreEvents(ctx)
+func (r recordedEvents) EnableEvents(ctx context.Context) error {
+	unknown, err := r.events.RestoreEvents(ctx)
 	if len(unknown) > 0 {
-		v.Cluster.Record("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + coded.List(unknown))
+		r.cluster.Record("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + coded.List(unknown))
 	}
 	return err
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/backup"
 	"ha/internal/api/local"
 	"ha/internal/config/host"
@@ -37,10 +36,11 @@ func (svc *upkeep) Run(ctx context.Context) error {
 	return nil
 }
 
-func (svc *upkeep) ConfigureNode(c *node.Config) {
-	if svc.admin != nil {
-		c.Background = append(c.Background, svc.compress) // starts once the node has adopted mysqld
+func (svc *upkeep) RunWithMysqld(ctx context.Context) error {
+	if svc.admin == nil {
+		return nil
 	}
+	return svc.compress(ctx)
 }
 
 const (
@@ -57,12 +57,12 @@ func (svc *upkeep) compress(ctx context.Context) error {
 	var last setting
 	for wait.Idle(ctx, compressInterval) == nil {
 		s := svc.Cluster.State()
-		now := setting{svc.Node().Mysqld.PID(), s.Policy.CompressLog}
+		now := setting{svc.Node().Mysqld.Process.PID(), s.Policy.CompressLog}
 		if now.pid == 0 || now == last || svc.InMaintenance() || !svc.MysqldRuns() {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, compressTimeout)
-		err := svc.admin.CompressLog(limited, now.on)
+		err := svc.admin.Monitor.CompressLog(limited, now.on)
 		cancel()
 		if err != nil {
 			svc.Log.Debug("cannot set binary log compression yet", "err", err)
@@ -79,11 +79,11 @@ const delayInterval = 10 * time.Second
 // maintainDelay periodically sets a follower's replication delay to the value in the agent's configuration.
 func (svc *upkeep) maintainDelay(ctx context.Context) {
 	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayInterval) == nil {
-		if svc.InMaintenance() || !svc.Node().Mysqld.Alive() {
+		if svc.InMaintenance() || !svc.Node().Mysqld.Process.Alive() {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, local.AskTimeout)
-		if err := svc.admin.KeepDelay(limited); err != nil {
+		if err := svc.admin.Replica.KeepDelay(limited); err != nil {
 			svc.Log.Debug("cannot set the replication delay", "err", err)
 		}
 		cancel()

@@ -1,11 +1,11 @@
 package localdb
 
 import (
+	"context"
 	"time"
 
 	"ha/agent/component"
 	"ha/agent/localdb/sysvar"
-	"ha/agent/node"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -15,7 +15,7 @@ func NewVariables(env *component.Env, admin *mysqlctl.Server) component.Componen
 	if m := &env.Config.MySQL; admin == nil || len(m.PrimaryVariables)+len(m.ReplicaVariables) == 0 {
 		return nil
 	}
-	return newVariables(env, admin)
+	return newVariables(env, sysvar.Of(admin))
 }
 
 type variables struct {
@@ -32,9 +32,7 @@ func (v *variables) Problems() []raftfsm.Problem    { return v.reconciler.Proble
 func (v *variables) Promoted(uint64, time.Duration) { v.reconciler.Primary() }
 func (v *variables) Demoted(bool)                   { v.reconciler.Replica() }
 
-func (v *variables) ConfigureNode(c *node.Config) {
-	c.Background = append(c.Background, v.reconciler.Run) // starts once the node has adopted mysqld
-}
+func (v *variables) RunWithMysqld(ctx context.Context) error { return v.reconciler.Run(ctx) }
 
 // maintenanceServer pretends that mysqld is not running during maintenance. As a result no variable is set
 // during maintenance, and all are set again afterwards.

@@ -12,7 +12,6 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -20,7 +19,6 @@ import (
 
 // oneVariable is a running mysqld with a single variable.
 type oneVariable struct {
-	node.Mysqld
 	mu    sync.Mutex
 	value string
 }
@@ -64,13 +62,11 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 		apply(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: "a", Name: "a"}})
 
 		server := &oneVariable{}
-		c := node.Config{Mysqld: server}
 		v := newVariables(conn.Env, server)
-		v.ConfigureNode(&c)
 		v.Demoted(false)
 		ctx, stop := context.WithCancel(t.Context())
 		var run sync.WaitGroup
-		run.Go(func() { _ = c.Background[0](ctx) })
+		run.Go(func() { _ = v.RunWithMysqld(ctx) })
 		defer run.Wait()
 		defer stop()
 		expect := func(when, want string) {

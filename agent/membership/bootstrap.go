@@ -194,18 +194,18 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	svc.Log.Info("starting mysqld briefly to check whether the existing server is a replica", "dir", svc.Config.MySQL.DataDir)
 	c := svc.MysqldConfig(host.RandomHex(16))
 	md := backup.TemporaryServer(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
-	ctx, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
+	ctx, cancel := md.Process.Starting(ctx, svc.Config.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(ctx)
 	var st mysqlctl.Status
 	var src mysqlctl.Source
 	if err == nil {
-		st, err = md.Status(ctx)
+		st, err = md.Monitor.Status(ctx)
 	}
 	replicates := st.Replica != nil && st.Replica.SourceHost != ""
 	if err == nil && replicates && svc.Config.Follow {
-		if src, err = md.Origin(ctx); err == nil {
-			err = md.CheckGTIDs(ctx, src)
+		if src, err = md.Replica.Origin(ctx); err == nil {
+			err = md.Replica.CheckGTIDs(ctx, src)
 		}
 	}
 	err = errors.Join(err, backup.StopTemporary(md, err != nil))

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -99,8 +100,8 @@ func inBubble(t *testing.T, f func(b *bench)) {
 		if err := os.Mkdir(b.md.dir, 0o750); err != nil {
 			t.Fatal(err)
 		}
-		b.cfg = Config{ID: "n1", Version: "test", DataDir: dir, RuntimeDir: dir, Mysqld: b.md, MysqlDir: b.md.dir,
-			Cluster: func() string { return "c1" }, LastIndex: func() uint64 { return 7 }, Send: b.co.send, Clock: b.clock,
+		b.cfg = Config{ID: "n1", Version: "test", DataDir: dir, RuntimeDir: dir, Mysqld: nodetest.Parts(b.md), MysqlDir: b.md.dir,
+			Cluster: func() string { return "c1" }, FillReport: func(r *raftfsm.Report) { r.LastIndex = 7 }, Send: b.co.send, Clock: b.clock,
 			Opened: func(uint64, time.Duration) { b.note("open") }, Closed: b.noteClosed,
 			Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		f(b)

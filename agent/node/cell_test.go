@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/mysqld"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
@@ -46,7 +47,7 @@ func newCell(t *testing.T, count int, edit ...func(*mysqlctl.Config)) *cell {
 		server := mysqltest.New(t, edit...)
 		m := &cellNode{Node: server, cell: c}
 		m.cfg = Config{ID: raftfsm.NodeID(fmt.Sprintf("n%d", i)), DataDir: t.TempDir(), RuntimeDir: t.TempDir(),
-			Mysqld: server.Server, MysqlDir: server.Config.DataDir, StartTimeout: time.Minute,
+			Mysqld: mysqld.Of(server.Server), MysqlDir: server.Config.DataDir, StartTimeout: time.Minute,
 			Cluster: func() string { return "c1" }, Send: m.send,
 			Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", i)}
 		c.nodes = append(c.nodes, m)

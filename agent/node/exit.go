@@ -30,7 +30,7 @@ func (n *Node) StopForExit(ctx context.Context, ready func()) error {
 	}
 	defer n.exec.unlockOrders()
 	ready()
-	if n.md.Alive() && n.obs.MayBePrimary() {
+	if n.md.Process.Alive() && n.obs.MayBePrimary() {
 		gen := n.fence.Armed()
 		n.fence.NotifyClosed(false)
 		if err := n.fence.MakeReadOnly(ctx, exitReadOnlyTimeout); err != nil {

@@ -17,7 +17,7 @@ func TestRealStopForExit(t *testing.T) {
 	b.must(raftfsm.Order{Op: raftfsm.OpSeal})
 
 	answer := a.InsertWaiting("never acknowledged")
-	if err := a.n.StopForExit(t.Context(), func() {}); err != nil || a.Alive() {
+	if err := a.n.StopForExit(t.Context(), func() {}); err != nil || a.Process.Alive() {
 		t.Fatalf("a primary with a waiting commit was not stopped: %v", err)
 	}
 	if err := <-answer; err == nil {

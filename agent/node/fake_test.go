@@ -628,5 +628,3 @@ func cloneFiles(dir string) error {
 	}
 	return nil
 }
-
-var _ Mysqld = (*mysqlctl.Server)(nil)

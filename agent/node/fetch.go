@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -30,7 +31,7 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	began := time.Now()
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	e.sealed = false
-	if err := Fetch(ctx, e.md, src, o.Await); err != nil {
+	if err := Fetch(ctx, e.md.Replica, e.md.Monitor, src, o.Await); err != nil {
 		return err
 	}
 	e.sealed = true
@@ -38,29 +39,29 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// Fetch makes the server md replicate from src until it has received the transactions in set, and then stops the I/O
+// Fetch makes a server replicate from src until it has received the transactions in set, and then stops the I/O
 // thread. It fails if the transfer stalls, but leaves the thread running, so that another call resumes the transfer.
-func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) error {
-	if err := md.Follow(ctx, src, false); err != nil {
+func Fetch(ctx context.Context, replica mysqld.Replica, monitor mysqld.Monitor, src mysqlctl.Source, set gtid.Set) error {
+	if err := replica.Follow(ctx, src, false); err != nil {
 		return err
 	}
 	left := set.Count()
 	began := time.Now()
 	for moved, checked := began, began; ; {
-		pos, err := md.Position(ctx)
+		pos, err := replica.Position(ctx)
 		if err != nil {
 			return err
 		}
 		missing := set.Beyond(pos.All())
 		if missing.IsEmpty() {
-			_, err := md.SealReplica(ctx)
+			_, err := replica.SealReplica(ctx)
 			return err
 		}
 		if missing.Count() != left {
 			left, moved = missing.Count(), time.Now()
 		}
 		if time.Since(checked) >= fetchCheck {
-			st, err := md.Status(ctx)
+			st, err := monitor.Status(ctx)
 			if err != nil {
 				return err
 			}

@@ -43,7 +43,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 			return ctx.Err()
 		}
 		err := e.housekeep(ctx)
-		if err == nil || errors.Is(err, errSuperseded) || !e.md.Alive() {
+		if err == nil || errors.Is(err, errSuperseded) || !e.md.Process.Alive() {
 			continue
 		}
 		if err.Error() != lastErr && ctx.Err() == nil {
@@ -72,7 +72,7 @@ func (e *executor) binlogIsLong() bool {
 	if e.tokens.Now().Role != lease.RoleReplica || !e.sup.IsUp() {
 		return false
 	}
-	size, err := e.md.BinlogSize()
+	size, err := e.md.Binlogs.BinlogSize()
 	return err == nil && size > binlogLong
 }
 
@@ -106,14 +106,14 @@ func (e *executor) housekeep(ctx context.Context) error {
 		err = e.housekeepPrimary(limited, st)
 	case appliesAsSource(e.tokens.Now().Role, st) && !e.inMaintenance():
 		e.log.Warn("disabling source-side semi-sync on this replica, because it would block the replication SQL thread")
-		if err = e.md.Fence(limited); err == nil { // read-only first, so that turning semi-sync off releases no waiting commit
-			err = e.md.ConfigureSource(limited, 0)
+		if err = e.md.Primary.Fence(limited); err == nil { // read-only first, so that turning semi-sync off releases no waiting commit
+			err = e.md.Primary.ConfigureSource(limited, 0)
 		}
 	case e.binlogIsLong() && st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes":
 		// Rotate only while the I/O thread runs: a replica with a stopped I/O thread may be about to be promoted.
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
-		err = e.md.FlushBinlog(flushing)
+		err = e.md.Binlogs.FlushBinlog(flushing)
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return errSuperseded
@@ -128,22 +128,22 @@ func (e *executor) housekeepingStatus(ctx context.Context) (mysqlctl.Status, err
 	if seen && e.fence.Armed() != 0 && !st.SuperReadOnly && st.Replica == nil && !st.ReplicaAckWanted {
 		return st, nil
 	}
-	return e.md.Status(ctx)
+	return e.md.Monitor.Status(ctx)
 }
 
 // housekeepPrimary removes the primary's old replication channel and semi-sync replica setting, and records
 // the disabled scheduled events for its successor.
 func (e *executor) housekeepPrimary(ctx context.Context, st mysqlctl.Status) error {
 	if st.Replica != nil {
-		if err := e.md.ResetReplica(ctx); err != nil {
+		if err := e.md.Replica.ResetReplica(ctx); err != nil {
 			return err
 		}
 		e.log.Info("old replication channel removed")
 	}
 	if st.ReplicaAckWanted {
-		if err := e.md.SetReplicaAck(ctx, false); err != nil {
+		if err := e.md.Replica.SetReplicaAck(ctx, false); err != nil {
 			return err
 		}
 	}
-	return e.md.RecordEvents(ctx) // the next primary needs to know which scheduled events are disabled
+	return e.md.Events.RecordEvents(ctx) // the next primary needs to know which scheduled events are disabled
 }

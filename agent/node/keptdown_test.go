@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/raftfsm"
@@ -18,7 +19,7 @@ func (f slowShutdown) Stop(ctx context.Context) error {
 // Neither an order nor a later agent starts a mysqld that an operator has stopped.
 func TestStoppedMysqldIsKeptDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: make(chan string)}
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: make(chan string)})
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Stop"] = errTest })
@@ -60,7 +61,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 // A manual start is noticed even if mysqld was already down when stopped. Earlier failed starts do not count.
 func TestStoppedWhileItIsDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: make(chan string)}
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: make(chan string)})
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest; f.die() })
@@ -94,7 +95,7 @@ func TestExitRightAfterTheStart(t *testing.T) {
 		defer cancel()
 		starts, startsAtExit := 0, 0
 		sup := supervisor.New(supervisor.Config{
-			Server: b.md, Tokens: tokens, Clock: b.cfg.Clock, Log: b.cfg.Log, DataDir: b.cfg.DataDir, StartTimeout: time.Minute,
+			Server: supervisor.Server{Lifecycle: b.md, Process: b.md, Primary: b.md}, Tokens: tokens, Clock: b.cfg.Clock, Log: b.cfg.Log, DataDir: b.cfg.DataDir, StartTimeout: time.Minute,
 			InMaintenance: func() bool { return false }, Trigger: func() {}, OnAdopt: func() {}, OnDead: func() {}, Start: b.md.Start,
 			AfterStart: func() {
 				if starts++; starts == 1 {

@@ -16,7 +16,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	a := c.nodes[0]
 	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)", "INSERT INTO app.t (v) VALUES ('one')")
-	pid := a.PID()
+	pid := a.Process.PID()
 	const sleeps = "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'"
 	for name, statements := range map[string][]string{
 		"update":      {"UPDATE app.t SET v = SLEEP(60)"},
@@ -38,7 +38,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 		}()
 		mysqltest.Eventually(t, 10*time.Second, name+" runs", func() bool { return a.Value(sleeps) == "1" })
 		cuts := a.n.fence.Disconnects()
-		if sealed := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true}); !sealed.Running || a.PID() != pid || !a.MustStatus().SuperReadOnly {
+		if sealed := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true}); !sealed.Running || a.Process.PID() != pid || !a.MustStatus().SuperReadOnly {
 			t.Fatalf("%s: %+v", name, sealed)
 		}
 		<-ended
@@ -67,7 +67,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	}
 	mysqltest.Eventually(t, time.Minute, "fenced", func() bool { return a.n.fence.Armed() == 0 })
 	t.Logf("the rollback took %s", time.Since(began))
-	if a.PID() != pid {
+	if a.Process.PID() != pid {
 		t.Error("mysqld was killed")
 	}
 }

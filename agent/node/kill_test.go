@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
@@ -278,7 +279,7 @@ func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 func TestOnlyHostShutsDownCleanly(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld, b.cfg.Alone = slowShutdown{fakeMysqld: b.md, by: by}, func() bool { return true }
+		b.cfg.Mysqld, b.cfg.Alone = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: by}), func() bool { return true }
 		b.up()
 		b.lead(1)
 		by <- "SHUTDOWN by root"
@@ -299,7 +300,7 @@ func (abandoning) HasAbandoned() bool { return true }
 func TestDeadlockedReplicaIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var events recorder
-		b.cfg.Mysqld, b.cfg.Record = abandoning{b.md}, events.record
+		b.cfg.Mysqld, b.cfg.Record = nodetest.Parts(abandoning{b.md}), events.record
 		b.up()
 		time.Sleep(10 * time.Minute)
 		b.md.set(func(f *fakeMysqld) { f.frozen = true })

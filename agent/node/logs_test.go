@@ -30,7 +30,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	a.Exec("INSERT INTO app.t (v) VALUES ('one')")
 	mysqltest.CaughtUp(t, a.Node, b.Node)
 	held := b.MustStatus().Executed
-	first, err := b.Binlogs()
+	first, err := b.Binlogs.List()
 	if err != nil || len(first) == 0 {
 		t.Fatalf("%v, %v", first, err)
 	}
@@ -50,7 +50,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	if st := b.MustStatus(); !swapped || !st.Executed.Equal(held) {
 		t.Errorf("put back they have %s, and had %s", st.Executed, held)
 	}
-	if files, err := b.Binlogs(); err != nil || len(files) <= len(first) || files[0].Name != first[0].Name {
+	if files, err := b.Binlogs.List(); err != nil || len(files) <= len(first) || files[0].Name != first[0].Name {
 		t.Errorf("their binary logs are %v (%v), and were %v", files, err, first)
 	}
 
@@ -72,7 +72,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 		_, there := b.n.place.Replaced()
 		return len(aside) == 0 && os.IsNotExist(err) && !there
 	})
-	if files, err := b.Binlogs(); err != nil || len(files) == 0 {
+	if files, err := b.Binlogs.List(); err != nil || len(files) == 0 {
 		t.Errorf("the copy's binary logs: %v, %v", files, err)
 	}
 }

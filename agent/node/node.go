@@ -24,6 +24,7 @@ import (
 
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/observer"
 	"ha/agent/node/rebuild"
 	"ha/agent/node/supervisor"
@@ -45,17 +46,15 @@ type Config struct {
 	// WitnessLog is nil unless the node is a witness that stores the binary log.
 	WitnessLog WitnessLog
 	// Mysqld is the node's server, or nil for a witness. MysqlDir is the server's data directory.
-	Mysqld   Mysqld
+	Mysqld   *mysqld.Server
 	MysqlDir string
 	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the node's own
 	// mysqld does not start. The temporary server must not listen on the same address as that mysqld.
-	Scratch func(dataDir string) Mysqld
-	// Engines reports which backup tools are installed. Stream uses the tool that the order names to copy the
-	// donor's data into dir, which does not exist yet, and sets gtid_executed there. It reports the stage
-	// "verify" once the transfer is complete. Any server that it starts must not use mysqld's address.
-	// If both are nil, rebuilds can only use CLONE.
-	Engines func() []raftfsm.EngineReport
-	Stream  func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
+	Scratch func(dataDir string) *mysqld.Server
+	// Stream uses the tool that the order names to copy the donor's data into dir, which does not exist yet, and sets
+	// gtid_executed there. It reports the stage "verify" once the transfer is complete. Any server that it starts must
+	// not use mysqld's address. If Stream is nil, rebuilds can only use CLONE.
+	Stream func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
 	// AwaitArchived, if set, waits until the binary log archive has the transactions in set, or cannot get
 	// them. A rebuild calls it first, because the new data comes without binary logs.
 	AwaitArchived func(ctx context.Context, set gtid.Set)
@@ -68,8 +67,6 @@ type Config struct {
 	BeginShutdown func(ctx context.Context) (end func())
 	// BackingUp, if set, reports whether a backup is reading the data.
 	BackingUp func() bool
-	// Stopping, if set, reports whether mysqld is being shut down on request.
-	Stopping func() bool
 	// NoCopy, if set, returns why the agent must refuse to rebuild this node, or "" if it has no objection.
 	NoCopy func() string
 	// InMaintenance, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
@@ -83,17 +80,10 @@ type Config struct {
 	// StartTimeout limits a start of mysqld, including crash recovery. The default is 10 minutes.
 	StartTimeout time.Duration
 
-	// Cluster returns the cluster's ID, and LastIndex returns the index of the node's last Raft log entry.
-	Cluster   func() string
-	LastIndex func() uint64
-	// Problems, if set, returns the agent's own problems, which go into each report.
-	Problems func() []raftfsm.Problem
-	// Archived, if set, returns the commit time of the newest transaction in the binary log archive.
-	Archived func() time.Time
-	// RecoveryPoint, if set, returns the newest moment that this node's backups and archive can restore.
-	RecoveryPoint func() *raftfsm.RecoveryPoint
-	// Integrity, if set, reports changes that bypassed the binary log.
-	Integrity func() *raftfsm.Integrity
+	// Cluster returns the cluster's ID.
+	Cluster func() string
+	// FillReport, if set, adds what the rest of the agent knows to each report. It must not block.
+	FillReport func(*raftfsm.Report)
 	// Send delivers a report to the coordinator and returns its grant. It is called concurrently.
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
 	// Opened and Closed, if set, add and remove the virtual IP when the node starts and stops serving as primary.
@@ -115,8 +105,6 @@ type Config struct {
 	// Reader, if set, is told until when this node may hold the virtual IP for readers; 0 means that the node must
 	// release the address. Reader must not block.
 	Reader func(until time.Duration)
-	// VIPs, if set, returns the state of the virtual IPs for the reports.
-	VIPs func() []raftfsm.VIPReport
 
 	// Step, if set, is called when an order's token is stored ("stored OP") and
 	// when the order has run ("done OP"). Tests inject crashes there.
@@ -140,7 +128,7 @@ type Node struct {
 type parts struct {
 	cfg    Config
 	log    *slog.Logger
-	md     Mysqld
+	md     *mysqld.Server
 	tokens *lease.Tokens
 	lease  *lease.Lease
 
@@ -189,8 +177,13 @@ func New(cfg Config) (*Node, error) {
 // wire creates the node's components. A component reaches those that are created after it through callbacks.
 func (n *Node) wire() {
 	cfg := &n.cfg
+	var md mysqld.Server // a witness has none of the parts
+	if n.md != nil {
+		md = *n.md
+	}
 	n.sup = supervisor.New(supervisor.Config{
-		Server: n.md, Tokens: n.tokens, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir, StartTimeout: cfg.StartTimeout,
+		Server: supervisor.Server{Lifecycle: md.Lifecycle, Process: md.Process, Primary: md.Primary},
+		Tokens: n.tokens, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir, StartTimeout: cfg.StartTimeout,
 		InMaintenance: n.inMaintenance, Trigger: n.Trigger,
 		Start:        func(ctx context.Context) error { return n.tryStart(ctx, n.rebuild.Active()) },
 		AfterStart:   n.invalidate,
@@ -199,13 +192,16 @@ func (n *Node) wire() {
 		OnDead:       n.onDead, OnExit: n.onExit,
 	})
 	n.fence = fence.New(fence.Config{
-		ID: cfg.ID, Server: n.md, Lease: n.lease, Tokens: n.tokens, Supervisor: n.sup, Clock: cfg.Clock, Log: n.log,
+		Server: fence.Server{Process: md.Process, Connections: md.Connections, Primary: md.Primary, Monitor: md.Monitor},
+		ID:     cfg.ID, Lease: n.lease, Tokens: n.tokens, Supervisor: n.sup, Clock: cfg.Clock, Log: n.log,
 		InMaintenance: n.inMaintenance, Alone: cfg.Alone, Trigger: n.Trigger,
 		Opened: cfg.Opened, Closed: cfg.Closed, Lead: cfg.Lead, Leave: cfg.Leave, Reader: cfg.Reader,
 	})
 	housekeeping := make(chan struct{}, 1)
 	observing := observer.Config{
-		Server: n.md, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
+		Server: observer.Server{Process: md.Process, Connections: md.Connections, Options: md.Options, Monitor: md.Monitor,
+			Accounts: md.Accounts, Replica: md.Replica, Events: md.Events, Tables: md.Tables},
+		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
 	}
@@ -214,17 +210,23 @@ func (n *Node) wire() {
 	}
 	n.obs = observer.New(observing)
 	rebuilding := rebuild.Config{
-		Server: n.md, Place: n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
+		Server: rebuild.Server{Recipient: recipient(&md), Files: md.Files, Replica: md.Replica},
+		Place:  n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
 		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate,
 		RunContext: func() context.Context { return n.exec.running() },
 		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy,
 	}
 	if cfg.Scratch != nil {
-		rebuilding.Scratch = func(dir string) rebuild.Cloner { return cfg.Scratch(dir) }
+		rebuilding.Scratch = func(dir string) rebuild.Recipient { return recipient(cfg.Scratch(dir)) }
 	}
 	n.rebuild = rebuild.New(rebuilding)
 	n.exec = &executor{parts: &n.parts, housekeeping: housekeeping, orderLock: make(chan struct{}, 1)}
 	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
+}
+
+// recipient returns the parts of a server that receive a clone.
+func recipient(md *mysqld.Server) rebuild.Recipient {
+	return rebuild.Recipient{Lifecycle: md.Lifecycle, Process: md.Process, Connections: md.Connections, Cloner: md.Cloner}
 }
 
 // Close closes the token file and the lease file. Call it only after Run has returned.
@@ -287,32 +289,13 @@ func (n *Node) Report() raftfsm.Report { return n.obs.LastReport() }
 func (n *Node) newReport() raftfsm.Report {
 	r := raftfsm.Report{Node: n.cfg.ID, Run: n.id, AgentVersion: n.cfg.Version, Mysqld: raftfsm.MysqldNone,
 		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report()}
-	if n.cfg.LastIndex != nil {
-		r.LastIndex = n.cfg.LastIndex()
-	}
-	if n.cfg.Problems != nil {
-		r.Problems = n.cfg.Problems()
+	if n.cfg.FillReport != nil {
+		n.cfg.FillReport(&r)
 	}
 	if n.md != nil {
 		r.Problems = append(slices.Clip(r.Problems), n.sup.Problems(n.obs.Receiving)...)
 	}
-	if n.cfg.Archived != nil {
-		r.Archived = n.cfg.Archived()
-	}
-	if n.cfg.RecoveryPoint != nil {
-		r.RecoveryPoint = n.cfg.RecoveryPoint()
-	}
-	if n.cfg.Integrity != nil {
-		r.Integrity = n.cfg.Integrity()
-	}
-	if n.cfg.VIPs != nil {
-		r.VIPs = n.cfg.VIPs()
-	}
-	if n.cfg.Engines != nil {
-		r.Engines = n.cfg.Engines()
-	}
 	r.BackupRunning = n.cfg.BackingUp != nil && n.cfg.BackingUp()
-	r.Stopping = n.cfg.Stopping != nil && n.cfg.Stopping()
 	n.rebuild.FillSpace(&r)
 	n.exec.examined.fill(&r)
 	return r

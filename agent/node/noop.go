@@ -61,7 +61,7 @@ func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	if all {
 		return nil
 	}
-	noOps, err := e.md.NoOps(ctx, set)
+	noOps, err := e.md.Binlogs.NoOps(ctx, set)
 	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return err // the order was cancelled
 	}
@@ -85,7 +85,7 @@ func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
 		var err error
-		if noOps, err = e.md.NoOps(ctx, errant); err != nil { // if in doubt, assume that they change rows
+		if noOps, err = e.md.Binlogs.NoOps(ctx, errant); err != nil { // if in doubt, assume that they change rows
 			e.log.Warn("cannot examine errant transactions", "gtid", errant, "err", err)
 			return
 		}
@@ -106,5 +106,5 @@ func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
 	if st.SuperReadOnly || st.ReadOnly {
 		return coded.Refused(coded.CodeFailed, "mysqld is read-only")
 	}
-	return e.md.FillGaps(ctx, o.Await.Minus(st.Executed))
+	return e.md.Binlogs.FillGaps(ctx, o.Await.Minus(st.Executed))
 }

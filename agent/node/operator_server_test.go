@@ -74,7 +74,7 @@ func TestRealLockedWrites(t *testing.T) {
 			_, err = holder.ExecContext(t.Context(), statement)
 			must(err)
 		}
-		if lockers, err := a.GlobalLockers(t.Context()); lockers != "" || err != nil {
+		if lockers, err := a.Monitor.GlobalLockers(t.Context()); lockers != "" || err != nil {
 			t.Errorf("%s, while no client waits: %q, %v", lock[0], lockers, err)
 		}
 		written := make(chan error, 1)

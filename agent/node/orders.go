@@ -61,18 +61,18 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	case raftfsm.OpSetAcks:
 		return e.setAcks(ctx, o)
 	case raftfsm.OpExclude:
-		return e.md.SetReplicaAck(ctx, false)
+		return e.md.Replica.SetReplicaAck(ctx, false)
 	case raftfsm.OpLockOut:
-		if err := e.md.LockAccount(ctx, o.Account, true); err != nil {
+		if err := e.md.Accounts.LockAccount(ctx, o.Account, true); err != nil {
 			return err
 		}
-		return e.md.KillDump(ctx, o.UUID, o.Account)
+		return e.md.Primary.KillDump(ctx, o.UUID, o.Account)
 	case raftfsm.OpAccounts:
 		return e.accounts(ctx, o, a)
 	case raftfsm.OpReady:
 		return e.ready(ctx, o)
 	case raftfsm.OpEvents:
-		return e.md.EnableEvents(ctx)
+		return e.md.Events.EnableEvents(ctx)
 	case raftfsm.OpStart:
 		return e.startFormerPrimary(ctx, o, a)
 	case raftfsm.OpRebuild:
@@ -95,7 +95,7 @@ func (e *executor) recordDisabledEvents(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordEventsTimeout)
 	defer cancel()
-	if err := e.md.RecordEvents(ctx); err != nil {
+	if err := e.md.Events.RecordEvents(ctx); err != nil {
 		e.log.Warn("cannot record which scheduled events are disabled: recently disabled events may run on the next primary", "err", err)
 	}
 }
@@ -106,7 +106,7 @@ func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 		return err
 	}
 	stop := e.killBlockers(ctx, blockersAfter)
-	executed, err := e.md.Drain(ctx)
+	executed, err := e.md.Replica.Drain(ctx)
 	stop()
 	if err != nil {
 		if errors.Is(err, mysqlctl.ErrApplier) {
@@ -114,7 +114,7 @@ func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 		}
 		return err
 	}
-	st, err := e.md.Status(ctx)
+	st, err := e.md.Monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -168,15 +168,15 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 			return err
 		}
 		e.awaitLastCommit(all)
-		if err := e.md.LogPassed(all); err != nil && all.Err() == nil { // not a reason to stay without a primary
+		if err := e.md.Replica.LogPassed(all); err != nil && all.Err() == nil { // not a reason to stay without a primary
 			e.log.Warn("replicas and copies of this server may lack a GTID that changes no rows", "err", err)
 		}
-		if e.md.UnfilledReason() != "" {
-			if err := e.md.LogEmptiedTables(all); err != nil { // runRefill tries again
+		if e.md.Tables.UnfilledReason() != "" {
+			if err := e.md.Tables.LogEmptiedTables(all); err != nil { // runRefill tries again
 				e.log.Warn("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)
 			}
 		}
-		return e.md.ConfigureSource(all, o.K)
+		return e.md.Primary.ConfigureSource(all, o.K)
 	})
 	if err := group.Wait(); err != nil {
 		if !e.sup.IsUp() { // mysqld died, and its exit was handled before clients were routed here
@@ -190,10 +190,10 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	}
 	e.obs.ReportNow(ctx)
 	// Sessions that hold read locks are killed last, so that looking for them does not delay the first writes.
-	if ids, err := e.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
+	if ids, err := e.md.Primary.KillReadLocks(ctx); err != nil || len(ids) > 0 {
 		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids, "err", err)
 	}
-	pos, err := e.md.Position(ctx)
+	pos, err := e.md.Replica.Position(ctx)
 	if err != nil {
 		return err
 	}
@@ -209,9 +209,9 @@ func (e *executor) awaitLastCommit(ctx context.Context) {
 	}
 	limited, cancel := context.WithTimeout(ctx, lastCommitTimeout)
 	defer cancel()
-	executed, err := e.md.WaitExecuted(limited, gtid.Set{}) // returns at once
+	executed, err := e.md.Replica.WaitExecuted(limited, gtid.Set{}) // returns at once
 	if err == nil {
-		_, err = e.md.WaitExecuted(limited, executed)
+		_, err = e.md.Replica.WaitExecuted(limited, executed)
 	}
 	if err != nil && ctx.Err() == nil {
 		e.log.Warn("the applier may not have committed its last transaction: clients cannot read its rows until it has", "err", err)
@@ -243,7 +243,7 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	}
 	e.fence.Arm()
 	e.fence.Lead(epoch) // fencing may have routed clients away since the promotion began
-	err := e.md.OpenWrites(ctx)
+	err := e.md.Primary.OpenWrites(ctx)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -263,14 +263,14 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 // barrier commits one row on the new primary. A replica that acknowledges that row has all earlier transactions too.
 // Before and after the commit, barrier checks that every connected semi-sync replica is in the ack set.
 func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
-	st, err := e.md.Status(ctx)
+	st, err := e.md.Monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
 	strays := strays(&st, o.Allowed)
 	for _, uuid := range strays {
 		e.log.Warn("disconnecting a semi-sync replica that is not in the ack set", "server_uuid", uuid)
-		if err := e.md.KillDump(ctx, uuid, ""); err != nil {
+		if err := e.md.Primary.KillDump(ctx, uuid, ""); err != nil {
 			return coded.Refused(coded.CodeStrayAcker, "semi-sync replica %s is not in the ack set and cannot be disconnected: %w", uuid, err)
 		}
 	}
@@ -279,10 +279,10 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 			return err
 		}
 	}
-	if err := e.md.EnsureSchema(ctx, e.cfg.Cluster()); err != nil {
+	if err := e.md.Tables.EnsureSchema(ctx, e.cfg.Cluster()); err != nil {
 		return err
 	}
-	if err := e.md.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
+	if err := e.md.Primary.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
 		return err
 	}
 	// Reset the count of unacknowledged commits after this check. MySQL (seen on 9.7.4) also counts the commits
@@ -297,7 +297,7 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 // checkAckers returns an error if a semi-sync replica outside the ack set is connected, or if MySQL has fallen back
 // to asynchronous replication. In either case, a committed row may be missing from the ack set.
 func (e *executor) checkAckers(ctx context.Context, allowed []string) error {
-	st, err := e.md.Status(ctx)
+	st, err := e.md.Monitor.Status(ctx)
 	switch strays := strays(&st, allowed); {
 	case err != nil:
 		return err
@@ -336,7 +336,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 		}
 	}
 	if o.Discard {
-		if err := e.md.DiscardReceived(ctx); err != nil {
+		if err := e.md.Replica.DiscardReceived(ctx); err != nil {
 			return err
 		}
 	}
@@ -345,7 +345,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password, UUID: o.Source.UUID}
 	e.sealed = false
-	if err := e.md.Follow(ctx, src, o.Ack); err != nil {
+	if err := e.md.Replica.Follow(ctx, src, o.Ack); err != nil {
 		return err
 	}
 	return e.tokens.SetRole(o.Token, lease.RoleReplica)
@@ -357,7 +357,7 @@ func (e *executor) checkAckerData(o raftfsm.Order) error {
 	if !o.Ack || o.UUID == "" {
 		return nil
 	}
-	uuid, err := e.md.ServerUUIDOnDisk()
+	uuid, err := e.md.Files.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}
@@ -400,7 +400,7 @@ func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
 			return err
 		}
 	}
-	if err := e.md.ConfigureSource(ctx, o.K); err != nil {
+	if err := e.md.Primary.ConfigureSource(ctx, o.K); err != nil {
 		return err
 	}
 	e.obs.ResetUnacked(e.cfg.Clock.Boottime())
@@ -425,24 +425,24 @@ func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 func (e *executor) ensureAccount(ctx context.Context, o raftfsm.Order, user, password string) error {
 	switch {
 	case o.Here:
-		return e.obs.WhileWritable(func() error { return e.md.EnsureLocalAccount(ctx, user, password) })
+		return e.obs.WhileWritable(func() error { return e.md.Accounts.EnsureLocalAccount(ctx, user, password) })
 	case o.Again:
-		return e.md.LogReplicationAccount(ctx, user, password)
+		return e.md.Accounts.LogReplicationAccount(ctx, user, password)
 	}
-	if err := e.md.EnsureReplicationAccount(ctx, user, password); err != nil {
+	if err := e.md.Accounts.EnsureReplicationAccount(ctx, user, password); err != nil {
 		return err
 	}
-	return e.md.LockAccount(ctx, user, false)
+	return e.md.Accounts.LockAccount(ctx, user, false)
 }
 
 // unlockEverywhere unlocks the accounts on this server and all its replicas.
 func (e *executor) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	for _, acc := range o.Accounts {
-		if err := e.md.UnlockEverywhere(ctx, acc.User); err != nil {
+		if err := e.md.Accounts.UnlockEverywhere(ctx, acc.User); err != nil {
 			return err
 		}
 	}
-	pos, err := e.md.Position(ctx)
+	pos, err := e.md.Replica.Position(ctx)
 	if err == nil {
 		answerPosition(a, pos)
 	}
@@ -478,7 +478,7 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	defer e.sup.Release()
-	if s := e.tokens.Now(); e.md.Alive() || s.Role != lease.RolePrimary || s.PrimaryEpoch >= o.Token.Epoch {
+	if s := e.tokens.Now(); e.md.Process.Alive() || s.Role != lease.RolePrimary || s.PrimaryEpoch >= o.Token.Epoch {
 		return nil
 	}
 	done, err := e.md.TruncateBinlog(ctx, o.Keep)

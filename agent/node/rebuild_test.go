@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/rebuild"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -181,10 +183,10 @@ func TestRebuildWaitsForItsAccount(t *testing.T) {
 // cannot be compared.
 func TestAbandonedCopyKills(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = struct {
+		b.cfg.Mysqld = nodetest.Parts(struct {
 			*fakeMysqld
 			_ func()
-		}{fakeMysqld: b.md}
+		}{fakeMysqld: b.md})
 		b.oldData()
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.fail["Clone"] = mysqlctl.ErrAbandoned })
@@ -341,9 +343,9 @@ func TestRebuildOfBrokenData(t *testing.T) {
 		b.oldData()
 		scratch := newFake(t)
 		var at string
-		b.cfg.Scratch = func(dir string) Mysqld {
+		b.cfg.Scratch = func(dir string) *mysqld.Server {
 			at = dir
-			return scratch
+			return nodetest.Parts(scratch)
 		}
 		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
 		scratch.set(func(f *fakeMysqld) {
@@ -452,7 +454,7 @@ func TestOldDataOfADeadServer(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
 				scratch := newFake(t)
-				b.cfg.Scratch = func(string) Mysqld { return scratch }
+				b.cfg.Scratch = func(string) *mysqld.Server { return nodetest.Parts(scratch) }
 				b.md.set(func(f *fakeMysqld) {
 					f.fail["Start"] = errTest
 					tc.change(f)

@@ -28,8 +28,8 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	if n.cfg.Refill == nil {
 		return
 	}
-	n.md.RefillNext(nil)
-	tables, err := n.md.MemoryTables()
+	n.md.Tables.RefillNext(nil)
+	tables, err := n.md.Files.MemoryTables()
 	if err != nil {
 		n.log.Warn("cannot list the MEMORY tables: they stay empty", "err", err)
 	}
@@ -44,7 +44,7 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 		n.log.Warn("MEMORY tables are not refilled yet", "err", err)
 		rows = &mysqlctl.Refill{Tables: tables, Why: err.Error()}
 	}
-	n.md.RefillNext(rows)
+	n.md.Tables.RefillNext(rows)
 }
 
 // mayRestart reports whether mysqld can restart without disturbing maintenance, a rebuild, a backup or commits.
@@ -65,14 +65,14 @@ func (n *Node) runRefill(ctx context.Context) error {
 	pause, restarts := unfilledEvery, 0
 	next := n.cfg.Clock.Boottime() // earliest next request; each request blocks the primary's writers
 	for wait.Idle(ctx, unfilledEvery) == nil {
-		if n.md.UnfilledReason() != "" && n.fence.IsOpen() {
+		if n.md.Tables.UnfilledReason() != "" && n.fence.IsOpen() {
 			limited, cancel := context.WithTimeout(ctx, refillTimeout)
-			if err := n.md.LogEmptiedTables(limited); err != nil {
+			if err := n.md.Tables.LogEmptiedTables(limited); err != nil {
 				n.log.Debug("cannot yet record in the binary log that the MEMORY tables are empty", "err", err)
 			}
 			cancel()
 		}
-		if n.md.UnfilledReason() == "" {
+		if n.md.Tables.UnfilledReason() == "" {
 			pause, restarts = unfilledEvery, 0
 			continue
 		}
@@ -81,7 +81,7 @@ func (n *Node) runRefill(ctx context.Context) error {
 		}
 		pause = min(2*pause, refillMaxPause)
 		next = n.cfg.Clock.Boottime() + pause
-		tables, err := n.md.MemoryTables()
+		tables, err := n.md.Files.MemoryTables()
 		if err == nil {
 			limited, cancel := context.WithTimeout(ctx, refillTimeout)
 			_, err = n.cfg.Refill(limited, raftfsm.Token{}, tables)
@@ -92,7 +92,7 @@ func (n *Node) runRefill(ctx context.Context) error {
 			continue
 		}
 		restarts++
-		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.UnfilledReason())
+		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.Tables.UnfilledReason())
 		limited, cancel := context.WithTimeout(ctx, restartTimeout)
 		end := func() {}
 		if n.cfg.BeginShutdown != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -53,7 +54,7 @@ func TestRefill(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		md := &emptied{fakeMysqld: b.md, tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m"}}}
 		answers := false
-		b.cfg.Mysqld = md
+		b.cfg.Mysqld = nodetest.Parts(md)
 		b.cfg.Refill = func(ctx context.Context, _ raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 			if len(tables) != 1 {
 				t.Errorf("asked for %v", tables)

@@ -20,24 +20,24 @@ func (e *executor) skipBacklog(ctx context.Context, o raftfsm.Order) error {
 	if o.Keep.IsEmpty() {
 		return nil
 	}
-	st, err := e.md.Status(ctx)
+	st, err := e.md.Monitor.Status(ctx)
 	if err != nil || !mustRepoint(st.Replica, o.Source) {
 		return err
 	}
-	pos, err := e.md.SealReplica(ctx)
+	pos, err := e.md.Replica.SealReplica(ctx)
 	if err != nil || pos.Executed.Contains(pos.Received) || !o.Keep.Union(pos.Executed).Contains(pos.Received) {
 		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, repointDrain)
 	defer cancel()
-	if _, err := e.md.Drain(limited); err == nil || ctx.Err() != nil {
+	if _, err := e.md.Replica.Drain(limited); err == nil || ctx.Err() != nil {
 		return err
 	}
 	e.log.Info("discarding the unapplied part of the relay log, which the new source sends again", "gtid", pos.All().Beyond(pos.Executed))
 	if o.Ack { // commits wait for this server, and its applier cannot stop while it waits for a global lock or a row lock
 		defer e.killBlockers(ctx, blockersAfter)()
 	}
-	return e.md.DiscardReceived(ctx)
+	return e.md.Replica.DiscardReceived(ctx)
 }
 
 func mustRepoint(c *mysqlctl.ReplicaStatus, to *raftfsm.Source) bool {

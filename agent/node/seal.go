@@ -43,7 +43,7 @@ var errDumping = errors.New("mysqld has crashed, and the failover cannot wait wh
 // seal stops this node from acknowledging, and answers with its final GTID set (rule R3 in docs/design/safety.md).
 // The seal survives a restart, because mysqld always starts read-only and without replication.
 func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if e.md.Alive() && (e.sup.IsDead() || e.md.CoreDumping()) { // do not wait for a crashed mysqld to write its core file
+	if e.md.Process.Alive() && (e.sup.IsDead() || e.md.Process.CoreDumping()) { // do not wait for a crashed mysqld to write its core file
 		if err := e.sup.KillFor(ctx, supervisor.KillCrashed, errDumping); err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	}
 	if !o.Await.IsEmpty() {
 		limited, cancel := context.WithTimeout(ctx, awaitTimeout)
-		_, err := e.md.WaitExecuted(limited, o.Await)
+		_, err := e.md.Replica.WaitExecuted(limited, o.Await)
 		cancel()
 		if err != nil && ctx.Err() != nil {
 			return err
@@ -87,7 +87,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 		switch {
 		case err == nil, ctx.Err() != nil, coded.Word(err) != "": // a kill would not help
 			return false, err
-		case !e.md.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
+		case !e.md.Process.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
 			return true, err
 		case e.fence.NewestEpoch() > o.Token.Epoch, e.cfg.Alone() && e.sup.ShuttingDown():
 			return false, err
@@ -113,7 +113,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	attempt := func() (err error) {
 		limited, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
 		defer cancel()
-		pos, err = e.md.SealReplica(limited)
+		pos, err = e.md.Replica.SealReplica(limited)
 		return err
 	}
 	var kill bool
@@ -135,7 +135,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		if err := e.sup.EnsureUp(ctx); err != nil {
 			return err
 		}
-		if pos, err = e.md.SealReplica(ctx); err != nil {
+		if pos, err = e.md.Replica.SealReplica(ctx); err != nil {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func (e *executor) applierError(ctx context.Context, pos mysqlctl.Position, a *r
 	if pos.Executed.Contains(pos.Received) {
 		return nil
 	}
-	st, err := e.md.Status(ctx)
+	st, err := e.md.Monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 func (e *executor) resumeWrites(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	st, err := e.md.Status(limited) // a timed-out SET GLOBAL super_read_only may still have taken effect
+	st, err := e.md.Monitor.Status(limited) // a timed-out SET GLOBAL super_read_only may still have taken effect
 	if err != nil || !st.SuperReadOnly && !st.ReadOnly {
 		return err
 	}
@@ -260,7 +260,7 @@ func (e *executor) resumeWrites(ctx context.Context) error {
 func (e *executor) blockers(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	bs, err := e.md.Blockers(ctx)
+	bs, err := e.md.Primary.Blockers(ctx)
 	if err != nil {
 		return ""
 	}
@@ -286,7 +286,7 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
 	defer cancel()
-	pos, err := e.md.SealReplica(ctx)
+	pos, err := e.md.Replica.SealReplica(ctx)
 	if err != nil {
 		return err
 	}
@@ -296,11 +296,11 @@ func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 
 // answerOffline answers with the position of a server that is down, read from its binary log.
 func (e *executor) answerOffline(a *raftfsm.Answer) error {
-	set, err := e.md.OfflinePosition()
+	set, err := e.md.Files.OfflinePosition()
 	if err != nil {
 		return fmt.Errorf("read the GTID set of the stopped mysqld from its files: %w", err)
 	}
-	uuid, err := e.md.ServerUUIDOnDisk()
+	uuid, err := e.md.Files.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -49,7 +50,7 @@ func TestRealFailover(t *testing.T) {
 	}
 	// The dead primary's position is read offline; its mysqld stays down.
 	dead := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true})
-	if dead.Running || a.Alive() || dead.ServerUUID == "" {
+	if dead.Running || a.Process.Alive() || dead.ServerUUID == "" {
 		t.Errorf("%+v", dead)
 	}
 
@@ -77,7 +78,7 @@ func TestRealFailover(t *testing.T) {
 
 	// The old primary comes back by order only, and is made to diverge.
 	mysqltest.Eventually(t, 5*time.Second, "settled", func() bool { return other.report().Replica != nil })
-	if a.Alive() {
+	if a.Process.Alive() {
 		t.Fatal("the former primary was started without an order")
 	}
 	back := a.must(raftfsm.Order{Op: raftfsm.OpStart})
@@ -86,7 +87,7 @@ func TestRealFailover(t *testing.T) {
 	}
 	a.Exec("SET GLOBAL super_read_only = OFF", "INSERT INTO app.t (v) VALUES ('errant')")
 	mysqltest.Eventually(t, 20*time.Second, "closed again", func() bool {
-		st, err := a.Status(mysqltest.Ctx(t, time.Second))
+		st, err := a.Monitor.Status(mysqltest.Ctx(t, time.Second))
 		return err == nil && st.SuperReadOnly && a.n.fence.Armed() == 0 && a.report().Mysqld == raftfsm.MysqldRunning
 	})
 	if a.Rows(allRows) == best.Rows(allRows) {
@@ -138,12 +139,12 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 	if err := os.Truncate(filepath.Join(b.Config.DataDir, "ibdata1"), 4096); err != nil {
 		t.Fatal(err)
 	}
-	b.cfg.Scratch = func(dir string) Mysqld {
+	b.cfg.Scratch = func(dir string) *mysqld.Server {
 		conf := b.Config
 		conf.DataDir = dir
 		conf.Socket, conf.PidFile, conf.LogFile = conf.Socket+"2", conf.PidFile+"2", conf.LogFile+"2"
 		conf.Options = append(slices.Clone(conf.Options), "--skip-networking")
-		return mysqlctl.New(conf, nil)
+		return mysqld.Of(mysqlctl.New(conf, nil))
 	}
 	b.begin()
 	mysqltest.Eventually(t, 30*time.Second, "does not start", func() bool { return b.report().MysqldErr != "" })
@@ -232,7 +233,7 @@ func TestRealSealOfAStarvedPrimary(t *testing.T) {
 	if err := <-answer; err == nil {
 		t.Error("the row was acknowledged")
 	}
-	if sealed.Running || a.Alive() || !sealed.Executed.Contains(executed) {
+	if sealed.Running || a.Process.Alive() || !sealed.Executed.Contains(executed) {
 		t.Errorf("%+v", sealed)
 	}
 }
@@ -295,13 +296,13 @@ func TestRealAgentRestart(t *testing.T) {
 	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	w := write(t, a.App, 2)
-	pid := a.PID()
+	pid := a.Process.PID()
 	a.stop()
 	a.begin()
 	mysqltest.Eventually(t, 10*time.Second, "load goes on", func() bool {
 		return a.report().LeaseEpoch == 1 && w.count.Load() > 50
 	})
-	if w.failed.Load() > 0 || a.PID() != pid {
+	if w.failed.Load() > 0 || a.Process.PID() != pid {
 		t.Errorf("clients noticed: %d errors", w.failed.Load())
 	}
 	c.mu.Lock()
@@ -313,7 +314,7 @@ func TestRealAgentRestart(t *testing.T) {
 		t.Errorf("fenced after %s", took)
 	}
 	w.stop()
-	if a.PID() != pid {
+	if a.Process.PID() != pid {
 		t.Error("mysqld was killed though it could be closed")
 	}
 	// Without a lease the next agent finds it closed, and leaves it so.
@@ -357,7 +358,7 @@ func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v LONGBLOB)")
 	size := func(m *cellNode) int64 {
-		n, err := m.BinlogSize()
+		n, err := m.Binlogs.BinlogSize()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -406,7 +407,7 @@ func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 	if !b.MustStatus().ReadOnly {
 		t.Errorf("the new primary accepts writes, and shows %s of 1 rows", b.Value("SELECT COUNT(*) FROM app.t"))
 	}
-	if err := b.ConfigureSource(ctx, 0); err != nil {
+	if err := b.Primary.ConfigureSource(ctx, 0); err != nil {
 		t.Fatal(err)
 	}
 	if answer := <-promoted; !answer.OK {

@@ -27,7 +27,7 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	}()
 	n.sup.Adopt(ctx)
 	n.rebuild.KillLeftoverServers(ctx)
-	if !n.md.Alive() {
+	if !n.md.Process.Alive() {
 		return
 	}
 	epoch, left := n.lease.Remaining()
@@ -90,7 +90,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 		n.log.Info("data directory initialised", "dir", n.cfg.MysqlDir)
 	}
 	n.rebuild.InspectData()
-	uuid, err := n.md.ServerUUIDOnDisk()
+	uuid, err := n.md.Files.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	if err == nil && uuid == "" {
 		// The data were just copied from a donor. The donor's replication channel came without its relay
 		// logs, so it can be neither started nor changed (error 1872) until it is reset.
-		err = n.md.DiscardReceived(ctx)
+		err = n.md.Replica.DiscardReceived(ctx)
 	}
 	return err
 }
@@ -129,11 +129,11 @@ func (p *parts) inMaintenance() bool {
 // onDead reports a crashed mysqld to the coordinator and routes clients away, without waiting for the process
 // to free its memory. onExit runs later, when the process is gone.
 func (n *Node) onDead() {
-	if !n.md.Alive() { // the process has already exited
+	if !n.md.Process.Alive() { // the process has already exited
 		return
 	}
 	n.log.Debug("mysqld is dead, and its process is exiting")
-	n.obs.SetCoreDumping(n.md.CoreDumping())
+	n.obs.SetCoreDumping(n.md.Process.CoreDumping())
 	n.fence.NotifyClosed(true)
 	n.fence.DropReader()
 	n.Trigger()

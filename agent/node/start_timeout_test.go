@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/mysqld"
+	"ha/agent/node/nodetest"
 	"ha/raftfsm"
 )
 
@@ -19,7 +21,7 @@ func (progressingMysqld) Starting(ctx context.Context, _ time.Duration) (context
 func TestStartWithProgressOutlastsTimeout(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 10 * time.Second
-		b.cfg.Mysqld = progressingMysqld{b.md}
+		b.cfg.Mysqld = nodetest.Parts(progressingMysqld{b.md})
 		b.md.set(func(f *fakeMysqld) { f.startFor = 2 * time.Minute })
 		b.begin()
 		time.Sleep(time.Minute)
@@ -38,9 +40,9 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.cfg.StartTimeout = 20 * time.Second
-		b.cfg.Mysqld = progressingMysqld{b.md}
+		b.cfg.Mysqld = nodetest.Parts(progressingMysqld{b.md})
 		scratch := newFake(t)
-		b.cfg.Scratch = func(string) Mysqld { return scratch }
+		b.cfg.Scratch = func(string) *mysqld.Server { return nodetest.Parts(scratch) }
 		b.md.set(func(f *fakeMysqld) { f.startFor = 100 * time.Hour })
 		scratch.set(func(f *fakeMysqld) {
 			f.clone = func(_ context.Context, dir string) error {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/raftfsm"
@@ -41,7 +42,7 @@ func problem(r raftfsm.Report, code string) bool {
 func TestStoppedPrimaryIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: by, released: true}
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: by, released: true})
 		b.up()
 		by <- "SHUTDOWN by root"
 		time.Sleep(time.Second)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/mysqld"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/rebuild"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -21,7 +23,10 @@ func TestRebuildByATool(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
-				b.cfg.Scratch = func(string) Mysqld { t.Error("a temporary server was started"); return newFake(t) }
+				b.cfg.Scratch = func(string) *mysqld.Server {
+					t.Error("a temporary server was started")
+					return nodetest.Parts(newFake(t))
+				}
 				b.cfg.Stream = func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
 					b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") }) // the copy is sound
 					if o.Engine != raftfsm.EngineXtraBackup || o.Source.Node != "n2" {
@@ -78,14 +83,14 @@ func TestServerOnAnUnfinishedCopyIsKilled(t *testing.T) {
 		if err := os.MkdirAll(unfinished, 0o750); err != nil {
 			t.Fatal(err)
 		}
-		b.cfg.Scratch = func(dir string) Mysqld {
+		b.cfg.Scratch = func(dir string) *mysqld.Server {
 			if dir != unfinished {
 				t.Errorf("looked for a server on %s", dir)
 			}
 			if _, err := os.Stat(dir); err != nil {
 				t.Errorf("its data are gone already: %v", err)
 			}
-			return left
+			return nodetest.Parts(left)
 		}
 		b.up()
 		if !left.did("Kill") || b.data() != "old" || len(b.leftovers()) != 0 {

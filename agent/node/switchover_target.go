@@ -24,10 +24,10 @@ const (
 func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 	limited, cancel := context.WithTimeout(ctx, min(readyWithin, cmp.Or(o.Within, readyWithin)))
 	defer cancel()
-	if _, err := e.md.WaitExecuted(ctx, o.Await); err != nil {
+	if _, err := e.md.Replica.WaitExecuted(ctx, o.Await); err != nil {
 		return err
 	}
-	if err := e.md.FlushBinlog(ctx); err != nil {
+	if err := e.md.Binlogs.FlushBinlog(ctx); err != nil {
 		return err
 	}
 	e.reduceLag(limited)
@@ -39,9 +39,9 @@ func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 func (e *executor) reduceLag(ctx context.Context) {
 	for before := readyWithin; ; {
 		began := time.Now()
-		pos, err := e.md.Position(ctx)
+		pos, err := e.md.Replica.Position(ctx)
 		if err == nil {
-			_, err = e.md.WaitExecuted(ctx, pos.Received)
+			_, err = e.md.Replica.WaitExecuted(ctx, pos.Received)
 		}
 		took := time.Since(began)
 		if err != nil || took <= caughtUpWithin || took >= before {
@@ -58,10 +58,10 @@ func (e *executor) sealAfter(ctx context.Context, last gtid.Set) (received gtid.
 	if last.IsEmpty() || e.sealed {
 		return received, nil
 	}
-	if err := e.md.WaitReceived(ctx, last); err != nil {
+	if err := e.md.Replica.WaitReceived(ctx, last); err != nil {
 		return received, err
 	}
-	pos, err := e.md.SealReplica(ctx)
+	pos, err := e.md.Replica.SealReplica(ctx)
 	return pos.Received, err
 }
 
@@ -87,7 +87,7 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
-	_, err := e.md.WaitExecuted(limited, last)
+	_, err := e.md.Replica.WaitExecuted(limited, last)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -22,8 +22,8 @@ const (
 func (n *Node) awaitStop(ctx context.Context) (by string) {
 	for {
 		n.restartUnmanaged(ctx)
-		if n.md.StartedByAgent() || ctx.Err() != nil {
-			return n.md.AwaitStop(ctx)
+		if n.md.Process.StartedByAgent() || ctx.Err() != nil {
+			return n.md.Process.AwaitStop(ctx)
 		}
 		serving, cancel := context.WithCancel(ctx)
 		var watcher sync.WaitGroup
@@ -35,7 +35,7 @@ func (n *Node) awaitStop(ctx context.Context) (by string) {
 				}
 			}
 		})
-		by = n.md.AwaitStop(serving)
+		by = n.md.Process.AwaitStop(serving)
 		exited := serving.Err() == nil
 		cancel()
 		watcher.Wait()
@@ -49,7 +49,7 @@ func (n *Node) awaitStop(ctx context.Context) (by string) {
 // the options and plugins that ha needs to replicate and to rebuild. The function returns when the running
 // mysqld is the agent's own, has exited, or serves as the primary.
 func (n *Node) restartUnmanaged(ctx context.Context) {
-	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.StartedByAgent() && !n.fence.IsOpen(); {
+	for pid := n.md.Process.PID(); pid != 0 && n.md.Process.PID() == pid && !n.md.Process.StartedByAgent() && !n.fence.IsOpen(); {
 		// If mysqld refuses the agent's login, restart it only if this node is known to be a replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
 		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !wait.Sleep(ctx, unmanagedRetry) {
@@ -67,7 +67,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 		}
 		defer n.exec.unlockOrders()
 	}
-	if n.md.StartedByAgent() || n.fence.IsOpen() { // check again, since either may have changed during the wait for the lock
+	if n.md.Process.StartedByAgent() || n.fence.IsOpen() { // check again, since either may have changed during the wait for the lock
 		return true
 	}
 	if up && n.obs.MayBePrimary() { // a shutdown would answer OK to commits that wait
@@ -77,7 +77,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 			return false
 		}
 	}
-	n.log.Warn("mysqld was not started by the agent: restarting it with the settings that ha needs", "pid", n.md.PID())
+	n.log.Warn("mysqld was not started by the agent: restarting it with the settings that ha needs", "pid", n.md.Process.PID())
 	// Allow the restart even on a former primary: this mysqld has already been through crash recovery.
 	n.sup.ExpectRestart()
 	ctx, cancel := context.WithTimeout(ctx, unmanagedShutdown)

@@ -123,7 +123,7 @@ func (svc *Service) replace(ctx context.Context, ask api.AskMysqld) error {
 	if n.Admin == nil {
 		return coded.Failed("cannot identify the mysqld process of %s", svc.Config.Name)
 	}
-	switch n.Admin.ProcessID() {
+	switch n.Admin.Process.ProcessID() {
 	case ask.Process:
 	case "": // this agent may not have adopted the process yet
 		return coded.Busy("mysqld of %s is not running", svc.Config.Name)

@@ -11,12 +11,12 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/agent/node/supervisor"
 	"ha/agent/restart/shutdown"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
 // Coordinator is the part of the cluster connection that is needed to stop a primary.
@@ -81,13 +81,8 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathStopForShutdown, rpc.Post(svc.stopForShutdown))
 }
 
-// ConfigureNode lets the node ask whether it may restart its mysqld.
-// It also makes the reports show a requested shutdown.
-func (svc *Service) ConfigureNode(c *node.Config) {
-	c.MayRestart = svc.mayRestart
-	c.BeginShutdown = svc.BeginShutdown
-	c.Stopping = svc.stops.begun.positive
-}
+// FillReport adds whether mysqld is being shut down on request.
+func (svc *Service) FillReport(r *raftfsm.Report) { r.Stopping = svc.stops.begun.positive() }
 
 func (svc *Service) isStopping(context.Context) (api.MysqldStopping, error) {
 	return api.MysqldStopping{Stopping: svc.stops.any()}, nil
@@ -283,7 +278,7 @@ func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
 	if n.Admin == nil {
 		return mysqlctl.Started{}, coded.Failed("cannot determine the startup options of the mysqld of %s", svc.Config.Name)
 	}
-	st, err := n.Admin.Started(ctx)
+	st, err := n.Admin.Options.Started(ctx)
 	if err != nil {
 		return st, coded.Failed("cannot determine mysqld's startup options: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
 	}

@@ -66,7 +66,7 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 	svc.doing("checking mysqld's configuration")
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
-	err := server.ValidateConfig(ctx)
+	err := server.Options.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
 		return coded.Refused(coded.CodeMysqldConfig, "%s was not restarted: %w", svc.Config.Name, err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, svc.Config.Name))
 	}
@@ -129,9 +129,9 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 	}
 }
 
-// mayRestart reports whether this replica may restart its mysqld now. Replicas take turns in time slots, and a
+// MayRestart reports whether this replica may restart its mysqld now. Replicas take turns in time slots, and a
 // replica also waits if another one has to resume acknowledging commits first.
-func (svc *Service) mayRestart(ctx context.Context) bool {
+func (svc *Service) MayRestart(ctx context.Context) bool {
 	s := svc.Cluster.State()
 	data := s.DataMembers()
 	slot, into := time.Now().UnixMilli()/slotLength.Milliseconds(), time.Now().UnixMilli()%slotLength.Milliseconds()

@@ -45,7 +45,7 @@ func (s *Service) survey(ctx context.Context, sessions []uint32) routing.Survey 
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	found, err := n.Admin.SurveySessions(ctx, sessions...)
+	found, err := n.Admin.Primary.SurveySessions(ctx, sessions...)
 	if err != nil {
 		return routing.Survey{Err: err.Error()}
 	}

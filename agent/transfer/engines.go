@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ha/agent/localdb"
-	"ha/agent/node"
 	"ha/backup"
 	"ha/backup/engine"
 	"ha/internal/api"
@@ -27,7 +27,7 @@ import (
 const enginesEvery = 30 * time.Second
 
 // newCopier returns the donor that copies this node's data with an external tool.
-func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
+func (svc *Service) newCopier(s raftfsm.State) *engine.Donor {
 	c := svc.MysqldConfig(s.AgentPassword)
 	place := xtra.Place{DataDir: c.DataDir}
 	return &engine.Donor{Source: engine.Source{Server: c, Role: svc.role, Log: svc.Log},
@@ -42,7 +42,7 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 }
 
 // role returns the role that limits how long a copy may block this node's mysqld.
-func (svc *service) role() engine.Role {
+func (svc *Service) role() engine.Role {
 	switch s := svc.Cluster.State(); {
 	case s.Phase == raftfsm.PhaseRevoke || s.Phase == raftfsm.PhasePromote:
 		return engine.Changing
@@ -54,7 +54,7 @@ func (svc *service) role() engine.Role {
 
 // detectEngines periodically checks which copy tools are installed and match the server's version. If mysqld is
 // not running, as is common before a rebuild, the version is read from the mysqld binary.
-func (svc *service) detectEngines(ctx context.Context) {
+func (svc *Service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
 		option, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
@@ -94,30 +94,31 @@ func checkEngines(ctx context.Context, mysqld, version string) (all []raftfsm.En
 	return all
 }
 
-// ConfigureNode lets the node copy data with external tools, and reload its MEMORY tables from the primary.
-func (svc *service) ConfigureNode(c *node.Config) {
-	c.Engines = func() []raftfsm.EngineReport {
-		if all := svc.engines.Load(); all != nil {
-			return *all
-		}
-		return nil
+// FillReport adds which tools can copy this server. They come before any other engine.
+func (svc *Service) FillReport(r *raftfsm.Report) {
+	if all := svc.engines.Load(); all != nil {
+		r.Engines = slices.Concat(*all, r.Engines)
 	}
-	c.NoCopy = func() string {
-		for _, own := range []string{svc.Config.DataDir, svc.Config.RuntimeDir} {
-			if config.Within(svc.Config.MySQL.DataDir, own) || config.Within(host.ResolveLinks(svc.Config.MySQL.DataDir), host.ResolveLinks(own)) {
-				return "the agent's own directory " + own + " is inside mysql.data_dir and a rebuild would replace it: move it elsewhere"
-			}
-		}
-		if option := svc.externalData.Load(); option != nil && *option != "" {
-			return "some data files are outside the data directory (" + *option + ") and would not be replaced by a rebuild"
-		}
-		return ""
-	}
-	c.Stream, c.Refill, c.BackingUp = svc.streamCopy, svc.refillFrom, svc.donor.Cloning
 }
 
-// streamCopy fetches a copy of the donor's data into dir, using the external tool that the order names.
-func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
+// NoCopy returns why this node cannot be rebuilt, or "".
+func (svc *Service) NoCopy() string {
+	for _, own := range []string{svc.Config.DataDir, svc.Config.RuntimeDir} {
+		if config.Within(svc.Config.MySQL.DataDir, own) || config.Within(host.ResolveLinks(svc.Config.MySQL.DataDir), host.ResolveLinks(own)) {
+			return "the agent's own directory " + own + " is inside mysql.data_dir and a rebuild would replace it: move it elsewhere"
+		}
+	}
+	if option := svc.externalData.Load(); option != nil && *option != "" {
+		return "some data files are outside the data directory (" + *option + ") and would not be replaced by a rebuild"
+	}
+	return ""
+}
+
+// BackingUp reports whether a backup is reading the data.
+func (svc *Service) BackingUp() bool { return svc.donor.Cloning() }
+
+// StreamCopy fetches a copy of the donor's data into dir, using the external tool that the order names.
+func (svc *Service) StreamCopy(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
 	e, err := engine.Find(string(o.Engine))
 	if err != nil {
 		return err
@@ -149,14 +150,14 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 // complete starts a temporary server on the copied data to prove that the data is usable, and adds the GTIDs in set
 // to its gtid_executed. This happens before the copy replaces the data directory, so that a finished copy always has
 // the correct GTIDs.
-func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
+func (svc *Service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)
 	md := backup.TemporaryServer(c, dir, c.LogFile, ".scratch", svc.Log)
-	limited, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
+	limited, cancel := md.Process.Starting(ctx, svc.Config.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(limited)
 	if err == nil {
-		err = md.AddExecuted(limited, set)
+		err = md.Replica.AddExecuted(limited, set)
 	}
 	if err = errors.Join(err, backup.StopTemporary(md, err != nil)); err != nil {
 		return fmt.Errorf("open the copy: %w", err)

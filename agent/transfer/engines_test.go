@@ -14,7 +14,6 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/agent/node"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
@@ -38,24 +37,27 @@ func TestEnginesOfAHost(t *testing.T) {
 		}
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	a := &service{Env: &component.Env{Log: slog.New(slog.DiscardHandler), Config: &config.Config{MySQL: config.MySQL{Mysqld: filepath.Join(dir, "mysqld"), DataDir: dir, Options: []string{"--innodb-undo-directory=/elsewhere"}}}}}
-	var c node.Config
-	a.ConfigureNode(&c)
-	if got := c.Engines(); got != nil || c.NoCopy() != "" {
+	a := &Service{Env: &component.Env{Log: slog.New(slog.DiscardHandler), Config: &config.Config{MySQL: config.MySQL{Mysqld: filepath.Join(dir, "mysqld"), DataDir: dir, Options: []string{"--innodb-undo-directory=/elsewhere"}}}}}
+	engines := func() []raftfsm.EngineReport {
+		var r raftfsm.Report
+		a.FillReport(&r)
+		return r.Engines
+	}
+	if got := engines(); got != nil || a.NoCopy() != "" {
 		t.Errorf("before anybody has looked: %+v", got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { a.detectEngines(ctx); close(done) }()
-	for deadline := time.Now().Add(20 * time.Second); c.Engines() == nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(20 * time.Second); engines() == nil && time.Now().Before(deadline); {
 		_ = wait.For(ctx, 10*time.Millisecond)
 	}
 	cancel()
 	<-done
-	if no := c.NoCopy(); !strings.Contains(no, "innodb_undo_directory=/elsewhere") {
+	if no := a.NoCopy(); !strings.Contains(no, "innodb_undo_directory=/elsewhere") {
 		t.Errorf("undo logs elsewhere: %q", no)
 	}
-	got := c.Engines()
+	got := engines()
 	if len(got) != 2 || got[0] != (raftfsm.EngineReport{Engine: raftfsm.EngineXtraBackup}) ||
 		got[1].Engine != raftfsm.EngineMariaDBBackup || !strings.Contains(got[1].Unavailable, "copies MariaDB, and the server is MySQL 9.7.4") {
 		t.Errorf("%+v", got)
@@ -90,14 +92,14 @@ func TestEnginesOfMariaDB(t *testing.T) {
 // The replicated state and package engine use the same engine names. An agent that cannot be a
 // donor returns an error.
 func TestUnusableEngines(t *testing.T) {
-	a := &service{Env: cluster.New(&component.Env{}).Env}
+	a := &Service{Env: cluster.New(&component.Env{}).Env}
 	for _, e := range raftfsm.Engines {
 		o := raftfsm.Order{Copying: raftfsm.Copying{Engine: e}, Source: &raftfsm.Source{Node: "n9"}}
 		want := "the donor is not a member"
 		if !e.Streams() {
 			want = "there is no engine"
 		}
-		if err := a.streamCopy(t.Context(), o, t.TempDir(), func(mysqlctl.CloneProgress) {}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := a.StreamCopy(t.Context(), o, t.TempDir(), func(mysqlctl.CloneProgress) {}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", e, err)
 		}
 	}

@@ -57,7 +57,7 @@ func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl
 		return mysqlctl.Refill{}, err
 	}
 	defer free()
-	return own.MemoryRows(ctx, q.Tables)
+	return own.Tables.MemoryRows(ctx, q.Tables)
 }
 
 const (
@@ -68,9 +68,9 @@ const (
 	lateState = 2 * time.Second
 )
 
-// refillFrom fetches the rows of MEMORY tables from the primary; order is the token of this node's last order. It
+// RefillRows fetches the rows of MEMORY tables from the primary; order is the token of this node's last order. It
 // fails at once if there is no primary, because this server may be about to be promoted.
-func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+func (svc *Service) RefillRows(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 	var last error
 	for began := time.Now(); ; {
 		s, timeout := svc.Cluster.State(), refillTimeout

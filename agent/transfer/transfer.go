@@ -19,16 +19,16 @@ import (
 
 // New returns the component that sends and fetches copies of the MySQL data, or nil for a witness. s is the
 // replicated state after the node has joined.
-func New(env *component.Env, s raftfsm.State) component.Component {
+func New(env *component.Env, s raftfsm.State) *Service {
 	if env.Config.Witness {
 		return nil
 	}
-	svc := &service{Env: env}
+	svc := &Service{Env: env}
 	svc.donor, svc.copier = svc.newDonor(s), svc.newCopier(s)
 	return svc
 }
 
-type service struct {
+type Service struct {
 	*component.Env
 	component.Defaults
 	donor  *backup.Donor
@@ -39,18 +39,18 @@ type service struct {
 	externalData atomic.Pointer[string]
 }
 
-func (svc *service) Run(ctx context.Context) error {
+func (svc *Service) Run(ctx context.Context) error {
 	component.RunBounded(ctx, svc.donor.Tidy, func(context.Context) { svc.copier.Tidy() }, svc.detectEngines)
 	return nil
 }
 
-func (svc *service) Routes(mux *http.ServeMux) {
+func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.Handle("POST "+api.PathBackup, svc.donor)
 	backup.SnapshotRoutes(mux, svc.donor)
 	mux.Handle("POST "+api.PathCopy, svc.copier)
 }
 
-func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() }
+func (svc *Service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() }
 
 // Unavailable rejects a request for a backup or a copy, on a witness or while the agent is starting.
 func Unavailable(w http.ResponseWriter, _ *http.Request) {
@@ -58,21 +58,21 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 }
 
 // newDonor returns the donor that serves backups of this node's mysqld.
-func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
+func (svc *Service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
 		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role,
 		Busy: svc.backupRefusal, MustEncrypt: len(svc.Config.Backup.Recipients) > 0, Log: svc.Log}
 }
 
 // selfAsDonor returns the address of this node's mysqld and the node's replication account.
-func (svc *service) selfAsDonor() mysqlctl.Source {
+func (svc *Service) selfAsDonor() mysqlctl.Source {
 	s := svc.Cluster.State()
 	m, _ := s.Member(svc.ID)
 	return mysqlctl.Source{Host: m.MySQLHost, Port: m.MySQLPort, User: m.ReplicationUser(), Password: m.ReplicationPassword}
 }
 
 // backupRefusal returns why a backup cannot start now, or "". A server serves one copy at a time.
-func (svc *service) backupRefusal() string {
+func (svc *Service) backupRefusal() string {
 	if why := localdb.AwaitReadable(svc.Env); why != "" {
 		return why
 	}

@@ -76,7 +76,7 @@ func newRig(t *testing.T) *rig {
 func (r *rig) run() { r.start(Config{}) }
 
 func (r *rig) start(c Config) {
-	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Server, r.Safe, 4<<10, cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Binlogs, r.Safe, 4<<10, cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	r.a = New(c)
 	ctx, cancel := context.WithCancel(r.ctx)
 	done := make(chan struct{})
@@ -103,7 +103,7 @@ func (r *rig) holds() (gtid.Set, error) {
 	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
 		return gtid.Set{}, err
 	}
-	found, err := mysqlctl.New(c, nil).PrepareReplay(r.ctx, gtid.Set{}, r.files(r.dir), binlog.Until{})
+	found, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(r.ctx, gtid.Set{}, r.files(r.dir), binlog.Until{})
 	return found.Set, err
 }
 
@@ -162,12 +162,12 @@ func (r *rig) replayed(c mysqlctl.Config, have gtid.Set, files []string) {
 	c.ServerID = mysqlctl.ReplayServerID
 	c.Options = append(c.Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	n := mysqltest.Wrap(r.t, c)
-	found, err := n.PrepareReplay(r.ctx, have, files, binlog.Until{})
+	found, err := n.Binlogs.PrepareReplay(r.ctx, have, files, binlog.Until{})
 	if err == nil {
 		err = n.Start(r.ctx)
 	}
 	if err == nil {
-		err = n.Replay(r.ctx, found.Set, 10*time.Second, func(uint64) {})
+		err = n.Binlogs.Replay(r.ctx, found.Set, 10*time.Second, func(uint64) {})
 	}
 	if err != nil {
 		r.t.Fatal(err)
@@ -229,7 +229,7 @@ func TestArchive(t *testing.T) {
 
 	r.commit(r.executed())
 	r.archived(r.executed())
-	if err := r.KillOwnSessions(r.ctx); err != nil { // as an agent's start does
+	if err := r.Primary.KillOwnSessions(r.ctx); err != nil { // as an agent's start does
 		t.Fatal(err)
 	}
 	r.insert(10)
@@ -304,7 +304,7 @@ func TestArchiveFillsGapFromAnotherServer(t *testing.T) {
 	r.insert(5)
 	missing := r.executed()
 	var copied bytes.Buffer
-	if err := r.CopyTransactions(r.ctx, &copied, have, missing); err != nil {
+	if err := r.Binlogs.CopyTransactions(r.ctx, &copied, have, missing); err != nil {
 		t.Fatal(err)
 	}
 	r.purge()

@@ -250,7 +250,7 @@ func (r *shipRig) unpacksWithStandardTools() {
 	}
 	c := mysqltest.Config(r.t, r.t.TempDir())
 	ok(r.t, os.MkdirAll(c.DataDir, 0o750))
-	found, err := mysqlctl.New(c, nil).PrepareReplay(r.ctx, gtid.Set{}, append(r.files(r.dir), r.files(cmd.Dir)...), binlog.Until{})
+	found, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(r.ctx, gtid.Set{}, append(r.files(r.dir), r.files(cmd.Dir)...), binlog.Until{})
 	if err != nil || !found.Set.Equal(r.executed()) {
 		r.t.Errorf("the unpacked logs hold %s, not %s: %v", found.Set, r.executed(), err)
 	}

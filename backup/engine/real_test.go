@@ -28,7 +28,7 @@ const slow = 20 << 20
 // donorOf returns the Donor of a running server.
 func donorOf(t *testing.T, n *mysqltest.Node) *Donor {
 	return &Donor{Source: Source{Server: n.Config, Log: mysqltest.Logger(t)}, Node: "n1", Dir: n.Config.DataDir + ".tool",
-		Version: func(context.Context) (string, error) { return n.Inspected().Version, nil }}
+		Version: func(context.Context) (string, error) { return n.Cloner.Inspected().Version, nil }}
 }
 
 // realDonor returns a MariaDB with about 80 MB of data, and its Donor.
@@ -73,7 +73,7 @@ func quiet(api.BackupProgress) {}
 // follows checks that a copy can replicate from source, and then has the same GTIDs and rows.
 func follows(t *testing.T, n, source *mysqltest.Node, tables string) {
 	t.Helper()
-	must(t, n.Follow(mysqltest.Ctx(t, time.Minute), source.Source(), false))
+	must(t, n.Replica.Follow(mysqltest.Ctx(t, time.Minute), source.Source(), false))
 	mysqltest.CaughtUp(t, source, n)
 	if have, want := n.MustStatus(), source.MustStatus(); !have.Executed.Equal(want.Executed) || have.ServerUUID == want.ServerUUID {
 		t.Errorf("the copy %s has %s, and its source %s has %s", have.ServerUUID, have.Executed, want.ServerUUID, want.Executed)

@@ -89,7 +89,7 @@ func (r *reading) wait(ctx context.Context) (*gtid.Set, error) {
 	}
 	server := mysqlctl.New(r.Server, r.Log)
 	set, err := server.ExecutedAt(ctx, filepath.Base(string(m[1])), offset)
-	if err = errors.Join(err, server.Close()); err != nil {
+	if err = errors.Join(err, server.Connections.Close()); err != nil {
 		return nil, fmt.Errorf("find the GTIDs of the copy in the donor's binary log: %w", err)
 	}
 	return &set, nil

@@ -22,16 +22,16 @@ import (
 const queryTimeout = 20 * time.Second
 
 // Live searches the binary logs of a running server, up to the transactions that it has executed now.
-func Live(ctx context.Context, server *mysqlctl.Server, f *Filter, report func(Progress)) (Result, error) {
+func Live(ctx context.Context, binlogs *mysqlctl.Binlogs, f *Filter, report func(Progress)) (Result, error) {
 	s := newSearcher(f, report)
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	end, purged, err := server.History(limited)
+	end, purged, err := binlogs.History(limited)
 	if err != nil {
 		return Result{}, err
 	}
-	files, err := server.Binlogs()
+	files, err := binlogs.List()
 	if err != nil {
 		return Result{}, err
 	}
@@ -45,11 +45,11 @@ func Live(ctx context.Context, server *mysqlctl.Server, f *Filter, report func(P
 			break
 		}
 		s.progress.File, s.progress.Left = file.Name, i
-		before, err := gtidsBefore(ctx, server, file.Name)
+		before, err := gtidsBefore(ctx, binlogs, file.Name)
 		if err != nil {
 			return Result{}, err
 		}
-		if err := s.scanServer(ctx, server, before.Union(skip), end); ctx.Err() != nil {
+		if err := s.scanServer(ctx, binlogs, before.Union(skip), end); ctx.Err() != nil {
 			return Result{}, ctx.Err()
 		} else if err != nil && !errors.Is(err, errLate) {
 			s.damaged(file.Name, err)
@@ -59,20 +59,20 @@ func Live(ctx context.Context, server *mysqlctl.Server, f *Filter, report func(P
 	return s.finish(), nil
 }
 
-func gtidsBefore(ctx context.Context, server *mysqlctl.Server, file string) (gtid.Set, error) {
+func gtidsBefore(ctx context.Context, binlogs *mysqlctl.Binlogs, file string) (gtid.Set, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return server.BinlogBefore(ctx, file)
+	return binlogs.BinlogBefore(ctx, file)
 }
 
 // scanServer reads the transactions in upTo that are not in have.
-func (s *searcher) scanServer(ctx context.Context, server *mysqlctl.Server, have, upTo gtid.Set) error {
+func (s *searcher) scanServer(ctx context.Context, binlogs *mysqlctl.Binlogs, have, upTo gtid.Set) error {
 	ctx, cancel := context.WithCancel(ctx)
 	r, w := io.Pipe()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.CloseWithError(server.CopyTransactions(ctx, w, have, upTo))
+		w.CloseWithError(binlogs.CopyTransactions(ctx, w, have, upTo))
 	}()
 	_, err := s.scan(ctx, r, nil)
 	cancel()

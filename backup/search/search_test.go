@@ -81,7 +81,7 @@ type server struct {
 // find searches both the running server and its files, which must give the same transactions.
 func (s server) find(t *testing.T, q Query) Result {
 	t.Helper()
-	live, err := Live(t.Context(), s.Server, filter(t, q), func(Progress) {})
+	live, err := Live(t.Context(), s.Binlogs, filter(t, q), func(Progress) {})
 	must(t, err)
 	files := searchDirs(t, q, s.dir)
 	if !reflect.DeepEqual(live.Transactions, files.Transactions) || len(live.Damaged)+len(files.Damaged)+len(files.Warnings) > 0 {
@@ -216,7 +216,7 @@ func (c *counted) Open(ctx context.Context, name string) (io.ReadCloser, error) 
 }
 
 func (s server) testDamage(t *testing.T) {
-	files, err := s.Binlogs()
+	files, err := s.Binlogs.List()
 	must(t, err)
 	last := len(files) - 1
 	// copyLogs copies the logs under another base name. edit changes the file with the given index, or removes it by returning nil.

@@ -102,7 +102,7 @@ func TestJob(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=4M") })
 	old, live := &server{Node: nodes[0], t: t}, &server{Node: nodes[1], t: t}
 	for _, s := range []*server{old, live} {
-		if err := s.ConfigureSource(t.Context(), 0); err != nil {
+		if err := s.Node.Primary.ConfigureSource(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 		s.mysql("SET GLOBAL read_only = OFF;" + shop)
@@ -221,7 +221,7 @@ func TestJob(t *testing.T) {
 	// Not even root may write to a server that a switchover has made read-only.
 	var fenced string
 	during("loading shop.users", func() {
-		if err := live.Fence(t.Context()); err != nil {
+		if err := live.Node.Primary.Fence(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		fenced = live.MustStatus().Executed.String()

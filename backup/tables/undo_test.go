@@ -82,7 +82,7 @@ func (s *server) reports(r Result, want string) {
 
 func TestUndoHazards(t *testing.T) {
 	node := mysqltest.Start(t, 1)[0]
-	if err := node.ConfigureSource(t.Context(), 0); err != nil {
+	if err := node.Primary.ConfigureSource(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
 	(&server{Node: node, t: t}).mysql("SET GLOBAL read_only = OFF")

@@ -15,8 +15,8 @@ import (
 const discardLogs = "binary_logs"
 
 // planRepair decides whether the GTIDs of the replica s must be repaired, and refuses if that would do harm.
-func (t *Takeover) planRepair(ctx context.Context, s *mysqlctl.Server, source *mysqlctl.Foreign, served int, discard []string) error {
-	repair, err := s.PlanGTIDRepair(ctx, source)
+func (t *Takeover) planRepair(ctx context.Context, replica *mysqlctl.Replica, source *mysqlctl.Foreign, served int, discard []string) error {
+	repair, err := replica.PlanGTIDRepair(ctx, source)
 	if err != nil {
 		return host.SourceError(err)
 	}
@@ -62,9 +62,9 @@ func (t *Takeover) RepairGTIDs(ctx context.Context) error {
 	run.Account.Password = host.RandomHex(16)
 	s := backup.TemporaryServer(run, run.DataDir, run.LogFile, ".scratch", nil)
 	if err = s.Start(ctx); err == nil {
-		err = s.RepairGTIDs(ctx, source)
+		err = s.Replica.RepairGTIDs(ctx, source)
 	}
-	if err = errors.Join(err, backup.StopTemporary(s, !s.Alive())); err != nil {
+	if err = errors.Join(err, backup.StopTemporary(s, !s.Process.Alive())); err != nil {
 		return coded.Failed("record the replica's GTIDs: %w", err).WithHint("mysqld is stopped: see %s, and run `ha takeover` again", run.LogFile)
 	}
 	t.before.RepairGTIDs = false

@@ -14,8 +14,8 @@ const discardMaxScale = "maxscale"
 
 // refuseMaxScale returns an error if MaxScale monitors s, unless the operator has confirmed that it only routes.
 // The monitor's settings cannot be seen from the server.
-func refuseMaxScale(ctx context.Context, s *mysqlctl.Server, discard []string) error {
-	sign, err := s.MaxScale(ctx)
+func refuseMaxScale(ctx context.Context, monitor *mysqlctl.Monitor, discard []string) error {
+	sign, err := monitor.MaxScale(ctx)
 	switch {
 	case err != nil:
 		return coded.Failed("read mysqld's sessions: %w", err)

@@ -18,7 +18,7 @@ import (
 // It returns an error if a restart by the agent would lose any of them.
 func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
 	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // readable only by the process's owner
-	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
+	in, err := s.Options.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
 	if errors.Is(err, mysqlctl.ErrGalera) {
 		return coded.Refused(coded.CodeOtherManager, "%w", err).
 			WithHint("nothing has changed: take over an ordinary replica of this node and cut over to it; then restart this server without wsrep_provider (docs/start/migrate.md)")
@@ -44,8 +44,8 @@ func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discar
 func validateStart(ctx context.Context, run mysqlctl.Config) error {
 	s, err := mysqlctl.Inspect(ctx, run)
 	if err == nil {
-		defer s.Close()
-		err = s.ValidateConfig(ctx)
+		defer s.Connections.Close()
+		err = s.Options.ValidateConfig(ctx)
 	}
 	switch {
 	case errors.Is(err, mysqlctl.ErrInvalidConfig):

@@ -114,24 +114,24 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	if err != nil {
 		return nil, coded.Failed("log in to mysqld: %w", err).WithHint("use --login FILE, with a [client] account that has all privileges")
 	}
-	defer s.Close()
-	st, err := s.Status(ctx)
+	defer s.Connections.Close()
+	st, err := s.Monitor.Status(ctx)
 	if err != nil {
 		return nil, coded.Failed("read mysqld's status: %w", err)
 	}
-	if err := refuseMaxScale(ctx, s, discard); err != nil {
+	if err := refuseMaxScale(ctx, s.Monitor, discard); err != nil {
 		return nil, err
 	}
-	if _, err := s.PlanGTIDRepair(ctx, nil); err != nil {
+	if _, err := s.Replica.PlanGTIDRepair(ctx, nil); err != nil {
 		return nil, host.SourceError(err)
 	}
 	if st.Replica != nil && st.Replica.SourceHost != "" {
-		src, err := s.Origin(ctx)
+		src, err := s.Replica.Origin(ctx)
 		if err != nil {
 			return nil, host.SourceError(err)
 		}
 		t.before.Source = &src
-		if err := refuseActiveWriter(ctx, s, st); err != nil {
+		if err := refuseActiveWriter(ctx, s.Monitor, st); err != nil {
 			return nil, err
 		}
 		if err := t.askSource(ctx, s, len(st.DumpThreads), discard); err != nil {
@@ -154,7 +154,7 @@ func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int
 	f, err := mysqlctl.ConnectForeign(ctx, src)
 	if err != nil {
 		// A node that joins will replicate from the cluster, so it needs its old source only to repair its GTIDs.
-		if repair, failed := s.PlanGTIDRepair(ctx, nil); len(t.cfg.Join) > 0 && failed == nil && !repair.Needed {
+		if repair, failed := s.Replica.PlanGTIDRepair(ctx, nil); len(t.cfg.Join) > 0 && failed == nil && !repair.Needed {
 			return nil
 		}
 		return sourceDown(err)
@@ -163,7 +163,7 @@ func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int
 	if err := f.CheckProduct(s); err != nil {
 		return host.SourceError(err)
 	}
-	if err := t.planRepair(ctx, s, f, served, discard); err != nil {
+	if err := t.planRepair(ctx, s.Replica, f, served, discard); err != nil {
 		return err
 	}
 	acks, replicas, err := f.RequiredAcks(ctx)
@@ -236,7 +236,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	if t.before.RepairGTIDs {
 		t.Plan = append(t.Plan, t.repairStep())
 	}
-	pairs, err := mysqlctl.New(host.Inherit(t.cfg, host.StoredMysqldConfig(t.cfg), t.inherited), nil).Overridden(ctx)
+	pairs, err := mysqlctl.New(host.Inherit(t.cfg, host.StoredMysqldConfig(t.cfg), t.inherited), nil).Options.Overridden(ctx)
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
 	}
@@ -445,8 +445,8 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	if err != nil {
 		return coded.Failed("log in to mysqld: %w", err).WithHint("use --login FILE, with a [client] account that has all privileges")
 	}
-	defer s.Close()
-	if err := s.Rejoin(ctx, *src); err != nil {
+	defer s.Connections.Close()
+	if err := s.Replica.Rejoin(ctx, *src); err != nil {
 		return coded.Failed("restore replication from %s:%d: %w", src.Host, src.Port, err)
 	}
 	return nil

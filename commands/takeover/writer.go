@@ -14,14 +14,14 @@ const writeCheckDuration = time.Second
 
 // refuseActiveWriter returns an error if clients write to this replica, as they do to the active
 // server of two that replicate from each other. The takeover would make that server read-only.
-func refuseActiveWriter(ctx context.Context, s *mysqlctl.Server, st mysqlctl.Status) error {
+func refuseActiveWriter(ctx context.Context, monitor *mysqlctl.Monitor, st mysqlctl.Status) error {
 	if st.ReadOnly || st.SuperReadOnly {
 		return nil
 	}
 	if err := wait.For(ctx, writeCheckDuration); err != nil {
 		return err
 	}
-	later, err := s.Status(ctx)
+	later, err := monitor.Status(ctx)
 	if err != nil {
 		return coded.Failed("read mysqld's status: %w", err)
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 // unencryptedCopies reports the unencrypted copies that ha keeps of an encrypted binary log.
-func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []finding {
-	variable := s.Flavor().Name(flavor.BinlogEncryption)
-	if v, err := s.Globals(ctx, variable); err != nil || v[variable] != "1" {
+func (h *Host) unencryptedCopies(ctx context.Context, monitor *mysqlctl.Monitor) []finding {
+	variable := monitor.Flavor().Name(flavor.BinlogEncryption)
+	if v, err := monitor.Globals(ctx, variable); err != nil || v[variable] != "1" {
 		return nil
 	}
 	var places []string
@@ -30,11 +30,11 @@ func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []find
 	if logs, _ := filepath.Glob(filepath.Join(own, "binlog.*")); len(logs) > 0 {
 		places = append(places, "this agent's log "+own)
 	}
-	if n, err := s.ReceivingAgents(ctx); err == nil && n > 0 {
+	if n, err := monitor.ReceivingAgents(ctx); err == nil && n > 0 {
 		places = append(places, "the data_dir of the agents or witnesses that receive this server's binary log")
 	}
 	if len(places) == 0 {
 		return nil
 	}
-	return []finding{{code: coded.CodeClearCopy, text: variable + " is ON, but " + s.Flavor().Product() + " decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
+	return []finding{{code: coded.CodeClearCopy, text: variable + " is ON, but " + monitor.Flavor().Product() + " decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
 }

@@ -60,7 +60,7 @@ func newTestHost(t *testing.T, n *mysqltest.Node) *testHost {
 		}
 		p.wants(unit, p.write("etc/systemd/system/"+unit, string(text)))
 	}
-	p.link(strconv.Itoa(n.PID()))
+	p.link(strconv.Itoa(n.Process.PID()))
 	p.link("thread-self")
 	p.link("meminfo")
 	return p
@@ -245,9 +245,9 @@ var faults = []fault{
 	}},
 	{"HA-LIMITS", func(p *testHost) func() {
 		var was unix.Rlimit
-		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, nil, &was))
-		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 5000, Max: was.Max}, nil))
-		return func() { p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &was, nil)) }
+		p.must(unix.Prlimit(p.node.Process.PID(), unix.RLIMIT_NOFILE, nil, &was))
+		p.must(unix.Prlimit(p.node.Process.PID(), unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 5000, Max: was.Max}, nil))
+		return func() { p.must(unix.Prlimit(p.node.Process.PID(), unix.RLIMIT_NOFILE, &was, nil)) }
 	}},
 	{"HA-BUFFER-POOL", func(p *testHost) func() {
 		return p.replaced("proc/meminfo", func(string) string { return "MemTotal:       32768 kB\n" })

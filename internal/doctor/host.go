@@ -175,7 +175,7 @@ func appendLine(path, line string) error {
 // overrides reports the mysqld options from the operator's configuration that ha replaces with its own values.
 func (h *Host) overrides(ctx context.Context) (out []finding) {
 	c := &h.Config.MySQL
-	pairs, err := mysqlctl.New(h.Mysqld, nil).Overridden(ctx)
+	pairs, err := mysqlctl.New(h.Mysqld, nil).Options.Overridden(ctx)
 	if err != nil {
 		return []finding{{code: coded.CodeOption, text: "the options of mysqld cannot be read: " + err.Error(), do: "correct " + c.DefaultsFile}}
 	}

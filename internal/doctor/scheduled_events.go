@@ -14,14 +14,14 @@ import (
 // replicate that variable, so the events would stop running after a switchover to this server.
 func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })
-	if byRole || s.SchedulerPaused() || h.Config.Role == config.RoleFollower {
+	if byRole || s.Primary.SchedulerPaused() || h.Config.Role == config.RoleFollower {
 		return nil
 	}
-	v, err := s.Globals(ctx, "event_scheduler")
+	v, err := s.Monitor.Globals(ctx, "event_scheduler")
 	if err != nil || v["event_scheduler"] == "ON" {
 		return nil
 	}
-	events, _ := s.EventStates(ctx) // ignore the error: Server.Hazards runs the same query and reports it
+	events, _ := s.Events.EventStates(ctx) // ignore the error: Server.Hazards runs the same query and reports it
 	events = slices.DeleteFunc(events, func(e mysqlctl.EventState) bool { return !e.Enabled })
 	if len(events) == 0 {
 		return nil

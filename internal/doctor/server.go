@@ -25,8 +25,8 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 	if err != nil {
 		return nil, fmt.Errorf("log in to mysqld as %s: %w", h.Mysqld.Account.User, err)
 	}
-	defer s.Close()
-	st, err := s.InspectStatus(ctx)
+	defer s.Connections.Close()
+	st, err := s.Monitor.InspectStatus(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("query the state of mysqld: %w", err)
 	}
@@ -41,25 +41,25 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 		}
 		f := finding{code: p.Code, text: p.Text}
 		if ours && mysqlctl.Settable(p.Code) {
-			f.fix = func(ctx context.Context) (string, error) { return s.FixProblem(ctx, p.Code) }
+			f.fix = func(ctx context.Context) (string, error) { return s.Monitor.FixProblem(ctx, p.Code) }
 		}
 		found = append(found, f)
 	}
 	if st.NoClone && ours {
 		found = append(found, finding{code: coded.CodeNoClone, text: "the clone plugin is not active: this node can be neither donor nor recipient of a CLONE"})
 	}
-	found = append(found, h.unencryptedCopies(ctx, s)...)
+	found = append(found, h.unencryptedCopies(ctx, s.Monitor)...)
 	found = append(found, h.idleEvents(ctx, s)...)
-	hazards, err := s.Hazards(ctx)
+	hazards, err := s.Monitor.Hazards(ctx)
 	for _, p := range hazards {
 		found = append(found, finding{code: p.Code, text: p.Text})
 	}
-	return applyFixes(ctx, h.Config.Name, append(found, h.resourceUse(ctx, s)...), fix), err
+	return applyFixes(ctx, h.Config.Name, append(found, h.resourceUse(ctx, s.Monitor)...), fix), err
 }
 
 // resourceUse compares mysqld's configured resource use with what the host has.
-func (h *Host) resourceUse(ctx context.Context, s *mysqlctl.Server) []finding {
-	v, err := s.Globals(ctx, "innodb_buffer_pool_size", "log_error", "general_log", "general_log_file", "slow_query_log", "slow_query_log_file")
+func (h *Host) resourceUse(ctx context.Context, monitor *mysqlctl.Monitor) []finding {
+	v, err := monitor.Globals(ctx, "innodb_buffer_pool_size", "log_error", "general_log", "general_log_file", "slow_query_log", "slow_query_log_file")
 	if err != nil {
 		return nil // Hazards has already reported the error
 	}

@@ -22,7 +22,7 @@ var ErrLate = errors.New("the replica did not list its tables in time")
 // Outline compares the names of a replica's tables with the primary's. It reads no rows, so it is cheap
 // enough to repeat. lacks describes the schemas that are missing on the replica or have different tables
 // there. extra describes the schemas that only the replica has. Both are empty if the servers match.
-func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Remote) (lacks, extra string, err error) {
+func Outline(ctx context.Context, primary string, own *mysqlctl.Tables, other Remote) (lacks, extra string, err error) {
 	first, err := outline(ctx, own, other)
 	if err != nil || len(first) == 0 {
 		return "", "", err
@@ -51,7 +51,7 @@ type schemaSums struct{ own, other string }
 
 // outline returns the schemas whose table names differ between the primary and a replica. It skips schemas that
 // changed on the primary during the comparison.
-func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
+func outline(ctx context.Context, own *mysqlctl.Tables, other Remote) (map[string]schemaSums, error) {
 	before, changing, ask, err := ownSchemas(ctx, own)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 
 // ownSchemas lists the primary's schemas and those that are being changed. It also builds the request that makes
 // a replica catch up and list its schemas.
-func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, changing []string, ask api.AskData, err error) {
+func ownSchemas(ctx context.Context, own *mysqlctl.Tables) (schemas map[string]string, changing []string, ask api.AskData, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()
 	r, err := own.Reader(ctx)

@@ -25,12 +25,12 @@ const catchUpTimeout = 30 * time.Second
 // calls ready once it has a consistent snapshot, so that the primary can release its row locks.
 func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func()) (api.DataNote, error) {
 	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	_, err := own.WaitExecuted(limited, q.Await)
+	_, err := own.Replica.WaitExecuted(limited, q.Await)
 	cancel()
 	if err != nil {
 		return api.DataNote{}, coded.Timeout("the node did not catch up with the primary within %s: %w", catchUpTimeout, err).WithHint("wait until its lag is small (`ha status`)")
 	}
-	r, err := own.Reader(ctx)
+	r, err := own.Tables.Reader(ctx)
 	if err != nil {
 		return api.DataNote{}, err
 	}

@@ -98,7 +98,7 @@ func TestCompare(t *testing.T) {
 		p.Exec(fmt.Sprintf("INSERT INTO app.t (v) SELECT CONCAT(%d, UUID()) FROM information_schema.COLLATIONS LIMIT 100", i))
 	}
 
-	var reference Reference = p.Server
+	var reference Reference = p.Tables
 	other := serve(t, r)
 	compare := func(tables ...string) api.VerifyResult {
 		t.Helper()
@@ -220,7 +220,7 @@ func TestCompareHistoryAndSequences(t *testing.T) {
 	other := serve(t, r)
 	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 + SLEEP(0.01) WHERE id = 1", "DO NEXTVAL(app.busy) + SLEEP(0.01)")
 	defer stop()
-	got := run(ctx, t, p.Server, other)
+	got := run(ctx, t, p.Tables, other)
 	stop()
 	if len(got.Differences) > 0 || got.Tables != 11 || got.Rows < 6*150 {
 		t.Errorf("while clients write: %+v", got)
@@ -234,7 +234,7 @@ func TestCompareHistoryAndSequences(t *testing.T) {
 		"INSERT INTO app.moment (id, v, row_start, row_end) SELECT * FROM app.later",
 		"DO SETVAL(app.cached, 5000)", "ALTER SEQUENCE app.step INCREMENT BY 2", "UPDATE app.aria SET a = '::2'",
 		"GRANT SELECT ON app.* TO reader", "GRANT reader TO member", "ALTER USER locked ACCOUNT LOCK", "GRANT READ_ONLY ADMIN ON *.* TO writer", "ALTER USER secret IDENTIFIED BY 'b'")
-	got = run(ctx, t, p.Server, other)
+	got = run(ctx, t, p.Tables, other)
 	var objects []string
 	for _, d := range got.Differences {
 		objects = append(objects, d.Object)

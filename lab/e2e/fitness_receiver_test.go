@@ -48,7 +48,7 @@ func (r *receiver) renew() {
 	r.end()
 	r.source, r.server, r.dir = mysqltest.Start(r, 1)[0], mysqltest.Start(r, 1)[0], r.TempDir()
 	r.source.Exec("SET GLOBAL read_only = OFF")
-	r.must(r.server.Follow(mysqltest.Ctx(r, time.Minute), r.source.Source(), false))
+	r.must(r.server.Replica.Follow(mysqltest.Ctx(r, time.Minute), r.source.Source(), false))
 	r.onSource(createFit, "CREATE USER admin@'%' IDENTIFIED BY 'admin'", "GRANT ALL ON *.* TO admin@'%'")
 	mysqltest.CaughtUp(r, r.source, r.server)
 	r.must(r.server.Stop(mysqltest.Ctx(r, time.Minute)))

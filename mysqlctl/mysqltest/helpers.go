@@ -107,7 +107,7 @@ func (n *Node) Source() mysqlctl.Source {
 // MustStatus returns the node's status.
 func (n *Node) MustStatus() mysqlctl.Status {
 	n.t.Helper()
-	st, err := n.Status(Ctx(n.t, 10*time.Second))
+	st, err := n.Monitor.Status(Ctx(n.t, 10*time.Second))
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func (n *Node) MustStatus() mysqlctl.Status {
 // Signal sends a signal to mysqld.
 func (n *Node) Signal(sig syscall.Signal) {
 	n.t.Helper()
-	pid := n.PID()
+	pid := n.Process.PID()
 	if pid == 0 {
 		n.t.Fatal("no mysqld to signal")
 	}
@@ -130,7 +130,7 @@ func (n *Node) Signal(sig syscall.Signal) {
 func (n *Node) Freeze() {
 	n.t.Helper()
 	n.Signal(syscall.SIGSTOP)
-	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.PID()) })
+	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.Process.PID()) })
 }
 
 // AllStopped reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
@@ -165,7 +165,7 @@ func (n *Node) logState() {
 	const tailLines = 50
 	lines := strings.SplitAfter(n.Log(), "\n")
 	tail := strings.Join(lines[max(0, len(lines)-tailLines):], "")
-	n.t.Logf("mysqld on %s (running: %t), end of the error log:\n%s", n.Config.Host, n.PID() != 0, tail)
+	n.t.Logf("mysqld on %s (running: %t), end of the error log:\n%s", n.Config.Host, n.Process.PID() != 0, tail)
 }
 
 // Primary makes node 0 a writable primary, and the others its acknowledging
@@ -174,18 +174,18 @@ func Primary(t testing.TB, k int, nodes ...*Node) *Node {
 	t.Helper()
 	ctx := Ctx(t, startTime)
 	p := nodes[0]
-	must(t, p.ConfigureSource(ctx, 0))
-	must(t, p.OpenWrites(ctx))
-	must(t, p.EnsureSchema(ctx, "test"))
+	must(t, p.Primary.ConfigureSource(ctx, 0))
+	must(t, p.Primary.OpenWrites(ctx))
+	must(t, p.Tables.EnsureSchema(ctx, "test"))
 	p.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	for _, r := range nodes[1:] {
-		must(t, r.Follow(ctx, p.Source(), k > 0))
+		must(t, r.Replica.Follow(ctx, p.Source(), k > 0))
 	}
 	for _, r := range nodes[1:] {
 		CaughtUp(t, p, r)
 	}
 	if k > 0 {
-		must(t, p.ConfigureSource(ctx, k))
+		must(t, p.Primary.ConfigureSource(ctx, k))
 	}
 	return p
 }
@@ -212,7 +212,7 @@ func (n *Node) Session(user, password string) *sql.Conn {
 // CaughtUp waits until to has executed what from has executed now.
 func CaughtUp(t testing.TB, from, to *Node) {
 	t.Helper()
-	if _, err := to.WaitExecuted(Ctx(t, 30*time.Second), from.MustStatus().Executed); err != nil {
+	if _, err := to.Replica.WaitExecuted(Ctx(t, 30*time.Second), from.MustStatus().Executed); err != nil {
 		t.Fatalf("the replica did not catch up: %v", err)
 	}
 }

@@ -139,7 +139,7 @@ func Wrap(t testing.TB, c mysqlctl.Config) *Node {
 		if t.Failed() {
 			n.logState()
 		}
-		_ = n.Server.Close()
+		_ = n.Server.Connections.Close()
 		KillServer(c)
 	})
 	return n

@@ -11,7 +11,7 @@ import (
 func (n *Node) Snapshot(ctx context.Context, dir string) {
 	n.t.Helper()
 	if !IsMariaDB(n.Version()) {
-		must(n.t, n.CloneLocal(ctx, dir, nil))
+		must(n.t, n.Cloner.CloneLocal(ctx, dir, nil))
 		return
 	}
 	executed := n.MustStatus().Executed

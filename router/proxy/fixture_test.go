@@ -87,7 +87,7 @@ func (p pair) createUser(name, identified string) {
 func (p pair) address(i int) string { return fmt.Sprintf("%s:%d", p[i].Config.Host, p[i].Config.Port) }
 
 func (p pair) survey(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
-	found, err := p[server[0]-'0'].SurveySessions(ctx, sessions...)
+	found, err := p[server[0]-'0'].Primary.SurveySessions(ctx, sessions...)
 	all := map[uint32]proxy.HiddenState{}
 	for _, id := range slices.AppendSeq(slices.Clip(found.Locks), maps.Keys(found.Variables)) {
 		all[id] = proxy.HiddenState{Locks: slices.Contains(found.Locks, id), Variables: found.Variables[id]}

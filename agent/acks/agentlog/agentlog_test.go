@@ -53,7 +53,7 @@ func onlyAcker(t *testing.T) (*mysqltest.Node, *rig) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r := newRig(t)
 	r.follow(a, true)
-	must(t, a.ConfigureSource(ctx, 1))
+	must(t, a.Primary.ConfigureSource(ctx, 1))
 	must(t, a.Insert(ctx, "first"))
 	return a, r
 }
@@ -108,7 +108,7 @@ func TestTheLastRows(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	mysqltest.Primary(t, 0, a)
-	if err := b.Follow(ctx, a.Source(), false); err != nil {
+	if err := b.Replica.Follow(ctx, a.Source(), false); err != nil {
 		t.Fatal(err)
 	}
 	a.Exec("ALTER TABLE app.t MODIFY v LONGTEXT")
@@ -118,8 +118,8 @@ func TestTheLastRows(t *testing.T) {
 	r := newRig(t)
 	r.held.Store(&all)
 	r.follow(a, true)
-	must(t, a.ConfigureSource(ctx, 1))
-	_, err := b.SealReplica(ctx)
+	must(t, a.Primary.ConfigureSource(ctx, 1))
+	_, err := b.Replica.SealReplica(ctx)
 	must(t, err)
 
 	var wg sync.WaitGroup
@@ -141,10 +141,10 @@ func TestTheLastRows(t *testing.T) {
 	if !has.Contains(end) || uuid == "" {
 		t.Fatalf("the witness %s has %s, want %s", uuid, has, end)
 	}
-	must(t, b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
-	_, err = b.WaitExecuted(ctx, end)
+	must(t, b.Replica.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
+	_, err = b.Replica.WaitExecuted(ctx, end)
 	must(t, err)
-	_, err = b.SealReplica(ctx)
+	_, err = b.Replica.SealReplica(ctx)
 	must(t, err)
 	if got := b.Rows("SELECT id, v FROM app.t ORDER BY id"); got != rows {
 		t.Errorf("%d bytes of rows, want %d", len(got), len(rows))
@@ -257,7 +257,7 @@ func TestPurge(t *testing.T) {
 	if files() != 1 {
 		t.Fatalf("%d files, want 1", files())
 	}
-	err := b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false)
+	err := b.Replica.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false)
 	mysqltest.Eventually(t, 10*time.Second, "the empty server is sent away", func() bool {
 		c := b.MustStatus().Replica
 		return c != nil && strings.Contains(c.IOError.Text, "no longer has transactions")

@@ -51,7 +51,7 @@ func TestLargeTransaction(t *testing.T) {
 	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=BLACKHOLE")
 	r := newRig(t)
 	r.follow(a, true)
-	must(t, a.ConfigureSource(ctx, 1))
+	must(t, a.Primary.ConfigureSource(ctx, 1))
 	took := peak(t, func() {
 		began := time.Now()
 		a.Exec(fmt.Sprintf("INSERT INTO app.large VALUES (REPEAT('x', %d))", *largeMB*1e6))
@@ -60,8 +60,8 @@ func TestLargeTransaction(t *testing.T) {
 	served := peak(t, func() {
 		began := time.Now()
 		end := a.MustStatus().Executed
-		must(t, b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
-		_, err := b.WaitExecuted(ctx, end)
+		must(t, b.Replica.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
+		_, err := b.Replica.WaitExecuted(ctx, end)
 		must(t, err)
 		t.Logf("served after %s", time.Since(began))
 	})

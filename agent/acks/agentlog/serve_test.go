@@ -23,7 +23,7 @@ func TestServesTaggedGTIDs(t *testing.T) {
 	commitAs := func(next string) {
 		a.Exec("SET gtid_next = '"+next+"'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'")
 	}
-	must(t, b.Follow(ctx, a.Source(), false))
+	must(t, b.Replica.Follow(ctx, a.Source(), false))
 	commitAs("AUTOMATIC:tool")
 	before := a.MustStatus().Executed
 	r := newRig(t)
@@ -33,7 +33,7 @@ func TestServesTaggedGTIDs(t *testing.T) {
 	r.has(a.MustStatus().Executed)
 	mysqltest.CaughtUp(t, a, b)
 
-	must(t, b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
+	must(t, b.Replica.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
 	for _, number := range []string{"72057594037927936", "36028797018963967"} {
 		time.Sleep(heartbeat + 2*pollEvery)
 		if c := b.MustStatus().Replica; c.IOState != "Yes" || c.IOError.Number != 0 {

@@ -26,7 +26,7 @@ const (
 // Server is the local mysqld.
 type Server interface {
 	TakePurging(ctx context.Context) (after time.Duration, err error)
-	Binlogs() ([]mysqlctl.Binlog, error)
+	List() ([]mysqlctl.Binlog, error)
 	BinlogSpace() (size, free int64, err error)
 	BinlogBefore(ctx context.Context, name string) (gtid.Set, error)
 	PurgeTo(ctx context.Context, name string) error
@@ -97,7 +97,7 @@ func (p *Purger) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files, err := p.cfg.Server.Binlogs()
+	files, err := p.cfg.Server.List()
 	if err != nil {
 		p.setProblem("", err)
 		return err
@@ -139,7 +139,7 @@ func (p *Purger) purge(ctx context.Context, files []mysqlctl.Binlog, v verdict, 
 	if err := p.cfg.Server.PurgeTo(ctx, to); err != nil {
 		return fmt.Errorf("purge binary logs before %s: %w", to, err)
 	}
-	left, err := p.cfg.Server.Binlogs()
+	left, err := p.cfg.Server.List()
 	if err != nil || len(left) == 0 || left[0].Name == files[0].Name { // nothing was purged if a replica is still reading the oldest log
 		return err
 	}

@@ -31,20 +31,26 @@ type rig struct {
 	free    int64 // negative for the real value
 }
 
-// BinlogSpace overrides the server's free space.
-func (r *rig) BinlogSpace() (size, free int64, err error) {
+// riggedLogs is the server's binary logs with the rig's free space.
+type riggedLogs struct {
+	*mysqlctl.Binlogs
+	rig *rig
+}
+
+func (l riggedLogs) BinlogSpace() (size, free int64, err error) {
+	r := l.rig
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.free >= 0 {
 		return 100 << 30, r.free, nil
 	}
-	return r.Server.BinlogSpace()
+	return l.Binlogs.BinlogSpace()
 }
 
 // watch runs a purger on a server until the test ends.
 func watch(t *testing.T, n *mysqltest.Node) *rig {
 	r := &rig{t: t, Node: n, free: 50 << 30}
-	r.p = New(Config{Server: r, Every: 50 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
+	r.p = New(Config{Server: riggedLogs{r.Binlogs, r}, Every: 50 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
 		Holders:     func() []Holder { r.mu.Lock(); defer r.mu.Unlock(); return r.holders },
 		RecordEvent: func(text string) { r.mu.Lock(); defer r.mu.Unlock(); r.notes = append(r.notes, text) }})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,7 +77,7 @@ func (r *rig) files() (files []mysqlctl.Binlog) {
 	r.t.Helper()
 	mysqltest.Eventually(r.t, 5*time.Second, "an index of the logs", func() bool {
 		var err error
-		files, err = r.Binlogs()
+		files, err = r.Binlogs.List()
 		return err == nil
 	})
 	return files
@@ -94,7 +100,7 @@ func (r *rig) next(age time.Duration) {
 func (r *rig) awaitFiles(n int, problem string) {
 	r.t.Helper()
 	mysqltest.Eventually(r.t, 20*time.Second, "logs are purged", func() bool {
-		files, err := r.Binlogs()
+		files, err := r.Binlogs.List()
 		has := r.p.Problem()
 		return err == nil && len(files) == n && strings.Contains(has, problem) && (problem != "") == (has != "")
 	})
@@ -209,7 +215,7 @@ func TestPurgeInUse(t *testing.T) {
 	reading, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		first := true
-		ended <- r.Dump(ctx, gtid.Set{}, func(binlog.Event) error {
+		ended <- r.Binlogs.Dump(ctx, gtid.Set{}, func(binlog.Event) error {
 			if first {
 				close(reading)
 				first = false
@@ -299,11 +305,11 @@ func TestPurgeDisk(t *testing.T) {
 		n.Exec("INSERT INTO app.big VALUES ("+id+", REPEAT('x', 5000000))", "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
 	}
 	r := &rig{t: t, Node: n, free: -1}
-	r.p = New(Config{Server: r, Holders: func() []Holder { return []Holder{{Name: "n2"}} }, RecordEvent: func(text string) { r.notes = append(r.notes, text) },
+	r.p = New(Config{Server: riggedLogs{r.Binlogs, r}, Holders: func() []Holder { return []Holder{{Name: "n2"}} }, RecordEvent: func(text string) { r.notes = append(r.notes, text) },
 		Log: slog.New(slog.DiscardHandler)})
 	fill := func(leave int64) {
 		t.Helper()
-		_, free, err := n.BinlogSpace()
+		_, free, err := n.Binlogs.BinlogSpace()
 		if err == nil {
 			err = os.WriteFile(filepath.Join(logs, "full"), make([]byte, free-leave), 0o600)
 		}
@@ -328,7 +334,7 @@ func TestPurgeDisk(t *testing.T) {
 	mysqltest.Eventually(t, time.Minute, "mysqld waits for disk space", func() bool { return strings.Contains(n.Log(), "Disk is full") })
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second) // the statement must reach the server within it
 	defer cancel()
-	if err := r.PurgeTo(limited, "bin.000002"); !errors.Is(err, mysqlctl.ErrAbandoned) {
+	if err := r.Binlogs.PurgeTo(limited, "bin.000002"); !errors.Is(err, mysqlctl.ErrAbandoned) {
 		t.Fatalf("a PURGE on a full disk: %v", err)
 	}
 	for range 3 {
@@ -348,7 +354,7 @@ func TestPurgeDisk(t *testing.T) {
 	if err := r.p.round(ctx); err != nil || len(r.files()) != had-1 {
 		t.Errorf("without room: %v, %v", err, r.files())
 	}
-	if _, free, err := n.BinlogSpace(); err != nil || free < 7<<20 {
+	if _, free, err := n.Binlogs.BinlogSpace(); err != nil || free < 7<<20 {
 		t.Errorf("%d bytes are free, %v", free, err)
 	}
 	if got := r.events(); !strings.Contains(got, "early: only 2 MB") && !strings.Contains(got, "early: only 3 MB") {

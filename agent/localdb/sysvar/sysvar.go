@@ -31,6 +31,14 @@ type Server interface {
 	ReadVariable(ctx context.Context, name string) (string, error)
 }
 
+// Of returns those parts of a real server.
+func Of(s *mysqlctl.Server) Server {
+	return struct {
+		*mysqlctl.Process
+		*mysqlctl.Monitor
+	}{s.Process, s.Monitor}
+}
+
 // Reconciler keeps the system variables of one mysqld at the values configured for its role.
 type Reconciler struct {
 	server           Server

@@ -16,7 +16,7 @@ import (
 // that the server rejects is reported and does not block the others.
 func TestVariablesFollowRole(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	k := New(n.Server, []mysqlctl.Variable{
+	k := New(Of(n.Server), []mysqlctl.Variable{
 		{Name: "event_scheduler", Value: true}, {Name: "innodb_buffer_pool_size", Value: "64M"}, {Name: "innodb_read_only", Value: true},
 		{Name: "init_connect", Value: `SET @a = 'it''s; \'`}, {Name: "long_query_time", Value: 0.25},
 		{Name: "max_connections", Value: int64(333)}, {Name: "max_connections_ever", Value: int64(1)},
@@ -58,7 +58,7 @@ func TestVariablesFollowRole(t *testing.T) {
 	mysqltest.Eventually(t, 5*time.Second, "nothing is told any more", func() bool { return len(k.Problems()) == 0 })
 
 	n.Signal(syscall.SIGKILL)
-	<-n.Exited()
+	<-n.Process.Exited()
 	if err := n.Start(mysqltest.Ctx(t, time.Minute)); err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
 	"ha/internal/wait"
-	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -27,13 +27,11 @@ const (
 )
 
 // Server is the part of mysqld that the fence uses.
-type Server interface {
-	Alive() bool
-	Status(ctx context.Context) (mysqlctl.Status, error)
-	Fence(ctx context.Context) error               // sets super_read_only, and returns when no commit waits
-	FenceQueued(ctx context.Context) (bool, error) // whether the SET of Fence is waiting for its lock and blocks new writes
-	HasAbandoned() bool                            // whether a statement that the agent gave up on still runs
-	KillClients(ctx context.Context) error
+type Server struct {
+	Process     mysqld.Process
+	Connections mysqld.Connections
+	Primary     mysqld.Primary
+	Monitor     mysqld.Monitor
 }
 
 // Config configures a [Fence].
@@ -216,7 +214,7 @@ func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 		f.log.Warn("fenced: mysqld is read-only")
 	case ctx.Err() != nil:
 		return false
-	case f.md.Alive() && !f.MustKill(err):
+	case f.md.Process.Alive() && !f.MustKill(err):
 		if !f.unfinished.Swap(true) {
 			f.log.Warn("cannot make mysqld read-only yet: trying again", "err", err)
 		}
@@ -237,7 +235,7 @@ func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 func (f *Fence) DisconnectClients(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
-	if err := f.md.KillClients(ctx); err != nil {
+	if err := f.md.Primary.KillClients(ctx); err != nil {
 		f.log.Warn("cannot kill client sessions", "err", err)
 		return
 	}

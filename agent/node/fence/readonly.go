@@ -49,7 +49,7 @@ func (f *Fence) SetReadOnly(ctx context.Context) error {
 	c.running++
 	c.untouched = false
 	c.mu.Unlock()
-	err := f.md.Fence(ctx)
+	err := f.md.Primary.Fence(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--
@@ -65,11 +65,11 @@ func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 	c := &f.readOnly
 	c.mu.Lock()
 	if c.abandoned {
-		c.abandoned = f.md.HasAbandoned()
+		c.abandoned = f.md.Connections.HasAbandoned()
 	}
 	returned := c.returned
 	c.mu.Unlock()
-	st, err := f.md.Status(ctx)
+	st, err := f.md.Monitor.Status(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -157,7 +157,7 @@ func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 // check kills the client sessions that block SET GLOBAL super_read_only, once per attempt. It leaves them alone while
 // commits wait for acknowledgements, which may still arrive; killing a session would not end that wait.
 func (a *readOnlyAttempt) check(ctx context.Context) {
-	st, err := a.fence.md.Status(ctx)
+	st, err := a.fence.md.Monitor.Status(ctx)
 	if err != nil {
 		return
 	}
@@ -165,9 +165,9 @@ func (a *readOnlyAttempt) check(ctx context.Context) {
 	if a.disconnected || a.waiting {
 		return
 	}
-	if queued, _ := a.fence.md.FenceQueued(ctx); queued {
+	if queued, _ := a.fence.md.Primary.FenceQueued(ctx); queued {
 		a.fence.log.Warn("killing client sessions that keep mysqld from becoming read-only")
-		a.disconnected = a.fence.md.KillClients(ctx) == nil
+		a.disconnected = a.fence.md.Primary.KillClients(ctx) == nil
 	}
 }
 

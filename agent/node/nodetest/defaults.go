@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// Defaults implements the methods of node.Mysqld that most fakes do not simulate. It answers as a
+// Defaults implements the methods of *mysqld.Server that most fakes do not simulate. It answers as a
 // healthy server that the agent has started and that is never shut down.
 type Defaults struct{}
 

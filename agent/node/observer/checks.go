@@ -29,18 +29,6 @@ const (
 	repairFile = "repair-account.sql"
 )
 
-// Checkable is the part of mysqld that the periodic checks use.
-type Checkable interface {
-	PID() int
-	StuckStatements(ctx context.Context) []mysqlctl.Problem
-	GlobalLockers(ctx context.Context) (string, error)
-	HasAbandoned() bool
-	TryLogin(ctx context.Context) error
-	RepairScript(ctx context.Context) (string, error)
-	KeepErrorLog(ctx context.Context) error
-	UnreadableTablespaces(ctx context.Context) (string, error)
-}
-
 // checks holds the latest results of the periodic checks of mysqld.
 type checks struct {
 	mu       sync.Mutex
@@ -58,7 +46,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 	offered := false
 	o.offerRepair(ctx, false)
 	for wait.Idle(ctx, checkEvery) == nil {
-		pid := o.md.PID()
+		pid := o.md.Process.PID()
 		login := o.checks.loginError(pid)
 		var problems []raftfsm.Problem
 		if o.sup.IsUp() && !o.cfg.InMaintenance() {
@@ -66,18 +54,18 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 			problems = checkServer(limited, o.md)
 			if now := o.clock.Boottime(); now-tried >= loginEvery || login != nil {
 				tried = now
-				if err := o.md.TryLogin(limited); err == nil || conn.AccountRefused(err) {
+				if err := o.md.Connections.TryLogin(limited); err == nil || conn.AccountRefused(err) {
 					login = err
 				}
 			}
 			if o.fence.IsOpen() {
-				problems = append(problems, lock.problems(limited, o.md, o.clock.Boottime())...)
+				problems = append(problems, lock.problems(limited, o.md.Monitor, o.clock.Boottime())...)
 			} else {
 				lock = lockCheck{}
 			}
 			cancel()
 			o.killIfDeadlocked(ctx)
-			problems = append(problems, tablespaces.problems(ctx, o.md, o.clock.Boottime())...)
+			problems = append(problems, tablespaces.problems(ctx, o.md.Monitor, o.md.Process.PID(), o.clock.Boottime())...)
 		}
 		o.checks.mu.Lock()
 		o.checks.pid, o.checks.login, o.checks.problems = pid, login, problems
@@ -92,7 +80,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 // accountRefused reports whether mysqld refuses the login of the agent's account.
 func (o *Observer) accountRefused() bool {
 	_, err := o.refusal()
-	return conn.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
+	return conn.AccountRefused(err) || o.checks.loginError(o.md.Process.PID()) != nil
 }
 
 // offerRepair writes or removes the SQL script that restores the agent's account, and reports whether it succeeded.
@@ -104,7 +92,7 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, supervisor.AdoptTimeout)
 	defer cancel()
-	script, err := o.md.RepairScript(ctx)
+	script, err := o.md.Options.RepairScript(ctx)
 	return err == nil && fsutil.WriteDurably(file, script) == nil
 }
 
@@ -115,18 +103,18 @@ func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskHealthy := o.disk == nil
 	o.mu.Unlock()
-	if silent := o.silentFor(); silent >= DeadlockedAfter && diskHealthy && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
+	if silent := o.silentFor(); silent >= DeadlockedAfter && diskHealthy && o.md.Connections.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
 		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))); err != nil {
 			o.log.Error("cannot kill mysqld", "err", err)
 		}
 	}
 }
 
-func checkServer(ctx context.Context, md Checkable) (problems []raftfsm.Problem) {
-	for _, p := range md.StuckStatements(ctx) {
+func checkServer(ctx context.Context, md Server) (problems []raftfsm.Problem) {
+	for _, p := range md.Connections.StuckStatements(ctx) {
 		problems = append(problems, raftfsm.Problem{Code: p.Code, Text: p.Text})
 	}
-	if err := md.KeepErrorLog(ctx); errors.Is(err, mysqlctl.ErrErrorLog) {
+	if err := md.Monitor.KeepErrorLog(ctx); errors.Is(err, mysqlctl.ErrErrorLog) {
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeErrorLog, Text: err.Error()})
 	}
 	return problems
@@ -144,7 +132,7 @@ func (c *checks) loginError(pid int) error {
 // controlProblems returns the agent's problems in controlling mysqld. refusal is mysqld's error for the
 // last status query, if any.
 func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
-	pid := o.md.PID()
+	pid := o.md.Process.PID()
 	if refusal == nil {
 		refusal = o.checks.loginError(pid)
 	}
@@ -169,7 +157,7 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 
 // loginProblems returns one problem for each authentication plugin that some account uses but the server has not loaded.
 func loginProblems(ctx context.Context, md Server) (problems []raftfsm.Problem, err error) {
-	found, err := md.LockedOutAccounts(ctx)
+	found, err := md.Accounts.LockedOutAccounts(ctx)
 	for _, l := range found {
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeLoginPlugin, Text: l.String()})
 	}

@@ -32,12 +32,12 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		busy := o.disk == nil && !o.status.Executed.Equal(executed)
 		executed = o.status.Executed
 		o.mu.Unlock()
-		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.SyncTime() > 0 {
+		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.Monitor.SyncTime() > 0 {
 			continue
 		}
 		probed = o.clock.Boottime()
 		limited, cancel := context.WithTimeout(ctx, ProbeEvery)
-		err := o.md.ProbeDisk(limited)
+		err := o.md.Monitor.ProbeDisk(limited)
 		cancel()
 		problem := diskProblem(err)
 		o.mu.Lock()

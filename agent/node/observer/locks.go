@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )
@@ -21,8 +22,8 @@ type lockCheck struct {
 	since, last time.Duration // when a check first and last found them
 }
 
-func (c *lockCheck) problems(ctx context.Context, md Checkable, now time.Duration) []raftfsm.Problem {
-	lockers, err := md.GlobalLockers(ctx)
+func (c *lockCheck) problems(ctx context.Context, monitor mysqld.Monitor, now time.Duration) []raftfsm.Problem {
+	lockers, err := monitor.GlobalLockers(ctx)
 	if err != nil || lockers == "" {
 		return nil
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"ha/agent/node/mysqld"
 )
 
 // lockedBy is a server on which clients wait for the lock of the named sessions.
 type lockedBy struct {
-	Checkable
+	mysqld.Monitor
 	sessions string
 }
 

@@ -13,6 +13,7 @@ import (
 	"ha/agent/node/fence"
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -37,18 +38,15 @@ const (
 )
 
 // Server is the part of mysqld that the observer uses.
-type Server interface {
-	Checkable
-	Dead() <-chan struct{}
-	CoreDumping() bool
-	WorkerError(ctx context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError
-	ClusterID(ctx context.Context) (string, error)
-	ReplicationAccounts(ctx context.Context) ([]string, error)
-	LockedAccounts(ctx context.Context) ([]string, error)
-	LockedOutAccounts(ctx context.Context) ([]mysqlctl.LockedOut, error) // accounts whose authentication plugin is missing
-	DisabledEvents(ctx context.Context) (int, error)
-	ProbeDisk(ctx context.Context) error // writes and syncs one block
-	SyncTime() time.Duration             // the disk's fsync latency; 0 until enough probes have run
+type Server struct {
+	Process     mysqld.Process
+	Connections mysqld.Connections
+	Options     mysqld.Options
+	Monitor     mysqld.Monitor
+	Accounts    mysqld.Accounts
+	Replica     mysqld.Replica
+	Events      mysqld.Events
+	Tables      mysqld.Tables
 }
 
 // Config configures an [Observer].
@@ -216,10 +214,10 @@ func (o *Observer) poll(ctx context.Context) {
 	st, err := o.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
-		c.SQLError = o.md.WorkerError(limited, c.SQLError)
+		c.SQLError = o.md.Replica.WorkerError(limited, c.SQLError)
 		cancel()
 	}
-	dumping, stopping := err != nil && o.md.CoreDumping(), err != nil && o.sup.ShuttingDown()
+	dumping, stopping := err != nil && o.md.Process.CoreDumping(), err != nil && o.sup.ShuttingDown()
 
 	o.mu.Lock()
 	if o.run != run {
@@ -307,9 +305,9 @@ const lockedEvery = time.Second
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	cluster, clusterErr := o.md.ClusterID(ctx)
-	locked, lockedErr := o.md.LockedAccounts(ctx)
-	accounts, accountsErr := o.md.ReplicationAccounts(ctx)
+	cluster, clusterErr := o.md.Tables.ClusterID(ctx)
+	locked, lockedErr := o.md.Accounts.LockedAccounts(ctx)
+	accounts, accountsErr := o.md.Accounts.ReplicationAccounts(ctx)
 	if accountsErr == nil && accounts == nil {
 		accounts = []string{}
 	}
@@ -317,7 +315,7 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 	var disabledErr error
 	disabled := 0
 	if !st.SuperReadOnly {
-		disabled, disabledErr = o.md.DisabledEvents(ctx)
+		disabled, disabledErr = o.md.Events.DisabledEvents(ctx)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

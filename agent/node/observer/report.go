@@ -66,11 +66,11 @@ func (o *Observer) RunReports(ctx context.Context) error {
 	defer tick.Stop()
 	defer timeout.Stop()
 	for {
-		if o.md != nil {
+		if o.md.Process != nil {
 			timeout.Reset(PollWait)
 			select {
 			case <-o.requestPoll(o.clock.Boottime()):
-			case <-o.md.Dead():
+			case <-o.md.Process.Dead():
 			case <-timeout.C:
 				o.sup.CheckDead()
 			case <-ctx.Done():
@@ -174,8 +174,8 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	r := o.cfg.NewReport()
 	var stateErr error
 	var upSince, starting time.Duration
-	dead := o.md != nil && o.sup.IsDead()
-	if o.md != nil {
+	dead := o.md.Process != nil && o.sup.IsDead()
+	if o.md.Process != nil {
 		starting = o.sup.StartingFor()
 		r.Mysqld, stateErr = o.sup.State()
 		upSince = o.sup.UpSince()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )
@@ -21,12 +22,12 @@ type tablespaceCheck struct {
 	confirmed bool   // the previous check found a problem too; DDL can make a tablespace unreadable briefly
 }
 
-func (c *tablespaceCheck) problems(ctx context.Context, md Checkable, now time.Duration) []raftfsm.Problem {
-	if pid := md.PID(); pid != c.pid {
+func (c *tablespaceCheck) problems(ctx context.Context, monitor mysqld.Monitor, pid int, now time.Duration) []raftfsm.Problem {
+	if pid != c.pid {
 		*c = tablespaceCheck{pid: pid}
 	}
 	if !c.clean && now >= c.due {
-		found, err := md.UnreadableTablespaces(ctx)
+		found, err := monitor.UnreadableTablespaces(ctx)
 		if err == nil {
 			c.clean, c.confirmed, c.last = found == "", found != "" && c.last != "", found
 		}

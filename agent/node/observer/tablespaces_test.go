@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ha/agent/node/mysqld"
 )
 
 // withTablespaces answers each check with the next of its results; "error" fails.
 type withTablespaces struct {
-	Checkable
+	mysqld.Monitor
 	pid     int
 	results []string
 }
-
-func (m *withTablespaces) PID() int { return m.pid }
 
 func (m *withTablespaces) UnreadableTablespaces(context.Context) (string, error) {
 	next := m.results[0]
@@ -45,7 +45,7 @@ func TestTablespaceCheck(t *testing.T) {
 	} {
 		md := &withTablespaces{pid: step.pid, results: []string{step.asked}}
 		now += step.after
-		got := c.problems(t.Context(), md, now)
+		got := c.problems(t.Context(), md, md.pid, now)
 		if asked := len(md.results) == 0; asked != (step.asked != "-") {
 			t.Errorf("step %d: asked: %t", i, asked)
 		}

@@ -100,7 +100,7 @@ func (rb *Rebuilder) findUncloned(ctx context.Context) {
 	}
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	tables, err := rb.md.Uncloned(limited)
+	tables, err := rb.md.Files.Uncloned(limited)
 	if err != nil {
 		rb.log.Debug("cannot list the tables that CLONE does not copy", "err", err)
 		return
@@ -164,7 +164,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
 		return nil
 	}
-	if done, err := rb.md.DropLogs(rb.place.Old(), more); err != nil || !done {
+	if done, err := rb.md.Files.DropLogs(rb.place.Old(), more); err != nil || !done {
 		return err
 	}
 	done, err := rb.place.DropOld(more)

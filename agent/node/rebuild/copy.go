@@ -38,7 +38,7 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 // start, if the rebuild is in place, or if the data directory is a mount point. In the last case the copy is
 // stored inside the data directory, and a server refuses to clone into its own data directory.
 func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
-	by, own, cleanUp := Cloner(rb.md), true, func() {}
+	by, own, cleanUp := rb.md.Recipient, true, func() {}
 	err := errors.New("an in-place rebuild removes the server's data before copying")
 	if !o.InPlace {
 		err = rb.upForCopy(ctx)
@@ -62,10 +62,10 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
 		began := rb.clock.Boottime()
-		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
+		err := by.Cloner.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
 			if err = os.RemoveAll(dir); err == nil {
-				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
+				err = by.Cloner.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 			}
 		}
 		if own {
@@ -79,27 +79,27 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 
 // scratch starts a temporary mysqld to run CLONE. If ownRuns is true, the node's own mysqld keeps running.
 // Otherwise that mysqld is not started while the temporary server exists.
-func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool) (Cloner, func(), error) {
+func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool) (Recipient, func(), error) {
 	if rb.cfg.Scratch == nil {
-		return nil, nil, errors.New("no temporary server is configured")
+		return Recipient{}, nil, errors.New("no temporary server is configured")
 	}
 	release := func() {}
 	if !ownRuns {
 		if err := rb.holdAndEmpty(ctx, o); err != nil {
-			return nil, nil, err
+			return Recipient{}, nil, err
 		}
 		release = rb.sup.Release
 	}
 	dir := rb.place.Scratch()
 	md := rb.cfg.Scratch(dir)
 	end := func() {
-		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Close(), os.RemoveAll(dir))
+		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Connections.Close(), os.RemoveAll(dir))
 		if err != nil {
 			rb.log.Warn("cannot kill the temporary server", "err", err)
 		}
 		release()
 	}
-	limited, cancel := md.Starting(ctx, rb.cfg.StartTimeout)
+	limited, cancel := md.Process.Starting(ctx, rb.cfg.StartTimeout)
 	defer cancel()
 	err := xtra.Watch(limited, dir, md.Initialize)
 	if err == nil && ownRuns {
@@ -117,7 +117,7 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool)
 	}
 	if err != nil {
 		end()
-		return nil, nil, err
+		return Recipient{}, nil, err
 	}
 	return md, end, nil
 }
@@ -125,12 +125,12 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool)
 // stopKeyChanges stops replication on a server whose keyring a temporary server is about to share. A replicated key
 // rotation would rewrite the keyring file without the key of the copy.
 func stopKeyChanges(ctx context.Context, own Server) error {
-	keys, err := own.KeyringKeys(ctx)
+	keys, err := own.Cloner.KeyringKeys(ctx)
 	if err == nil && len(keys) == 0 {
 		return nil
 	}
-	if _, err = own.SealReplica(ctx); err == nil {
-		err = own.StopApplier(ctx)
+	if _, err = own.Replica.SealReplica(ctx); err == nil {
+		err = own.Replica.StopApplier(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("stop replication while the keyring is shared: %w", err)
@@ -147,7 +147,7 @@ func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
 		md := rb.cfg.Scratch(dir)
 		limited, cancel := context.WithTimeout(ctx, supervisor.KillTimeout)
 		found, _ := md.Adopt(limited)
-		err := md.Close()
+		err := md.Connections.Close()
 		if found {
 			err = errors.Join(supervisor.KillTemporary(limited, md), err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/mysqlctl"
@@ -40,33 +41,19 @@ const (
 	phaseStart   = "start"
 )
 
-// Cloner is a server that can receive a clone: the node's own, or a temporary one.
-type Cloner interface {
-	supervisor.Killable
-	Initialize(ctx context.Context) error // creates an empty server
-	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	Start(ctx context.Context) error // starts the server read-only and without replication
-	Adopt(ctx context.Context) (found bool, err error)
-	Close() error // closes the connections; the server keeps running
-	Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error
+// Recipient is a server that can receive a clone: the node's own, or a temporary one.
+type Recipient struct {
+	mysqld.Lifecycle
+	Process     mysqld.Process
+	Connections mysqld.Connections
+	Cloner      mysqld.Cloner
 }
 
 // Server is the part of the node's own mysqld that a rebuild uses.
-type Server interface {
-	Cloner
-	Alive() bool
-	Initialized() (bool, error)
-	Position(ctx context.Context) (mysqlctl.Position, error)
-	SealReplica(ctx context.Context) (mysqlctl.Position, error)
-	StopApplier(ctx context.Context) error
-	KeyringKeys(ctx context.Context) ([]string, error)
-	OfflinePosition() (gtid.Set, error)
-	OfflineReceived() (gtid.Set, error)
-	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
-	// PassLogLocations makes the copied data in the directory "to" use the same log locations as the current data.
-	PassLogLocations(to string) error
-	// DropLogs removes the log files that belong to the data directory dir but are stored outside it.
-	DropLogs(dir string, pause func() bool) (done bool, err error)
+type Server struct {
+	Recipient
+	Files   mysqld.Files
+	Replica mysqld.Replica
 }
 
 // Config configures a [Rebuilder].
@@ -89,7 +76,7 @@ type Config struct {
 	OnReplaced func()
 
 	// The following callbacks are optional. They are documented in node.Config.
-	Scratch       func(dataDir string) Cloner
+	Scratch       func(dataDir string) Recipient
 	Stream        func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
 	AwaitArchived func(ctx context.Context, set gtid.Set)
 	NoCopy        func() string

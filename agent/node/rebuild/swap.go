@@ -79,7 +79,7 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 // finishSwap completes a swap of the data directory that was interrupted. This must come first, because
 // the GTID set of a half-moved directory cannot be read.
 func (rb *Rebuilder) finishSwap() error {
-	if !rb.place.Interrupted() || rb.md.Alive() {
+	if !rb.place.Interrupted() || rb.md.Process.Alive() {
 		return nil
 	}
 	_, err := rb.place.Recover()
@@ -148,7 +148,7 @@ func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	position, err := rb.md.SealReplica(limited)
+	position, err := rb.md.Replica.SealReplica(limited)
 	return position.All(), err
 }
 
@@ -157,11 +157,11 @@ func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	if ok, err := rb.md.Initialized(); err == nil && !ok {
 		return gtid.Set{}, nil // there are no data
 	}
-	executed, err := rb.md.OfflinePosition()
+	executed, err := rb.md.Files.OfflinePosition()
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	received, err := rb.md.OfflineReceived()
+	received, err := rb.md.Files.OfflineReceived()
 	return executed.Union(received), err
 }
 
@@ -173,7 +173,7 @@ func (rb *Rebuilder) clearEarlierOldData() error {
 		return nil
 	}
 	if rb.mayRemove(old) { // rb.place.Swap deletes the old data, so only their logs are removed here
-		_, err := rb.md.DropLogs(rb.place.Old(), nil)
+		_, err := rb.md.Files.DropLogs(rb.place.Old(), nil)
 		return err
 	}
 	rb.log.Warn("keeping the data that the previous rebuild replaced, because they may hold rows that exist nowhere else", "position", old.Position, "known", old.Known)
@@ -203,9 +203,9 @@ func (rb *Rebuilder) startCopy(ctx context.Context, o raftfsm.Order, floor gtid.
 func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
 	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	position, err := rb.md.Position(limited)
+	position, err := rb.md.Replica.Position(limited)
 	for err != nil && wait.Sleep(limited, verifyRetry) { // mysqld has only just started, so retry
-		position, err = rb.md.Position(limited)
+		position, err = rb.md.Replica.Position(limited)
 	}
 	if err != nil {
 		return fmt.Errorf("read the GTID set of the copied data: %w", err)
@@ -232,7 +232,7 @@ func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	}
 	rb.log.Warn("the data copied from the donor are unusable: restoring the old data")
 	if _, there := rb.place.Replaced(); there {
-		if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
+		if _, err := rb.md.Files.DropLogs(rb.place.DataDir, nil); err != nil {
 			rb.log.Warn("cannot remove the log files that belong to the unusable copied data", "err", err)
 		}
 	}
@@ -262,7 +262,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 		rb.log.Warn("cannot save the SET PERSIST variables: they will be lost when the rebuild deletes the data directory", "err", err)
 	}
 	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
-	if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
+	if _, err := rb.md.Files.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err
 	}
 	err := rb.place.Empty()
@@ -273,7 +273,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 // passLogLocations makes the copied data use the same log directories as the data that they replace. If that
 // fails, for example because the log disk is gone, the rebuilt server uses the locations in my.cnf.
 func (rb *Rebuilder) passLogLocations() {
-	if err := rb.md.PassLogLocations(rb.place.WorkDir(".new")); err != nil {
+	if err := rb.md.Files.PassLogLocations(rb.place.WorkDir(".new")); err != nil {
 		rb.log.Warn("cannot keep the current log locations: the rebuilt server uses the locations in my.cnf", "err", err)
 	}
 }

@@ -21,7 +21,6 @@ const PoisonTimeout = 100 * time.Millisecond
 
 // Killable is a server process that can be sent SIGKILL.
 type Killable interface {
-	PID() int
 	Kill(ctx context.Context) error
 }
 
@@ -58,12 +57,12 @@ var errMaintenance = errors.New("mysqld is not killed: the node is under mainten
 
 // KillFor kills mysqld with SIGKILL and waits until it has exited. The kill is recorded as a cluster event.
 func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error) error {
-	pid := s.md.PID()
+	pid := s.md.Process.PID()
 	if pid == 0 {
 		return nil
 	}
 	// If the process is already exiting, only wait for it, and record no kill.
-	if !s.IsDead() || s.md.CoreDumping() {
+	if !s.IsDead() || s.md.Process.CoreDumping() {
 		if s.cfg.InMaintenance() {
 			return errMaintenance
 		}
@@ -80,11 +79,11 @@ func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error
 // PoisonAndKill kills a primary as KillFor does. It first tries, for up to PoisonTimeout, to keep the
 // server from returning OK for waiting commits.
 func (s *Supervisor) PoisonAndKill(ctx context.Context, reason KillReason, cause error) error {
-	if s.cfg.InMaintenance() && s.md.Alive() {
+	if s.cfg.InMaintenance() && s.md.Process.Alive() {
 		return errMaintenance
 	}
 	poison, cancel := context.WithTimeout(ctx, PoisonTimeout)
-	_ = s.md.Poison(poison)
+	_ = s.md.Primary.Poison(poison)
 	cancel()
 	return s.KillFor(ctx, reason, cause)
 }
@@ -98,7 +97,7 @@ func (s *Supervisor) KillUntilGone(ctx context.Context, reason KillReason, cause
 		s.mu.Lock()
 		starting, changed := s.starting, s.changed
 		s.mu.Unlock()
-		if !starting && !s.md.Alive() {
+		if !starting && !s.md.Process.Alive() {
 			return nil
 		}
 		select { // a start was in progress and may still succeed
@@ -112,8 +111,8 @@ func (s *Supervisor) KillUntilGone(ctx context.Context, reason KillReason, cause
 
 // KillWithoutAgent kills the mysqld of a primary whose host is stopping and whose agent does not
 // answer. The next agent that starts on dataDir records the event.
-func KillWithoutAgent(ctx context.Context, md Killable, dataDir string, cause error) error {
-	text := killText(md.PID(), KillShutdown, cause)
+func KillWithoutAgent(ctx context.Context, md Killable, pid int, dataDir string, cause error) error {
+	text := killText(pid, KillShutdown, cause)
 	if err := sendKill(ctx, md); err != nil {
 		return err
 	}

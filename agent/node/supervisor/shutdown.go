@@ -70,7 +70,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 		return out
 	}
 	if s.stopped.epoch != stored.PrimaryEpoch && s.IsDead() { // check once per epoch: a primary's epoch ends when its mysqld dies
-		s.stopped.epoch, s.stopped.unacked = stored.PrimaryEpoch, s.md.ReleasedUnacked()
+		s.stopped.epoch, s.stopped.unacked = stored.PrimaryEpoch, s.md.Process.ReleasedUnacked()
 	}
 	if s.stopped.epoch == stored.PrimaryEpoch && s.stopped.unacked { // even if mysqld has been restarted
 		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "during its shutdown, mysqld returned OK for commits that no replica had acknowledged"})
@@ -84,21 +84,21 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 // that process to shut down, or "" if it exited without a request.
 func (s *Supervisor) WatchShutdown(ctx context.Context, awaitStop func(context.Context) string, mustKill func() bool) error {
 	defer s.poisoning.Wait()
-	if !s.md.Alive() && s.md.WasStopped() != "" { // perhaps as part of a host shutdown
+	if !s.md.Process.Alive() && s.md.Process.WasStopped() != "" { // perhaps as part of a host shutdown
 		s.RecordReplicaStopped()
 	}
 	for ctx.Err() == nil {
 		s.mu.Lock()
 		starting, changed := s.starting, s.changed
 		s.mu.Unlock()
-		if starting || !s.md.Alive() {
+		if starting || !s.md.Process.Alive() {
 			select {
 			case <-changed:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		exited := s.md.Exited()
+		exited := s.md.Process.Exited()
 		if by := awaitStop(ctx); by != "" {
 			now := s.clock.Boottime()
 			s.stopped.update(func() { s.stopped.by, s.stopped.at, s.stopped.inProgress = by, now, true })
@@ -131,7 +131,7 @@ func (s *Supervisor) RecordReplicaStopped() {
 func (s *Supervisor) killStopping(ctx context.Context, by string) {
 	quick, cancel := context.WithTimeout(ctx, shutdownPoisonTimeout)
 	poisoned := make(chan error, 1)
-	s.poisoning.Go(func() { poisoned <- s.md.Poison(quick) })
+	s.poisoning.Go(func() { poisoned <- s.md.Primary.Poison(quick) })
 	select {
 	case err := <-poisoned:
 		if err == nil {

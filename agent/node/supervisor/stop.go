@@ -48,7 +48,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 	s.change(func() { down, s.down, s.ordered = s.down, true, false })
 	alive := false
 	err := s.betweenStarts(ctx, func() { // wait, or a start in progress would later be mistaken for a manual start
-		alive = s.md.Alive()
+		alive = s.md.Process.Alive()
 		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
 	if err == nil && by != "" {
@@ -115,7 +115,7 @@ func (s *Supervisor) AwaitUp(ctx context.Context, before uint64) error {
 		select {
 		case <-changed:
 		case <-time.After(2 * ManualStartEvery): // by then, a mysqld that was started by hand has been adopted
-			if s.cfg.InMaintenance() && !s.md.Alive() {
+			if s.cfg.InMaintenance() && !s.md.Process.Alive() {
 				return ErrLeftDown
 			}
 		case <-ctx.Done():
@@ -138,7 +138,7 @@ func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 			found, _ = s.md.Adopt(ctx)
 		}
 		if found {
-			s.log.Warn("mysqld was meant to stay stopped, but has been started manually", "pid", s.md.PID())
+			s.log.Warn("mysqld was meant to stay stopped, but has been started manually", "pid", s.md.Process.PID())
 			_ = os.Remove(s.stopFile())
 			s.change(func() { s.down = false })
 			wait.Signal(s.wake)
@@ -164,7 +164,7 @@ var errKeptDown = errors.New("mysqld is kept down: an operator stopped it, or th
 
 // StopForReplace shuts down a mysqld whose data will be replaced, and kills it after timeout.
 func (s *Supervisor) StopForReplace(ctx context.Context, timeout time.Duration) error {
-	if !s.md.Alive() {
+	if !s.md.Process.Alive() {
 		return nil
 	}
 	s.mu.Lock()
@@ -173,7 +173,7 @@ func (s *Supervisor) StopForReplace(ctx context.Context, timeout time.Duration) 
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	err := s.md.StopFast(limited)
 	cancel()
-	if err == nil && !s.md.Alive() {
+	if err == nil && !s.md.Process.Alive() {
 		return nil
 	}
 	if ctx.Err() != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/raftfsm"
@@ -30,24 +31,10 @@ const (
 )
 
 // Server is the part of mysqld that the supervisor uses.
-type Server interface {
-	Killable
-	Adopt(ctx context.Context) (found bool, err error) // connects to a server that already runs
-	KillOwnSessions(ctx context.Context) error
-	// Starting returns a context for starting mysqld. Its timeout d is extended while the server makes progress.
-	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-
-	Alive() bool
-	Dead() <-chan struct{} // closed when the server has stopped working, which may be before Exited
-	CheckDead()
-	Exited() <-chan struct{}
-	CoreDumping() bool
-
-	Poison(ctx context.Context) error   // keeps mysqld from returning OK for waiting commits
-	Stop(ctx context.Context) error     // clean shutdown
-	StopFast(ctx context.Context) error // shutdown of a server whose data will be replaced
-	WasStopped() (by string)            // who shut down the previous process
-	ReleasedUnacked() bool              // whether the last shutdown returned OK for commits that no replica had acknowledged
+type Server struct {
+	mysqld.Lifecycle
+	Process mysqld.Process
+	Primary mysqld.Primary
 }
 
 // Config configures a [Supervisor]. All callbacks are required, and run without its locks.
@@ -129,7 +116,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 	switch {
 	case s.starting:
 		return raftfsm.MysqldStarting, s.err
-	case !s.md.Alive():
+	case !s.md.Process.Alive():
 		return raftfsm.MysqldDown, s.err
 	case s.up:
 		return raftfsm.MysqldRunning, nil
@@ -145,7 +132,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 func (s *Supervisor) RefusedFromStart() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.up || s.starting || !conn.IsServerError(s.err) || !s.md.Alive() {
+	if s.up || s.starting || !conn.IsServerError(s.err) || !s.md.Process.Alive() {
 		return nil
 	}
 	return s.err
@@ -201,12 +188,12 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 	defer cancel()
 	found, err := s.md.Adopt(ctx)
 	if found && conn.Denied(err) && s.tokens.Now().Role == lease.RoleNone {
-		err = startError{unmanagedError(s.md.PID())}
+		err = startError{unmanagedError(s.md.Process.PID())}
 	}
 	if found && err == nil {
 		s.cfg.OnAdopt()
 		own, cancel := context.WithTimeout(ctx, killSessionsTimeout)
-		err = s.md.KillOwnSessions(own)
+		err = s.md.Primary.KillOwnSessions(own)
 		cancel()
 	}
 	s.change(func() {
@@ -216,7 +203,7 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 		}
 	})
 	if found && err == nil {
-		s.log.Info("mysqld is already running", "pid", s.md.PID())
+		s.log.Info("mysqld is already running", "pid", s.md.Process.PID())
 	}
 }
 
@@ -228,18 +215,18 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		up := s.up // unlike IsUp, this stays true until the exit has been handled
 		s.mu.Unlock()
 		switch {
-		case s.md.Alive() && !up: // the process exists, but does not answer queries yet
+		case s.md.Process.Alive() && !up: // the process exists, but does not answer queries yet
 			if s.Adopt(ctx); !s.IsUp() {
-				s.waitFor(ctx, s.md.Exited(), restartFirst)
+				s.waitFor(ctx, s.md.Process.Exited(), restartFirst)
 			}
 		case up:
 			select {
-			case <-s.md.Dead():
+			case <-s.md.Process.Dead():
 				s.cfg.OnDead()
 			case <-ctx.Done():
 			}
 			select {
-			case <-s.md.Exited():
+			case <-s.md.Process.Exited():
 				fails = s.exited(fails)
 				if fails == 0 { // otherwise the backoff already waits
 					s.waitFor(ctx, nil, maintenanceDelay)
@@ -335,7 +322,7 @@ func (s *Supervisor) start(ctx context.Context) bool {
 		return true
 	}
 	s.cfg.Trigger()
-	limited, cancel := s.md.Starting(ctx, s.cfg.StartTimeout)
+	limited, cancel := s.md.Process.Starting(ctx, s.cfg.StartTimeout)
 	err := s.startUnlessStopped(limited)
 	late := limited.Err() != nil
 	cancel()
@@ -451,7 +438,7 @@ var ErrExited = errors.New(raftfsm.MysqldExitedText)
 // IsDead reports whether mysqld has stopped working. Its process may still be exiting.
 func (s *Supervisor) IsDead() bool {
 	select {
-	case <-s.md.Dead():
+	case <-s.md.Process.Dead():
 		return true
 	default:
 		return false
@@ -461,6 +448,6 @@ func (s *Supervisor) IsDead() bool {
 // CheckDead checks whether an unresponsive mysqld has died, which some kernels report only once it has fully exited.
 func (s *Supervisor) CheckDead() {
 	if !s.IsDead() {
-		s.md.CheckDead()
+		s.md.Process.CheckDead()
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 )
@@ -52,7 +52,7 @@ func (s *baselineStore) saveLocked(b baseline) {
 
 // beforeStart records what mysqld is about to be started with.
 func (s *baselineStore) beforeStart(ctx context.Context) {
-	if s.server.Alive() {
+	if s.server.Process.Alive() {
 		return
 	}
 	next, _ := takeSnapshot(ctx, s.server.Config()) // the start reports the same error
@@ -65,11 +65,11 @@ func (s *baselineStore) beforeStart(ctx context.Context) {
 func (s *baselineStore) running(now snapshot) (baseline, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch process := s.server.ProcessID(); {
+	switch process := s.server.Process.ProcessID(); {
 	case process == "":
 		return baseline{}, mysqlctl.ErrNotRunning
 	case process == s.current.Process:
-	case s.current.Process == "" && s.current.Options != nil && s.server.StartedByAgent():
+	case s.current.Process == "" && s.current.Options != nil && s.server.Process.StartedByAgent():
 		s.saveLocked(baseline{snapshot: s.current.snapshot, Process: process})
 	default:
 		s.saveLocked(baseline{snapshot: now, Process: process, Modified: modifiedSinceStart(s.server.Config())})
@@ -92,11 +92,11 @@ func modifiedSinceStart(c mysqlctl.Config) (paths []string) {
 
 // recording is a mysqld whose starts are recorded.
 type recording struct {
-	node.Mysqld
+	mysqld.Lifecycle
 	store *baselineStore
 }
 
 func (r recording) Start(ctx context.Context) error {
 	r.store.beforeStart(ctx)
-	return r.Mysqld.Start(ctx)
+	return r.Lifecycle.Start(ctx)
 }

@@ -16,7 +16,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/node"
+	"ha/agent/node/mysqld"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
@@ -47,7 +47,7 @@ type service struct {
 type installed struct {
 	snapshot
 	version, fingerprint string
-	overridden           [][2]string // see [mysqlctl.Server.Overridden]
+	overridden           [][2]string // see [mysqlctl.StartOptions.Overridden]
 }
 
 // finding is a problem that lasts at most as long as one mysqld process.
@@ -56,16 +56,15 @@ type finding struct {
 	problem raftfsm.Problem
 }
 
-// New returns the component, or nil if the node has no real mysqld.
-func New(env *component.Env, server *mysqlctl.Server) component.Component {
-	if server == nil {
-		return nil
-	}
+// Attach returns the component, and md wrapped so that the component learns of each start. server is the real server
+// behind md.
+func Attach(env *component.Env, md *mysqld.Server, server *mysqlctl.Server) (component.Component, *mysqld.Server) {
 	file := filepath.Join(env.Config.RuntimeDir, "started-"+string(env.ID)+".json")
-	return &service{env: env, server: server, store: openBaseline(server, file, env.Log)}
+	s := &service{env: env, server: server, store: openBaseline(server, file, env.Log)}
+	wrapped := *md
+	wrapped.Lifecycle = recording{md.Lifecycle, s.store}
+	return s, &wrapped
 }
-
-func (s *service) ConfigureNode(c *node.Config) { c.Mysqld = recording{c.Mysqld, s.store} }
 
 func (s *service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathNextStart, rpc.Get(s.validated))
@@ -99,7 +98,7 @@ func (s *service) Problems() []raftfsm.Problem {
 func (s *service) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	exited := s.server.Exited()
+	exited := s.server.Process.Exited()
 	switch next, err := s.compare(ctx, s.env.LastReport().Version); {
 	case errors.Is(err, mysqlctl.ErrInvalidConfig) && ctx.Err() == nil:
 		s.found.Store(&finding{exited, raftfsm.Problem{Code: coded.CodeMysqldConfig, Text: "the next start would fail: " + err.Error()}})
@@ -116,7 +115,7 @@ func (s *service) check(ctx context.Context) {
 func (s *service) validated(ctx context.Context) (api.NextStart, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	err := s.server.ValidateConfig(ctx)
+	err := s.server.Options.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
 		return api.NextStart{}, coded.Refused(coded.CodeMysqldConfig, "%w", err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, s.env.Config.Name))
 	}
@@ -143,7 +142,7 @@ func (s *service) readInstalled(ctx context.Context) (*installed, error) {
 	if err != nil {
 		return nil, err
 	}
-	overridden, _ := s.server.Overridden(ctx) // they only add a remark
+	overridden, _ := s.server.Options.Overridden(ctx) // they only add a remark
 	now := &installed{next, versionNumber.FindString(version), files, overridden}
 	s.installed.Store(now)
 	return now, nil
@@ -184,7 +183,7 @@ func (s *service) unapplied(ctx context.Context, old, next map[string]string) (c
 	if len(names) == 0 {
 		return nil
 	}
-	live, _ := s.server.KnownGlobals(ctx, names...) // without them, every change counts
+	live, _ := s.server.Monitor.KnownGlobals(ctx, names...) // without them, every change counts
 	for _, name := range names {
 		if !agree(name, live, next) {
 			changes = append(changes, describeOption(name, old, next))

@@ -85,7 +85,7 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 	if !found {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
+	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, md.Process.PID(), cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }
 
 // StopSoleMysqld shuts mysqld down cleanly if it is the cluster's only server, and reports whether it did.

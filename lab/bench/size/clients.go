@@ -57,7 +57,7 @@ func (s *server) poll(ctx context.Context) (time.Duration, error) {
 	for i := range polls {
 		limited, cancel := context.WithTimeout(ctx, setupTimeout)
 		began := time.Now()
-		_, err := s.Status(limited)
+		_, err := s.Monitor.Status(limited)
 		took := time.Since(began)
 		cancel()
 		if err != nil {
@@ -80,7 +80,7 @@ func (s *server) cutOff(ctx context.Context, c *load.Idlers) (time.Duration, err
 	limited, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	began := time.Now()
-	err := s.KillClients(limited)
+	err := s.Primary.KillClients(limited)
 	stop := context.AfterFunc(limited, func() {
 		for _, socket := range c.Sockets {
 			_ = socket.Close()

@@ -71,7 +71,7 @@ func (b *bench) open(ctx context.Context, name string, options ...string) (*serv
 	if err := s.Start(limited); err != nil {
 		return nil, err
 	}
-	return s, s.OpenWrites(limited)
+	return s, s.Primary.OpenWrites(limited)
 }
 
 // end stops and removes the server.
@@ -79,7 +79,7 @@ func (s *server) end() {
 	go s.root.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), setupTimeout)
 	defer cancel()
-	if err := errors.Join(s.Kill(ctx), s.Close()); err != nil {
+	if err := errors.Join(s.Kill(ctx), s.Connections.Close()); err != nil {
 		fmt.Fprintln(os.Stderr, "stop a server:", err)
 		return
 	}

@@ -31,7 +31,7 @@ func (b *bench) measureTables(ctx context.Context) error {
 		return err
 	}
 	defer recipient.end()
-	if err := donor.EnsureReplicationAccount(ctx, account, password); err != nil {
+	if err := donor.Accounts.EnsureReplicationAccount(ctx, account, password); err != nil {
 		return err
 	}
 	made := 0
@@ -86,7 +86,7 @@ func (b *bench) restart(ctx context.Context, s *server) (time.Duration, error) {
 	began := time.Now()
 	err := s.Start(limited)
 	took := time.Since(began)
-	return took, errors.Join(err, s.OpenWrites(ctx))
+	return took, errors.Join(err, s.Primary.OpenWrites(ctx))
 }
 
 // clone clones one server to another and returns the duration and the longest time without progress.
@@ -96,7 +96,7 @@ func (b *bench) clone(ctx context.Context, from, by *server) (took, quiet time.D
 	dir := filepath.Join(b.dir, "clone")
 	began := time.Now()
 	moved, last := began, mysqlctl.CloneProgress{}
-	err = by.Clone(ctx, src, dir, 0, func(p mysqlctl.CloneProgress) {
+	err = by.Cloner.Clone(ctx, src, dir, 0, func(p mysqlctl.CloneProgress) {
 		if p != last {
 			quiet = max(quiet, time.Since(moved))
 			moved, last = time.Now(), p

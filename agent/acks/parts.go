@@ -1,0 +1,60 @@
+package acks
+
+import (
+	"context"
+
+	"ha/agent/node/mysqld"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// Mysqld returns the server that the node must use: the wrapped one, with the methods of s in the place of its own.
+func (s *Server) Mysqld() *mysqld.Server {
+	md := *s.md
+	md.Lifecycle = lifecycle{md.Lifecycle, s}
+	md.Files = files{md.Files, s}
+	md.Monitor = monitor{md.Monitor, s}
+	md.Replica = replica{md.Replica, s}
+	return &md
+}
+
+type lifecycle struct {
+	mysqld.Lifecycle
+	s *Server
+}
+
+func (l lifecycle) Start(ctx context.Context) error { return l.s.Start(ctx) }
+
+type files struct {
+	mysqld.Files
+	s *Server
+}
+
+func (f files) OfflineReceived() (gtid.Set, error) { return f.s.OfflineReceived() }
+
+type monitor struct {
+	mysqld.Monitor
+	s *Server
+}
+
+func (m monitor) Status(ctx context.Context) (mysqlctl.Status, error) { return m.s.Status(ctx) }
+
+type replica struct {
+	mysqld.Replica
+	s *Server
+}
+
+func (r replica) Position(ctx context.Context) (mysqlctl.Position, error) { return r.s.Position(ctx) }
+func (r replica) SetReplicaAck(ctx context.Context, ack bool) error {
+	return r.s.SetReplicaAck(ctx, ack)
+}
+func (r replica) DiscardReceived(ctx context.Context) error   { return r.s.DiscardReceived(ctx) }
+func (r replica) Drain(ctx context.Context) (gtid.Set, error) { return r.s.Drain(ctx) }
+
+func (r replica) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
+	return r.s.Follow(ctx, src, ack)
+}
+
+func (r replica) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
+	return r.s.SealReplica(ctx)
+}
