@@ -1,5 +1,6 @@
-// Command ha keeps MySQL highly available: it is the agent next to each mysqld
-// and the client for operators and scripts.
+// Command ha keeps MySQL highly available: it is the agent next to each mysqld and the client for operators and
+// scripts. The commands are in package commands, and the daemon is in package agent. docs/design/architecture.md shows
+// how the packages fit together.
 package main
 
 import (

@@ -1,5 +1,3 @@
-// Package agent is the daemon. It wires components together, starts them and stops them: components.go
-// lists them. The features are in the packages below this one.
 package agent
 
 import (

@@ -1,8 +1,3 @@
-// Package backup takes, stores and restores backups. The donor's agent makes a copy with
-// CLONE LOCAL or mariadb-backup next to its data, opens it with a temporary mysqld, and streams the files to the client.
-//
-// Opening the copy is the only way to learn its GTID set (clone_status omits it when CLONE has a
-// DATA DIRECTORY). It also proves that the copy starts, and runs crash recovery once for all restores.
 package backup
 
 import (

@@ -1,5 +1,3 @@
-// Package commands implements the ha command line, with one file per command.
-// Each command parses its flags, calls the package that does the work, and returns an exit code.
 package commands
 
 import (

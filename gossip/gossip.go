@@ -1,6 +1,8 @@
 // Package gossip wraps memberlist to track which agents exist, their metadata, and which seem alive.
 // All of it is only a hint: a peer reported dead may be unreachable from this host alone, so no
 // important decision may depend on it.
+//
+// Start at gossip.go. The cluster's members are recorded in raftfsm, which also detects a failed primary.
 package gossip
 
 import (

@@ -1,18 +1,3 @@
-// Package mysqlctl inspects and controls one mysqld. Each method is one idempotent operation whose
-// deadline is that of its context. Three rules hold for every method:
-//
-//   - A read returns at its deadline, even on a frozen server. A change returns at most [KillGrace]
-//     later, because it must not leave its statement running: cancelling in go-sql-driver closes only
-//     the client side, and an abandoned SET can take effect seconds later. The statement is therefore
-//     killed over a reserved connection and confirmed gone. If that fails the error is [ErrAbandoned],
-//     and operations that the statement could undo wait until it is gone ([ErrPending]).
-//   - Commits (Barrier, EnsureSchema, accounts) are the exception. Only SIGKILL ends one that waits for
-//     an acknowledgement, and its late effect is harmless. They return at their deadline with an
-//     unknown outcome.
-//   - Only ConfigureSource may release a commit that no semi-sync replica has received.
-//
-// Whatever depends on the server's flavor or version is in package flavor. The tests run on
-// MySQL 9.7, 8.4 and 8.0; 5.7 has unit tests only.
 package mysqlctl
 
 import (

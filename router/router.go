@@ -1,5 +1,15 @@
 // Package router runs `ha router`. It joins a proxy, which forwards and moves sessions, to a link, which learns the
-// routes from the agents, and adds what a service needs: listeners, limits, metrics and a health check.
+// routes from the agents, and adds what a service needs: listeners, limits, metrics and a health check. Start at
+// router.go. The work is done in the packages below this one:
+//
+//	proxy     forwards, holds and moves sessions
+//	state     follows a session's state, and decides whether it can be moved
+//	auth      logins and passwords
+//	link      the connections to the agents, and the routes
+//	sqlscan   what a statement may do to its session
+//	protocol  MySQL's packets
+//
+// The agent's side is in agent/routers. Virtual IPs and other ways to reach the primary are in agent/endpoint.
 package router
 
 import (

@@ -10,6 +10,6 @@
 // The address is removed just before the kernel would drop it, and its TCP connections
 // are reset first. Otherwise their clients would wait forever.
 //
-// The caller decides who holds the lease and for how long: see [Manager.Hold] and
-// [Manager.Drop]. The package needs only CAP_NET_ADMIN and CAP_NET_RAW.
+// The caller decides who holds the lease and for how long: see [Manager.Hold] and [Manager.Drop]. The package needs
+// only CAP_NET_ADMIN and CAP_NET_RAW. That caller is agent/endpoint. Start at vip.go.
 package vip

@@ -1,18 +1,3 @@
-// Package xtra makes physical copies of a server's data and replaces a data directory with them.
-//
-// A copy is made next to the data, verified, and swapped in by rename. The directories that
-// exist show how far a swap got, so recovery needs no log:
-//
-//	DATA.clone   garbage: an unfinished copy, or an old one being removed
-//	DATA.gone    garbage: old data being removed
-//	DATA.new     a verified copy
-//	DATA.old     the data before the last swap
-//	DATA.kept-N  earlier data that may exist on no other node
-//
-// DATA is missing only between the two renames of a swap. DATA.new exists at that point, so Recover can finish the
-// swap. The data are only ever replaced with a verified copy.
-//
-// If DATA is a mount point, these directories are DATA/.ha/clone and so on, and move.go moves the files one by one.
 package xtra
 
 import (

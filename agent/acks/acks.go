@@ -1,6 +1,9 @@
 // Package acks lets a replica's agent acknowledge the primary's commits instead of mysqld. The agent also
 // receives the binary log, and syncs once per group of commits, whereas mysqld syncs every event.
 // After a crash of mysqld or its host, mysqld gets the missing transactions from the agent's log.
+//
+// Start at acks.go. run.go decides when the agent acknowledges, and handover.go switches between the agent and mysqld.
+// The log itself is in package agentlog. Which members may acknowledge at all (the ack set) is decided in raftfsm.
 package acks
 
 import (

@@ -1,4 +1,9 @@
-// Package binlogs archives the binary logs of this node's server, and purges those that are no longer needed.
+// Package binlogs connects this node's binary logs to the archive, the purge and the search. It decides whether this
+// server may be archived and which of its transactions are safe to archive, fetches missing ones from other members,
+// and lists who still needs a log. Start at archive.go or purge.go.
+//
+// The archive's files and uploads are in backup/archive. Package purge chooses the logs to remove, and mysqlctl/binlog
+// parses them.
 package binlogs
 
 import (

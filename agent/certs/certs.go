@@ -1,4 +1,7 @@
-// Package certs makes replicas and clones verify their source's TLS certificate.
+// Package certs makes replicas and clones verify their source's TLS certificate. Agents exchange the certificates of
+// their mysqlds for that, and pass them on to routers. Start at certs.go.
+//
+// The statements that configure a channel are in mysqlctl. TLS between agents is in internal/wire.
 package certs
 
 import (

@@ -1,4 +1,10 @@
-// Package cluster connects an agent to its cluster: Raft, gossip, the coordinator, events and status.
+// Package cluster connects an agent to its cluster: Raft, gossip, the coordinator, events and status. It finds other
+// agents' addresses, carries reports and orders, forwards clients' requests to the coordinator, and runs the
+// coordinator while this node is the Raft leader. It also answers an agent's questions about the cluster when there is
+// no coordinator. Start at cluster.go.
+//
+// Joining is in agent/membership, and Raft itself in internal/raftnode. This package collects the input of `ha status`;
+// internal/status evaluates it.
 package cluster
 
 import (

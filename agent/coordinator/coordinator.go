@@ -1,5 +1,3 @@
-// Package coordinator runs the cluster while its node is the Raft leader. It receives reports, commits
-// decisions, sends orders, and handles operators' requests.
 package coordinator
 
 import (

@@ -1,4 +1,8 @@
 // Package cutover moves the writes from an external server to the cluster that replicates from it, and back again.
+// Start at cutover.go. check.go and writers.go have the checks that come before it, and handback.go reverses it.
+//
+// raftfsm/external.go decides how the cluster replicates until then, and mysqlctl/external.go operates on the external
+// server. Putting a running mysqld under an agent's control is in commands/takeover.
 package cutover
 
 import (

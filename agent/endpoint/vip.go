@@ -1,5 +1,8 @@
-// Package endpoint routes clients to the primary: with virtual IPs, with commands that move other
-// Addresses, and with hooks.
+// Package endpoint routes clients to the primary: with virtual IPs, with commands that move other addresses, and with
+// hooks. It connects each of the three to role changes and to the lease. Start at vip.go.
+//
+// The mechanisms are in packages vip, address and hook. Health checks for load balancers are in agent/monitor, and `ha
+// router` is in package router.
 package endpoint
 
 import (

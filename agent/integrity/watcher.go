@@ -1,5 +1,9 @@
 // Package integrity watches a mysqld for changes that bypass its binary log, after which equal
 // GTID sets no longer mean equal data. It only collects evidence: raftfsm.Fitness judges it.
+//
+// It detects GTID resets, imports and writes with sql_log_bin=0 (imports.go), and decides when a replica's data are
+// compared with the primary's (suspects.go, unverified.go). Start at watcher.go. The comparison itself is in
+// internal/verify, and errant transactions are found in raftfsm.
 package integrity
 
 import (

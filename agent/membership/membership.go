@@ -1,4 +1,8 @@
-// Package membership creates or joins a cluster, and keeps the cluster's record of this node up to date.
+// Package membership creates or joins a cluster, and keeps the cluster's record of this node up to date. Start at
+// membership.go, which chooses at startup between resuming, joining (join.go) and bootstrapping (bootstrap.go).
+//
+// This is the joining node's side: agent/coordinator admits and removes members, and raftfsm decides which of them
+// vote. internal/raftnode/bootstrap chooses the initial host that bootstraps.
 package membership
 
 import (

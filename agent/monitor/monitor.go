@@ -1,4 +1,8 @@
-// Package monitor serves health checks, metrics and the status page for this node.
+// Package monitor serves health checks, metrics and the status page for this node. It opens the ports, gathers the
+// values, and decides which role load balancers see, also during a switchover. Start at monitor.go.
+//
+// The HTTP handlers are in package web, and the metrics are defined in package metrics. The cluster's health is
+// computed in internal/status.
 package monitor
 
 import (

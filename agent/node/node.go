@@ -1,13 +1,3 @@
-// Package node manages one agent's mysqld: it monitors and restarts the server, executes orders, holds
-// the lease, fences, and rebuilds the data.
-//
-// The state is split among the packages below this one: lease, supervisor, fence,
-// observer and rebuild. Each owns its locks and imports only those named before it.
-// This package wires them together and executes the orders.
-//
-// It acts on orders and grants only, never on the agent's copy of the replicated
-// state. Two small files hold what must survive a restart of the agent: the token
-// of the last order, and the deadline of the lease.
 package node
 
 import (

@@ -1,5 +1,8 @@
 // Package notify sends a notification when an issue appears or is resolved, and when the primary changes. Each
-// notification is sent once, even if the coordinator changes.
+// notification is sent once, even if the coordinator changes. It goes to a command, a webhook or a chat service.
+//
+// Start at service.go. watch.go decides what is worth a notification, and delivery.go when to send or retry it. The
+// issues come from internal/status.
 package notify
 
 import (

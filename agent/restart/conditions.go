@@ -1,5 +1,8 @@
 // Package restart stops, starts and restarts this node's mysqld. It decides when mysqld can be stopped without leaving
-// too few replicas to acknowledge commits, and when a restarted node is fully back in service.
+// too few replicas to acknowledge commits, and when a restarted node is fully back in service. It serves `ha mysqld`
+// (start at service.go) and the step-down before a host shuts down (stepdown.go).
+//
+// Package rolling restarts all servers in turn. Restarts after a crash are in agent/node/supervisor.
 package restart
 
 import (

@@ -1,5 +1,8 @@
-// Package routers serves the routers that are connected to this agent. It sends them the routes, and
-// drains them before a switchover.
+// Package routers serves the routers that are connected to this agent. It sends them the routes, and drains them before
+// a switchover. view.go builds what routers are told, including whether this node's mysqld is writable or fit for
+// reads. Start at service.go.
+//
+// This is the agent's side: the router's side is in router/link, and the messages are in internal/api/routing.
 package routers
 
 import (

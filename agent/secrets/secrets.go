@@ -1,4 +1,5 @@
-// Package secrets rotates the cluster's secret on this agent.
+// Package secrets rotates the cluster's secret on this agent. It rewrites the secret file, and switches the keys of TLS
+// and gossip. commands/secret takes all agents through the steps, and internal/wire derives the keys.
 package secrets
 
 import (

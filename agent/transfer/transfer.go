@@ -1,4 +1,6 @@
-// Package transfer sends data between nodes: backups, copies for rebuilds, and the rows of MEMORY tables.
+// Package transfer sends data between nodes: backups, copies for rebuilds, and the rows of MEMORY tables. It has the
+// routes, and refuses a request while this node is busy or unfit. Start at transfer.go. The copies are made in packages
+// backup and backup/engine.
 package transfer
 
 import (

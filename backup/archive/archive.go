@@ -1,6 +1,10 @@
 // Package archive stores the cluster's binary logs in a directory and a bucket, for `ha restore --binlogs`.
 // The files have no gaps across restarts and failovers, and hold only transactions that the
 // cluster can no longer lose.
+//
+// Start at archive.go, which receives the logs. ship.go stores them, and fill.go fills a gap from another server.
+// agent/binlogs runs the archive in an agent, and tells it which server and which transactions it may trust. Package
+// backup replays the logs.
 package archive
 
 import (

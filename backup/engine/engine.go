@@ -4,6 +4,8 @@
 //
 // Fetch returns a copy only if the donor's tool reported success and exited with 0, the stream's
 // checksum matches, and unpacking and preparing succeeded.
+//
+// Start at engine.go, then donor.go and fetch.go. CLONE is in mysqlctl, and raftfsm chooses the method for a rebuild.
 package engine
 
 import (

@@ -1,5 +1,6 @@
-// Package s3 stores backups and binary logs in S3-compatible storage. A backup exists when its
-// manifest does: the manifest is written last and removed first.
+// Package s3 stores backups and binary logs in S3-compatible storage. A backup exists when its manifest does: the
+// manifest is written last and removed first. Start at store.go, which has the client and its credentials.
+// backup/scheduler decides what to upload and when.
 package s3
 
 import (

@@ -1,5 +1,8 @@
-// Package scheduler takes scheduled backups, deletes expired backups and binary logs, and runs
-// periodic restore tests.
+// Package scheduler takes scheduled backups, deletes expired backups and binary logs, and runs periodic restore tests.
+// It also takes a backup outside the schedule when the existing ones no longer suffice (extra_backups.go), and uploads
+// backups to S3. Start at scheduler.go; service.go runs it in an agent.
+//
+// internal/schedule computes the times and the retention, and package backup takes each backup.
 package scheduler
 
 import (

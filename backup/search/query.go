@@ -1,5 +1,6 @@
-// Package search finds transactions in archived and live binary logs by table, time, kind and size.
-// It reads the newest file first, and stops when it has enough transactions.
+// Package search finds transactions in archived and live binary logs by table, time, kind and size. It reads the newest
+// file first, and stops when it has enough transactions. It implements `ha binlog search`. Start at query.go.
+// mysqlctl/binlog/summary decodes the transactions.
 package search
 
 import (

@@ -1,4 +1,6 @@
-// Package tables brings tables back from a restored server into the running cluster, under new names.
+// Package tables brings tables back from a restored server into the running cluster, under new names. It implements `ha
+// restore --table` and `--schema`: it runs the steps, waits for replicas, and words the report with its warnings. Start
+// at job.go. All SQL is in package tablecopy.
 package tables
 
 import (

@@ -1,4 +1,5 @@
-// Package secret rotates the secret of a running cluster.
+// Package secret rotates the secret of a running cluster. It takes all agents through the three steps of `ha secret
+// rotate`, and resumes an interrupted rotation. Each agent's part is in agent/secrets.
 package secret
 
 import (

@@ -1,4 +1,8 @@
-// Package takeover puts a running mysqld under an agent's control, and undoes that.
+// Package takeover puts a running mysqld under an agent's control, and undoes that. It implements `ha takeover` and `ha
+// takeover --back`. Start at takeover.go; most other files are checks that can refuse a takeover.
+//
+// mysqlctl/process_inherit.go collects the settings to keep. Moving writes from a server that stays outside the cluster
+// is in agent/cutover.
 package takeover
 
 import (

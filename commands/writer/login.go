@@ -1,4 +1,5 @@
-// Package writer repeatedly updates one row, as an application would, and measures write outages.
+// Package writer repeatedly updates one row, as an application would, and measures write outages. It is the test client
+// of `ha drill`. Start at writer.go.
 package writer
 
 import (

@@ -1,5 +1,5 @@
-// Package xenon translates a configuration of Xenon, another MySQL HA manager, into one for ha.
-// It neither reads nor writes files.
+// Package xenon translates a configuration of Xenon, another MySQL HA manager, into one for ha. It neither reads nor
+// writes files. It is used by `ha config import`. Start at translate.go.
 package xenon
 
 import (

@@ -1,4 +1,8 @@
-// Package api defines the HTTP API between agents and clients: paths, messages and the client.
+// Package api defines the HTTP API between agents and clients: paths, messages and the client. Start at paths.go.
+// client.go has the command line's client with its retries, and the other files have the messages of one subject each,
+// such as the JSON of `ha status`.
+//
+// The handlers are in the packages under agent, and the connections come from internal/wire.
 package api
 
 import (

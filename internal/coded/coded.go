@@ -1,4 +1,5 @@
-// Package coded provides an error with an exit code, a stable HA- code and a hint.
+// Package coded provides an error with an exit code, a stable HA- code and a hint. constants.go lists the HA- codes.
+// Their explanations and advice are in package codes.
 package coded
 
 import (

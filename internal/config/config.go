@@ -1,4 +1,9 @@
-// Package config reads and checks an agent's configuration.
+// Package config reads and checks an agent's configuration. It has the keys of ha.toml with their defaults and
+// validation, and the HA_CFG_ environment variables. Start at config.go, then load.go and validate.go; most sections of
+// the file have a Go file of their own.
+//
+// The cluster-wide settings of `ha config set` are in raftfsm/policy.go, and the flags of `ha agent` are in package
+// commands. Package host applies the configuration to this host.
 package config
 
 import (

@@ -1,5 +1,8 @@
-// Package doctor checks a host and its mysqld for problems that will cause trouble later. It starts
-// nothing, and changes nothing unless asked to.
+// Package doctor checks a host and its mysqld for problems that will cause trouble later. It starts nothing, and
+// changes nothing unless asked to. It implements `ha doctor`, including the comparison of settings between nodes. Start
+// at run.go; doctor.go lists the checks of the host.
+//
+// The checks of mysqld's variables and tables are in mysqlctl. The health of a running cluster is in internal/status.
 package doctor
 
 import (

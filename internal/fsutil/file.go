@@ -1,4 +1,5 @@
-// Package fsutil writes files atomically and durably, and describes file systems.
+// Package fsutil writes files atomically and durably, and describes file systems. It reads free space and the mount
+// table, and tests for a full disk. The reserve of free space that copies must leave is in xtra.
 package fsutil
 
 import (

@@ -1,4 +1,5 @@
-// Package pid1 detects that this process is the main process of a container, and acts as its init process.
+// Package pid1 detects that this process is the main process of a container, and acts as its init process. It forwards
+// signals and reaps orphans. What the agent does when its container stops is in agent/container.
 package pid1
 
 import (

@@ -1,4 +1,5 @@
-// Package program runs the commands that an operator has configured.
+// Package program runs the commands that an operator has configured. It kills the process group at a timeout, and keeps
+// the end of the output. Its callers decide when a hook, an address command or a notification command runs.
 package program
 
 import (

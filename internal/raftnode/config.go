@@ -1,5 +1,8 @@
-// Package raftnode runs one member of the Raft group: hashicorp/raft with a store, a transport over
-// the agent's port, and watchdogs. The caller decides which members to add, promote or remove.
+// Package raftnode runs one member of the Raft group: hashicorp/raft with a store, a transport over the agent's port,
+// and watchdogs. The caller decides which members to add, promote or remove. It also handles a full, hung, damaged or
+// restored Raft store, and rewrites the store after a lost quorum. Start at node.go.
+//
+// The contents of the replicated state, and all decisions about MySQL, are in raftfsm.
 package raftnode
 
 import (

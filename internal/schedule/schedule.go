@@ -1,5 +1,6 @@
-// Package schedule computes when the next backup is due, and which backups and binary logs
-// are no longer needed. It does not read the clock and has no side effects.
+// Package schedule computes when the next backup is due, and which backups and binary logs are no longer needed. It
+// does not read the clock and has no side effects. schedule.go parses schedules, and retention.go decides what has
+// expired. backup/scheduler acts on the results.
 package schedule
 
 import (

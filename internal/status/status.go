@@ -1,4 +1,3 @@
-// Package status computes a cluster's health, issues and verdict from what its coordinator knows.
 package status
 
 import (

@@ -2,6 +2,9 @@
 // checksummed on the primary, then on the other nodes once they have caught up. A mismatch may be
 // due to a concurrent write, so the chunk is halved until few rows are left. Only those rows are
 // locked on the primary, for as long as the other nodes need to catch up.
+//
+// It implements `ha verify --data`, and a cheap comparison of table names (outline.go). Start at verify.go. The
+// checksum queries are in mysqlctl/compare, and agent/integrity decides when to compare and records the result.
 package verify
 
 import (

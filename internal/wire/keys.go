@@ -1,6 +1,10 @@
-// Package wire implements an agent's single port: TLS 1.3 over TCP, with ALPN selecting the protocol,
-// and UDP on the same number. All credentials derive from the cluster secret: its holders are trusted,
-// routers get a protocol of their own, and everyone else fails the handshake.
+// Package wire implements an agent's single port: TLS 1.3 over TCP, with ALPN selecting the protocol, and UDP on the
+// same number. All credentials derive from the cluster secret: its holders are trusted, routers get a protocol of their
+// own, and everyone else fails the handshake. It also dials other agents, resolves their names, and derives the
+// routers' credential.
+//
+// Start at server.go and dial.go. The messages are in internal/api. TLS for replication is in agent/certs, and MySQL's
+// protocol in router/protocol.
 package wire
 
 import (

@@ -1,6 +1,9 @@
 // Package binlog reads and writes binary logs: files on disk, and the stream that a source sends.
 // Nothing in it changes a running server. It reads the formats of MySQL and MariaDB. Where the comments say
 // Previous_gtids, MariaDB has a Gtid_list event.
+//
+// Start at reader.go for files, and at stream.go for the replication protocol. Operations on a server's logs are in
+// mysqlctl, and the archive is in backup/archive.
 package binlog
 
 import (

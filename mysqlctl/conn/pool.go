@@ -1,4 +1,6 @@
-// Package conn opens and pools the agent's sessions to one mysqld, and classifies their errors.
+// Package conn opens and pools the agent's sessions to one mysqld, and classifies their errors. Start at pool.go.
+// Killing a statement at its deadline is in mysqlctl/conn_exec.go, and clients' sessions are forwarded in package
+// router.
 package conn
 
 import (

@@ -1,5 +1,5 @@
-// Package datadir reads and writes files in a data directory, such as mysqld-auto.cnf. It needs no
-// running server.
+// Package datadir reads and writes files in a data directory, such as mysqld-auto.cnf. It needs no running server. It
+// also finds the master keys that encrypted tablespaces need. Moving or replacing a whole data directory is in xtra.
 package datadir
 
 import (

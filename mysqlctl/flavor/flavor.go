@@ -1,5 +1,6 @@
-// Package flavor holds everything that depends on the kind and version of a database server:
-// statements, variable names, error numbers and version checks.
+// Package flavor is the interface to everything that depends on the kind and version of a database server: statements,
+// variable names, error numbers and capabilities. It also has the queries and parsers that MySQL and MariaDB share,
+// such as the search for read locks. Package mysqlctl decides which steps run, and in which order.
 //
 // [Flavor] is the interface. Each subject has a file with its part of the interface and the types
 // of its results. Packages mysql and mariadb implement that part in a file of the same name, and

@@ -1,5 +1,6 @@
-// Package logstore stores the binary logs that an agent receives. Even after a crash, the files
-// have no gaps and hold only complete transactions.
+// Package logstore stores the binary logs that an agent receives. Even after a crash, the files have no gaps and hold
+// only complete transactions. Start at store.go. agent/acks/agentlog receives, acknowledges and serves these logs. The
+// archive is in backup/archive.
 package logstore
 
 import (

@@ -1,5 +1,7 @@
-// Package process finds, watches and signals a mysqld process, and reads its error log. It needs
-// no connection to the server.
+// Package process finds, watches and signals a mysqld process, and reads its error log. It needs no connection to the
+// server. It notices an exit early, and closes clients' sockets from outside. Start at process.go.
+//
+// mysqlctl builds the command line and starts mysqld, and agent/node/supervisor decides when to start or kill it.
 package process
 
 import (

@@ -1,6 +1,9 @@
 // Package sim simulates a cluster for raftfsm: a logical Raft log, coordinators, agents with their token
 // rules, a network, and a model of mysqld that tracks the contents of transactions. It drives the real Decide
 // and Apply. Only tests use it.
+//
+// Start at sim.go. episodes.go generates schedules of faults, schedule.go parses saved ones, and checks.go has the
+// invariants. Tests with real servers are in package lab.
 package sim
 
 import (

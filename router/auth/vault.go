@@ -1,5 +1,5 @@
 // Package auth passes a client's login on to a server, and learns what it needs to repeat that login on another server.
-// The server alone decides whether a login succeeds.
+// The server alone decides whether a login succeeds. Start at exchange.go.
 package auth
 
 import (

@@ -1,5 +1,6 @@
-// Package link connects a router to the agents of its cluster. It gives the proxy its routes, announces switchovers
-// to it, and reports its sessions.
+// Package link connects a router to the agents of its cluster. It gives the proxy its routes, announces switchovers to
+// it, and reports its sessions. Start at link.go. topology.go merges the agents' views, and routes.go chooses the
+// primary and the replicas. The agent's side is in agent/routers.
 package link
 
 import (

@@ -1,5 +1,5 @@
 // Package protocol reads and writes the packets of the MySQL client/server protocol. It decodes only what a router
-// needs to know, and copies everything else unchanged.
+// needs to know, and copies everything else unchanged. Start at conn.go; reply.go follows a server's answer to its end.
 package protocol
 
 import (

@@ -1,5 +1,8 @@
 // Package proxy forwards MySQL sessions to a server, and moves them when that server is replaced. It knows nothing
 // about agents: its owner supplies the [Routes] and announces switchovers.
+//
+// Start at session.go and command.go. switchover.go holds new transactions, move.go moves one session, and kill.go
+// handles KILL. Whether a session can be moved is decided in router/state.
 package proxy
 
 import (

@@ -1,5 +1,6 @@
 // Package sqlscan finds out what a statement may do to the state of its session. It looks at tokens and does not parse,
-// because it must be fast and accept the syntax of every server version. What it does not recognize is [Opaque].
+// because it must be fast and accept the syntax of every server version. What it does not recognize is [Opaque]. Start
+// at scan.go.
 package sqlscan
 
 import (

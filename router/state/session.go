@@ -3,6 +3,7 @@
 //
 // It has three sources. The server's trackers report system variables, the schema and transactions. The text of each
 // statement shows what the trackers may have missed. Before a switchover, an inspection reads the rest from the server.
+// Start at session.go.
 package state
 
 import (

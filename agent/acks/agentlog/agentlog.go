@@ -1,6 +1,9 @@
 // Package agentlog stores the primary's binary log. It receives the log as a replica does, syncs and
 // acknowledges it, and serves it to a new primary that lacks the last transactions. A witness runs this
 // instead of a mysqld; an agent may also run it alongside its mysqld.
+//
+// Start at agentlog.go, then receive.go and serve.go. Package mysqlctl/logstore writes the files, and raftfsm decides
+// which source a witness follows and when it discards its log.
 package agentlog
 
 import (

@@ -1,5 +1,7 @@
 // Package purge removes binary logs that are no longer needed from the local server. mysqld
 // expires logs by age alone, even if a replica or the archive still lacks their transactions.
+//
+// decide.go chooses the files, and purge.go runs the loop. The expiry of archived logs is in internal/schedule.
 package purge
 
 import (

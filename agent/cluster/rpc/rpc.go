@@ -1,4 +1,6 @@
-// Package rpc sends and serves the JSON requests between agents.
+// Package rpc sends and serves the JSON requests between agents. It applies timeouts and size limits, and rejects a
+// request that is made on behalf of another node. The messages are defined in internal/api, and the connections come
+// from internal/wire.
 package rpc
 
 import (

@@ -1,5 +1,6 @@
 // Package firststart creates a new cluster's first database and accounts, from the environment variables of the
-// official MySQL and MariaDB images.
+// official MySQL and MariaDB images. variables.go reads them, and service.go applies them on the primary. The SQL is in
+// mysqlctl/account_first.go.
 package firststart
 
 import (

@@ -1,6 +1,6 @@
-// Package address runs commands that route clients to the primary where a virtual IP cannot: in a cloud,
-// on a router or in DNS. It runs them while this node may be the primary, checks the result, and repeats
-// them if the change is undone.
+// Package address runs commands that route clients to the primary where a virtual IP cannot: in a cloud, on a router or
+// in DNS. It runs them while this node may be the primary, checks the result, and repeats them if the change is undone.
+// Start at address.go; worker.go runs the commands of one address.
 package address
 
 import (

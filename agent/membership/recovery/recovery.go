@@ -1,6 +1,8 @@
 // Package recovery restores a cluster after most of its voting agents are permanently lost. An operator runs
 // `ha recover` on a surviving host and names the lost hosts. That host's agent restarts as the only member of a
 // new Raft group, and the other surviving agents join it.
+//
+// Start at recovery.go; survivors.go has the checks. internal/raftnode rewrites the Raft store.
 package recovery
 
 import (

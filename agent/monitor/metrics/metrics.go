@@ -1,5 +1,6 @@
-// Package metrics exports Prometheus metrics for a node and, on the coordinator, for the cluster.
-// One table defines both the exported metrics and docs/reference/metrics.md.
+// Package metrics exports Prometheus metrics for a node and, on the coordinator, for the cluster. One table defines
+// both the exported metrics and docs/reference/metrics.md. It is in table.go. The router's metrics are in package
+// router, and the alert rules in the directory deploy.
 package metrics
 
 import (

@@ -1,4 +1,6 @@
-// Package web serves read-only HTTP endpoints for load balancers, monitoring and browsers.
+// Package web serves read-only HTTP endpoints for load balancers, monitoring and browsers. It has the health checks,
+// HAProxy's agent-check, the status page, and the token and TLS that protect them. Start at web.go. Package monitor
+// supplies the data.
 package web
 
 import (

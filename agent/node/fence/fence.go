@@ -1,4 +1,9 @@
-// Package fence keeps a server from accepting writes without a lease, and routes clients accordingly.
+// Package fence keeps a server from accepting writes without a lease, and routes clients accordingly. When the lease
+// ends, it removes the virtual IP, makes the server read-only and disconnects its clients, or has mysqld killed. Start
+// at fence.go.
+//
+// The coordinator grants the lease, and package lease stores it. Stopping writes on the coordinator's order is in
+// agent/node/seal.go.
 package fence
 
 import (

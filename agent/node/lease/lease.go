@@ -1,4 +1,6 @@
-// Package lease stores what a node must remember across restarts: its lease and its last order token.
+// Package lease stores what a node must remember across restarts: its lease and its last order token. lease.go keeps
+// the deadline, and token.go judges whether an order is stale. The coordinator grants leases, and package fence acts
+// when one ends.
 package lease
 
 import (

@@ -1,4 +1,9 @@
-// Package observer polls mysqld and reports its state to the coordinator.
+// Package observer polls mysqld and reports its state to the coordinator. It keeps what must be remembered or timed
+// between polls: a hung server, a stalled disk, clients that wait for a global lock, and what a replica has received.
+// Start at observer.go, then report.go.
+//
+// The queries are in mysqlctl. raftfsm decides what to do about a report, and internal/status describes it to the
+// operator.
 package observer
 
 import (

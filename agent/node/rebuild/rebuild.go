@@ -1,4 +1,8 @@
-// Package rebuild replaces a node's data by a copy from another member, and cleans up afterwards.
+// Package rebuild replaces a node's data by a copy from another member, and cleans up afterwards. It runs on the
+// recipient. Start at rebuild.go, then copy.go and swap.go.
+//
+// raftfsm decides whether to rebuild and from which donor. The copy is made by mysqlctl (CLONE) or backup/engine, and
+// xtra moves the directories.
 package rebuild
 
 import (

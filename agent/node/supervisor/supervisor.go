@@ -1,4 +1,9 @@
-// Package supervisor starts, stops and kills mysqld, and tracks the state of its process.
+// Package supervisor starts, stops and kills mysqld, and tracks the state of its process. It restarts mysqld after an
+// exit, and attaches to one that is already running. Start at supervisor.go. kill.go is the only code that kills
+// mysqld.
+//
+// The command line and the steps of a start are in mysqlctl, and watching the process is in mysqlctl/process. Whether
+// the cluster can spare the server for a planned stop is decided in agent/restart.
 package supervisor
 
 import (

@@ -1,4 +1,6 @@
 // Package pending detects changes of my.cnf, mysql.options and the mysqld binary that take effect at the next restart.
+// It compares what mysqld was started with (baseline.go) with what it would be started with now (snapshot.go), and
+// service.go reports the difference. It restarts nothing.
 package pending
 
 import (

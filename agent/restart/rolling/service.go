@@ -1,5 +1,8 @@
 // Package rolling restarts the cluster's servers one at a time, with one switchover before the primary's turn.
 // The progress is in the replicated state, and whichever agent is the coordinator takes the next step.
+//
+// plan.go checks the cluster and orders the nodes, and step.go chooses the next step. Package restart restarts each
+// server.
 package rolling
 
 import (

@@ -1,5 +1,6 @@
-// Package shutdown prepares mysqld for a shutdown of its host. It asks the agent to do so, and acts on mysqld
-// directly if the agent does not answer.
+// Package shutdown prepares mysqld for a shutdown of its host. It asks the agent to do so, and acts on mysqld directly
+// if the agent does not answer. It runs in the process of `ha step-down`; the agent's side is in
+// agent/restart/stepdown.go.
 package shutdown
 
 import (

@@ -1,4 +1,5 @@
-// Package local is the client for the Unix socket of the agent on this host.
+// Package local is the client for the Unix socket of the agent on this host. The agent serves that socket in
+// agent/routes.go. Requests over the network use the client of package api.
 package local
 
 import (

@@ -1,5 +1,6 @@
 // Package routing is the protocol between routers and agents. A router keeps one connection to every agent, on which
-// both sides send lines of JSON. No message contains a password or changes the cluster.
+// both sides send lines of JSON. No message contains a password or changes the cluster. Its two ends are in router/link
+// and agent/routers.
 package routing
 
 import (

@@ -1,5 +1,6 @@
-// Package host works out from the configuration how mysqld is run on this host, by which user, and where
-// its files are. It is used both by the agent and by the commands that work without an agent.
+// Package host works out from the configuration how mysqld is run on this host, by which user, and where its files are.
+// It is used both by the agent and by the commands that work without an agent. It reads the paths and the user from
+// my.cnf, derives the server_id and the bind address, and detects a disk that is not mounted. Start at mysqld.go.
 package host
 
 import (

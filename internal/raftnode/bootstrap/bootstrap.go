@@ -1,8 +1,8 @@
 // Package bootstrap decides which initial host bootstraps a cluster, and when. It does no I/O.
 //
-// Each host queries every address in its join list and publishes the hosts that responded. The
-// first of them bootstraps once exactly the expected number of hosts respond, none knows of a
-// cluster, and all publish the same list.
+// Each host queries every address in its join list and publishes the hosts that responded. The first of them bootstraps
+// once exactly the expected number of hosts respond, none knows of a cluster, and all publish the same list.
+// agent/membership sends the queries and acts on the result.
 package bootstrap
 
 import (

@@ -1,4 +1,5 @@
-// Package state adapts the replicated state machine to hashicorp/raft.
+// Package state adapts the replicated state machine to hashicorp/raft. It applies committed entries, takes and restores
+// snapshots, and notifies watchers (fsm.go). The state and its commands are defined in raftfsm.
 package state
 
 import (

@@ -1,5 +1,6 @@
-// Package explain describes why the primary was changed, and what would happen if it failed now.
-// It needs only the cluster state and the status, which any client can request from an agent.
+// Package explain describes why the primary was changed, and what would happen if it failed now. It needs only the
+// cluster state and the status, which any client can request from an agent. It implements `ha explain`. Start at
+// explain.go; commands/render_explain.go prints the result.
 package explain
 
 import (

@@ -1,5 +1,6 @@
-// Package summary reads a binary log as a stream and describes each transaction: its tables, kinds of
-// change and row counts. It decodes no row values, and its memory use does not depend on the size of an event.
+// Package summary reads a binary log as a stream and describes each transaction: its tables, kinds of change and row
+// counts. It decodes no row values, and its memory use does not depend on the size of an event. Start at scanner.go.
+// backup/search filters the results.
 package summary
 
 import (

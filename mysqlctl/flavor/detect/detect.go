@@ -1,4 +1,5 @@
-// Package detect chooses the flavor of a server: MySQL or MariaDB.
+// Package detect chooses the flavor of a server: MySQL or MariaDB. It goes by a version, a product name or a running
+// server. Other packages ask the flavor for a capability, and never for its name.
 package detect
 
 import (

@@ -4,6 +4,9 @@
 // MariaDB has no server_uuid. The server_id takes its place, in the form of [gtid.ServerIDUUID], and
 // gtid_binlog_state takes the place of gtid_executed. Unlike gtid_executed, it includes the commits that are
 // waiting for an acknowledgement.
+//
+// Start at mariadb.go. MariaDB's statements, required options and the workarounds within a single step are here. Longer
+// procedures that only MariaDB needs, such as keeping its relay log, are in mysqlctl.
 package mariadb
 
 import (
