@@ -1,3 +1,6 @@
+// This file creates the agent's own directories and node ID, and writes the file by which local commands find the
+// agent.
+
 package agent
 
 import (

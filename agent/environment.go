@@ -1,3 +1,5 @@
+// This file holds the facilities of the host that tests replace: the network, the clock and mysqld.
+
 package agent
 
 import (

@@ -1,3 +1,6 @@
+// This file continues the startup after the node has joined: it sets up mysqld or the witness's log, connects the
+// components to the node, and runs them.
+
 package agent
 
 import (

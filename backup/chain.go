@@ -1,3 +1,6 @@
+// This file follows chains of incremental backups: it chooses the base of the next backup, and finds what may be
+// deleted.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file chooses the node to back up.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file detects a backup and binary logs that are from different sides of a failover that lost data.
+
 package backup
 
 import (

@@ -1,3 +1,6 @@
+// This file takes a backup on the donor: it copies the data, opens the copy with a temporary server, and sends the
+// files.
+
 package backup
 
 import (

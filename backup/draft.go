@@ -1,3 +1,5 @@
+// This file keeps an unfinished packed backup, with the checkpoint from which it can resume.
+
 package backup
 
 import (

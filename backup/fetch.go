@@ -1,3 +1,6 @@
+// This file is the client's side of a plain backup: it receives the files, checks them, and gives the backup its final
+// name.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file downloads and decrypts the archived binary logs that a restore needs.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file selects the backups that can be rolled forward to a point in time, and computes the restorable time range.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file computes the output of `ha restore --dry-run`.
+
 package backup
 
 import (

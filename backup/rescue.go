@@ -1,3 +1,6 @@
+// This file implements `ha restore --rescue`, which opens a backup in a temporary read-only server next to the live
+// one.
+
 package backup
 
 import (

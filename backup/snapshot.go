@@ -1,3 +1,5 @@
+// This file manages the clone that a donor keeps while a packed backup is fetched.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file reads or verifies one backup of any format, from a directory or a bucket.
+
 package backup
 
 import (

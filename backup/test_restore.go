@@ -1,3 +1,5 @@
+// This file tests a backup by restoring it to a temporary server.
+
 package backup
 
 import (

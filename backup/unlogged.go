@@ -1,3 +1,5 @@
+// This file removes the periods of writes with sql_log_bin=0 from the restorable time range.
+
 package backup
 
 import (

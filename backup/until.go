@@ -1,3 +1,5 @@
+// This file checks the target of --until before and after the replay.
+
 package backup
 
 import (

@@ -1,3 +1,5 @@
+// This file has the agent's log writer, which drops lines rather than block on a full pipe or a hung journal.
+
 package commands
 
 import (

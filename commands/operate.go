@@ -1,3 +1,6 @@
+// This file has the steps that switchover, failover and remove share: the dry run, the confirmation and polling for the
+// result.
+
 package commands
 
 import (

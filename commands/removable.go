@@ -1,3 +1,5 @@
+// This file implements the hidden command that makes uninstalling the package fail on the primary's host.
+
 package commands
 
 import (

@@ -1,3 +1,5 @@
+// This file formats `ha status` and the table of the cluster's settings.
+
 package commands
 
 import (

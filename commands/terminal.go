@@ -1,3 +1,5 @@
+// This file escapes control sequences in all output, so that text from other hosts cannot affect the terminal.
+
 package commands
 
 import (

@@ -1,3 +1,5 @@
+// This file creates a new cluster's first database and accounts.
+
 package mysqlctl
 
 import (

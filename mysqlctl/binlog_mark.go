@@ -1,3 +1,5 @@
+// This file identifies a binary log file, in order to tell a purge from a reset of the binary logs.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,6 @@
+// This file finds a replica's errant transactions that change no rows, and commits empty transactions for them on the
+// primary.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file reads the executed and received GTIDs of a stopped server from disk.
+
 package mysqlctl
 
 import (

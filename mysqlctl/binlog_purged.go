@@ -1,3 +1,5 @@
+// This file finds MariaDB's purged transactions in the head of its oldest binary log.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file removes ha's relay log and its position from a MariaDB server that is to run without ha.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file has MariaDB truncate its binary log at one start.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file cuts unacknowledged transactions off the binary log of a stopped former primary.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file disconnects many clients at once by closing mysqld's TCP sockets.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file tracks statements that have timed out and ignored KILL, and delays the operations that they could undo.
+
 package mysqlctl
 
 import (

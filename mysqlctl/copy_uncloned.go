@@ -1,3 +1,5 @@
+// This file finds the tables whose rows CLONE would not copy.
+
 package mysqlctl
 
 import (

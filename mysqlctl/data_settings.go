@@ -1,3 +1,5 @@
+// This file decides the locations of the logs and the server_id, and records them in .ha_settings.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file computes all transactions that a MariaDB replica has applied, from its position and its source's state.
+
 package mysqlctl
 
 import (

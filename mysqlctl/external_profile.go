@@ -1,3 +1,5 @@
+// This file checks an external account's privileges, and compares the settings of two servers before a cutover.
+
 package mysqlctl
 
 import (

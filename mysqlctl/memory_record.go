@@ -1,3 +1,5 @@
+// This file maintains ha.refill, the record of the MEMORY tables that the applier must ignore.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file removes SET PERSIST values that would override ha's settings, and persists super_read_only.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file extends the start timeout while mysqld is busy, as in crash recovery or an upgrade.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file collects the options and variables to keep at a takeover, and lists what a restart would lose.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file orders the cleanup steps around a start of mysqld.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file recognizes and discards an interrupted initialization.
+
 package mysqlctl
 
 import (

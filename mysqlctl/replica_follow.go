@@ -1,3 +1,5 @@
+// This file creates the replication channel, or points it at another source without losing the relay log.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file delays stopping a semi-sync receiver during its handshake with the source, because that can crash MySQL.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,6 @@
+// This file logs the GTID of a last transaction that changed nothing on the replica, before a promotion or a change of
+// source.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,6 @@
+// This file starts the replication threads and changes the channel. The steps that depend on whether the server keeps
+// its relay log are behind relayPolicy.
+
 package mysqlctl
 
 import (

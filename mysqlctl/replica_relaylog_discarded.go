@@ -1,3 +1,6 @@
+// This file has the relayPolicy of MariaDB, which applies the relay log before a start or a change of source would
+// discard it.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file has the relayPolicy of MySQL, which keeps its relay log.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file stops a replica from receiving and acknowledging (seal), and applies its relay log (drain).
+
 package mysqlctl
 
 import (

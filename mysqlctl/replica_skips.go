@@ -1,3 +1,5 @@
+// This file marks a MariaDB replica as unverified after its position or its skip counter was set by hand.
+
 package mysqlctl
 
 import (

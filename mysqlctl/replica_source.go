@@ -1,3 +1,5 @@
+// This file reads the source of an existing replica, and restores the channel that was used before ha.
+
 package mysqlctl
 
 import (

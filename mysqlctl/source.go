@@ -1,3 +1,5 @@
+// This file closes and opens a primary for writes, sets the required acknowledgements, and kills sessions.
+
 package mysqlctl
 
 import (

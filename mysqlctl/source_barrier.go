@@ -1,3 +1,5 @@
+// This file commits one row, and proves that it was logged and acknowledged.
+
 package mysqlctl
 
 import (

@@ -1,3 +1,5 @@
+// This file enables scheduled events after a promotion or a cutover.
+
 package mysqlctl
 
 import (

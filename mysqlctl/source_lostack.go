@@ -1,3 +1,5 @@
+// This file repeats, on MariaDB, the acknowledgement of commits that a replica already had when it connected.
+
 package mysqlctl
 
 import (

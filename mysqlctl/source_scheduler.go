@@ -1,3 +1,5 @@
+// This file keeps MariaDB's event scheduler off while the server is read-only.
+
 package mysqlctl
 
 import (

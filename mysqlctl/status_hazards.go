@@ -1,3 +1,6 @@
+// This file warns of risky tables, accounts and plugins, and finds unreadable tablespaces and imports with
+// sql_log_bin=0.
+
 package mysqlctl
 
 import (

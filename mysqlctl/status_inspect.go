@@ -1,3 +1,5 @@
+// This file inspects a mysqld that no agent manages, and corrects its durability variables.
+
 package mysqlctl
 
 import (

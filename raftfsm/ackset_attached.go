@@ -1,3 +1,5 @@
+// This file counts the ackers that are really connected and acknowledging.
+
 package raftfsm
 
 import (

@@ -1,3 +1,6 @@
+// This file limits the ack set to two members where a commit can wait for only one acknowledgement (MariaDB), and ranks
+// ackers and spares.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file finds and disconnects semi-sync replicas that are outside the ack set.
+
 package raftfsm
 
 import (

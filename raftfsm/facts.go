@@ -1,3 +1,5 @@
+// This file has the basic tests on reports, such as whether a node is alive, hung or replicating correctly.
+
 package raftfsm
 
 import (

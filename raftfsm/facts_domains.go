@@ -1,3 +1,5 @@
+// This file derives what follows from MariaDB's GTIDs, such as a former primary that would reuse its own.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file chooses the new primary's first ack set and wait count, and commits the promotion.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file predicts whether a failover would be stuck, why, and what it would lose.
+
 package raftfsm
 
 import (

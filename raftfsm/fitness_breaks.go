@@ -1,3 +1,5 @@
+// This file records a GTID reset or an unlogged import on the primary, after which the other members must be rebuilt.
+
 package raftfsm
 
 import (

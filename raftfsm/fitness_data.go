@@ -1,3 +1,5 @@
+// This file grades each defect of a member's data for each use, and defines the candidates of last resort.
+
 package raftfsm
 
 import (

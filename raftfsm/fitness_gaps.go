@@ -1,3 +1,5 @@
+// This file records the members whose tables or rows differ although their GTID sets are equal.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether a former primary may hold the only copy of confirmed commits.
+
 package raftfsm
 
 import (

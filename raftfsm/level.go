@@ -1,3 +1,5 @@
+// This file defines the feature levels for rolling upgrades of ha, and raises the level once all agents support it.
+
 package raftfsm
 
 import (

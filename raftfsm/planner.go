@@ -1,3 +1,5 @@
+// This file sends orders: it assigns their tokens, avoids duplicates and retries with backoff.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether an empty new member is cloned or replays the binary logs.
+
 package raftfsm
 
 import (

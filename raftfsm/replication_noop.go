@@ -1,3 +1,5 @@
+// This file resolves errant transactions that change no rows by having the primary commit empty transactions for them.
+
 package raftfsm
 
 import (

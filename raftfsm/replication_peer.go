@@ -1,3 +1,5 @@
+// This file lets a replica fetch from another replica the transactions that the primary has purged.
+
 package raftfsm
 
 import (

@@ -1,3 +1,5 @@
+// This file records and aborts an operator's request for a switchover or a failover.
+
 package raftfsm
 
 import (

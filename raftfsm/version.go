@@ -1,3 +1,5 @@
+// This file compares MySQL versions.
+
 package raftfsm
 
 import (

@@ -1,3 +1,6 @@
+// This file remembers the clients of a virtual IP on another host, and resets their hanging connections after the
+// address has moved here.
+
 package vip
 
 import (

@@ -1,3 +1,5 @@
+// This file adds, renews and removes one virtual IP within its lease.
+
 package vip
 
 import (

@@ -1,3 +1,5 @@
+// This file sends and receives a backup tool's output in blocks, and detects a truncated stream.
+
 package xtra
 
 import (

@@ -1,3 +1,5 @@
+// This file installs restored data in an empty data directory, and rolls that back.
+
 package xtra
 
 import (

@@ -1,3 +1,5 @@
+// This file replaces the data on a mount point file by file, and resumes or rolls back after a crash.
+
 package xtra
 
 import (

@@ -1,3 +1,5 @@
+// This file keeps large copies and deletions from stalling commits.
+
 package xtra
 
 import (

@@ -1,3 +1,5 @@
+// This file reserves free disk space for mysqld and Raft, and cancels a copy before the disk fills.
+
 package xtra
 
 import (

@@ -1,3 +1,5 @@
+// This file makes mysqld fetch and apply, before a promotion, the transactions that only the agent's log has.
+
 package acks
 
 import (

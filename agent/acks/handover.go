@@ -1,3 +1,5 @@
+// This file switches acknowledging between the agent and mysqld, with an overlap.
+
 package acks
 
 import (

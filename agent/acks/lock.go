@@ -1,3 +1,5 @@
+// This file lets an order cancel a switch between the agent's and mysqld's acknowledgements.
+
 package acks
 
 import (

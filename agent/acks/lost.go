@@ -1,3 +1,5 @@
+// This file handles a damaged log of an acknowledging agent: it reports the damage and refills the log from the source.
+
 package acks
 
 import (

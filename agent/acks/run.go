@@ -1,3 +1,5 @@
+// This file decides when the agent starts and stops acknowledging.
+
 package acks
 
 import (

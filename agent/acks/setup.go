@@ -1,3 +1,5 @@
+// This file opens a witness's log, and connects an acknowledging agent to its replica.
+
 package acks
 
 import (

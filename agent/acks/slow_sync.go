@@ -1,3 +1,5 @@
+// This file implements acks_by=auto: it decides from the latency of fsync whether the agent or mysqld acknowledges.
+
 package acks
 
 import (

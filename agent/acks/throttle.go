@@ -1,3 +1,5 @@
+// This file delays acknowledgements to keep the applier's backlog within max_takeover.
+
 package acks
 
 import (

@@ -1,3 +1,6 @@
+// This file tracks the relay logs that are not synced while the agent acknowledges, and discards them when mysqld
+// starts.
+
 package acks
 
 import (

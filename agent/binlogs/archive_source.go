@@ -1,3 +1,5 @@
+// This file suspends archiving from an unfit server, and notices imports and GTID resets on it.
+
 package binlogs
 
 import (

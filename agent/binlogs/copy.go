@@ -1,3 +1,6 @@
+// This file sends this server's transactions to another node's archive, and asks other members for those that this
+// node's archive lacks.
+
 package binlogs
 
 import (

@@ -1,3 +1,5 @@
+// This file records which members' logs the archive holds, and tells the archive when data bypassed those logs.
+
 package binlogs
 
 import (

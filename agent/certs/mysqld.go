@@ -1,3 +1,5 @@
+// This file adds certificate verification to replication and to CLONE.
+
 package certs
 
 import (

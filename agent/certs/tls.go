@@ -1,3 +1,5 @@
+// This file builds the TLS configuration with which a witness or an acknowledging agent verifies its source.
+
 package certs
 
 import (

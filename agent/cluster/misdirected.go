@@ -1,3 +1,5 @@
+// This file detects requests that outdated DNS has led to another node, and reconnects.
+
 package cluster
 
 import (

@@ -1,3 +1,5 @@
+// This file words the errors for an unusable Raft store, and gives up the leadership when the store's disk is full.
+
 package cluster
 
 import (

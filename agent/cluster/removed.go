@@ -1,3 +1,5 @@
+// This file notices that this node was removed, and rejects the agents that `ha recover` has excluded.
+
 package cluster
 
 import (

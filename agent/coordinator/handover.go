@@ -1,3 +1,5 @@
+// This file transfers the Raft leadership to another voter.
+
 package coordinator
 
 import (

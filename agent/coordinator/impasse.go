@@ -1,3 +1,5 @@
+// This file refuses a requested failover that would lose data, unless --allow-data-loss is given.
+
 package coordinator
 
 import (

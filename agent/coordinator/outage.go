@@ -1,3 +1,5 @@
+// This file measures how long a failover or a switchover has blocked writes.
+
 package coordinator
 
 import (

@@ -1,3 +1,5 @@
+// This file derives the progress and the result of a requested switchover, failover or removal from the events.
+
 package coordinator
 
 import (

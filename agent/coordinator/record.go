@@ -1,3 +1,5 @@
+// This file commits an operator's request. It decides which refusals are temporary, and retries those.
+
 package coordinator
 
 import (

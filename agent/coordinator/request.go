@@ -1,3 +1,5 @@
+// This file handles requests for a switchover or a failover, and words their plans.
+
 package coordinator
 
 import (

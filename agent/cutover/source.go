@@ -1,3 +1,5 @@
+// This file detects that the external source was left read-only, so that no server accepts writes.
+
 package cutover
 
 import (

@@ -1,3 +1,5 @@
+// This file refuses a cutover while Galera peers or accounts that ignore read_only can write to the source.
+
 package cutover
 
 import (

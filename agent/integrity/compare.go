@@ -1,3 +1,5 @@
+// This file serves `ha verify --data` on the primary, and records its results.
+
 package integrity
 
 import (

@@ -1,3 +1,5 @@
+// This file repeats the checks of `ha doctor` for what breaks replication silently, and reports the findings.
+
 package integrity
 
 import (

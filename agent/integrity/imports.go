@@ -1,3 +1,5 @@
+// This file detects GTID resets, changes of gtid_purged and loads with sql_log_bin=0.
+
 package integrity
 
 import (

@@ -1,3 +1,5 @@
+// This file saves the last GTID sets and the findings about unlogged changes across restarts of the agent.
+
 package integrity
 
 import (

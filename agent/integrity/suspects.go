@@ -1,3 +1,5 @@
+// This file compares the primary's table names with those of its replicas, and their rows after a dump was loaded.
+
 package integrity
 
 import (

@@ -1,3 +1,5 @@
+// This file has an unverified or rebuilt replica compared with the primary before it is trusted.
+
 package integrity
 
 import (

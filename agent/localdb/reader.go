@@ -1,3 +1,5 @@
+// This file opens separate connections to mysqld for long reads, such as copies and comparisons.
+
 package localdb
 
 import (

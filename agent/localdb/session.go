@@ -1,3 +1,5 @@
+// This file relays a client's MySQL session to the socket of the primary's mysqld, for `ha restore --table`.
+
 package localdb
 
 import (

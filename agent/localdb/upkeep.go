@@ -1,3 +1,6 @@
+// This file periodically applies binary log compression and a follower's delay, and maintains ha's files in the data
+// directory.
+
 package localdb
 
 import (

@@ -1,3 +1,6 @@
+// This file finds out whether the installed mysqld is MySQL or MariaDB, and keeps it from starting in a cluster of the
+// other flavor.
+
 package membership
 
 import (

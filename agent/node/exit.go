@@ -1,3 +1,5 @@
+// This file stops or kills mysqld before its container exits.
+
 package node
 
 import (

@@ -1,3 +1,5 @@
+// This file makes a candidate receive its missing transactions from a witness or another replica.
+
 package node
 
 import (

@@ -1,3 +1,6 @@
+// This file does the work that can wait until no order is running, such as removing a new primary's old replication
+// channel.
+
 package node
 
 import (

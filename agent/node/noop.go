@@ -1,3 +1,5 @@
+// This file finds errant transactions that change no rows, and commits empty transactions for them on the primary.
+
 package node
 
 import (

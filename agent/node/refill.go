@@ -1,3 +1,5 @@
+// This file fetches the rows of MEMORY tables from the primary before mysqld starts.
+
 package node
 
 import (

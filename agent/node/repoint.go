@@ -1,3 +1,6 @@
+// This file lets a MariaDB replica that is far behind, delayed or blocked discard its relay log and follow a new
+// primary at once.
+
 package node
 
 import (

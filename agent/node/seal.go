@@ -1,3 +1,5 @@
+// This file executes the order to seal: it stops a replica's receiver, or makes the primary read-only.
+
 package node
 
 import (

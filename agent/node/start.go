@@ -1,3 +1,5 @@
+// This file has the steps that run when the agent starts, and before each start of mysqld.
+
 package node
 
 import (

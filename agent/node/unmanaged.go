@@ -1,3 +1,5 @@
+// This file restarts a mysqld that the agent did not start, so that it gets the required options.
+
 package node
 
 import (

@@ -1,3 +1,5 @@
+// This file stores an agent's queue of notifications in a file, or in memory if the disk fails.
+
 package notify
 
 import (

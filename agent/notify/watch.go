@@ -1,3 +1,5 @@
+// This file decides when an issue has lasted long enough for a notification, has worsened, or is resolved.
+
 package notify
 
 import (

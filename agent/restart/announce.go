@@ -1,3 +1,5 @@
+// This file counts the stops of this node's mysqld that have been announced to other agents or have begun.
+
 package restart
 
 import (

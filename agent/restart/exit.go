@@ -1,3 +1,5 @@
+// This file exports the steps that a stopping container needs.
+
 package restart
 
 import "context"

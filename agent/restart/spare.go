@@ -1,3 +1,5 @@
+// This file announces a shutdown to the coordinator, and waits for a spare to replace this node in the ack set.
+
 package restart
 
 import (

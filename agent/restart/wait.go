@@ -1,3 +1,5 @@
+// This file has the checks and waits around a restart, which also keep two nodes from stopping at once.
+
 package restart
 
 import (

@@ -1,3 +1,5 @@
+// This file answers the routers' questions about their sessions' locks and user variables.
+
 package routers
 
 import (

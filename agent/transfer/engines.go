@@ -1,3 +1,5 @@
+// This file detects the installed copy tools, and fetches and checks a tool's copy for a rebuild.
+
 package transfer
 
 import (

@@ -1,3 +1,5 @@
+// This file serves and fetches the rows of MEMORY tables.
+
 package transfer
 
 import (

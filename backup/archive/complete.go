@@ -1,3 +1,5 @@
+// This file records up to what time an idle archive is complete, so that a restore can target a quiet period.
+
 package archive
 
 import (

@@ -1,3 +1,5 @@
+// This file makes a piece from a range of a log file, and compresses and encrypts it.
+
 package archive
 
 import (

@@ -1,3 +1,5 @@
+// This file fills a gap before the server's oldest log from another server, as is needed after a rebuild.
+
 package archive
 
 import (

@@ -1,3 +1,5 @@
+// This file defines the format of a piece, which is a stored range of a log file.
+
 package archive
 
 import (

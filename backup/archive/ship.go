@@ -1,3 +1,5 @@
+// This file stores new logs at each archive.interval, in the directory and then in the bucket.
+
 package archive
 
 import (

@@ -1,3 +1,5 @@
+// This file lists, reads and deletes the logs of an archive that consists of pieces and whole files.
+
 package archive
 
 import (

@@ -1,3 +1,5 @@
+// This file records the periods in which data were written with sql_log_bin=0.
+
 package archive
 
 import (

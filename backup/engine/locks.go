@@ -1,3 +1,5 @@
+// This file stops a mariadb-backup that blocks commits for too long, or that holds a lock while the primary changes.
+
 package engine
 
 import (

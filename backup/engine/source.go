@@ -1,3 +1,5 @@
+// This file runs a tool's --backup on the local server, and finds the GTIDs of the copy.
+
 package engine
 
 import (

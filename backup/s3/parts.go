@@ -1,3 +1,5 @@
+// This file implements multipart uploads to Google Cloud Storage.
+
 package s3
 
 import (

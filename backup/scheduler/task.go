@@ -1,3 +1,5 @@
+// This file keeps the last error and the retry backoff of a recurring job.
+
 package scheduler
 
 import (

@@ -1,3 +1,5 @@
+// This file refuses to take over a replica that clients write to.
+
 package takeover
 
 import (

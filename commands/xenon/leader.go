@@ -1,3 +1,5 @@
+// This file turns Xenon's leader commands into virtual IPs and hooks.
+
 package xenon
 
 import (

@@ -1,3 +1,5 @@
+// This file finds the line and column of each key, for error messages.
+
 package config
 
 import (

@@ -1,3 +1,5 @@
+// This file reads credential files, and refuses those that all users can read.
+
 package config
 
 import (

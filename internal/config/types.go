@@ -1,3 +1,5 @@
+// This file explains values of the wrong type, and shows how to write them.
+
 package config
 
 import (

@@ -1,3 +1,5 @@
+// This file advises acknowledgements by the agents when fsync is slow.
+
 package doctor
 
 import (

@@ -1,3 +1,5 @@
+// This file reports the variables that differ between nodes and matter after a failover.
+
 package doctor
 
 import (

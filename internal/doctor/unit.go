@@ -1,3 +1,5 @@
+// This file checks the agent's systemd units.
+
 package doctor
 
 import (

@@ -1,3 +1,5 @@
+// This file rejects RPCs and votes that are meant for the former identity of a wiped host.
+
 package raftnode
 
 import (

@@ -1,3 +1,5 @@
+// This file stores which recovery from a lost quorum is the latest, and refuses the nodes that it excluded.
+
 package raftnode
 
 import (

@@ -1,3 +1,5 @@
+// This file records the Raft position outside the store, in order to refuse a store that was restored from an old copy.
+
 package raftnode
 
 import (

@@ -1,3 +1,5 @@
+// This file has the reservation that keeps two nodes from recovering a lost quorum at the same time.
+
 package raftnode
 
 import (

@@ -1,3 +1,5 @@
+// This file stops the leader's heartbeats, and then the process, if its disk hangs.
+
 package raftnode
 
 import (

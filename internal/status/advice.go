@@ -1,3 +1,5 @@
+// This file replaces the advice to wait when nothing is making progress.
+
 package status
 
 import (

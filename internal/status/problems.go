@@ -1,3 +1,5 @@
+// This file decides how severe the problems that agents report are, and which of them degrade the cluster.
+
 package status
 
 import (

@@ -1,3 +1,5 @@
+// This file reports how soon each replica could take over, and degrades the cluster if none could.
+
 package status
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether clients can write, and predicts who takes over if mysqld or its host fails.
+
 package status
 
 import (

@@ -1,3 +1,5 @@
+// This file compares only the names of schemas and tables, which is cheap enough to do periodically.
+
 package verify
 
 import (

@@ -1,3 +1,5 @@
+// This file checks that the node that answers at an address is the expected one.
+
 package wire
 
 import (

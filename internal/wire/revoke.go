@@ -1,3 +1,5 @@
+// This file closes the connections that were authenticated with a retired secret.
+
 package wire
 
 import (

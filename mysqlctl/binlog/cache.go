@@ -1,3 +1,5 @@
+// This file finds the GTID set at the end of a stopped server's logs, and caches slow reads for retries.
+
 package binlog
 
 import (

@@ -1,3 +1,5 @@
+// This file decodes a binary log that arrives as a stream.
+
 package binlog
 
 import (

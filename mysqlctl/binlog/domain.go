@@ -1,3 +1,5 @@
+// This file reads MariaDB's GTID, Gtid_list and Start_encryption events.
+
 package binlog
 
 import (

@@ -1,3 +1,5 @@
+// This file finds the end of a streamed transaction.
+
 package binlog
 
 import (

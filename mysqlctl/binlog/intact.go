@@ -1,3 +1,5 @@
+// This file copies the part of a damaged log that precedes the damage.
+
 package binlog
 
 import (

@@ -1,3 +1,5 @@
+// This file decides which logged statements change no rows.
+
 package binlog
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether MariaDB's crash recovery would roll back the last transactions of its logs.
+
 package binlog
 
 import (

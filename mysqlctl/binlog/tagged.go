@@ -1,3 +1,5 @@
+// This file corrects go-mysql's misreading of very large transaction numbers in tagged GTIDs.
+
 package binlog
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether the last transactions of a binary log can be cut off and rolled back.
+
 package binlog
 
 import (

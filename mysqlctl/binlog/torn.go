@@ -1,3 +1,5 @@
+// This file cuts a partly written event off the end of a log.
+
 package binlog
 
 import (

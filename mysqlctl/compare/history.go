@@ -1,3 +1,5 @@
+// This file finds the period columns with which the history of a system-versioned table is compared.
+
 package compare
 
 import (

@@ -1,3 +1,5 @@
+// This file has the sessions that learn the GTID of their own commit, which barriers need.
+
 package conn
 
 import (

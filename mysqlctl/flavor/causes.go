@@ -1,3 +1,5 @@
+// This file recognizes the cause of a failed start, a receiver error or an applier error.
+
 package flavor
 
 import (

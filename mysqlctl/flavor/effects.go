@@ -1,3 +1,5 @@
+// This file tells from a statement's text what it changes, which statements conflict, and which must not be killed.
+
 package flavor
 
 import (

@@ -1,3 +1,5 @@
+// This file parses global variables and the columns of the replica status that all flavors share.
+
 package flavor
 
 import (

@@ -1,3 +1,5 @@
+// This file stores, prints and parses MariaDB's domain-server-number GTIDs.
+
 package gtid
 
 import (

@@ -1,3 +1,5 @@
+// This file keeps the files that record how far the stored log is synced.
+
 package logstore
 
 import (

@@ -1,3 +1,5 @@
+// This file detects a killed mysqld early, while its memory is still being freed.
+
 package process
 
 import (

@@ -1,3 +1,5 @@
+// This file repeats a session's login without its client.
+
 package auth
 
 import (

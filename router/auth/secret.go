@@ -1,3 +1,5 @@
+// This file computes and recognizes the responses of the password plugins.
+
 package auth
 
 import (

@@ -1,3 +1,5 @@
+// This file runs the steps of a switchover on the proxy, and decides when the proxy stops holding transactions.
+
 package link
 
 import (

@@ -1,3 +1,5 @@
+// This file decides whether a command may go to the server now, and waits until it may.
+
 package proxy
 
 import (

@@ -1,3 +1,6 @@
+// This file chooses the sessions to inspect before a switchover, and asks an agent about their locks and user
+// variables.
+
 package proxy
 
 import (

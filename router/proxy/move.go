@@ -1,3 +1,5 @@
+// This file moves one session to another server.
+
 package proxy
 
 import (

@@ -1,3 +1,5 @@
+// This file moves idle sessions in the background, and interrupts statements on a replaced primary.
+
 package proxy
 
 import (

@@ -1,3 +1,5 @@
+// This file logs active sessions in on the next primary before a switchover pauses them.
+
 package proxy
 
 import (

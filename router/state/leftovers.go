@@ -1,3 +1,5 @@
+// This file tracks what the last statement has left behind: warnings, row counts and LAST_INSERT_ID().
+
 package state
 
 import (

@@ -1,3 +1,5 @@
+// This file has the lock on the log's files, which detects a hung disk and times out.
+
 package agentlog
 
 import (

@@ -1,3 +1,5 @@
+// This file recovers the log after a write error or a full disk.
+
 package agentlog
 
 import (

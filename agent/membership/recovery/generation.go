@@ -1,3 +1,5 @@
+// This file learns of recoveries that this node has missed, and deals with lost hosts that return.
+
 package recovery
 
 import (

@@ -1,3 +1,5 @@
+// This file checks whether `ha recover` is safe, and describes its plan and the possible data loss.
+
 package recovery
 
 import (

@@ -1,3 +1,6 @@
+// This file runs the periodic checks for stuck statements, the error log, missing authentication plugins and a refused
+// account.
+
 package observer
 
 import (

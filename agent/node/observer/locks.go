@@ -1,3 +1,5 @@
+// This file reports sessions whose global lock keeps the primary's clients waiting.
+
 package observer
 
 import (

@@ -1,3 +1,5 @@
+// This file tracks a replica's progress in receiving one large transaction.
+
 package observer
 
 import (

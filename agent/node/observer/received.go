@@ -1,3 +1,5 @@
+// This file remembers what an acker has received, so that a failover notices a relay log that was discarded by hand.
+
 package observer
 
 import (

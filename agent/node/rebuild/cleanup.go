@@ -1,3 +1,6 @@
+// This file deletes the leftovers of rebuilds and old data. It also reports the size of the data, the free space and
+// what would prevent a rebuild.
+
 package rebuild
 
 import (

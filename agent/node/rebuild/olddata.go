@@ -1,3 +1,5 @@
+// This file decides whether replaced data must be kept although the GTID sets are equal.
+
 package rebuild
 
 import (

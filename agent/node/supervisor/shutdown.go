@@ -1,3 +1,6 @@
+// This file detects a shutdown that someone else has requested, and kills a stopping primary before it confirms
+// unacknowledged commits.
+
 package supervisor
 
 import (

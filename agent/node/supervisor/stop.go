@@ -1,3 +1,5 @@
+// This file shuts mysqld down on request and keeps it down, also across restarts of the agent.
+
 package supervisor
 
 import (

@@ -1,3 +1,5 @@
+// This file handles the period columns and old row versions of system-versioned tables.
+
 package tablecopy
 
 import "slices"

@@ -1,3 +1,5 @@
+// This file gives unfinished copies temporary names, renames them together, and drops those of a killed restore.
+
 package tablecopy
 
 import (

@@ -1,3 +1,5 @@
+// This file records each sealed node's position, and explains why the new primary was preferred.
+
 package explain
 
 import (

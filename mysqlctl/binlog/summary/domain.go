@@ -1,3 +1,5 @@
+// This file unpacks MariaDB's compressed events.
+
 package summary
 
 import (

@@ -1,3 +1,5 @@
+// This file collects the GTIDs of a log as ranges.
+
 package summary
 
 import (

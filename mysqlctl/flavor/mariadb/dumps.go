@@ -1,3 +1,5 @@
+// This file finds which replica a binlog dump thread serves, and whether that replica acknowledges.
+
 package mariadb
 
 import (

@@ -1,3 +1,5 @@
+// This file logs a statement without effect under a GTID that is only in gtid_slave_pos.
+
 package mariadb
 
 import (

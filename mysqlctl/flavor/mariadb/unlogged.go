@@ -1,3 +1,5 @@
+// This file recognizes dumps that are being loaded with sql_log_bin=0.
+
 package mariadb
 
 import (
