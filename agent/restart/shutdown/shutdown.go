@@ -1,6 +1,6 @@
 // Package shutdown prepares mysqld for a shutdown of its host. It asks the agent to do so, and acts on mysqld directly
-// if the agent does not answer. It runs in the process of `ha step-down`; the agent's side is in
-// agent/restart/stepdown.go.
+// if the agent does not answer. It implements `ha step-down`, whose request agent/restart/stepdown.go serves. The
+// agent also uses [KillPrimary] when its node is excluded from the cluster.
 package shutdown
 
 import (
