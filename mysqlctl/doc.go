@@ -1,6 +1,7 @@
 // Package mysqlctl inspects and controls one mysqld. It knows the steps of each operation on the server and their
 // order, and detects the server's problems. It makes no decisions for the cluster: raftfsm decides that an
-// operation is needed, and agent/node calls it. Start at server.go, and then at the files of your subject:
+// operation is needed, and agent/node calls it. Start at server.go, which lists the parts of a [Server], such as
+// [Replica] and [Binlogs], and then at the files of your subject:
 //
 //	account*     replication accounts, and a new cluster's first accounts
 //	binlog_*     the server's binary logs: location, purge, replay and truncation

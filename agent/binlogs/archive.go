@@ -29,6 +29,7 @@ import (
 	"ha/raftfsm"
 )
 
+// Archiver is the component that archives the binary logs.
 type Archiver struct {
 	*component.Env
 	archive  *archive.Archive

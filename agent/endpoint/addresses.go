@@ -10,6 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
+// Addresses is the component that runs the operator's commands to point addresses at the primary.
 type Addresses struct {
 	*component.Env
 	component.Defaults

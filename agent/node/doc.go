@@ -6,6 +6,7 @@
 // What an agent does without an order is in the packages below this one, which node.go wires together. Each owns its
 // locks and imports only those listed before it:
 //
+//	mysqld      declares the parts of the server that a node uses
 //	lease       stores the lease and the token of the last order
 //	supervisor  starts, restarts, stops and kills mysqld
 //	fence       stops writes when the lease ends

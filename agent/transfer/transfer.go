@@ -30,6 +30,7 @@ func New(env *component.Env, s raftfsm.State) *Service {
 	return svc
 }
 
+// Service serves backups and copies of this server, and fetches copies for its own rebuilds.
 type Service struct {
 	*component.Env
 	component.Defaults
