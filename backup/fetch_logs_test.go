@@ -14,6 +14,7 @@ import (
 	"ha/backup/archive"
 	"ha/internal/coded"
 	"ha/internal/crypt"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -34,7 +35,7 @@ func encryptedArchive(t *testing.T, to crypt.Recipients) (dir string, after []gt
 	for range 4 {
 		n.Exec("INSERT INTO app.t (v) VALUES ('row')")
 		set := n.MustStatus().Executed
-		mysqltest.Eventually(t, 30*time.Second, "another piece", func() bool {
+		polltest.Eventually(t, 30*time.Second, "another piece", func() bool {
 			reach, err := a.Reach(ctx)
 			return err == nil && reach.End.Equal(set)
 		})

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -93,7 +94,7 @@ func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	})
 	s.Cleanup(thaw)
 	for _, kind := range kinds {
-		mysqltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" stands", func() bool { return mysqltest.AllStopped(h.PIDs(kind)...) })
+		polltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" stands", func() bool { return mysqltest.AllStopped(h.PIDs(kind)...) })
 	}
 	return thaw
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -43,7 +44,7 @@ func byHand(t *testing.T, n *mysqltest.Node, more ...string) (kill func()) {
 	go func() { _ = mysqld.Wait(); close(ended) }()
 	kill = func() { _ = mysqld.Process.Kill(); <-ended }
 	t.Cleanup(kill)
-	mysqltest.Eventually(t, time.Minute, "mysqld answers", func() bool { return n.Root.Ping() == nil })
+	polltest.Eventually(t, time.Minute, "mysqld answers", func() bool { return n.Root.Ping() == nil })
 	return kill
 }
 
@@ -55,7 +56,7 @@ func waitsForAck(t *testing.T, n *mysqltest.Node) gtid.Set {
 		"SET GLOBAL rpl_semi_sync_source_timeout = 4294967295", "SET GLOBAL rpl_semi_sync_source_enabled = ON")
 	before := gtid.MustParse(n.Value("SELECT @@global.gtid_executed"))
 	go func() { _, _ = n.Root.Exec("INSERT INTO app.t VALUES (1)") }()
-	mysqltest.Eventually(t, time.Minute, "the commit waits", func() bool {
+	polltest.Eventually(t, time.Minute, "the commit waits", func() bool {
 		return n.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE 'Waiting for semi-sync ACK%'") == "1"
 	})
 	return before

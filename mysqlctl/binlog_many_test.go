@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -77,7 +78,7 @@ func TestManyLogs(t *testing.T) {
 	forget(t, a)
 	began = time.Now()
 	must(t, b.Replica.Follow(ctx, a.Source(), false))
-	mysqltest.Eventually(t, 2*time.Minute, "the replica attaches", func() bool {
+	polltest.Eventually(t, 2*time.Minute, "the replica attaches", func() bool {
 		time.Sleep(100 * time.Millisecond)
 		return b.MustStatus().Executed.Contains(end)
 	})

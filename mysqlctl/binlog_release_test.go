@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -45,10 +46,10 @@ func TestReleasedReplicaReplicates(t *testing.T) {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 			must(t, cmd.Start())
 			t.Cleanup(func() { _ = cmd.Process.Kill() })
-			mysqltest.Eventually(t, time.Minute, "mysqld answers", func() bool { return r.Root.Ping() == nil })
+			polltest.Eventually(t, time.Minute, "mysqld answers", func() bool { return r.Root.Ping() == nil })
 			r.Exec("START SLAVE")
 			must(t, p.Insert(ctx, "without ha"))
-			mysqltest.Eventually(t, enough, "the rows arrive", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
+			polltest.Eventually(t, enough, "the rows arrive", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
 			must(t, cmd.Process.Signal(syscall.SIGTERM))
 			must(t, cmd.Wait())
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
@@ -39,7 +40,7 @@ func stall(t *testing.T, n *mysqltest.Node) gtid.Set {
 // loggedBeyond waits until a server has logged count transactions that are not in keep.
 func loggedBeyond(t *testing.T, n *mysqltest.Node, keep gtid.Set, count uint64) {
 	t.Helper()
-	mysqltest.Eventually(t, enough, "the commits are logged", func() bool {
+	polltest.Eventually(t, enough, "the commits are logged", func() bool {
 		set, _, err := binlog.ReadEnd(lastBinlog(t, n))
 		return err == nil && set.Beyond(keep).Count() == count
 	})
@@ -140,7 +141,7 @@ func TestRollbackKeepsReleasedCommit(t *testing.T) {
 	keep := stall(t, n)
 	released := n.InsertWaiting("released")
 	var id string
-	mysqltest.Eventually(t, enough, "the commit waits", func() bool {
+	polltest.Eventually(t, enough, "the commit waits", func() bool {
 		id = n.Value("SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync%'")
 		return id != "0"
 	})
@@ -166,7 +167,7 @@ func TestRollbackRefusedByServer(t *testing.T) {
 	before := stall(t, n)
 	n.Exec("SET GLOBAL binlog_commit_wait_count = 2, binlog_commit_wait_usec = 30000000")
 	go func() { _ = n.Insert(ctx, "kept") }()
-	mysqltest.Eventually(t, enough, "the first commit is queued", func() bool {
+	polltest.Eventually(t, enough, "the first commit is queued", func() bool {
 		return n.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'Commit' AND TIME_MS > 500") == "1"
 	})
 	go func() { _, _ = n.Root.ExecContext(ctx, "INSERT INTO app.m VALUES (1)") }()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -86,7 +87,7 @@ func (x *pair) crash(t *testing.T, transactions int, wait func(p *mysqltest.Node
 	must(t, err)
 	want := transactionsIn(t, x.p) + transactions
 	wait(x.p)
-	mysqltest.Eventually(t, enough, "all is in the log", func() bool { return transactionsIn(t, x.p) == want })
+	polltest.Eventually(t, enough, "all is in the log", func() bool { return transactionsIn(t, x.p) == want })
 	must(t, x.p.Kill(ctx))
 }
 
@@ -193,7 +194,7 @@ func TestTruncateAndRejoin(t *testing.T) {
 			for range n {
 				go func() { _ = p.Insert(context.Background(), "one of many") }()
 			}
-			mysqltest.Eventually(t, time.Minute, fmt.Sprint(n, " wait"), func() bool { return p.MustStatus().Waiting == n })
+			polltest.Eventually(t, time.Minute, fmt.Sprint(n, " wait"), func() bool { return p.MustStatus().Waiting == n })
 		}
 	}
 	rows := func(n int) string {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/mysqlctl/process"
@@ -34,7 +35,7 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 			ended <- err
 		}()
 	}
-	mysqltest.Eventually(t, enough, "two are busy", func() bool {
+	polltest.Eventually(t, enough, "two are busy", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'") == "2"
 	})
 	began := time.Now()
@@ -52,7 +53,7 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 			t.Errorf("idle client %d goes on", i)
 		}
 	}
-	mysqltest.Eventually(t, enough, "their sessions are gone", func() bool {
+	polltest.Eventually(t, enough, "their sessions are gone", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_USER = 'app'") == "0"
 	})
 	if r := nodes[1].MustStatus().Replica; r.IOState != "Yes" || len(p.MustStatus().DumpThreads) != 1 {
@@ -115,7 +116,7 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 		t.Errorf("started within %s", took)
 	}
 	<-slowed
-	mysqltest.Eventually(t, 30*time.Second, "an idle server counts as idle", func() bool {
+	polltest.Eventually(t, 30*time.Second, "an idle server counts as idle", func() bool {
 		before := process.ReadUsage(n.Process.PID())
 		time.Sleep(2 * time.Second)
 		return !process.ReadUsage(n.Process.PID()).Busy(before, 2*time.Second)

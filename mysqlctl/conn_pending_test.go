@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/mysqltest"
@@ -25,7 +26,7 @@ func TestAbandonedStatement(t *testing.T) {
 	_, err = locker.ExecContext(ctx, "LOCK TABLES app.t READ")
 	must(t, err)
 	must(t, p.Insert(ctx, "two"))
-	mysqltest.Eventually(t, 10*time.Second, "the worker waits", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the worker waits", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'") == "1"
 	})
 	mustBe(t, r.Replica.DiscardReceived(mysqltest.Ctx(t, time.Second)), mysqlctl.ErrAbandoned)
@@ -43,7 +44,7 @@ func TestAbandonedStatement(t *testing.T) {
 		_, err = s.Replica.SealReplica(mysqltest.Ctx(t, 5*time.Second))
 		must(t, err)
 	}
-	mysqltest.Eventually(t, 10*time.Second, "it is reported", func() bool {
+	polltest.Eventually(t, 10*time.Second, "it is reported", func() bool {
 		found := r.Connections.StuckStatements(ctx)
 		return len(found) == 1 && strings.Contains(found[0].Text, "SQL_THREAD")
 	})
@@ -66,7 +67,7 @@ func TestStartReplicaIsNotKilled(t *testing.T) {
 	must(t, p.Insert(ctx, "one"))
 	mysqltest.CaughtUp(t, p, r)
 	running := func(what, condition, count string) {
-		mysqltest.Eventually(t, 10*time.Second, what, func() bool {
+		polltest.Eventually(t, 10*time.Second, what, func() bool {
 			return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE "+condition) == count
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -32,7 +33,7 @@ func TestInterruptedStartDoesNotHangTheServer(t *testing.T) {
 			defer close(followed)
 			_ = r.Replica.Follow(following, p.Source(), false)
 		}()
-		mysqltest.Eventually(t, 20*time.Second, "the applier starts", func() bool {
+		polltest.Eventually(t, 20*time.Second, "the applier starts", func() bool {
 			select {
 			case <-followed:
 				return true

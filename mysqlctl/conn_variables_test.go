@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
@@ -47,5 +48,5 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 		t.Errorf("after a fence that failed: super_read_only %v, %d wait", st.SuperReadOnly, st.Waiting)
 	}
 	within(t, unblocked, "let it go", func() { must(t, p.Primary.ConfigureSource(ctx, 0)) })
-	mysqltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
+	polltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/mysqltest"
@@ -84,7 +85,7 @@ func TestCloneCanBeCancelled(t *testing.T) {
 		t.Error("the clone still runs")
 	}
 	must(t, os.RemoveAll(target))
-	mysqltest.Eventually(t, enough, "the donor has seen it too", func() bool {
+	polltest.Eventually(t, enough, "the donor has seen it too", func() bool {
 		return donor.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_COMMAND = 'clone'") == "0"
 	})
 	must(t, r.Cloner.Clone(long, donor.Source(), target, 0, nil))

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -105,7 +106,7 @@ func TestExternalSource(t *testing.T) {
 		}
 		must(t, f.OpenWrites(ctx))
 		for who, write := range writes {
-			mysqltest.Eventually(t, 10*time.Second, who+" writes again", func() bool { return write() == nil })
+			polltest.Eventually(t, 10*time.Second, who+" writes again", func() bool { return write() == nil })
 		}
 	})
 
@@ -132,7 +133,7 @@ func TestRepairGTIDs(t *testing.T) {
 	r.Exec("STOP SLAVE", "RESET MASTER", "CHANGE MASTER TO MASTER_USE_GTID = no", "START SLAVE")
 	must(t, p.Insert(ctx, "b"))
 	copied := p.MustStatus().Executed
-	mysqltest.Eventually(t, enough, "the row arrives", func() bool { return r.Value("SELECT COUNT(*) FROM app.t") == "3" })
+	polltest.Eventually(t, enough, "the row arrives", func() bool { return r.Value("SELECT COUNT(*) FROM app.t") == "3" })
 	r.Exec("STOP SLAVE", "SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 	must(t, p.Insert(ctx, "not replicated yet"))
 	if plan, err := r.Replica.PlanGTIDRepair(ctx, f); !plan.Needed || !plan.DropsLog || err != nil {
@@ -181,7 +182,7 @@ func galeraNode(t *testing.T, n *mysqltest.Node, provider, peers string) *exec.C
 			t.Log(n.Log())
 		}
 	})
-	mysqltest.Eventually(t, time.Minute, "the node answers", func() bool { return n.Root.Ping() == nil })
+	polltest.Eventually(t, time.Minute, "the node answers", func() bool { return n.Root.Ping() == nil })
 	return mysqld
 }
 
@@ -208,15 +209,15 @@ func TestGalera(t *testing.T) {
 			return errors.Is(err, mysqlctl.ErrGaleraPeers) && strings.Contains(err.Error(), why)
 		}
 	}
-	mysqltest.Eventually(t, enough, "two nodes are refused", refused("wsrep_cluster_size is 2"))
+	polltest.Eventually(t, enough, "two nodes are refused", refused("wsrep_cluster_size is 2"))
 
 	must(t, peer.Process.Signal(syscall.SIGSTOP))
-	mysqltest.Eventually(t, time.Minute, "a node that is cut off is refused", refused("wsrep_cluster_status is non-Primary"))
+	polltest.Eventually(t, time.Minute, "a node that is cut off is refused", refused("wsrep_cluster_status is non-Primary"))
 	must(t, peer.Process.Signal(syscall.SIGCONT))
-	mysqltest.Eventually(t, time.Minute, "the peer is back", refused("wsrep_cluster_size is 2"))
+	polltest.Eventually(t, time.Minute, "the peer is back", refused("wsrep_cluster_size is 2"))
 
 	must(t, peer.Process.Signal(syscall.SIGTERM))
-	mysqltest.Eventually(t, time.Minute, "the last node is accepted", func() bool { return f.CheckAlone(ctx) == nil })
+	polltest.Eventually(t, time.Minute, "the last node is accepted", func() bool { return f.CheckAlone(ctx) == nil })
 	must(t, f.CloseWrites(ctx))
 	if err := first.Insert(ctx, "x"); err == nil {
 		t.Error("the closed node accepts a write")

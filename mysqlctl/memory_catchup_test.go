@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -37,7 +38,7 @@ func TestRefillAtALostCommitIsGivenUp(t *testing.T) {
 		t.Fatalf("given up before any later commit: %s", why)
 	}
 	must(t, p.Insert(ctx, "after the failover"))
-	mysqltest.Eventually(t, enough, "the tables are to be read again", func() bool {
+	polltest.Eventually(t, enough, "the tables are to be read again", func() bool {
 		r.MustStatus()
 		return strings.Contains(r.Tables.UnfilledReason(), "newer than the tables' rows")
 	})

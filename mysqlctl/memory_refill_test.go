@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -72,7 +73,7 @@ func TestRefillOfACopy(t *testing.T) {
 	n.Tables.RefillNext(&fill)
 	must(t, n.Start(ctx))
 	p.Exec("UPDATE app.m SET id = 3", "UPDATE other.m SET id = 3")
-	mysqltest.Eventually(t, 10*time.Second, "the copy has all of it", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the copy has all of it", func() bool {
 		must(t, n.Replica.Follow(ctx, p.Source(), false))
 		return n.MustStatus().Executed.Equal(p.MustStatus().Executed)
 	})
@@ -122,7 +123,7 @@ func TestRefill(t *testing.T) {
 		t.Errorf("not refilled: %s\n%s", why, r.Log())
 	}
 	p.Exec("INSERT INTO app.since VALUES (2)", "UPDATE later.m SET id = 2")
-	mysqltest.Eventually(t, 20*time.Second, "the replica follows without leaving out anything", func() bool {
+	polltest.Eventually(t, 20*time.Second, "the replica follows without leaving out anything", func() bool {
 		must(t, r.Replica.Follow(ctx, p.Source(), false))
 		st := r.MustStatus()
 		if len(refillProblems(st)) > 0 || st.Replica.SQLError.Number != 0 {
@@ -133,7 +134,7 @@ func TestRefill(t *testing.T) {
 	time.Sleep(200 * time.Millisecond) // written to since
 	stop()
 	must(t, <-written)
-	mysqltest.Eventually(t, time.Minute, "all is applied", func() bool {
+	polltest.Eventually(t, time.Minute, "all is applied", func() bool {
 		st := r.MustStatus()
 		if st.Replica.SQLError.Number != 0 {
 			t.Fatalf("applier: %v", r.Replica.WorkerError(ctx, st.Replica.SQLError))

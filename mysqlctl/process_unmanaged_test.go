@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -21,7 +22,7 @@ func TestUnmanagedMysqld(t *testing.T) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(t, cmd.Start())
 	go cmd.Wait()
-	mysqltest.Eventually(t, enough*3, "it is found", func() bool {
+	polltest.Eventually(t, enough*3, "it is found", func() bool {
 		found, _ := n.Adopt(ctx)
 		return found
 	})
@@ -54,7 +55,7 @@ func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		must(t, cmd.Start())
 		go cmd.Wait()
-		mysqltest.Eventually(t, enough*3, "it is adopted", func() bool {
+		polltest.Eventually(t, enough*3, "it is adopted", func() bool {
 			found, err := n.Adopt(ctx)
 			return found && err == nil
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -61,7 +62,7 @@ func TestFollowLeavesTheWrongServer(t *testing.T) {
 	for _, n := range []*mysqltest.Node{nodes[1], p} {
 		reached.Store(n)
 		must(t, r.Replica.Follow(mysqltest.Ctx(t, time.Minute), src, false))
-		mysqltest.Eventually(t, 20*time.Second, "the replica receives from "+n.Config.Host, func() bool {
+		polltest.Eventually(t, 20*time.Second, "the replica receives from "+n.Config.Host, func() bool {
 			return r.MustStatus().Replica.SourceUUID == n.MustStatus().ServerUUID
 		})
 	}
@@ -132,11 +133,11 @@ func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 	defer watch(t, b)()
 	must(t, b.Replica.Follow(ctx, link, false))
 	end := a.MustStatus().Executed
-	mysqltest.Eventually(t, 30*time.Second, "the replica attaches", func() bool {
+	polltest.Eventually(t, 30*time.Second, "the replica attaches", func() bool {
 		time.Sleep(100 * time.Millisecond)
 		return b.MustStatus().Executed.Contains(end)
 	})
-	mysqltest.Eventually(t, 5*time.Second, "a dead source is noticed as soon as ever", func() bool {
+	polltest.Eventually(t, 5*time.Second, "a dead source is noticed as soon as ever", func() bool {
 		return b.MustStatus().Replica != nil && b.Value("SELECT @@global.replica_net_timeout") == "4"
 	})
 }

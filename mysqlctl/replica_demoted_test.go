@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -16,7 +17,7 @@ func TestFollowOfADeposedPrimary(t *testing.T) {
 	p.Exec("CREATE TABLE app.handed (i INT PRIMARY KEY AUTO_INCREMENT)")
 	for range 2 {
 		must(t, p.Primary.Fence(ctx))
-		mysqltest.Eventually(t, enough, "caught up", func() bool { return q.MustStatus().Executed.Contains(p.MustStatus().Executed) })
+		polltest.Eventually(t, enough, "caught up", func() bool { return q.MustStatus().Executed.Contains(p.MustStatus().Executed) })
 		_, err := q.Replica.SealReplica(ctx)
 		must(t, err)
 		must(t, q.Primary.ConfigureSource(ctx, 1))
@@ -35,7 +36,7 @@ func TestFollowOfADeposedPrimary(t *testing.T) {
 			t.Errorf("first ack after %s, answer of the old primary after %s", acked, answered)
 		}
 		must(t, <-done)
-		mysqltest.Eventually(t, enough, "applied", func() bool {
+		polltest.Eventually(t, enough, "applied", func() bool {
 			return p.Value("SELECT COUNT(*) FROM app.handed") == q.Value("SELECT COUNT(*) FROM app.handed")
 		})
 		if st := p.MustStatus(); st.Source.Enabled || st.Replica.SQLState != "Yes" {

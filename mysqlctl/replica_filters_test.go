@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -20,7 +21,7 @@ func TestFiltersAreReported(t *testing.T) {
 	want := []string{"HA-BINLOG-ERROR", "HA-BINLOG-FILTER", "HA-EXEC-MODE", "HA-FILTER", "HA-SKIP-ERRORS"}
 	want = mysqltest.ByFlavor(t, want, want[1:]) // MariaDB has no binlog_error_action
 	var codes []string
-	mysqltest.Eventually(t, 30*time.Second, "all are reported", func() bool {
+	polltest.Eventually(t, 30*time.Second, "all are reported", func() bool {
 		codes = nil
 		for _, p := range n.MustStatus().Problems {
 			codes = append(codes, p.Code)

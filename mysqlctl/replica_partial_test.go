@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -42,7 +43,7 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set, source m
 	must(t, r.Replica.Follow(ctx, source, true))
 	before = p.MustStatus().Executed
 	p.Exec("UPDATE app.big SET v = CONCAT('updated', v)")
-	mysqltest.Eventually(t, enough, "the start of the transaction arrives", func() bool {
+	polltest.Eventually(t, enough, "the start of the transaction arrives", func() bool {
 		files, _ := filepath.Glob(filepath.Join(r.Config.DataDir, "relay-bin.0*"))
 		return slices.ContainsFunc(files, func(name string) bool {
 			events, _ := os.ReadFile(name)

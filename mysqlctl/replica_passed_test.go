@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -38,7 +39,7 @@ func TestLastTransactionChangesNothing(t *testing.T) {
 	}
 	for i, r := range nodes[2:] {
 		must(t, r.Replica.Follow(ctx, next.Source(), false))
-		mysqltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == next.Rows(allRows) })
+		polltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == next.Rows(allRows) })
 		if has := r.MustStatus().Executed; !has.Contains(floor) {
 			t.Errorf("replica %d lacks %s", i, floor.Beyond(has))
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -71,7 +72,7 @@ func TestDumpThreadsNameTheirReplicas(t *testing.T) {
 		must(t, other.Replica.SetReplicaAck(ctx, false))
 		want := []string{acker.MustStatus().ServerUUID + " true", other.MustStatus().ServerUUID + " false"}
 		slices.Sort(want)
-		mysqltest.Eventually(t, enough, strings.Join(want, ", "), func() bool {
+		polltest.Eventually(t, enough, strings.Join(want, ", "), func() bool {
 			var got []string
 			for _, d := range p.MustStatus().DumpThreads {
 				got = append(got, fmt.Sprint(d.ReplicaUUID, " ", d.SemiSync))
@@ -133,7 +134,7 @@ func TestImportedPositionIsNotExecuted(t *testing.T) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	p.Exec("SET GLOBAL gtid_slave_pos = '0-7-5000,3-7-20'")
 	must(t, p.Insert(ctx, "imported"))
-	mysqltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
+	polltest.Eventually(t, enough, "the replica has the row", func() bool { return r.Rows(allRows) == p.Rows(allRows) })
 	if lacks := p.MustStatus().Executed.Beyond(r.MustStatus().Executed); !lacks.IsEmpty() {
 		t.Fatalf("a replica that has every row lacks %s", lacks)
 	}
@@ -212,7 +213,7 @@ func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
 		p.Exec(fmt.Sprintf("SET STATEMENT gtid_domain_id = 1 FOR INSERT INTO app.other VALUES (%d)", i))
 	}
 	must(t, p.Insert(ctx, "last"))
-	mysqltest.Eventually(t, enough, "the other domain is applied", func() bool { return r.Value("SELECT COUNT(*) FROM app.other") == "2" })
+	polltest.Eventually(t, enough, "the other domain is applied", func() bool { return r.Value("SELECT COUNT(*) FROM app.other") == "2" })
 	must(t, r.Kill(ctx))
 	must(t, r.Start(ctx))
 	_, err = r.Replica.Drain(ctx)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
@@ -162,7 +163,7 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	must(t, r.Kill(ctx))
 	must(t, r.Start(ctx))
 	r.Exec("START REPLICA SQL_THREAD")
-	mysqltest.Eventually(t, enough, "applier at the end", func() bool {
+	polltest.Eventually(t, enough, "applier at the end", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE '% has read all%'") == "1"
 	})
 	within(t, 5*time.Second, "stop the applier", func() { must(t, r.Replica.StopApplier(ctx)) })
@@ -266,7 +267,7 @@ func TestDiscardReceivedDropsWhatIsNotApplied(t *testing.T) {
 	before := r.MustStatus().Executed
 	must(t, p.Insert(ctx, "surplus"))
 	want := p.MustStatus().Executed
-	mysqltest.Eventually(t, enough, "received", func() bool { return r.MustStatus().Received.Contains(want.Minus(before)) })
+	polltest.Eventually(t, enough, "received", func() bool { return r.MustStatus().Received.Contains(want.Minus(before)) })
 	must(t, r.Replica.DiscardReceived(ctx))
 	must(t, r.Replica.DiscardReceived(ctx))
 	pos, err := r.Replica.Position(ctx)
@@ -356,7 +357,7 @@ func TestPromoteAndDemote(t *testing.T) {
 	a, b, c := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	stop := load(t, a, 2)
-	mysqltest.Eventually(t, enough, "load", func() bool { return a.Value("SELECT COUNT(*) > 20 FROM app.t") == "1" })
+	polltest.Eventually(t, enough, "load", func() bool { return a.Value("SELECT COUNT(*) > 20 FROM app.t") == "1" })
 	start := time.Now()
 	must(t, a.Primary.Fence(ctx))
 	pos, err := b.Replica.SealReplica(ctx)
@@ -430,7 +431,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 		t.Errorf("still attached: %+v", st.DumpThreads)
 	}
 	answer := p.InsertWaiting("nobody acknowledges")
-	mysqltest.Eventually(t, enough, "the replica is refused", func() bool {
+	polltest.Eventually(t, enough, "the replica is refused", func() bool {
 		e := r.MustStatus().Replica.IOError
 		return e.Class() == flavor.AccountLocked
 	})
@@ -528,7 +529,7 @@ func TestRelayLogsAreShort(t *testing.T) {
 	for range 4 {
 		p.Exec(fmt.Sprintf("INSERT INTO app.big VALUES (REPEAT('x', %d))", row))
 	}
-	mysqltest.Eventually(t, enough, "all received", func() bool {
+	polltest.Eventually(t, enough, "all received", func() bool {
 		st := r.MustStatus()
 		return st.Executed.Union(st.Received).Contains(p.MustStatus().Executed)
 	})

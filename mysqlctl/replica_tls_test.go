@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -128,7 +129,7 @@ func TestSourceIsVerified(t *testing.T) {
 		t.Errorf("kept: %+v", kept)
 	}
 	must(t, r.Replica.SaveTrust(right)) // with the new certificates the receiver reconnects by itself
-	mysqltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
 		c, err := r.Replica.Channel(ctx)
 		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)
 	})

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -19,7 +20,7 @@ func TestBarrierReceivedBeforeAcknowledging(t *testing.T) {
 	before := p.MustStatus().Executed
 	done := make(chan error, 1)
 	go func() { done <- p.Primary.Barrier(mysqltest.Ctx(t, 15*time.Second), 1, 1) }()
-	mysqltest.Eventually(t, 10*time.Second, "the replica has the barrier", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the replica has the barrier", func() bool {
 		pos, err := r.Replica.Position(ctx)
 		return err == nil && !before.Contains(pos.All())
 	})

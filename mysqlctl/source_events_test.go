@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -142,7 +143,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 	}
 	logs, err := r.Binlogs.List()
 	must(t, err)
-	mysqltest.Eventually(t, enough, "the old logs are purged", func() bool { // MariaDB keeps a log until its next checkpoint
+	polltest.Eventually(t, enough, "the old logs are purged", func() bool { // MariaDB keeps a log until its next checkpoint
 		err := r.Binlogs.PurgeTo(ctx, logs[len(logs)-1].Name)
 		left, _ := r.Binlogs.List()
 		return err == nil && len(left) == 1
@@ -178,7 +179,7 @@ func TestEventsDoNotWriteWhileReadOnly(t *testing.T) {
 	runs := func() {
 		t.Helper()
 		before := ticks()
-		mysqltest.Eventually(t, enough, "the event runs", func() bool { return ticks() != before })
+		polltest.Eventually(t, enough, "the event runs", func() bool { return ticks() != before })
 	}
 	rests := func(when string) {
 		t.Helper()

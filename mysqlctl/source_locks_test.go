@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/internal/wait"
 	"ha/mysqlctl/mysqltest"
 )
@@ -65,7 +66,7 @@ func TestKillReadLocks(t *testing.T) {
 			}
 			if c.running != "" {
 				reader.Go(func() { _, _ = conn.ExecContext(ctx, c.running) })
-				mysqltest.Eventually(t, enough, "the statement runs", func() bool {
+				polltest.Eventually(t, enough, "the statement runs", func() bool {
 					return p.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND ID = "+id) == "1"
 				})
 			}

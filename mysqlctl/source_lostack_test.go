@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -38,11 +39,11 @@ func TestLostAcknowledgementIsRepeated(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	must(t, r.Replica.SetReplicaAck(ctx, true))
-	mysqltest.Eventually(t, enough, "the replica is connected", func() bool { // Status would already release the commits
+	polltest.Eventually(t, enough, "the replica is connected", func() bool { // Status would already release the commits
 		return p.Value("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'Rpl_semi_sync_master_clients'") == "1"
 	})
 	r.Freeze()
-	mysqltest.Eventually(t, enough, "only the third commit waits", func() bool { return p.MustStatus().Waiting == 1 })
+	polltest.Eventually(t, enough, "only the third commit waits", func() bool { return p.MustStatus().Waiting == 1 })
 	must(t, <-first)
 	must(t, <-second)
 	stillWait(1)

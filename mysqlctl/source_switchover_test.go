@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -41,7 +42,7 @@ func TestWaitExecutedWaitsForTheCommit(t *testing.T) {
 	before := p.MustStatus().Executed
 	must(t, replica.Primary.ConfigureSource(ctx, 1))
 	must(t, p.Insert(ctx, "one"))
-	mysqltest.Eventually(t, enough, "the applier's commit waits", func() bool {
+	polltest.Eventually(t, enough, "the applier's commit waits", func() bool {
 		return replica.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'") != "0"
 	})
 	set := p.MustStatus().Executed
@@ -99,7 +100,7 @@ func TestReadersAreNotWaitingCommits(t *testing.T) {
 			}
 		})
 	}
-	mysqltest.Eventually(t, enough, "readers in that state", func() bool {
+	polltest.Eventually(t, enough, "readers in that state", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'waiting for handler commit'") != "0"
 	})
 	for range 30 {
@@ -177,7 +178,7 @@ func TestBlockers(t *testing.T) {
 				}
 			}()
 			if tc.hang != "" {
-				mysqltest.Eventually(t, enough, "it runs", func() bool {
+				polltest.Eventually(t, enough, "it runs", func() bool {
 					return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE IN ('User sleep', 'Waiting for table metadata lock')") == "1"
 				})
 			}
@@ -211,7 +212,7 @@ func TestBlockers(t *testing.T) {
 			}
 			p.Exec("KILL " + id) // its locks go with it
 			<-hung
-			mysqltest.Eventually(t, enough, "writes work", func() bool { return p.Insert(ctx, "after "+tc.name) == nil })
+			polltest.Eventually(t, enough, "writes work", func() bool { return p.Insert(ctx, "after "+tc.name) == nil })
 		})
 	}
 	_, err = nodes[1].Replica.SealReplica(ctx)

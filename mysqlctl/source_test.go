@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -42,22 +43,22 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	if len(st.Problems)+len(replica.Problems) > 0 {
 		t.Errorf("problems %v %v", st.Problems, replica.Problems)
 	}
-	mysqltest.Eventually(t, enough, "heartbeats", func() bool {
+	polltest.Eventually(t, enough, "heartbeats", func() bool {
 		age := nodes[1].MustStatus().Replica.HeartbeatAge
 		return age >= 0 && age < 500*time.Millisecond
 	})
 	nodes[1].Freeze()
-	mysqltest.Eventually(t, enough, "the replica's silence", func() bool { return p.MustStatus().Source.Clients == 1 })
+	polltest.Eventually(t, enough, "the replica's silence", func() bool { return p.MustStatus().Source.Clients == 1 })
 	nodes[1].Thaw()
 	p.Freeze()
-	mysqltest.Eventually(t, enough, "silence of the source", func() bool { return nodes[1].MustStatus().Replica.HeartbeatAge > time.Second })
+	polltest.Eventually(t, enough, "silence of the source", func() bool { return nodes[1].MustStatus().Replica.HeartbeatAge > time.Second })
 	p.Thaw()
 
 	_, err := nodes[1].Replica.SealReplica(ctx)
 	must(t, err)
 	p.InsertWaiting("one")
 	go func() { _, _ = p.Root.ExecContext(t.Context(), "FLUSH BINARY LOGS") }() // hangs, and holds locks
-	mysqltest.Eventually(t, enough, "flush hangs", func() bool {
+	polltest.Eventually(t, enough, "flush hangs", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'FLUSH BINARY%' AND PROCESSLIST_TIME > 0") == "1"
 	})
 	within(t, unblocked, "status during a hanging FLUSH", func() { st = p.MustStatus() })
@@ -110,7 +111,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	}
 	answer := p.InsertWaiting("waits")
 	behind := p.InsertWaiting("waits behind it")
-	mysqltest.Eventually(t, enough, "two wait", func() bool { return p.MustStatus().Waiting == 2 })
+	polltest.Eventually(t, enough, "two wait", func() bool { return p.MustStatus().Waiting == 2 })
 
 	t.Run("fence", func(t *testing.T) {
 		short, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
@@ -128,7 +129,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		defer endFirst()
 		first := make(chan error, 1)
 		go func() { first <- p.Primary.Fence(longer) }()
-		mysqltest.Eventually(t, enough, "the first fence waits", func() bool {
+		polltest.Eventually(t, enough, "the first fence waits", func() bool {
 			queued, err := p.Primary.FenceQueued(ctx)
 			return err == nil && queued
 		})
@@ -153,7 +154,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		}
 	})
 	t.Run("kill clients", func(t *testing.T) {
-		mysqltest.Eventually(t, enough, "the restarted receiver has its dump thread", func() bool {
+		polltest.Eventually(t, enough, "the restarted receiver has its dump thread", func() bool {
 			want := mysqlctl.DumpThread{ReplicaUUID: r.MustStatus().ServerUUID, SemiSync: r.MustStatus().ReplicaAck}
 			return slices.ContainsFunc(p.MustStatus().DumpThreads, func(d mysqlctl.DumpThread) bool {
 				return d.SemiSync == want.SemiSync && d.ReplicaUUID == want.ReplicaUUID
@@ -173,7 +174,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 		if st := p.MustStatus(); st.Waiting != 2 || len(st.DumpThreads) == 0 {
 			t.Errorf("after KillClients %d wait, dump threads %v", st.Waiting, st.DumpThreads)
 		}
-		mysqltest.Eventually(t, enough, "dump threads of earlier connections are gone", func() bool { return len(p.MustStatus().DumpThreads) == 1 })
+		polltest.Eventually(t, enough, "dump threads of earlier connections are gone", func() bool { return len(p.MustStatus().DumpThreads) == 1 })
 	})
 	// Back to k=1. The row that waits was received while the replica did not
 	// acknowledge: only a barrier lets it go.
@@ -181,7 +182,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	must(t, p.Primary.ConfigureSource(ctx, 1))
 	defer watch(t, p)()
 	must(t, p.Primary.Barrier(ctx, 7, 8))
-	mysqltest.Eventually(t, enough, "all acknowledged", func() bool { return p.MustStatus().Waiting == 0 })
+	polltest.Eventually(t, enough, "all acknowledged", func() bool { return p.MustStatus().Waiting == 0 })
 	if got := p.Value("SELECT CONCAT(epoch, ' ', token) FROM ha.barrier"); got != "7 8" {
 		t.Errorf("barrier row %q", got)
 	}
@@ -207,7 +208,7 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 	for i := range errs {
 		wg.Go(func() { errs[i] = p.Primary.Barrier(waiting, 1, uint64(i)) })
 	}
-	mysqltest.Eventually(t, enough, "four wait", func() bool { return p.MustStatus().Waiting == 4 })
+	polltest.Eventually(t, enough, "four wait", func() bool { return p.MustStatus().Waiting == 4 })
 	cancel()
 	wg.Wait()
 	var busy int
@@ -228,7 +229,7 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 	must(t, err)
 	must(t, next.Primary.KillOwnSessions(ctx))
 	must(t, next.Primary.ConfigureSource(ctx, 0)) // all go
-	mysqltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
+	polltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
 	must(t, next.Primary.Barrier(ctx, 2, 1))
 }
 
@@ -284,7 +285,7 @@ func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 	early := make(chan error, 1)
 	go func() { early <- p.Primary.Fence(context.WithoutCancel(ctx)) }()
 	pending := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super%' AND PROCESSLIST_USER = 'ha_agent'"
-	mysqltest.Eventually(t, enough, "the SET waits", func() bool { return p.Value(pending) == "1" })
+	polltest.Eventually(t, enough, "the SET waits", func() bool { return p.Value(pending) == "1" })
 	next := mysqlctl.New(p.Config, mysqltest.Logger(t))
 	defer next.Connections.Close()
 	_, err = next.Adopt(ctx)
@@ -321,7 +322,7 @@ func TestLostConnectionsAreReopened(t *testing.T) {
 		t.Fatal("no connections")
 	}
 	must(t, mysqltest.KillSessions(mysqltest.Ctx(t, enough), n.Root, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'"))
-	mysqltest.Eventually(t, enough, "all are back", func() bool {
+	polltest.Eventually(t, enough, "all are back", func() bool {
 		n.MustStatus()
 		return count() >= want
 	})
@@ -394,7 +395,7 @@ func TestStatementsPastTheirDeadlineAreGone(t *testing.T) {
 	must(t, err)
 	must(t, p.Primary.Fence(ctx))
 	must(t, p.Primary.KillClients(ctx))
-	mysqltest.Eventually(t, enough, "clients gone", func() bool {
+	polltest.Eventually(t, enough, "clients gone", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_USER = 'app'") == "0"
 	})
 	for _, c := range storm {
@@ -451,7 +452,7 @@ func TestFenceAfterKillingClients(t *testing.T) {
 				_, _ = c.ExecContext(ctx, fmt.Sprintf("CREATE TABLE app.slow_%d_%d SELECT i, SLEEP(20) FROM app.held", round, i))
 			})
 		}
-		mysqltest.Eventually(t, enough, "all run", func() bool {
+		polltest.Eventually(t, enough, "all run", func() bool {
 			return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'") == fmt.Sprint(slow)
 		})
 		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
@@ -477,7 +478,7 @@ func TestDisablingSemiSyncIsNotInterrupted(t *testing.T) {
 	began := time.Now()
 	done := make(chan error, 1)
 	go func() { done <- p.Primary.ConfigureSource(short, 0) }()
-	mysqltest.Eventually(t, enough, "the SET has begun", func() bool {
+	polltest.Eventually(t, enough, "the SET has begun", func() bool {
 		return len(done) > 0 || p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL%enabled%OFF%'") != "0"
 	})
 	cancel()

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -44,7 +45,7 @@ func smallDisk(t *testing.T) (dir string, fill, give func()) {
 func seenToWait(t *testing.T, n *mysqltest.Node) {
 	t.Helper()
 	var err error
-	mysqltest.Eventually(t, 10*time.Second, "seen", func() bool {
+	polltest.Eventually(t, 10*time.Second, "seen", func() bool {
 		err = n.Monitor.ProbeDisk(t.Context())
 		return err != nil
 	})
@@ -70,7 +71,7 @@ func TestDiskWaitOfCommits(t *testing.T) {
 		}
 		answer <- err
 	}()
-	mysqltest.Eventually(t, enough, "commit waits", func() bool { return n.MustStatus().WaitingFor > 300*time.Millisecond })
+	polltest.Eventually(t, enough, "commit waits", func() bool { return n.MustStatus().WaitingFor > 300*time.Millisecond })
 	mustBe(t, n.Monitor.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
 	give()
 	seenToWait(t, n)
@@ -123,7 +124,7 @@ func TestDiskWaitOfReceiver(t *testing.T) {
 	for range 5 {
 		must(t, p.Insert(ctx, strings.Repeat("there is no room ", 100)))
 	}
-	mysqltest.Eventually(t, enough, "the receiver meets it", func() bool { return strings.Contains(r.Log(), "Disk is full writing") })
+	polltest.Eventually(t, enough, "the receiver meets it", func() bool { return strings.Contains(r.Log(), "Disk is full writing") })
 	give()
 	seenToWait(t, r)
 
@@ -132,7 +133,7 @@ func TestDiskWaitOfReceiver(t *testing.T) {
 	must(t, r.Server.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	sameRows(t, p, r)
-	mysqltest.Eventually(t, enough, "well", func() bool { return r.Monitor.ProbeDisk(ctx) == nil })
+	polltest.Eventually(t, enough, "well", func() bool { return r.Monitor.ProbeDisk(ctx) == nil })
 }
 
 // Commits that take long for want of an acknowledgement have nothing to do with the disk.
@@ -143,7 +144,7 @@ func TestAckWaitIsNotDiskWait(t *testing.T) {
 	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	first, second := p.InsertWaiting("first"), p.InsertWaiting("second")
-	mysqltest.Eventually(t, enough, "commits wait", func() bool { st := p.MustStatus(); return st.Waiting > 1 && st.WaitingFor > 1200*time.Millisecond })
+	polltest.Eventually(t, enough, "commits wait", func() bool { st := p.MustStatus(); return st.Waiting > 1 && st.WaitingFor > 1200*time.Millisecond })
 	must(t, p.Monitor.ProbeDisk(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), true))
 	must(t, <-first)

@@ -18,6 +18,7 @@ import (
 
 	"ha/agent/acks/agentlog"
 	"ha/agent/node/mysqld"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -83,7 +84,7 @@ func (r *rig) follow() {
 	r.t.Helper()
 	ctx := mysqltest.Ctx(r.t, 10*time.Second)
 	// The agent may still be starting.
-	mysqltest.Eventually(r.t, 5*time.Second, "the replica follows", func() bool { return r.Follow(ctx, r.a.Source(), true) == nil })
+	polltest.Eventually(r.t, 5*time.Second, "the replica follows", func() bool { return r.Follow(ctx, r.a.Source(), true) == nil })
 }
 
 // by returns who acknowledges for the replica: its mysqld, its agent, or both.
@@ -109,7 +110,7 @@ func (r *rig) by() string {
 
 func (r *rig) eventuallyBy(who string) {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 5*time.Second, who+" acknowledges", func() bool { return r.by() == who })
+	polltest.Eventually(r.t, 5*time.Second, who+" acknowledges", func() bool { return r.by() == who })
 }
 
 // load writes with 8 clients until end is called. end returns the number of acknowledged rows.
@@ -135,7 +136,7 @@ func (r *rig) load() (end func() int64) {
 // committed one more row without having received the reply.
 func (r *rig) awaitLoad() {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 20*time.Second, "rows are acknowledged", func() bool { return r.a.Value("SELECT COUNT(*) >= 20 + 8 FROM app.t") == "1" })
+	polltest.Eventually(r.t, 20*time.Second, "rows are acknowledged", func() bool { return r.a.Value("SELECT COUNT(*) >= 20 + 8 FROM app.t") == "1" })
 }
 
 // The primary dies and the replica's host loses its unsynced relay logs. The agent's log still has
@@ -230,7 +231,7 @@ func TestLostLog(t *testing.T) {
 	r.follow()
 	must(t, r.a.Insert(ctx, "acknowledged"))
 	written := r.a.MustStatus().Executed // the commit did not wait for the agent
-	mysqltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
+	polltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
 	r.stop()
 	must(t, r.b.Replica.SetReplicaAck(ctx, false))
 	files, err := filepath.Glob(filepath.Join(r.cfg.Log.Dir, "binlog.*"))
@@ -243,7 +244,7 @@ func TestLostLog(t *testing.T) {
 		t.Fatalf("its position was told: %v", err)
 	}
 	r.follow()
-	mysqltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.present() })
+	polltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.present() })
 	if _, err := r.SealReplica(ctx); err != nil {
 		t.Fatal(err)
 	}

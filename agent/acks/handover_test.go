@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -28,7 +29,7 @@ func TestReceiverEnds(t *testing.T) {
 	}
 	limit(1)
 	r.a.Exec("KILL " + r.a.Value("SELECT MAX(id) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"))
-	mysqltest.Eventually(t, 20*time.Second, "mysqld acknowledges, and the status says why", func() bool {
+	polltest.Eventually(t, 20*time.Second, "mysqld acknowledges, and the status says why", func() bool {
 		if !r.acking.Load() && !r.b.MustStatus().ReplicaAckWanted && r.b.MustStatus().Replica.IOState == "Yes" {
 			_ = r.Follow(t.Context(), r.a.Source(), true) // it may fail to connect at first
 		}
@@ -37,10 +38,10 @@ func TestReceiverEnds(t *testing.T) {
 	})
 	limit(0)
 	r.failures.reset()
-	mysqltest.Eventually(t, 20*time.Second, "the agent acknowledges again", func() bool { return r.by() == "agent" })
+	polltest.Eventually(t, 20*time.Second, "the agent acknowledges again", func() bool { return r.by() == "agent" })
 
 	r.b.Signal(syscall.SIGKILL)
-	mysqltest.Eventually(t, 5*time.Second, "the receiver ends with mysqld", func() bool { return !receives() && !r.source.present() })
+	polltest.Eventually(t, 5*time.Second, "the receiver ends with mysqld", func() bool { return !receives() && !r.source.present() })
 }
 
 // Neither agent nor mysqld stops acknowledging before the other has caught up.
@@ -57,7 +58,7 @@ func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	}
 	backlog := r.a.MustStatus().Executed
 	r.wanted.Store(true)
-	mysqltest.Eventually(t, 30*time.Second, "mysqld stops acknowledging", func() bool { return !r.b.MustStatus().ReplicaAckWanted })
+	polltest.Eventually(t, 30*time.Second, "mysqld stops acknowledging", func() bool { return !r.b.MustStatus().ReplicaAckWanted })
 	if has, _ := r.own.Position(); !has.Contains(backlog) {
 		t.Errorf("mysqld stopped when the agent lacked %s", backlog.Minus(has))
 	}
@@ -70,7 +71,7 @@ func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	backlog = r.a.MustStatus().Executed
 	r.wanted.Store(false)
 	must(t, r.Follow(ctx, r.a.Source(), true))
-	mysqltest.Eventually(t, 30*time.Second, "the agent stops acknowledging", func() bool { return !r.acking.Load() })
+	polltest.Eventually(t, 30*time.Second, "the agent stops acknowledging", func() bool { return !r.acking.Load() })
 	if got := r.b.MustStatus().Received; !got.Contains(backlog.Minus(r.b.MustStatus().Executed)) {
 		t.Errorf("the agent stopped when mysqld had %s of %s", got, backlog)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -71,7 +72,7 @@ func (r *rig) expectBreak(want string) {
 // awaitSaved polls until the ledger's file has the server's position.
 func (r *rig) awaitSaved() {
 	r.Helper()
-	mysqltest.Eventually(r.T, 10*time.Second, "the position is saved", func() bool {
+	polltest.Eventually(r.T, 10*time.Second, "the position is saved", func() bool {
 		r.w.poll(r.Context(), true)
 		l, _ := readLedger(r.cfg.File)
 		return l.Position.Executed.Equal(r.MustStatus().Executed)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/agent/node/mysqld"
+	"ha/internal/polltest"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
@@ -56,7 +57,7 @@ func newCell(t *testing.T, count int, edit ...func(*mysqlctl.Config)) *cell {
 		m.begin()
 	}
 	for _, m := range c.nodes {
-		mysqltest.Eventually(t, time.Minute, "mysqld is up", m.n.sup.IsUp)
+		polltest.Eventually(t, time.Minute, "mysqld is up", m.n.sup.IsUp)
 	}
 	return c
 }
@@ -80,7 +81,7 @@ func (m *cellNode) begin() {
 		})
 	}
 	m.cell.t.Cleanup(m.stop)
-	mysqltest.Eventually(m.cell.t, 20*time.Second, "taken over", func() bool { return n.exec.running() != nil })
+	polltest.Eventually(m.cell.t, 20*time.Second, "taken over", func() bool { return n.exec.running() != nil })
 }
 
 func (m *cellNode) send(_ context.Context, r raftfsm.Report) (raftfsm.Grant, error) {

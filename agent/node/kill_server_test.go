@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -36,13 +37,13 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 				_, _ = client.ExecContext(context.Background(), s)
 			}
 		}()
-		mysqltest.Eventually(t, 10*time.Second, name+" runs", func() bool { return a.Value(sleeps) == "1" })
+		polltest.Eventually(t, 10*time.Second, name+" runs", func() bool { return a.Value(sleeps) == "1" })
 		cuts := a.n.fence.Disconnects()
 		if sealed := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true}); !sealed.Running || a.Process.PID() != pid || !a.MustStatus().SuperReadOnly {
 			t.Fatalf("%s: %+v", name, sealed)
 		}
 		<-ended
-		mysqltest.Eventually(t, 10*time.Second, "clients are ended", func() bool { return a.n.fence.Disconnects() > cuts })
+		polltest.Eventually(t, 10*time.Second, "clients are ended", func() bool { return a.n.fence.Disconnects() > cuts })
 		c.promoteNext(a, 0)
 	}
 
@@ -52,7 +53,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 		"SELECT i, CRC32(i) >> 1, IF(i < 100000, CRC32(-i) >> 1, SLEEP(60)) FROM n"
 	filled := make(chan error, 1)
 	go func() { _, err := a.App.ExecContext(context.Background(), fill); filled <- err }()
-	mysqltest.Eventually(t, time.Minute, "the rows are written", func() bool { return a.Value(sleeps) == "1" })
+	polltest.Eventually(t, time.Minute, "the rows are written", func() bool { return a.Value(sleeps) == "1" })
 	c.mu.Lock()
 	c.silent = true
 	c.mu.Unlock()
@@ -65,7 +66,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	if err := a.Insert(mysqltest.Ctx(t, time.Minute), "late"); err == nil {
 		t.Error("a row was written after the fence")
 	}
-	mysqltest.Eventually(t, time.Minute, "fenced", func() bool { return a.n.fence.Armed() == 0 })
+	polltest.Eventually(t, time.Minute, "fenced", func() bool { return a.n.fence.Armed() == 0 })
 	t.Logf("the rollback took %s", time.Since(began))
 	if a.Process.PID() != pid {
 		t.Error("mysqld was killed")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -38,7 +39,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	// The copy lacks what it must hold: the old data are put back.
 	b.must(raftfsm.Order{Op: raftfsm.OpRebuild, Lease: 7, Source: a.source(), Keep: gtid.MustParse(otherUUID + ":1")})
 	swapped := false
-	mysqltest.Eventually(t, time.Minute, "the copy is given up", func() bool {
+	polltest.Eventually(t, time.Minute, "the copy is given up", func() bool {
 		r := b.report().Rebuild
 		if r != nil && r.Phase == raftfsm.CopyReady && !swapped {
 			swapped = true
@@ -46,7 +47,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 		}
 		return r != nil && r.Err != ""
 	})
-	mysqltest.Eventually(t, time.Minute, "the old data are up", b.n.sup.IsUp)
+	polltest.Eventually(t, time.Minute, "the old data are up", b.n.sup.IsUp)
 	if st := b.MustStatus(); !swapped || !st.Executed.Equal(held) {
 		t.Errorf("put back they have %s, and had %s", st.Executed, held)
 	}
@@ -55,7 +56,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	}
 
 	b.must(raftfsm.Order{Op: raftfsm.OpRebuild, Lease: 8, Source: a.source()})
-	mysqltest.Eventually(t, time.Minute, "another rebuild", func() bool { r := b.report().Rebuild; return r != nil && r.Index == 8 })
+	polltest.Eventually(t, time.Minute, "another rebuild", func() bool { r := b.report().Rebuild; return r != nil && r.Index == 8 })
 	b.rebuilt(8)
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source()})
 	a.Exec("INSERT INTO app.t (v) VALUES ('two')")
@@ -66,7 +67,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	if err := b.n.place.SetCompared(); err != nil { // they would wait for a comparison
 		t.Fatal(err)
 	}
-	mysqltest.Eventually(t, time.Minute, "the old data go, with their logs", func() bool {
+	polltest.Eventually(t, time.Minute, "the old data go, with their logs", func() bool {
 		aside, _ := filepath.Glob(filepath.Join(logs, "*.of-*"))
 		_, err := os.Stat(filepath.Join(logs, first[0].Name))
 		_, there := b.n.place.Replaced()

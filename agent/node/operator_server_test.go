@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -19,7 +20,7 @@ func TestRealOperatorStopsWrites(t *testing.T) {
 	reports := func(readOnly, fenced bool) {
 		t.Helper()
 		want := fmt.Sprintf("reported as read-only: %t, fenced: %t", readOnly, fenced)
-		mysqltest.Eventually(t, 10*time.Second, want, func() bool {
+		polltest.Eventually(t, 10*time.Second, want, func() bool {
 			r := a.report()
 			return r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly == readOnly && r.SuperReadOnly == fenced
 		})
@@ -36,7 +37,7 @@ func TestRealOperatorStopsWrites(t *testing.T) {
 	c.mu.Lock()
 	c.silent = true
 	c.mu.Unlock()
-	mysqltest.Eventually(t, 10*time.Second, "fenced when the lease ends", func() bool { return a.n.fence.Armed() == 0 })
+	polltest.Eventually(t, 10*time.Second, "fenced when the lease ends", func() bool { return a.n.fence.Armed() == 0 })
 	c.mu.Lock()
 	c.silent = false
 	c.mu.Unlock()
@@ -82,10 +83,10 @@ func TestRealLockedWrites(t *testing.T) {
 			_, err := a.App.ExecContext(t.Context(), "INSERT INTO app.t (v) VALUES ('waits')")
 			written <- err
 		}()
-		mysqltest.Eventually(t, 30*time.Second, lock[0]+" is reported", named)
+		polltest.Eventually(t, 30*time.Second, lock[0]+" is reported", named)
 		_, err = holder.ExecContext(t.Context(), lock[1])
 		must(err)
 		must(<-written)
-		mysqltest.Eventually(t, 15*time.Second, "the report ends", func() bool { return !named() })
+		polltest.Eventually(t, 15*time.Second, "the report ends", func() bool { return !named() })
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/mysqld"
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -30,19 +31,19 @@ func TestRealFailover(t *testing.T) {
 	a.must(raftfsm.Order{Op: raftfsm.OpSetAcks, K: 1})
 	acks := []string{b.uuid(), d.uuid()}
 	a.must(raftfsm.Order{Op: raftfsm.OpBarrier, Allowed: acks})
-	mysqltest.Eventually(t, 5*time.Second, "reported", func() bool {
+	polltest.Eventually(t, 5*time.Second, "reported", func() bool {
 		r, rb := a.report(), b.report()
 		return r.SourceOn && r.WaitFor == 1 && len(r.Attached) == 2 && len(r.Accounts) == 1 && r.LeaseEpoch == 1 && r.ClusterOnDisk == "c1" &&
 			rb.Replica != nil && rb.Replica.Ack && rb.Replica.AckWanted && rb.Replica.IORunning && rb.Replica.Silence < time.Second
 	})
 
 	w := write(t, a.App, 8)
-	mysqltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > 200 })
+	polltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > 200 })
 
 	// kill -9 is reported within 300 ms.
 	began := time.Now()
 	a.Signal(syscall.SIGKILL)
-	mysqltest.Eventually(t, 5*time.Second, "exit reported", func() bool { return a.report().Mysqld == raftfsm.MysqldDown })
+	polltest.Eventually(t, 5*time.Second, "exit reported", func() bool { return a.report().Mysqld == raftfsm.MysqldDown })
 	if took := time.Since(began); took > 300*time.Millisecond {
 		t.Errorf("the exit was reported after %s", took)
 	} else {
@@ -74,10 +75,10 @@ func TestRealFailover(t *testing.T) {
 	if err := best.Insert(mysqltest.Ctx(t, 5*time.Second), "after"); err != nil {
 		t.Error(err)
 	}
-	mysqltest.Eventually(t, 5*time.Second, "old channel removed", func() bool { return best.report().Replica == nil })
+	polltest.Eventually(t, 5*time.Second, "old channel removed", func() bool { return best.report().Replica == nil })
 
 	// The old primary comes back by order only, and is made to diverge.
-	mysqltest.Eventually(t, 5*time.Second, "settled", func() bool { return other.report().Replica != nil })
+	polltest.Eventually(t, 5*time.Second, "settled", func() bool { return other.report().Replica != nil })
 	if a.Process.Alive() {
 		t.Fatal("the former primary was started without an order")
 	}
@@ -86,7 +87,7 @@ func TestRealFailover(t *testing.T) {
 		t.Errorf("%+v; sealed with %s", back, dead.Executed)
 	}
 	a.Exec("SET GLOBAL super_read_only = OFF", "INSERT INTO app.t (v) VALUES ('errant')")
-	mysqltest.Eventually(t, 20*time.Second, "closed again", func() bool {
+	polltest.Eventually(t, 20*time.Second, "closed again", func() bool {
 		st, err := a.Monitor.Status(mysqltest.Ctx(t, time.Second))
 		return err == nil && st.SuperReadOnly && a.n.fence.Armed() == 0 && a.report().Mysqld == raftfsm.MysqldRunning
 	})
@@ -113,7 +114,7 @@ func TestRealFailover(t *testing.T) {
 func (m *cellNode) rebuilt(lease uint64) {
 	m.cell.t.Helper()
 	swapped := false
-	mysqltest.Eventually(m.cell.t, time.Minute, "rebuilt", func() bool {
+	polltest.Eventually(m.cell.t, time.Minute, "rebuilt", func() bool {
 		r := m.report().Rebuild
 		if r != nil && r.Err != "" {
 			m.cell.t.Fatal(r.Err)
@@ -147,7 +148,7 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 		return mysqld.Of(mysqlctl.New(conf, nil))
 	}
 	b.begin()
-	mysqltest.Eventually(t, 30*time.Second, "does not start", func() bool { return b.report().MysqldErr != "" })
+	polltest.Eventually(t, 30*time.Second, "does not start", func() bool { return b.report().MysqldErr != "" })
 	b.must(raftfsm.Order{Op: raftfsm.OpRebuild, Lease: 77, Source: a.source()})
 	b.rebuilt(77)
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
@@ -156,7 +157,7 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 		t.Error("rows differ")
 	}
 	// The position of the broken data is unknown, and the order required none.
-	mysqltest.Eventually(t, 30*time.Second, "no leftovers", func() bool {
+	polltest.Eventually(t, 30*time.Second, "no leftovers", func() bool {
 		left, _ := filepath.Glob(b.Config.DataDir + ".*")
 		return len(left) == 0
 	})
@@ -175,7 +176,7 @@ func TestRealSealUnderLoad(t *testing.T) {
 	w := write(t, a.App, 8)
 	for round := range 3 {
 		before := w.count.Load()
-		mysqltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > before+100 })
+		polltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > before+100 })
 		sealed := b.must(raftfsm.Order{Op: raftfsm.OpSeal})
 		if !sealed.Running {
 			t.Errorf("%+v", sealed)
@@ -219,8 +220,8 @@ func TestRealSealOfAStarvedPrimary(t *testing.T) {
 
 	barrier := make(chan raftfsm.Answer, 1)
 	go func() { barrier <- a.order(raftfsm.Order{Op: raftfsm.OpBarrier, Allowed: []string{b.uuid()}}) }()
-	mysqltest.Eventually(t, 5*time.Second, "the barrier waits", func() bool { return a.MustStatus().Waiting >= 2 })
-	mysqltest.Eventually(t, 5*time.Second, "waiting is reported", func() bool { return a.report().Waiting >= 2 && a.report().WaitingFor > 0 })
+	polltest.Eventually(t, 5*time.Second, "the barrier waits", func() bool { return a.MustStatus().Waiting >= 2 })
+	polltest.Eventually(t, 5*time.Second, "waiting is reported", func() bool { return a.report().Waiting >= 2 && a.report().WaitingFor > 0 })
 
 	began := time.Now()
 	sealed := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true})
@@ -255,7 +256,7 @@ func TestRealSupersede(t *testing.T) {
 	lockOut := make(chan raftfsm.Answer, 1)
 	go func() { lockOut <- a.order(raftfsm.Order{Op: raftfsm.OpLockOut, Account: mysqltest.ReplUser}) }()
 	hangs := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'"
-	mysqltest.Eventually(t, 5*time.Second, "ALTER USER hangs", func() bool { return a.Value(hangs) == "1" })
+	polltest.Eventually(t, 5*time.Second, "ALTER USER hangs", func() bool { return a.Value(hangs) == "1" })
 	began := time.Now()
 	a.must(raftfsm.Order{Op: raftfsm.OpBarrier})
 	if took := time.Since(began); took > time.Second {
@@ -275,7 +276,7 @@ func TestRealFrozenPrimary(t *testing.T) {
 	a := c.nodes[0]
 	c.promoteNext(a, 0)
 	a.Freeze()
-	mysqltest.Eventually(t, 5*time.Second, "hung", func() bool {
+	polltest.Eventually(t, 5*time.Second, "hung", func() bool {
 		return a.report().Mysqld == raftfsm.MysqldHung && a.report().HungFor > 1500*time.Millisecond
 	})
 	began := time.Now()
@@ -299,7 +300,7 @@ func TestRealAgentRestart(t *testing.T) {
 	pid := a.Process.PID()
 	a.stop()
 	a.begin()
-	mysqltest.Eventually(t, 10*time.Second, "load goes on", func() bool {
+	polltest.Eventually(t, 10*time.Second, "load goes on", func() bool {
 		return a.report().LeaseEpoch == 1 && w.count.Load() > 50
 	})
 	if w.failed.Load() > 0 || a.Process.PID() != pid {
@@ -309,7 +310,7 @@ func TestRealAgentRestart(t *testing.T) {
 	c.silent = true
 	c.mu.Unlock()
 	began := time.Now()
-	mysqltest.Eventually(t, 8*time.Second, "fenced", func() bool { return a.MustStatus().SuperReadOnly })
+	polltest.Eventually(t, 8*time.Second, "fenced", func() bool { return a.MustStatus().SuperReadOnly })
 	if took := time.Since(began); took > testLease+time.Second {
 		t.Errorf("fenced after %s", took)
 	}
@@ -330,7 +331,7 @@ func TestRealIdleCost(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
 	c.promoteNext(a, 0)
-	mysqltest.Eventually(t, 5*time.Second, "settled", func() bool { return a.report().LeaseEpoch == 1 })
+	polltest.Eventually(t, 5*time.Second, "settled", func() bool { return a.report().LeaseEpoch == 1 })
 	const window = 4 * time.Second
 	before := cpu(t)
 	<-time.After(window)
@@ -368,7 +369,7 @@ func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 		a.Exec("INSERT INTO app.t (v) VALUES (REPEAT('x', 4 << 20))")
 	}
 	mysqltest.CaughtUp(t, a.Node, b.Node)
-	mysqltest.Eventually(t, 10*time.Second, "a short binary log", func() bool { return size(b) < binlogLong })
+	polltest.Eventually(t, 10*time.Second, "a short binary log", func() bool { return size(b) < binlogLong })
 	if size(a) <= 2*binlogLong {
 		t.Errorf("the primary's is of %d bytes", size(a))
 	}
@@ -395,7 +396,7 @@ func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := a.MustStatus().Executed
-	mysqltest.Eventually(t, 10*time.Second, "the row is logged", func() bool { return b.MustStatus().Executed.Contains(last) })
+	polltest.Eventually(t, 10*time.Second, "the row is logged", func() bool { return b.MustStatus().Executed.Contains(last) })
 	b.must(raftfsm.Order{Op: raftfsm.OpSeal})
 
 	c.mu.Lock()

@@ -21,6 +21,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
@@ -124,7 +125,7 @@ func (r *rig) archived(want gtid.Set) {
 // problem waits until the archive reports a problem.
 func (r *rig) problem(code string) {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 20*time.Second, code, func() bool { return r.a.Status().Code == code })
+	polltest.Eventually(r.t, 20*time.Second, code, func() bool { return r.a.Status().Code == code })
 }
 
 // transactions are the bytes of all transactions in logs.
@@ -192,7 +193,7 @@ func (r *rig) insert(rows int) {
 func (r *rig) purge() {
 	r.t.Helper()
 	r.Exec("FLUSH BINARY LOGS")
-	mysqltest.Eventually(r.t, 20*time.Second, "the purge", func() bool {
+	polltest.Eventually(r.t, 20*time.Second, "the purge", func() bool {
 		logs := r.files(r.Config.DataDir)
 		r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(logs[len(logs)-1]) + "'")
 		return len(r.files(r.Config.DataDir)) == 1
@@ -236,7 +237,7 @@ func TestArchive(t *testing.T) {
 	r.commit(r.executed())
 	r.archived(r.executed())
 
-	mysqltest.Eventually(t, 10*time.Second, "word of what it has", func() bool { return r.a.Status().Has.Equal(r.executed()) })
+	polltest.Eventually(t, 10*time.Second, "word of what it has", func() bool { return r.a.Status().Has.Equal(r.executed()) })
 
 	r.stop()
 	files := r.files(r.dir)
@@ -393,7 +394,7 @@ func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	r.insert(1)
 	r.commit(r.executed())
 	r.run()
-	mysqltest.Eventually(t, 20*time.Second, "a new archive", func() bool { return len(r.files(r.dir)) == 1 })
+	polltest.Eventually(t, 20*time.Second, "a new archive", func() bool { return len(r.files(r.dir)) == 1 })
 	if _, err := r.holds(); !errors.Is(err, binlog.ErrGap) || !strings.Contains(err.Error(), purged.String()) {
 		t.Errorf("it does not say what it begins behind: %v", err)
 	}

@@ -19,6 +19,7 @@ import (
 	"ha/backup/objects"
 	"ha/internal/coded"
 	"ha/internal/crypt"
+	"ha/internal/polltest"
 	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
@@ -86,7 +87,7 @@ func (r *shipRig) write(rows int, text string) {
 func (r *shipRig) shipped() {
 	r.t.Helper()
 	want := r.executed()
-	mysqltest.Eventually(r.t, 30*time.Second, "the logs in the bucket", func() bool {
+	polltest.Eventually(r.t, 30*time.Second, "the logs in the bucket", func() bool {
 		reach, err := r.a.Reach(r.ctx)
 		return err == nil && reach.End.Equal(want)
 	})
@@ -159,7 +160,7 @@ func TestShipping(t *testing.T) {
 	r.bucket.down.Store(true)
 	r.insert(20)
 	r.commit(r.executed())
-	mysqltest.Eventually(t, 30*time.Second, "a problem", func() bool { return r.a.UploadProblem() != "" })
+	polltest.Eventually(t, 30*time.Second, "a problem", func() bool { return r.a.UploadProblem() != "" })
 	if reach, err := r.a.Reach(r.ctx); err != nil || reach.End.Equal(r.executed()) {
 		t.Errorf("a failed upload counts: %+v, %v", reach, err)
 	}

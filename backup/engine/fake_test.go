@@ -14,9 +14,9 @@ import (
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/internal/wire"
 	"ha/mysqlctl"
-	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )
 
@@ -147,7 +147,7 @@ func TestWhatToolsDoWrong(t *testing.T) {
 				t.Errorf("directory: %v", statErr)
 			}
 			// The recipient may return before the donor has cleaned up.
-			mysqltest.Eventually(t, 10*time.Second, "the donor's directory is gone", func() bool { _, err := os.Lstat(d.Dir); return err != nil })
+			polltest.Eventually(t, 10*time.Second, "the donor's directory is gone", func() bool { _, err := os.Lstat(d.Dir); return err != nil })
 		})
 	}
 }
@@ -289,7 +289,7 @@ func TestDonorIsBusy(t *testing.T) {
 	refused("n1 is already serving another copy")
 	end()
 	<-ended
-	mysqltest.Eventually(t, 10*time.Second, "the donor is free", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the donor is free", func() bool {
 		if !d.busy.TryLock() {
 			return false
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -186,7 +187,7 @@ func TestMariaDBCopyOfParallelApplier(t *testing.T) {
 	_, err = lock.Exec("SELECT * FROM app.t WHERE id = 1 FOR UPDATE")
 	must(t, err)
 	primary.Exec("UPDATE app.t SET v = 'new' WHERE id = 1", "INSERT INTO app.t VALUES (3, 'new')")
-	mysqltest.Eventually(t, 30*time.Second, "a prepared transaction", func() bool {
+	polltest.Eventually(t, 30*time.Second, "a prepared transaction", func() bool {
 		return replica.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for prior transaction to commit'") != "0"
 	})
 	dst := copyOf(t, donorOf(t, replica), 0, quiet)
@@ -216,12 +217,12 @@ func TestMariaDBCopyBehindWaitingCommit(t *testing.T) {
 		go func() {
 			done <- s.Copy(mysqltest.Ctx(t, time.Minute), MariaDBBackup.InstalledWith(src.Config.Mysqld), dir, func(int64, bool) {})
 		}()
-		mysqltest.Eventually(t, 30*time.Second, "the tool asks for the lock", queued)
+		polltest.Eventually(t, 30*time.Second, "the tool asks for the lock", queued)
 		role.Store(int64(then))
 		if err := <-done; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q: %v", want, err)
 		}
-		mysqltest.Eventually(t, 10*time.Second, "the request for the lock is gone", func() bool { return !queued() })
+		polltest.Eventually(t, 10*time.Second, "the request for the lock is gone", func() bool { return !queued() })
 	}
 	if waiting := src.MustStatus().Waiting; waiting != 1 {
 		t.Errorf("%d commits wait", waiting)
@@ -231,7 +232,7 @@ func TestMariaDBCopyBehindWaitingCommit(t *testing.T) {
 // nothingLeft checks that no tool is running and that its directory is gone.
 func nothingLeft(t *testing.T, d *Donor, p xtra.Place) {
 	t.Helper()
-	mysqltest.Eventually(t, 10*time.Second, "tools and their directories gone", func() bool {
+	polltest.Eventually(t, 10*time.Second, "tools and their directories gone", func() bool {
 		_, err := os.Lstat(d.Dir)
 		return err != nil && len(processes(t, d.Dir)) == 0 && len(processes(t, p.DataDir)) == 0
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -57,7 +58,7 @@ func TestRouter(t *testing.T) {
 		if len(pids) != 1 || syscall.Kill(pids[0], syscall.SIGTERM) != nil {
 			t.Fatalf("cannot signal the router: processes %v", pids)
 		}
-		mysqltest.Eventually(t, 30*time.Second, "a closed port", func() bool {
+		polltest.Eventually(t, 30*time.Second, "a closed port", func() bool {
 			c, err := net.DialTimeout("tcp", s.Router.Write, time.Second)
 			if err == nil {
 				c.Close()
@@ -67,7 +68,7 @@ func TestRouter(t *testing.T) {
 	}
 	restart := func() {
 		t.Helper()
-		mysqltest.Eventually(t, 30*time.Second, "the router's exit", func() bool { return len(s.PIDs(sandbox.RouterName, "")) == 0 })
+		polltest.Eventually(t, 30*time.Second, "the router's exit", func() bool { return len(s.PIDs(sandbox.RouterName, "")) == 0 })
 		r.sandbox(0, "start", "router")
 	}
 

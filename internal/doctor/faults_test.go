@@ -29,6 +29,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/config/host/hosttest"
 	"ha/internal/doctor"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -414,7 +415,7 @@ func plainLogin(p *testHost) func() {
 	p.must(in.Close())
 	p.must(first.Wait())
 	second, in := client("DISABLED")
-	mysqltest.Eventually(p.t, 10*time.Second, "a client without TLS", func() bool {
+	polltest.Eventually(p.t, 10*time.Second, "a client without TLS", func() bool {
 		return p.node.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE CONNECTION_TYPE = 'TCP/IP' AND PROCESSLIST_USER = ?", mysqltest.AppUser) == "1"
 	})
 	return func() { p.must(in.Close()); p.must(second.Wait()) }
@@ -429,7 +430,7 @@ func foreignReader(p *testHost) func() {
 		User: mysqltest.ReplUser, Password: mysqltest.ReplPassword, TLSConfig: &tls.Config{InsecureSkipVerify: true}, Logger: slog.New(slog.DiscardHandler)})
 	_, err := reader.StartSync(gomysql.Position{Pos: 4})
 	p.must(err)
-	mysqltest.Eventually(p.t, 10*time.Second, "a dump thread", func() bool { return p.node.Value("SELECT COUNT(*) "+dumps) == "1" })
+	polltest.Eventually(p.t, 10*time.Second, "a dump thread", func() bool { return p.node.Value("SELECT COUNT(*) "+dumps) == "1" })
 	return func() { reader.Close(); p.node.Exec("SET GLOBAL binlog_transaction_compression = OFF") }
 }
 
@@ -493,13 +494,13 @@ func TestDoctorComparesServerIDs(t *testing.T) {
 		return slices.ContainsFunc(p.diagnose(false), func(f api.Finding) bool { return f.Code == "HA-SERVER-ID" })
 	}
 	replica := newTestHost(t, nodes[1])
-	mysqltest.Eventually(t, 10*time.Second, "the replica sees it", func() bool { return shared(replica) })
+	polltest.Eventually(t, 10*time.Second, "the replica sees it", func() bool { return shared(replica) })
 	if mysqltest.OnMariaDB(t) { // its replica does not connect, and its source knows replicas only by their server_id
 		return
 	}
-	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
+	polltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
 	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[2].Value("SELECT @@server_id"), "START REPLICA")
-	mysqltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })
+	polltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })
 }
 
 // unusedAddress returns an address that an agent could listen on.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -118,7 +119,7 @@ func (r *receiver) set(statement string) {
 // write suspends the agent, which would make the server read-only and kill the session.
 func (r *receiver) write(statement string) {
 	r.must(r.agent.Process.Signal(syscall.SIGSTOP))
-	mysqltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.AllStopped(r.agent.Process.Pid) })
+	polltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.AllStopped(r.agent.Process.Pid) })
 	r.server.Exec("SET GLOBAL super_read_only = OFF", statement, "SET GLOBAL super_read_only = ON")
 	r.must(r.agent.Process.Signal(syscall.SIGCONT))
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -32,7 +33,7 @@ func TestSessionsCheck(t *testing.T) {
 	for _, style := range Styles {
 		writers.Go(func() { s.Write(writing, dsn, style, time.Millisecond) })
 	}
-	mysqltest.Eventually(t, 30*time.Second, "rows of all writers", func() bool {
+	polltest.Eventually(t, 30*time.Second, "rows of all writers", func() bool {
 		acked, _ := s.Counts()
 		return acked > 100 && s.AllWroteSince(time.Time{}) == nil
 	})

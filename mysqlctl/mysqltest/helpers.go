@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 )
@@ -30,16 +31,6 @@ func Ctx(t testing.TB, d time.Duration) context.Context {
 // DiscardSession closes a connection without returning it to its pool.
 func DiscardSession(c *sql.Conn) {
 	_ = c.Raw(func(any) error { return driver.ErrBadConn })
-}
-
-// Eventually polls until ok, and fails the test after d.
-func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(d); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %s: %s", d, what)
-		}
-	}
 }
 
 // Exec runs statements as root, translated for the server's version.
@@ -130,7 +121,7 @@ func (n *Node) Signal(sig syscall.Signal) {
 func (n *Node) Freeze() {
 	n.t.Helper()
 	n.Signal(syscall.SIGSTOP)
-	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.Process.PID()) })
+	polltest.Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.Process.PID()) })
 }
 
 // AllStopped reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
@@ -222,7 +213,7 @@ func CaughtUp(t testing.TB, from, to *Node) {
 func (n *Node) AwaitApplierError() mysqlctl.ReplicaError {
 	n.t.Helper()
 	var found mysqlctl.ReplicaError
-	Eventually(n.t, 30*time.Second, "applier stands on an error", func() bool {
+	polltest.Eventually(n.t, 30*time.Second, "applier stands on an error", func() bool {
 		r := n.MustStatus().Replica
 		found = r.SQLError
 		return r.SQLState == "No" && found.Number != 0
@@ -243,7 +234,7 @@ func (n *Node) InsertWaiting(v string) <-chan error {
 	before, logged := n.MustStatus().Waiting, n.binlogSize()
 	answer := make(chan error, 1)
 	go func() { answer <- n.Insert(context.Background(), v) }()
-	Eventually(n.t, 10*time.Second, "a commit waits", func() bool {
+	polltest.Eventually(n.t, 10*time.Second, "a commit waits", func() bool {
 		return n.MustStatus().Waiting > before && n.binlogSize() > logged // a commit shows as waiting before it is written
 	})
 	return answer

@@ -3,6 +3,8 @@ package mysqltest
 import (
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 func TestKillSessionsSkipsEndedSession(t *testing.T) {
@@ -14,7 +16,7 @@ func TestKillSessionsSkipsEndedSession(t *testing.T) {
 	var id string
 	must(t, session.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&id))
 	must(t, KillSessions(ctx, n.Root, "SELECT 1000000 UNION ALL SELECT "+id))
-	Eventually(t, 20*time.Second, "the session ends", func() bool {
+	polltest.Eventually(t, 20*time.Second, "the session ends", func() bool {
 		return n.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE ID = "+id) == "0"
 	})
 }

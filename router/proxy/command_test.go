@@ -11,7 +11,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	driver "github.com/go-sql-driver/mysql"
 
-	"ha/mysqlctl/mysqltest"
+	"ha/internal/polltest"
 	"ha/router/proxy"
 )
 
@@ -85,7 +85,7 @@ func testKill(t *testing.T, servers pair) {
 	// Sessions that the server ends on purpose must not come back.
 	expect(t, killer, fmt.Sprint("KILL ", greeted), "")
 	expect(t, reader, "SET wait_timeout = 1", "")
-	mysqltest.Eventually(t, timeout, "both clients are disconnected", func() bool {
+	polltest.Eventually(t, timeout, "both clients are disconnected", func() bool {
 		sessions := r.Stats().Sessions
 		return sessions[proxy.Write] == 1 && sessions[proxy.Read] == 0
 	})

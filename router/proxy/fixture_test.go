@@ -16,6 +16,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/proxy"
@@ -145,7 +146,7 @@ func (r *router) failOver(t *testing.T) string {
 	t.Helper()
 	r.promote(1 - r.primary)
 	r.Release()
-	mysqltest.Eventually(t, timeout, "all sessions are moved or closed", func() bool { return r.Stats().LastChange.Pending == 0 })
+	polltest.Eventually(t, timeout, "all sessions are moved or closed", func() bool { return r.Stats().LastChange.Pending == 0 })
 	return strings.Join(slices.Sorted(maps.Keys(r.Stats().LastChange.Closed)), ", ")
 }
 
@@ -233,14 +234,14 @@ func inBackground(c *client.Conn, sql string) <-chan string {
 // awaitRunning waits until a server runs the statement.
 func awaitRunning(t *testing.T, n *mysqltest.Node, sql string) {
 	t.Helper()
-	mysqltest.Eventually(t, timeout, sql+" runs", func() bool {
+	polltest.Eventually(t, timeout, sql+" runs", func() bool {
 		return n.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO = ?", sql) == "1"
 	})
 }
 
 func (r *router) awaitWaiting(t *testing.T, sessions int) {
 	t.Helper()
-	mysqltest.Eventually(t, timeout, "sessions wait", func() bool { return r.Stats().Waiting == sessions })
+	polltest.Eventually(t, timeout, "sessions wait", func() bool { return r.Stats().Waiting == sessions })
 }
 
 // send writes a command that the client library has no method for.

@@ -10,6 +10,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/protocol"
 	"ha/router/proxy"
@@ -157,7 +158,7 @@ func testPasswordRefused(t *testing.T, servers pair) {
 	r := startRouter(t, servers)
 	c, _ := cautiousLogIn(t, r.write)
 	equal(t, "the first login is asked for its password", c == nil, true)
-	mysqltest.Eventually(t, timeout, "the login ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+	polltest.Eventually(t, timeout, "the login ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 	c, err := cautiousLogIn(t, r.write)
 	must(t, err)
 	equal(t, "sessions without a password", r.Stats().WithoutPassword, 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/state"
 )
@@ -133,7 +134,7 @@ func moveAllCases(t *testing.T, servers pair, protocol client.Option, crash bool
 		results[name] = result
 		go func() { result <- runAll(conns[name], cmp.Or(c.read, "DO 0")+"|"+settings) }()
 	}
-	mysqltest.Eventually(t, timeout, "all sessions wait", func() bool { s := r.Stats(); return s.Waiting == s.Sessions["write"] })
+	polltest.Eventually(t, timeout, "all sessions wait", func() bool { s := r.Stats(); return s.Waiting == s.Sessions["write"] })
 	r.failOver(t)
 	for name, c := range stateCases {
 		t.Run(name, func(t *testing.T) {
@@ -284,7 +285,7 @@ func testRandomSessions(t *testing.T, servers pair) {
 		}
 		moved.Close()
 		direct.Close()
-		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions["write"] == 0 })
+		polltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions["write"] == 0 })
 	}
 	if stats := r.Stats(); stats.Moved < uint64(*seeds) {
 		t.Errorf("too few sessions were moved to show anything: %+v", stats)

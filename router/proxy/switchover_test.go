@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/client"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/protocol"
 	"ha/router/proxy"
@@ -27,7 +28,7 @@ func testSwitchover(t *testing.T, servers pair) {
 			r.Hold(mysqltest.Ctx(t, timeout))
 			close(held)
 		}()
-		mysqltest.Eventually(t, timeout, "the hold begins", r.Holding)
+		polltest.Eventually(t, timeout, "the hold begins", r.Holding)
 		result := inBackground(next, "INSERT INTO t (v) VALUES ('held')")
 		r.awaitWaiting(t, 1)
 		id := run(open, "INSERT INTO t (v) VALUES ('open'); SELECT LAST_INSERT_ID()")
@@ -77,7 +78,7 @@ func testSwitchover(t *testing.T, servers pair) {
 		send(t, c, protocol.Query("INSERT INTO t (v) VALUES ('late')")...)
 		r.awaitWaiting(t, 1)
 		c.Close()
-		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		polltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 		r.failOver(t)
 		equal(t, "rows", servers[1].Value("SELECT COUNT(*) FROM a.t WHERE v = 'late'"), "0")
 	})
@@ -86,14 +87,14 @@ func testSwitchover(t *testing.T, servers pair) {
 		id := run(connect(t, r.write), "SELECT CONNECTION_ID()")
 		r.Hold(mysqltest.Ctx(t, timeout))
 		servers[0].Exec("KILL " + id)
-		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		polltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 	})
 	t.Run("a statement that is killed during the hold", func(t *testing.T) {
 		r := startRouter(t, servers)
 		killer, c := connect(t, r.write), connect(t, r.write)
 		expect(t, killer, "BEGIN", "")
 		go r.Hold(mysqltest.Ctx(t, timeout))
-		mysqltest.Eventually(t, timeout, "the hold begins", r.Holding)
+		polltest.Eventually(t, timeout, "the hold begins", r.Holding)
 		result := inBackground(c, "DO 0")
 		r.awaitWaiting(t, 1)
 		expect(t, killer, fmt.Sprint("KILL QUERY ", c.GetConnectionID()), "")
@@ -111,9 +112,9 @@ func testSwitchover(t *testing.T, servers pair) {
 		r.Release()
 		r.awaitWaiting(t, 0) // it is connecting
 		c.Close()
-		mysqltest.Eventually(t, timeout, "the router notices", func() bool { return !r.HasClients() })
+		polltest.Eventually(t, timeout, "the router notices", func() bool { return !r.HasClients() })
 		servers[1].Thaw()
-		mysqltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
+		polltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions[proxy.Write] == 0 })
 		equal(t, "rows", servers[1].Value("SELECT COUNT(*) FROM a.t WHERE v = 'late'"), "0")
 	})
 	t.Run("without a survey only clean sessions move", func(t *testing.T) {
@@ -171,7 +172,7 @@ func testLimits(t *testing.T, servers pair) {
 		expect(t, open, "BEGIN", "")
 		go r.Shutdown(mysqltest.Ctx(t, time.Minute))
 		for _, left := range []int{1, 0} {
-			mysqltest.Eventually(t, timeout, "sessions end", func() bool { return r.Stats().Sessions[proxy.Write] == left })
+			polltest.Eventually(t, timeout, "sessions end", func() bool { return r.Stats().Sessions[proxy.Write] == left })
 			equal(t, "COMMIT succeeds", run(open, "COMMIT") == "", left == 1)
 		}
 	})

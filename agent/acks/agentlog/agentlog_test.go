@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -74,7 +75,7 @@ func (r *rig) start() {
 			r.t.Error(err)
 		}
 	})
-	mysqltest.Eventually(r.t, 5*time.Second, "the witness runs", func() bool {
+	polltest.Eventually(r.t, 5*time.Second, "the witness runs", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.run != nil
@@ -95,7 +96,7 @@ func source(n *mysqltest.Node) raftfsm.Source {
 
 func (r *rig) has(set gtid.Set) {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 10*time.Second, "the witness has "+set.String(), func() bool {
+	polltest.Eventually(r.t, 10*time.Second, "the witness has "+set.String(), func() bool {
 		has, _ := r.log.Position()
 		return has.Contains(set)
 	})
@@ -258,7 +259,7 @@ func TestPurge(t *testing.T) {
 		t.Fatalf("%d files, want 1", files())
 	}
 	err := b.Replica.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false)
-	mysqltest.Eventually(t, 10*time.Second, "the empty server is sent away", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the empty server is sent away", func() bool {
 		c := b.MustStatus().Replica
 		return c != nil && strings.Contains(c.IOError.Text, "no longer has transactions")
 	})

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -41,7 +42,7 @@ func TestFullDisk(t *testing.T) {
 		r.log.Fill(&said)
 		return raftfsm.HasProblem(&said, coded.CodeWitnessFailed) && !said.Replica.IORunning
 	}
-	mysqltest.Eventually(t, 10*time.Second, "the witness says that it cannot write", away)
+	polltest.Eventually(t, 10*time.Second, "the witness says that it cannot write", away)
 	for end := time.Now().Add(3 * connectPause); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if !away() {
 			t.Fatal("it passes for well while its disk is full")
@@ -57,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 
 	// A transaction that would use the reserve is not written, and is skipped when all servers have it.
 	a.Exec("CREATE TABLE app.big (b LONGBLOB)", "INSERT INTO app.big VALUES (REPEAT('x', 4000000))")
-	mysqltest.Eventually(t, 10*time.Second, "the witness refuses the transaction", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the witness refuses the transaction", func() bool {
 		err := r.log.Unfit()
 		return err != nil && strings.Contains(err.Error(), xtra.ErrNoSpace.Error())
 	})

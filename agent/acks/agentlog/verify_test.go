@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -67,7 +68,7 @@ func TestDamageChangesTheIdentity(t *testing.T) {
 		must(t, os.CopyFS(r.cfg.Marks[0], os.DirFS(marks)))
 		c.damage()
 		r.start()
-		mysqltest.Eventually(t, 10*time.Second, "the log is verified", func() bool { return r.log.Verified(ctx) == nil })
+		polltest.Eventually(t, 10*time.Second, "the log is verified", func() bool { return r.log.Verified(ctx) == nil })
 		has, now := r.log.Position()
 		if c.same && (now != uuid || !has.Equal(all)) || !c.same && (now == uuid || !has.IsEmpty()) {
 			t.Errorf("%s: the log was %s with %s, and is %s with %s", c.name, uuid, all, now, has)
@@ -85,7 +86,7 @@ func TestDamageChangesTheIdentity(t *testing.T) {
 	must(t, r.log.Verified(ctx))
 	edit(first, flip("needle"))()
 	must(t, r.log.verify(ctx))
-	mysqltest.Eventually(t, 10*time.Second, "the new log stays away", func() bool {
+	polltest.Eventually(t, 10*time.Second, "the new log stays away", func() bool {
 		_, failure := r.log.Connection()
 		return failure == errReplaced.Error()
 	})
@@ -102,7 +103,7 @@ func TestStalledDisk(t *testing.T) {
 	unlock := time.AfterFunc(time.Minute, r.log.files.Unlock)
 	acked := a.MustStatus().Executed
 	waiting := a.InsertWaiting("not acknowledged")
-	mysqltest.Eventually(t, 2*stallAfter, "the log is unfit", func() bool { return errors.Is(r.log.Unfit(), errStalled) })
+	polltest.Eventually(t, 2*stallAfter, "the log is unfit", func() bool { return errors.Is(r.log.Unfit(), errStalled) })
 	var said raftfsm.Report
 	if r.log.Fill(&said); !raftfsm.HasProblem(&said, coded.CodeWitnessFailed) || said.Replica.IORunning {
 		t.Errorf("it reports %+v, %+v", said.Problems, said.Replica)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -75,7 +76,7 @@ func (r *rig) events() string {
 // files lists the logs. It retries because the index briefly disappears during a purge.
 func (r *rig) files() (files []mysqlctl.Binlog) {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 5*time.Second, "an index of the logs", func() bool {
+	polltest.Eventually(r.t, 5*time.Second, "an index of the logs", func() bool {
 		var err error
 		files, err = r.Binlogs.List()
 		return err == nil
@@ -99,7 +100,7 @@ func (r *rig) next(age time.Duration) {
 // awaitFiles waits until n logs are left and the reported problem contains the given text.
 func (r *rig) awaitFiles(n int, problem string) {
 	r.t.Helper()
-	mysqltest.Eventually(r.t, 20*time.Second, "logs are purged", func() bool {
+	polltest.Eventually(r.t, 20*time.Second, "logs are purged", func() bool {
 		files, err := r.Binlogs.List()
 		has := r.p.Problem()
 		return err == nil && len(files) == n && strings.Contains(has, problem) && (problem != "") == (has != "")
@@ -160,7 +161,7 @@ func TestPurge(t *testing.T) {
 	// Operators may change the server's retention. mysqld's own purging, which would run at each
 	// rotation, is turned off again.
 	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 7200" + resume)
-	mysqltest.Eventually(t, 20*time.Second, "it purges by itself no longer", func() bool {
+	polltest.Eventually(t, 20*time.Second, "it purges by itself no longer", func() bool {
 		return r.Value(stopped) == "1"
 	})
 	r.set(room)
@@ -184,7 +185,7 @@ func TestPurge(t *testing.T) {
 	r.expectNoPurge(2)
 	r.set(1<<30, Holder{Name: "n3"})
 	r.awaitFiles(1, "")
-	mysqltest.Eventually(t, 10*time.Second, "an event tells of it", func() bool {
+	polltest.Eventually(t, 10*time.Second, "an event tells of it", func() bool {
 		got := r.events()
 		return strings.Contains(got, "early: only 1073 MB") && strings.HasSuffix(got, "some of their transactions are missing on n3")
 	})
@@ -256,7 +257,7 @@ func TestPurgeBehindWaitingCommits(t *testing.T) {
 		_, err := r.Root.ExecContext(context.Background(), "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
 		rotated <- err
 	}()
-	mysqltest.Eventually(t, 10*time.Second, "a rotation waits", func() bool {
+	polltest.Eventually(t, 10*time.Second, "a rotation waits", func() bool {
 		return r.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE INFO LIKE 'FLUSH NO_WRITE%'") == "1"
 	})
 	r.set(50 << 30)
@@ -279,7 +280,7 @@ func TestPurgeBehindWaitingCommits(t *testing.T) {
 	if err := <-rotated; err != nil {
 		t.Error(err)
 	}
-	mysqltest.Eventually(t, 20*time.Second, "the old one goes", func() bool { return r.files()[0].Name != "binlog.000001" })
+	polltest.Eventually(t, 20*time.Second, "the old one goes", func() bool { return r.files()[0].Name != "binlog.000001" })
 }
 
 // A nearly full disk is freed whatever the age of the logs. On a full disk no PURGE is started,
@@ -331,7 +332,7 @@ func TestPurgeDisk(t *testing.T) {
 		_, err := n.Root.ExecContext(ctx, "/* by hand */ PURGE BINARY LOGS TO 'bin.000002'")
 		first <- err
 	}()
-	mysqltest.Eventually(t, time.Minute, "mysqld waits for disk space", func() bool { return strings.Contains(n.Log(), "Disk is full") })
+	polltest.Eventually(t, time.Minute, "mysqld waits for disk space", func() bool { return strings.Contains(n.Log(), "Disk is full") })
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second) // the statement must reach the server within it
 	defer cancel()
 	if err := r.Binlogs.PurgeTo(limited, "bin.000002"); !errors.Is(err, mysqlctl.ErrAbandoned) {
@@ -348,7 +349,7 @@ func TestPurgeDisk(t *testing.T) {
 	}
 	n.Exec("KILL QUERY " + n.Value("SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE '/* by hand */%'"))
 	<-first // it may or may not have succeeded
-	mysqltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil })
+	polltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil })
 	had := len(r.files())
 	fill(3 << 20) // of 64
 	if err := r.p.round(ctx); err != nil || len(r.files()) != had-1 {
