@@ -12,6 +12,7 @@ import (
 // Main runs a benchmark. On SIGINT or SIGTERM it cancels the context and lets run clean up. It
 // exits with status 1 on error.
 func Main(run func(ctx context.Context) error) {
+	addGoalsFlag()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx)
 	stop()

@@ -39,7 +39,7 @@ func (r Ratio) AtMost(most float64, of string) error {
 	if r.Low <= most {
 		return nil
 	}
-	return fmt.Errorf("too slow: %s times %s, and at most %.2f is promised", r, of, most)
+	return Missed("too slow: %s times %s, and at most %.2f is promised", r, of, most)
 }
 
 // enough is the least number of measurements whose p95 is not their maximum.
@@ -49,7 +49,7 @@ const enough = 20
 func Steady(d []time.Duration, most float64) error {
 	p50, p95 := Percentile(d, 50), Percentile(d, 95)
 	if r := float64(p95) / float64(p50); len(d) >= enough && r > most {
-		return fmt.Errorf("too uneven: p95 is %.2f times p50 (%d and %d ms), and at most %.1f is promised", r, p95.Milliseconds(), p50.Milliseconds(), most)
+		return Missed("too uneven: p95 is %.2f times p50 (%d and %d ms), and at most %.1f is promised", r, p95.Milliseconds(), p50.Milliseconds(), most)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	if len(b.missed) > 0 {
-		return fmt.Errorf("missed targets: %s", strings.Join(b.missed, "; "))
+		return stage.Missed("missed targets: %s", strings.Join(b.missed, "; "))
 	}
 	fmt.Println("all targets are met")
 	return nil

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/internal/wait"
 )
 
@@ -120,14 +122,13 @@ func warm(root string) error {
 
 // await calls done until it returns true or an error.
 func await(ctx context.Context, what string, limit time.Duration, done func() (bool, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		if ok, err := done(); ok || err != nil {
-			return err
+	var failed error
+	_, err := polltest.Until(ctx, limit, func() error {
+		var ok bool
+		if ok, failed = done(); ok || failed != nil {
+			return nil
 		}
-		if err := wait.For(ctx, 200*time.Millisecond); err != nil {
-			return fmt.Errorf("wait for %s: %w", what, err)
-		}
-	}
+		return errors.New("waiting for " + what)
+	})
+	return errors.Join(err, failed)
 }

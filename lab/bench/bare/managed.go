@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/internal/wait"
+	"ha/lab/stage"
 )
 
 // awaitTimeout is how long a manager may take to change the primary or repoint the replicas.
@@ -63,17 +63,7 @@ func (b *Cluster) Open(ctx context.Context) (*Server, error) {
 
 // Await retries try until it succeeds.
 func Await(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
-	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return nil
-		}
-		if wait.For(ctx, 100*time.Millisecond) != nil {
-			return err
-		}
-	}
+	return stage.Await(ctx, awaitTimeout, try)
 }
 
 // Program is a running process that manages the servers.

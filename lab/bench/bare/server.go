@@ -3,6 +3,7 @@ package bare
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -108,20 +110,25 @@ func (s *Server) Exec(ctx context.Context, statements ...string) error {
 	return nil
 }
 
+// await waits until ok holds. It fails at once if the server exits.
 func (s *Server) await(ctx context.Context, bound time.Duration, ok func(context.Context) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	for !ok(ctx) {
+	var exited error
+	_, err := polltest.Until(ctx, bound, func() error {
+		if ok(ctx) {
+			return nil
+		}
 		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", s.Name, ctx.Err())
 		case <-s.exited:
 			log, _ := os.ReadFile(filepath.Join(s.Dir, "log.err"))
-			return fmt.Errorf("%s has exited:\n%s", s.Name, log)
-		case <-time.After(2 * time.Millisecond):
+			exited = fmt.Errorf("%s has exited:\n%s", s.Name, log)
+			return nil
+		default:
+			return fmt.Errorf("%s is not ready", s.Name)
 		}
-	}
-	return nil
+	})
+	return errors.Join(err, exited)
 }
 
 // Close kills the server and removes its files.

@@ -53,7 +53,7 @@ func loseHosts(ctx context.Context, binary, base string, rounds int, pace time.D
 		return fmt.Errorf("rows were lost, or two servers acknowledged: %s", v)
 	}
 	if p50 := stage.Percentile(gaps, 50); p50 > wantHostLoss {
-		return fmt.Errorf("too slow: a lost host costs %s, and the goal is at most %s", ms(p50), ms(wantHostLoss))
+		return stage.Missed("too slow: a lost host costs %s, and the goal is at most %s", ms(p50), ms(wantHostLoss))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func compareSizes(ctx context.Context, binary, base string, rounds int, has size
 	report(fmt.Sprintf("with %d GB more and %d idle clients", has.memoryGB, has.clients), large)
 	fmt.Printf("%s\nratio of p50: %s\n", verdict, stage.Compare(large, usual))
 	if p50 := stage.Percentile(large, 50); p50 > maxLargeGap {
-		return fmt.Errorf("too slow: clients of the large server wait for %s, and the goal is at most %s", ms(p50), maxLargeGap)
+		return stage.Missed("too slow: clients of the large server wait for %s, and the goal is at most %s", ms(p50), maxLargeGap)
 	}
 	return nil
 }

@@ -30,6 +30,9 @@ const explainAbove = 1500 * time.Millisecond
 // enough is the least number of failovers whose p95 is not their maximum.
 const enough = 20
 
+// fullSpeed is set by the flag -full-speed.
+var fullSpeed time.Duration
+
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
@@ -46,6 +49,7 @@ func run(ctx context.Context) error {
 	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0 skips this")
 	hosts := flag.Int("hosts", 0, "how often the primary's host is lost, in a cluster of its own")
 	against := flag.String("against", "", "separate benchmark: path of another build of ha, whose cluster takes turns with this one's")
+	flag.DurationVar(&fullSpeed, "full-speed", time.Minute, "how long the writers run at full speed before the last failover")
 	flag.Parse()
 	if *against != "" {
 		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace)
@@ -138,7 +142,7 @@ func judge(gaps, script []time.Duration) error {
 	err := ratio.AtMost(wantRatio, "the script's p50")
 	p95, usual := stage.Percentile(gaps, 95), stage.Percentile(script, 50)
 	if late := float64(p95) / float64(usual); len(gaps) >= enough && late > wantLate {
-		err = errors.Join(err, fmt.Errorf("slow outliers: p95 is %.2f times the script's p50 (%s and %s), and the goal is at most %.1f", late, ms(p95), ms(usual), wantLate))
+		err = errors.Join(err, stage.Missed("slow outliers: p95 is %.2f times the script's p50 (%s and %s), and the goal is at most %.1f", late, ms(p95), ms(usual), wantLate))
 	}
 	return err
 }
@@ -249,7 +253,6 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 }
 
 const (
-	fullSpeed   = time.Minute
 	fullWriters = 16
 )
 
@@ -276,7 +279,9 @@ func atFullSpeed(ctx context.Context, st *stage.Stage) ([]load.Ack, error) {
 	policy := raftfsm.DefaultPolicy()
 	fmt.Printf("killed after %s at full speed (%d writers, %.0f rows/s): gap %s\n", fullSpeed, fullWriters, rate, ms(f.Gap))
 	if most := policy.TakeoverLimit(); f.Gap > most {
-		return nil, fmt.Errorf("too slow: after %s at full speed a takeover took %s (at most %s)", fullSpeed, ms(f.Gap), most)
+		if err := stage.Missed("too slow: after %s at full speed a takeover took %s (at most %s)", fullSpeed, ms(f.Gap), most); err != nil {
+			return nil, err
+		}
 	}
 	return l.Stop(), recovered(ctx, st, l)
 }

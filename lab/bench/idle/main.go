@@ -56,7 +56,7 @@ func run(ctx context.Context) error {
 		}
 	}
 	if len(over) > 0 {
-		return fmt.Errorf("over the limit (%.0f %%, coordinator %.0f %%, %d MB): %s", maxCPU, coordinator, maxRSS, strings.Join(over, " "))
+		return stage.Missed("over the limit (%.0f %%, coordinator %.0f %%, %d MB): %s", maxCPU, coordinator, maxRSS, strings.Join(over, " "))
 	}
 	return nil
 }

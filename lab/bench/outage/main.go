@@ -160,7 +160,7 @@ func (e event) judge(who string, gaps, others []time.Duration) error {
 	fmt.Printf("%s: %s: %s; ratio of p50 to those that try all servers: %s\n", e.name, who, summary(gaps), ratio)
 	p50, worst := stage.Percentile(gaps, 50), stage.Percentile(gaps, 100)
 	if e.wantP50 > 0 && p50 > e.wantP50 || e.wantMax > 0 && worst > e.wantMax {
-		return fmt.Errorf("%s: %s: too slow: p50 %s (at most %s), max %s (at most %s)", e.name, who, p50, e.wantP50, worst, e.wantMax)
+		return stage.Missed("%s: %s: too slow: p50 %s (at most %s), max %s (at most %s)", e.name, who, p50, e.wantP50, worst, e.wantMax)
 	}
 	if e.wantRatio == 0 {
 		return nil

@@ -82,7 +82,7 @@ func run(ctx context.Context) error {
 	taken := stage.Median(m.taken)
 	fmt.Printf("all agents together take %.1f %% of a core meanwhile, %.1f %% of this machine\n", taken, taken/float64(runtime.NumCPU()))
 	if ratio.High < least {
-		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and the goal is at least %.2f", ratio, least)
+		return stage.Missed("the agents cost too much: with them %s times as many rows, and the goal is at least %.2f", ratio, least)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"ha/internal/wait"
 	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // copying is a rebuild or backup that should not affect clients.
@@ -92,9 +93,9 @@ func (b *bench) measureImpact(ctx context.Context, c copying) error {
 	case !v.OK():
 		return fmt.Errorf("rows were lost: %s", v)
 	case quiet > wantGap:
-		return fmt.Errorf("the machine is too busy for a result: %d ms without a row, even without %s", quiet.Milliseconds(), c.name)
+		return stage.Missed("the machine is too busy for a result: %d ms without a row, even without %s", quiet.Milliseconds(), c.name)
 	case gap > wantGap || share < wantShare:
-		return fmt.Errorf("clients noticed %s: %d ms without a row (at most %d), %.0f %% of the rows (at least %.0f)",
+		return stage.Missed("clients noticed %s: %d ms without a row (at most %d), %.0f %% of the rows (at least %.0f)",
 			c.name, gap.Milliseconds(), wantGap.Milliseconds(), 100*share, 100*wantShare)
 	}
 	return nil

@@ -207,7 +207,7 @@ func (b *bench) quiet(ctx context.Context) error {
 	fmt.Printf("from the start to lag 0, without load, median of %d: ha rebuild %s, script %s, files %s; ha has %.2f of the script's speed\n",
 		b.rounds, sec(h), sec(s), sec(f), ratio)
 	if ratio < want {
-		return fmt.Errorf("too slow: %.2f of the script's speed, and the goal is %.2f", ratio, want)
+		return stage.Missed("too slow: %.2f of the script's speed, and the goal is %.2f", ratio, want)
 	}
 	return nil
 }

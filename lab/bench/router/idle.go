@@ -112,7 +112,7 @@ func (b *idleBench) checkMemory(when string) error {
 	each := float64((used.RSS-b.emptyRSS)<<20) / 1000 / float64(len(b.idle.conns))
 	fmt.Printf("router's RSS %s: %d MB (%d MB without idle sessions), %.1f kB per session\n", when, used.RSS, b.emptyRSS, each)
 	if each > wantMemory {
-		return fmt.Errorf("too large: %.1f kB per session %s, and the goal is %.0f", each, when, wantMemory)
+		return stage.Missed("too large: %.1f kB per session %s, and the goal is %.0f", each, when, wantMemory)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func comparePaths(ctx context.Context, st *stage.Stage, haproxy *relay.Relay) er
 	}
 	printPaths(paths, reference)
 	if ratio := stage.Compare(judged.rates, reference.rates); ratio.High < wantThroughput {
-		return fmt.Errorf("too slow: %s times HAProxy's throughput, and the goal is %.1f", ratio, wantThroughput)
+		return stage.Missed("too slow: %s times HAProxy's throughput, and the goal is %.1f", ratio, wantThroughput)
 	}
 	return nil
 }

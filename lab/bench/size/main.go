@@ -50,7 +50,7 @@ func run(ctx context.Context) error {
 	fmt.Printf("%-32s %12s %12s %8s\n", "", "usual", "large", "ratio")
 	err = errors.Join(b.measureClients(ctx), b.measureTables(ctx))
 	if err == nil && len(b.over) > 0 {
-		err = fmt.Errorf("over the limit: %s", strings.Join(b.over, ", "))
+		err = stage.Missed("over the limit: %s", strings.Join(b.over, ", "))
 	}
 	return err
 }

@@ -1,5 +1,5 @@
 // Command writes measures throughput by number of writers: with semi-sync and a plain or compressed
-// binary log, with acknowledging agents, and without acknowledgements. It runs on this disk and
+// binary log, with acknowledging agents and a compressed log, and without acknowledgements. It runs on this disk and
 // with a sync time of 1 ms, as on many cloud disks.
 package main
 
@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/lab/stage"
@@ -31,16 +32,25 @@ type mode struct {
 }
 
 var modes = []mode{
-	{"semi-sync, as MySQL has it", false, false, "half"},
-	{"with a compressed binary log", true, false, "half"},
-	{"acknowledged by the agents", true, true, "half"},
-	{"without acknowledgements", false, false, "0"},
+	{"by mysqld", false, false, "half"},
+	{"by mysqld", true, false, "half"},
+	{"by the agents", true, true, "half"},
+	{"none", false, false, "0"},
+}
+
+// String says who acknowledges, and whether the binary log is compressed.
+func (w mode) String() string {
+	log := "plain log"
+	if w.compress {
+		log = "compressed log"
+	}
+	return fmt.Sprintf("acks %s, %s", w.name, log)
 }
 
 // warm is the warm-up time of new sessions.
 const warm = time.Second
 
-// The least speedup of 16 writers from acknowledging agents, on this disk and with 1 ms syncs.
+// The least speedup of 16 writers from acknowledging agents and compression, on this disk and with 1 ms syncs.
 const minHere, minSlow = 1.5, 5
 
 func main() { stage.Main(run) }
@@ -72,7 +82,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 		if ratio < least {
-			errs = append(errs, fmt.Errorf("%s the agents make commits %.1f times as fast with 16 writers, and the goal is %.1f", disk, ratio, least))
+			errs = append(errs, stage.Missed("%s the agents and compression make commits %.1f times as fast with 16 writers, and the goal is %.1f", disk, ratio, least))
 		}
 	}
 	return errors.Join(errs...)
@@ -124,6 +134,9 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 		return 0, err
 	}
 	defer st.Down()
+	if err := st.PrintVersion(ctx); err != nil {
+		return 0, err
+	}
 	primary, err := st.Primary(ctx)
 	if err != nil {
 		return 0, err
@@ -154,7 +167,7 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 				return 0, err
 			}
 			for _, n := range writers {
-				key := fmt.Sprint(w.name, n)
+				key := fmt.Sprint(w, n)
 				if found[key] == nil {
 					found[key] = &figures{}
 				}
@@ -165,11 +178,11 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 		}
 	}
 	for _, n := range writers {
-		first := median(found[fmt.Sprint(modes[0].name, n)].rate)
+		first := median(found[fmt.Sprint(modes[0], n)].rate)
 		for _, w := range modes {
-			f := found[fmt.Sprint(w.name, n)]
+			f := found[fmt.Sprint(w, n)]
 			rate := median(f.rate)
-			fmt.Printf("  %2d writers, %-30s %5.0f commits/s, %.1f times; p50 %s, p99 %s\n", n, w.name, rate, rate/first, short(median(f.p50)), short(median(f.p99)))
+			fmt.Printf("  %2d writers, %-35s %5.0f commits/s, %.1f times; p50 %s, p99 %s\n", n, w, rate, rate/first, short(median(f.p50)), short(median(f.p99)))
 			if n == 16 && w.agents {
 				ratio = rate / first
 			}
@@ -178,10 +191,13 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 	return ratio, nil
 }
 
-// awaitAgentAcks waits, under load, until slow syncs make a new cluster's agents acknowledge.
+// awaitAgentAcks waits, under load, until slow syncs make the agents acknowledge with acks_by=auto.
 func awaitAgentAcks(ctx context.Context, st *stage.Stage) error {
 	const bound = 2 * time.Minute
 	if err := load.CreateTable(ctx, st.Servers); err != nil {
+		return err
+	}
+	if err := st.Set(ctx, "acks_by="+string(raftfsm.AcksByAuto)); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -200,7 +216,7 @@ func awaitAgentAcks(ctx context.Context, st *stage.Stage) error {
 		return err
 	}
 	gap, at := load.LongestGap(l.Stop(), began.Add(time.Second), time.Now())
-	fmt.Printf("  the agents of a new cluster acknowledge by themselves after %s; meanwhile the longest time without a commit was %s, after %s\n",
+	fmt.Printf("  with acks_by=auto the agents acknowledge after %s; meanwhile the longest time without a commit was %s, after %s\n",
 		took.Round(time.Second), gap.Round(time.Millisecond), at.Sub(began).Round(100*time.Millisecond))
 	return nil
 }
@@ -226,13 +242,14 @@ func (w mode) set(ctx context.Context, st *stage.Stage) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	for {
-		if now, err := st.Status(ctx); err == nil && now.Acks == want {
-			break
+	if _, err := polltest.Until(ctx, 30*time.Second, func() error {
+		now, err := st.Status(ctx)
+		if err == nil && now.Acks != want {
+			err = fmt.Errorf("commits wait for %d acknowledgements, not %d", now.Acks, want)
 		}
-		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("commits do not wait for %d acknowledgements: %w", want, err)
-		}
+		return err
+	}); err != nil {
+		return err
 	}
 	return st.AcksBy(ctx, by)
 }
