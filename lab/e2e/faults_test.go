@@ -38,13 +38,13 @@ var faultSteps = []string{
 
 // make faults runs every test in these files that uses a cluster.
 func TestMakeFaultsPlaysThemAll(t *testing.T) {
-	makefile, err := os.ReadFile("../../Makefile")
+	makefile, err := os.ReadFile("../suites.mk")
 	if err != nil {
 		t.Fatal(err)
 	}
 	recipe := regexp.MustCompile(`(?m)^\tHA_FAULTS=all HA_LAYOUT=.* go test \./lab/e2e .* -run '(.*)'$`).FindSubmatch(makefile)
 	if recipe == nil {
-		t.Fatal("the Makefile has no recipe of faults")
+		t.Fatal("suites.mk has no recipe of faults")
 	}
 	played := regexp.MustCompile(string(recipe[1]))
 	for _, file := range []string{"e2e_test.go", "faults_test.go", "faults_restart_test.go", "shutdown_test.go", "switchover_test.go"} {

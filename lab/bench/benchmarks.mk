@@ -1,0 +1,68 @@
+# The benchmarks. `make bench` lists them, and `make bench NAME=x` runs the target bench-x.
+
+# LOG is the size of the binary log in MB. MEMORY (in GB) and CLIENTS (idle connections) compare a
+# large mysqld with a normal one. AGAINST is the path of another build of ha to compare with.
+# HOSTS is how often the primary's whole host is lost as well.
+LOG ?= 0
+HOSTS ?= $(if $(on_mariadb),5,0)
+bench-failover: deps ## client outage when the primary dies; options: LOG, HOSTS, MEMORY, CLIENTS, AGAINST
+	go run ./lab/bench/failover -log $(LOG) -hosts $(HOSTS) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
+
+bench-shutdown: deps ## client outage when the primary's mysqld is shut down
+	go run ./lab/bench/failover -stop 20 -stop-all 10
+
+bench-switchover: deps ## client outage in a switchover, compared with a script
+	go run ./lab/bench/switchover
+
+SWITCHOVERS ?= 100
+CRASHES ?= 5
+PERIOD ?= 400ms
+bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES, PERIOD
+	@scripts/deps.sh clients
+	go run ./lab/bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES) -period $(PERIOD)
+
+SESSIONS ?= 10000
+bench-router: deps ## ha router's throughput, and SESSIONS=10000 idle sessions; option: CASES=throughput or idle
+	@scripts/deps.sh bench-router
+	go run ./lab/bench/router -sessions $(SESSIONS) $(CASES)
+
+bench-vip: deps ## outage at the virtual IP (root); option: EVENT=killed, switchover or power
+	go run ./lab/bench/outage -only '$(EVENT)'
+
+THROTTLE ?= 40MB
+bench-rebuild: deps ## rebuild and backup of SIZE=5 GB at THROTTLE=40MB, compared with CLONE
+	go run ./lab/bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
+
+# KEEP is a directory that keeps the loaded data for later runs.
+bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and restic; options: CASES, KEEP
+	@scripts/deps.sh bench-backup
+	@status=0; for name in $(or $(CASES),compare files large); do go run ./lab/bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
+
+bench-writes: deps ## write throughput in each acknowledgement mode (needs cc)
+	go run ./lab/bench/writes
+
+bench-overhead: deps ## write throughput with and without the agents
+	go run ./lab/bench/overhead
+
+bench-idle: deps ## resource use of an idle cluster
+	go run ./lab/bench/idle
+
+bench-checks: deps ## cost of thousands of health checks per second
+	go run ./lab/bench/checks
+
+# For 40,000 tablespaces, run lab/bench/size directly with -prepare 10m.
+TABLES ?= 10000
+bench-size: deps ## one server with 10,000 connections or TABLES=10000 tablespaces (4 minutes)
+	go run ./lab/bench/size -tables $(TABLES)
+
+NODES ?= 50
+bench-fifty: ## the coordinator's cost and speed with NODES=50 agents on fake servers
+	go test ./agent -count=1 -v -timeout 30m -run '^TestFifty$$' -args -nodes=$(NODES)
+
+# Set these to the paths of the programs to include them. mysync also needs ZooKeeper.
+ORCHESTRATOR ?=
+XENON ?=
+MYSYNC ?=
+ZOOKEEPER ?= /usr/share/zookeeper/bin/zkServer.sh
+bench-peers: deps ## ha, Group Replication and other tools under the same faults (15 minutes)
+	go run ./lab/bench/peers -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'

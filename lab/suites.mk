@@ -1,0 +1,93 @@
+# The suites that are too long for make test-all, or that need large downloads. `make suite` lists them, and
+# `make suite NAME=x` runs the target x. With AGENTS=1 the agents acknowledge commits, and with WITNESS=1 a cluster has
+# two data hosts and a witness.
+
+e2e: deps-tests ## run all end-to-end tests (about 2 hours)
+	go test ./lab/e2e -count=1 -v -timeout 4h
+
+test-mysql: deps deps-mysql ## run the tests on real servers with MySQL 8.4, or MYSQL=8.0
+	@HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld scripts/test.sh real smoke clusters lab worlds
+
+test-mariadb: ## run all tests on real servers with MariaDB 10.11, or MARIADB=11.8
+	@$(MAKE) --no-print-directory deps-tests FLAVOR=mariadb
+	@HA_MYSQLD=$(mariadbd) scripts/test.sh real lab e2e worlds chaos
+
+upgrade-mysql: deps ## upgrade a cluster from MySQL 8.0 to 8.4 under load (after make deps-older)
+	go test ./lab/series -count=1 -v -timeout 20m -run TestUpgradeMySQL -args -all
+
+rolling: deps deps-older ## change a setting, and upgrade from 8.0 to 8.4, by rolling restarts under load
+	HA_ROLLING=1 go test ./lab/e2e -count=1 -v -timeout 40m -run '^TestRolling'
+
+takeover: deps ## take over three running servers with DATA=300 MB, under load
+	go test ./lab/takeover -count=1 -v -args -data=$(or $(DATA),300)
+
+router-drivers: deps ## run go-sql-driver's tests, mysql2 and mysqli directly and through ha router
+	@scripts/deps.sh clients
+	go run ./lab/drivers
+
+xenon-test: deps ## migrate from the Xenon binary XENON=PATH (root; after make deps-older)
+	HA_XENON='$(XENON)' go test ./lab/tutorial -count=1 -v -timeout 30m -run '^TestLeaveXenon$$'
+
+SIZE ?= 5
+join: deps ## add empty hosts to a cluster with SIZE=5 GB, under load
+	HA_JOIN_GB=$(SIZE) go test ./lab/e2e -count=1 -v -timeout 1h -run 'TestEmptyHostsJoin'
+
+# SETTING selects the settings that contain this text. SEED sets the order of events.
+SETTING ?=
+worlds: deps ## test many server settings; options: SETTING, SEED, AGENTS
+	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(ServerKnowsTheSettings|Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(AGENTS),-agents)
+
+FUZZTIME ?= 20s
+fuzz: deps ## run each fuzz target for FUZZTIME=20s
+	@scripts/fuzz.sh $(FUZZTIME)
+
+MUTANT_RUNS ?= 20000
+sim-mutants: ## check that the simulator catches each disabled rule in MUTANT_RUNS=20000
+	go test ./raftfsm/sim -count=1 -timeout 24h -v -run 'TestMutants$$' -args -mutants=$(MUTANT_RUNS)
+
+ROUNDS ?= 10
+faults: deps ## inject every process fault ROUNDS=10 times; options: WITNESS, AGENTS
+	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
+
+copies-all: deps ## interrupt rebuilds, backups and restores in every way (partly root)
+	HA_COPIES=all go test ./lab/e2e -count=1 -v -timeout 1h -run 'TestCopy|TestRestore|TestBackupInterrupted'
+	go test ./lab -count=1 -v -timeout 1h -run '^TestCopies$$' -args -all
+
+backup-guide: deps-tests deps-mysql ## run the backup guides and kill -9 backups, on MySQL 8.4 and S3
+	HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld go test ./lab/e2e -count=1 -v -timeout 1h -run '^Test(BackupGuide|PackedBackupKilled)$$'
+
+lab-fast: deps ## inject a few host and network faults (root)
+	go test ./lab -count=1 -v -timeout 15m
+
+zones: deps ## lose each zone of a 2+2+1 and a 1+1+1 layout (root)
+	go test ./lab -count=1 -v -timeout 1h -run '^TestZone' -args -all
+
+# FAULT is a regular expression that selects faults by name.
+FAULT ?= .
+lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS
+	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS)$(on_mariadb),,-table $(CURDIR)/docs/design/faults.md)
+
+pairs: deps-tests deps-older deps-mariadb ## use two features at once, and lose a host in between (partly root)
+	HA_PAIRS=1 go test ./lab/e2e -count=1 -v -timeout 2h -run '^TestPair'
+	HA_PAIRS=1 go test ./lab/takeover -count=1 -v -timeout 30m -run '^TestPair'
+	@scripts/deps.sh container
+	HA_PAIRS=1 go test ./lab/container -count=1 -v -timeout 30m -run '^TestPair' -args -server $(or $(FLAVOR),mysql)
+
+SOAK ?= 1h
+soak: deps ## check that SOAK=1h of switchovers, backups and routed sessions leak nothing
+	go test ./lab/e2e -count=1 -v -timeout 24h -run '^TestSoak$$' -args -soak $(SOAK)
+
+stress: deps ## check that MINUTES=30 of overload cause no failover (root)
+	go test ./lab -count=1 -v -timeout 3h -run '^TestStress$$' -args -stress $(MINUTES)m
+
+packages-test: deps ## install, upgrade and remove the packages under load (root; downloads 150 MB)
+	@lab/packages/root.sh $(abspath $(HA_DEPS_DIR))/packages/root
+	go test ./lab/packages -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/packages/root
+
+install-test: deps ## follow the installation guide on three fresh hosts (root; downloads 350 MB); option: FLAVOR
+	@scripts/deps.sh debian $(FLAVOR)
+	go test ./lab/install -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/debian$(if $(filter mariadb,$(FLAVOR)),-mariadb)/root
+
+container-test: deps ## follow the container guide in Podman, on MySQL 8.4 (root; downloads 350 MB); option: FLAVOR
+	@scripts/deps.sh container
+	go test ./lab/container -count=1 -v -timeout 30m -args -server $(or $(FLAVOR),mysql)
