@@ -9,10 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -68,14 +66,17 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 	}
 	if err == nil && st.Primary != "" {
 		// A replica has a transaction before the primary has its acknowledgement.
-		errs = append(errs, Eventually(settleTimeout, func() error { return s.checkGTIDs(ctx, st) }), s.checkLeftovers(ctx), Eventually(settleTimeout, func() error {
+		_, gtidErr := polltest.Until(ctx, settleTimeout, func() error { return s.checkGTIDs(ctx, st) })
+		leftoverErr := s.checkLeftovers(ctx)
+		_, settingsErr := polltest.Until(ctx, settleTimeout, func() error {
 			// An acker that lags far behind leaves the ack set and rejoins it.
 			now, err := s.AwaitHealthy(ctx, settleTimeout)
 			if err != nil {
 				return err
 			}
 			return s.checkSettings(ctx, now)
-		}))
+		})
+		errs = append(errs, gtidErr, leftoverErr, settingsErr)
 	}
 	errs = append(errs, s.checkKills())
 	return v, errors.Join(errs...)
@@ -157,7 +158,7 @@ var allowedFiles = []string{"data", "data.old", "lost+found", "mysqld.sock", "my
 // checkLeftovers retries briefly: a virtual IP is removed only when its lease expires, and a
 // rebuild cleans up after it has finished.
 func (s *Scene) checkLeftovers(ctx context.Context) error {
-	err := Eventually(maxStaleness, func() error {
+	_, err := polltest.Until(ctx, maxStaleness, func() error {
 		st, err := s.Status(ctx)
 		if err != nil {
 			return err
@@ -221,27 +222,4 @@ func (h *Host) leftovers(st api.Status) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// Addresses returns the addresses on the host's interfaces.
-func (h *Host) Addresses() ([]string, error) {
-	ns, err := h.netns()
-	if err != nil {
-		return nil, err
-	}
-	defer ns.Close()
-	link, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
-	if err != nil {
-		return nil, err
-	}
-	defer link.Close()
-	list, err := link.AddrList(nil, netlink.FAMILY_V4)
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	for _, a := range list {
-		out = append(out, a.IP.String())
-	}
-	return out, nil
 }

@@ -5,62 +5,32 @@ import (
 	"database/sql"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
-	"github.com/vishvananda/netns"
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/internal/wire"
+	"ha/lab/hosts"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
 )
 
 // Client is a client machine: a network namespace, with its own ARP cache, that this process dials from.
-type Client struct {
-	Name string
-	Addr string
-	ns   netns.NsHandle
-}
-
-func (l *Lab) addClient(name string, i int) error {
-	ns, err := newNS()
-	if err != nil {
-		return err
-	}
-	c := &Client{Name: name, Addr: fmt.Sprintf("%s%d", network, 200+i), ns: ns}
-	l.Clients = append(l.Clients, c)
-	return l.net.plug(cable(name), ns, macOf(200+i), c.Addr+"/24")
-}
-
-// Enter returns a command that opens a shell on the client.
-func (c *Client) Enter() string { return enterNS(c.ns) }
-
-func enterNS(ns netns.NsHandle) string {
-	return fmt.Sprintf("nsenter --net=/proc/%d/fd/%d bash", os.Getpid(), int(ns))
-}
+type Client struct{ *hosts.Endpoint }
 
 // EnterSwitch returns a command that opens a shell in the switch's namespace.
-func (l *Lab) EnterSwitch() string { return enterNS(l.net.ns) }
-
-// Dial connects from the client.
-func (c *Client) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-	err = in(c.ns, func() error {
-		conn, err = (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, addr)
-		return err
-	})
-	return conn, err
-}
+func (l *Lab) EnterSwitch() string { return l.net.Enter() }
 
 // register registers a MySQL driver network for each client and host. Their names include the
 // lab's number.
 func (l *Lab) register() {
 	for _, c := range l.Clients {
-		mysql.RegisterDialContext(l.dialName(c.Name), func(ctx context.Context, addr string) (net.Conn, error) { return c.Dial(ctx, "tcp", addr) })
+		mysql.RegisterDialContext(l.dialName(c.Name), c.Dial)
 	}
 	for _, h := range l.Hosts {
 		mysql.RegisterDialContext(l.dialName(h.Name), h.dial)
@@ -95,28 +65,15 @@ func (l *Lab) Root(host string) (*sql.DB, error) {
 
 // dial connects locally, through the socket or to the host's address. TCP is needed for
 // passwords, which the driver sends only over real sockets.
-func (h *Host) dial(ctx context.Context, how string) (conn net.Conn, err error) {
+func (h *Host) dial(ctx context.Context, how string) (net.Conn, error) {
 	if how == "socket" {
 		return (&net.Dialer{}).DialContext(ctx, "unix", h.Path(MySQLDisk+"/mysqld.sock"))
 	}
-	ns, err := h.netns()
-	if err != nil {
-		return nil, err
-	}
-	defer ns.Close()
-	err = in(ns, func() error {
-		conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", h.Addr+":3306")
-		return err
-	})
-	return conn, err
+	return h.machine.Load().Dial(ctx, h.Addr+":3306")
 }
 
 // clientNetwork dials from a client, so that no traffic leaves the lab.
 type clientNetwork struct{ *Client }
-
-func (n clientNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return n.Client.Dial(ctx, "tcp", addr)
-}
 
 func (n clientNetwork) Listen(context.Context, string) (net.Listener, net.PacketConn, error) {
 	return nil, nil, fmt.Errorf("%s only asks", n.Name)
@@ -217,7 +174,7 @@ func (l *Lab) acksFor(dataHosts int) int {
 // AwaitHealthy waits until all nodes are up and the replicas replicate and acknowledge.
 func (l *Lab) AwaitHealthy(ctx context.Context, bound time.Duration) (api.Status, error) {
 	var st api.Status
-	err := Eventually(bound, func() error {
+	_, err := polltest.Until(ctx, bound, func() error {
 		var err error
 		if err = ctx.Err(); err == nil {
 			st, err = l.Status(ctx)

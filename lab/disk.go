@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/commands/sandbox"
+	"ha/internal/polltest"
 )
 
 // Mount points of a host's disks. /srv is hidden inside a host; it exists on every Linux and
@@ -107,13 +109,14 @@ func mountImage(image *os.File, at string) error {
 	if err := os.Mkdir(at, 0o755); err != nil {
 		return err
 	}
-	for end := time.Now().Add(10 * time.Second); ; {
-		err := tryMount(image, at)
-		// Another process may have taken the free loop device.
-		if !errors.Is(err, unix.EBUSY) || time.Now().After(end) {
-			return err
+	var last error
+	_, err := polltest.Until(context.Background(), 10*time.Second, func() error {
+		if last = tryMount(image, at); errors.Is(last, unix.EBUSY) { // another process took the free loop device
+			return last
 		}
-	}
+		return nil
+	})
+	return cmp.Or(err, last)
 }
 
 func tryMount(image *os.File, at string) error {
@@ -194,7 +197,10 @@ func (h *Host) onDisk(disk string, do func(fd int) error) error {
 
 // ReadOnly simulates an I/O error: ext4 aborts its journal and rejects writes until the host reboots.
 func (h *Host) ReadOnly(disk string) error {
-	return h.run("mount", "-o", "remount,abort", disk)
+	if out, err := h.machine.Load().Command(context.Background(), "mount", "-o", "remount,abort", disk).CombinedOutput(); err != nil {
+		return fmt.Errorf("abort %s on %s: %w: %s", disk, h.Name, err, out)
+	}
+	return nil
 }
 
 // fillFile is the file that fills a disk.

@@ -120,7 +120,7 @@ func init() {
 		{name: "nobody reads the agents' logs, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, h := range s.Hosts {
 				s.must(h.Mute())
-				defer func() { _ = h.Hear() }()
+				defer func() { _ = h.Unmute() }()
 			}
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"
 )
@@ -72,17 +73,11 @@ func (s *scene) host(name string) *lab.Host {
 
 func (s *scene) eventually(bound time.Duration, what string, ok func() (bool, string)) time.Duration {
 	s.Helper()
-	began := time.Now()
-	err := lab.Eventually(bound, func() error {
-		if good, seen := ok(); !good {
-			return fmt.Errorf("%s; last seen: %s", what, seen)
-		}
-		return nil
-	})
+	took, err := polltest.Until(context.Background(), bound, polltest.Described(ok))
 	if err != nil {
-		s.Fatalf("%v; status: %s", err, s.status())
+		s.Fatalf("%s: %v; status: %s", what, err, s.status())
 	}
-	return time.Since(began)
+	return took
 }
 
 // takenOver waits for the first row that another server acknowledges.

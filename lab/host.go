@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +17,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/polltest"
+	"ha/lab/hosts"
 )
 
 // Host is a machine of the lab.
@@ -27,20 +30,19 @@ type Host struct {
 	Witness bool // a witness has no mysqld
 
 	lab    *Lab
-	mac    net.HardwareAddr
 	boot   boot
 	images []*os.File // of boot.Disks
 	relay  *relay
 
-	pid     atomic.Int64 // of the init process; 0 while the host is off
-	mu      sync.Mutex   // guards the fields below and serializes power changes
-	cmd     *exec.Cmd
+	machine atomic.Pointer[hosts.Host] // the most recent boot; nil before the first
+	running atomic.Bool
+	mu      sync.Mutex // guards the fields below and serializes power changes
 	control *net.UnixConn
 	answers *bufio.Reader
 }
 
 // Running reports whether the host is on.
-func (h *Host) Running() bool { return h.pid.Load() != 0 }
+func (h *Host) Running() bool { return h.running.Load() }
 
 // On powers the host on and starts its agent.
 func (h *Host) On() error {
@@ -76,25 +78,15 @@ func (h *Host) switchOn() error {
 	cmd.Args = []string{initName}
 	cmd.Stderr = log
 	cmd.ExtraFiles = append([]*os.File{theirs, log}, h.images...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Setsid:     true, // only this process receives Ctrl-C
-		Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC,
-	}
-	if err := cmd.Start(); err != nil {
+	// No signal at this process's exit: init sees the socket close, and must thaw the disks first.
+	machine, err := h.lab.net.Start(h.Name, h.Addr, cmd, 0)
+	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	h.pid.Store(int64(cmd.Process.Pid))
-	h.cmd, h.control = cmd, conn.(*net.UnixConn)
-	h.answers = bufio.NewReader(conn)
-	ns, err := h.netns()
-	if err == nil {
-		err = h.lab.net.plug(cable(h.Name), ns, h.mac, h.Addr+"/24")
-		err = errors.Join(err, ns.Close())
-	}
-	var text []byte
-	if err == nil {
-		text, err = json.Marshal(h.boot)
-	}
+	h.machine.Store(machine)
+	h.running.Store(true)
+	h.control, h.answers = conn.(*net.UnixConn), bufio.NewReader(conn)
+	text, err := json.Marshal(h.boot)
 	if err == nil {
 		err = h.ask(string(text))
 	}
@@ -140,8 +132,8 @@ func (h *Host) HoldAgent() error { return h.order("hold") }
 // Mute stops reading the agent's log, so that its pipe fills up.
 func (h *Host) Mute() error { return h.order("mute") }
 
-// Hear undoes Mute.
-func (h *Host) Hear() error { return h.order("hear") }
+// Unmute undoes Mute.
+func (h *Host) Unmute() error { return h.order("unmute") }
 
 // PowerOff simulates a power failure: the host sends no more packets, all its processes die, and
 // its disks keep only what was synced.
@@ -151,7 +143,7 @@ func (h *Host) PowerOff() error {
 	if !h.Running() {
 		return nil
 	}
-	errs := []error{h.lab.net.carrier(cable(h.Name), false)}
+	errs := []error{h.lab.net.SetCarrier(hosts.Cable(h.Name), false)}
 	for _, d := range h.boot.Disks {
 		_ = h.Thaw(d) // a frozen disk keeps processes from dying
 		errs = append(errs, h.losePower(d))
@@ -170,17 +162,15 @@ func (h *Host) off() {
 		h.relay.close()
 		h.relay = nil
 	}
-	_ = h.cmd.Process.Kill()
-	_ = h.cmd.Wait()
-	_ = h.control.Close()
-	h.pid.Store(0)
-	h.lab.net.unplug(cable(h.Name))
+	h.machine.Load().Stop()
+	h.control.Close()
+	h.running.Store(false)
 }
 
 // released waits until no loop device uses the disks, which can outlast the last process.
 func (h *Host) released() error {
 	for _, image := range h.images {
-		if err := Eventually(20*time.Second, func() error {
+		if _, err := polltest.Until(context.Background(), 20*time.Second, func() error {
 			if dev, err := loopOf(image); err != nil || dev != "" {
 				return fmt.Errorf("the disk %s is still in use by %s (%w)", image.Name(), dev, err)
 			}
@@ -193,41 +183,31 @@ func (h *Host) released() error {
 }
 
 // Path translates a path on the host to a path that this process can open.
-func (h *Host) Path(path string) string { return fmt.Sprintf("/proc/%d/root%s", h.pid.Load(), path) }
+func (h *Host) Path(path string) string { return h.machine.Load().Path(path) }
 
 // AgentLog returns the path of the agent's log, which spans restarts.
 func (h *Host) AgentLog() string { return filepath.Join(h.lab.Dir, h.Name+".log") }
 
 // Enter returns a command that opens a shell on the host.
 func (h *Host) Enter() string {
-	return fmt.Sprintf("nsenter -t %d -m -u -i -n -p env HA_CONFIG=%s PATH=%s:$PATH bash", h.pid.Load(), configFile, h.lab.Dir)
-}
-
-// run runs a command in the host's mount namespace.
-func (h *Host) run(argv ...string) error {
-	args := append([]string{"-t", strconv.FormatInt(h.pid.Load(), 10), "-m", "--"}, argv...)
-	if out, err := exec.Command("nsenter", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%v on %s: %w: %s", argv, h.Name, err, out)
-	}
-	return nil
+	return fmt.Sprintf("nsenter -t %d -m -u -i -n -p env HA_CONFIG=%s PATH=%s:$PATH bash", h.machine.Load().PID(), configFile, h.lab.Dir)
 }
 
 // Start starts a program on the host and does not wait for it.
 func (h *Host) Start(argv ...string) error {
-	args := append([]string{"-t", strconv.FormatInt(h.pid.Load(), 10), "-m", "-u", "-i", "-n", "-p", "--"}, argv...)
-	cmd := exec.Command("nsenter", args...)
+	cmd := h.machine.Load().Command(context.Background(), argv...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	go cmd.Wait() //nolint:errcheck // it ends with the host, or before
+	go func() { _ = cmd.Wait() }() // it ends with the host, or before
 	return nil
 }
 
 // The kinds of processes.
 const (
-	Agent  = "agent"
-	Mysqld = "mysqld"
+	Agent  = hosts.Agent
+	Mysqld = hosts.Mysqld
 )
 
 // PIDs returns the host's processes of a kind, or of all kinds if kind is empty. The ids are
@@ -236,49 +216,11 @@ func (h *Host) PIDs(kind string) []int {
 	if !h.Running() {
 		return nil
 	}
-	return PIDsBeside(int(h.pid.Load()), kind)
+	return h.machine.Load().PIDs(kind)
 }
 
-// PIDsBeside returns the other processes of a kind in first's PID namespace.
-func PIDsBeside(first int, kind string) []int { return pidsIn("pid", first, kind) }
-
-// pidsIn returns the other processes of a kind that share a namespace ("pid", "mnt") with first.
-func pidsIn(namespace string, first int, kind string) []int {
-	here, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", first, namespace))
-	if err != nil {
-		return nil
-	}
-	entries, err := os.ReadDir("/proc")
-	if err != nil {
-		return nil
-	}
-	var out []int
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == first {
-			continue
-		}
-		if ns, err := os.Readlink("/proc/" + e.Name() + "/ns/" + namespace); err != nil || ns != here {
-			continue
-		}
-		text, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline")
-		if len(text) > 0 && (kind == "" || kindOf(string(text)) == kind) {
-			out = append(out, pid)
-		}
-	}
-	return out
-}
-
-func kindOf(cmdline string) string {
-	args := strings.Split(cmdline, "\x00")
-	if len(args) > 1 && args[1] == "agent" {
-		return Agent
-	}
-	if strings.Contains(cmdline, "--datadir=") { // it may run under a loader
-		return Mysqld
-	}
-	return ""
-}
+// Addresses returns the addresses on the running host's interfaces.
+func (h *Host) Addresses() ([]string, error) { return h.machine.Load().Addresses() }
 
 // Signal signals the processes of a kind and returns their number.
 func (h *Host) Signal(kind string, sig unix.Signal) int {

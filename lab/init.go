@@ -121,10 +121,10 @@ func (h *hostInit) obey(order string) string {
 		if err := h.fillPipe(); err != nil {
 			return "error: " + err.Error()
 		}
-	case "hear":
+	case "unmute":
 		h.gate.Unlock()
 	default:
-		return "error: what is " + order + "?"
+		return "error: unknown command " + order
 	}
 	return "ok"
 }

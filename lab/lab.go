@@ -1,6 +1,7 @@
 // Package lab runs a test cluster on simulated machines and injects realistic faults. Each host
 // is a set of namespaces (network, mount, PID, UTS) with its own disks, the real ha and a real
-// mysqld. A bridge connects the hosts and the clients.
+// mysqld. A bridge connects the hosts and the clients. Start with [Up] in lab.go; faults_test.go runs the
+// faults. Package hosts provides the namespaces and the network.
 //
 // Everything is freed when the creating process exits, for whatever reason. A host's init process
 // exits when its control socket closes, which kills the host. Namespaces, mounts and the
@@ -11,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +23,9 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/internal/wire"
+	"ha/lab/hosts"
 	"ha/lab/stage"
 	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
@@ -63,7 +65,8 @@ type Lab struct {
 	oneAck   bool // the policy has acks=1
 
 	number     int64
-	net        *fabric
+	net        *hosts.Network
+	segments   int               // bridges that Split has added
 	zoneRelays map[string]*relay // see [Lab.DelayZones]
 	secret     string
 	api        *api.Client
@@ -79,10 +82,10 @@ var template struct {
 
 // Missing returns why this machine cannot run a lab, or "" if it can.
 func Missing() string {
-	if os.Geteuid() != 0 {
-		return "network namespaces and mounts need root"
+	if m := hosts.Missing(); m != "" {
+		return m
 	}
-	for _, tool := range []string{"mkfs.ext4", "mount", "nsenter", "iptables-restore"} {
+	for _, tool := range []string{"mkfs.ext4", "iptables-restore"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return "there is no " + tool
 		}
@@ -92,11 +95,6 @@ func Missing() string {
 			return err.Error()
 		}
 	}
-	ns, err := newNS()
-	if err != nil {
-		return "no network namespace can be made: " + err.Error()
-	}
-	_ = ns.Close()
 	return ""
 }
 
@@ -135,7 +133,7 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err := stage.Build(ctx, l.Dir+"/", programs...); err != nil {
 		return err
 	}
-	if l.net, err = newFabric(); err != nil {
+	if l.net, err = hosts.NewNetwork(); err != nil {
 		return err
 	}
 	o.Progress("initialising a data directory")
@@ -145,9 +143,11 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 		}
 	}
 	for i := range o.Clients {
-		if err := l.addClient(fmt.Sprintf("c%d", i+1), i+1); err != nil {
+		machine, err := l.net.Connect(fmt.Sprintf("c%d", i+1), fmt.Sprintf("%s%d", network, 201+i))
+		if err != nil {
 			return err
 		}
+		l.Clients = append(l.Clients, &Client{machine})
 	}
 	l.register()
 	if l.api, err = l.agents(l.Clients[len(l.Clients)-1]); err != nil {
@@ -176,15 +176,13 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	return l.createAccount(ctx, st.Primary)
 }
 
-func macOf(i int) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 0, byte(i)} }
-
 const (
 	configFile = disksAt + "/ha.toml"
 	secretFile = disksAt + "/secret"
 )
 
 func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
-	h := &Host{lab: l, Name: fmt.Sprintf("n%d", i+1), Addr: fmt.Sprintf("%s%d", network, i+1), mac: macOf(i + 1), Witness: i >= o.Hosts}
+	h := &Host{lab: l, Name: fmt.Sprintf("n%d", i+1), Addr: fmt.Sprintf("%s%d", network, i+1), Witness: i >= o.Hosts}
 	if h.Witness {
 		h.Name = fmt.Sprintf("w%d", i-o.Hosts+1)
 	}
@@ -305,28 +303,24 @@ func (l *Lab) Down() {
 		l.api.HTTP.CloseIdleConnections()
 	}
 	for _, c := range l.Clients {
-		_ = c.ns.Close()
+		c.Close()
 	}
 	if l.net != nil {
 		l.closeZoneRelays()
-		_ = l.net.close()
+		l.net.Close()
 	}
 }
 
-// Eventually calls try every 20 ms until it returns nil or context.Canceled. After bound it
-// returns the last error.
-func Eventually(bound time.Duration, try func() error) error {
-	end := time.Now().Add(bound)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
+// Eventually is [polltest.Until] for the benchmarks. It also ends when try returns context.Canceled.
+func Eventually(limit time.Duration, try func() error) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	_, err := polltest.Until(ctx, limit, func() error {
 		err := try()
-		if err == nil || errors.Is(err, context.Canceled) {
-			return err
+		if errors.Is(err, context.Canceled) {
+			cancel()
 		}
-		if time.Now().After(end) {
-			return fmt.Errorf("not within %s: %w", bound, err)
-		}
-		<-tick.C
-	}
+		return err
+	})
+	return err
 }

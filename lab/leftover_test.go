@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/lab"
 )
 
@@ -87,16 +88,10 @@ func swept(t *testing.T, maker int, had []string, least int) {
 	if len(pids) < least {
 		t.Errorf("it had the processes %q", pids)
 	}
-	for end := time.Now().Add(20 * time.Second); ; {
+	polltest.Succeeds(t, 20*time.Second, "nothing remains", polltest.Described(func() (bool, string) {
 		left := remains(maker, pids)
-		if left == "" {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("still there: %s", left)
-		}
-		<-time.After(50 * time.Millisecond)
-	}
+		return left == "", left
+	}))
 	next, err := lab.Scratch()
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"ha/lab/hosts"
 )
 
 // reorderDelay is the extra delay of a reordered frame.
@@ -18,7 +20,7 @@ const reorderDelay = 20 * time.Millisecond
 // only while a delay is set.
 type relay struct {
 	near, far *os.File
-	net       *fabric
+	net       *hosts.Network
 	links     []string // the links to remove on close
 }
 
@@ -28,7 +30,7 @@ func (h *Host) Delay(delay time.Duration, reordered float64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.relay != nil {
-		if err := h.lab.net.join(cable(h.Name), "br0"); err != nil {
+		if err := h.lab.net.Join(hosts.Cable(h.Name), hosts.MainBridge); err != nil {
 			return err
 		}
 		h.relay.close()
@@ -40,7 +42,7 @@ func (h *Host) Delay(delay time.Duration, reordered float64) error {
 	r := &relay{net: h.lab.net}
 	err := r.open(h.Name)
 	if err == nil {
-		err = h.lab.net.join(cable(h.Name), "box-"+h.Name)
+		err = h.lab.net.Join(hosts.Cable(h.Name), "box-"+h.Name)
 	}
 	if err != nil {
 		r.close()
@@ -57,14 +59,14 @@ func (r *relay) start(delay time.Duration, reordered float64) {
 }
 
 func (r *relay) open(name string) (err error) {
-	if err := r.net.addBridge("box-" + name); err != nil {
+	if err := r.net.AddBridge("box-" + name); err != nil {
 		return err
 	}
 	r.links = append(r.links, "box-"+name)
-	if r.near, err = r.net.tap("near-"+name, "box-"+name); err != nil {
+	if r.near, err = r.tap("near-"+name, "box-"+name); err != nil {
 		return err
 	}
-	r.far, err = r.net.tap("far-"+name, "br0")
+	r.far, err = r.tap("far-"+name, hosts.MainBridge)
 	return err
 }
 
@@ -75,35 +77,35 @@ func (r *relay) close() {
 		}
 	}
 	for _, name := range r.links {
-		r.net.unplug(name)
+		r.net.Remove(name)
 	}
 }
 
 // tap creates a TAP device on a bridge.
-func (f *fabric) tap(name, bridge string) (*os.File, error) {
+func (r *relay) tap(name, bridge string) (*os.File, error) {
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return nil, err
 	}
 	ifr.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
 	fd := -1
-	err = in(f.ns, func() error {
+	err = r.net.Do(func() error {
 		var err error
 		if fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0); err != nil {
 			return err
 		}
-		return unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr)
+		if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr); err != nil {
+			return err
+		}
+		link, err := netlink.LinkByName(name)
+		if err != nil {
+			return err
+		}
+		return netlink.LinkSetTxQLen(link, 10000) // long enough for 300 ms of traffic
 	})
 	file := os.NewFile(uintptr(fd), name)
 	if err == nil {
-		var link netlink.Link
-		if link, err = f.link.LinkByName(name); err == nil {
-			// Long enough for 300 ms of traffic.
-			err = f.link.LinkSetTxQLen(link, 10000)
-		}
-	}
-	if err == nil {
-		err = f.join(name, bridge)
+		err = r.net.Join(name, bridge)
 	}
 	if err != nil {
 		if file != nil {

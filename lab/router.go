@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -25,17 +24,14 @@ type Router struct {
 
 // AddRouter adds a machine named r1, r2, … and starts its router, which is told of one agent only.
 func (l *Lab) AddRouter(ctx context.Context) (*Router, error) {
-	ns, err := newNS()
+	i := len(l.Routers) + 1
+	machine, err := l.net.Connect(fmt.Sprintf("r%d", i), fmt.Sprintf("%s%d", network, 150+i))
 	if err != nil {
 		return nil, err
 	}
-	i := len(l.Routers) + 1
-	r := &Router{lab: l, Client: Client{Name: fmt.Sprintf("r%d", i), Addr: fmt.Sprintf("%s%d", network, 150+i), ns: ns}}
+	r := &Router{lab: l, Client: Client{machine}}
 	l.Routers = append(l.Routers, r)
-	mysql.RegisterDialContext(l.dialName(r.Name), func(ctx context.Context, addr string) (net.Conn, error) { return r.Dial(ctx, "tcp", addr) })
-	if err := l.net.plug(cable(r.Name), ns, macOf(150+i), r.Addr+"/24"); err != nil {
-		return nil, err
-	}
+	mysql.RegisterDialContext(l.dialName(r.Name), r.Dial)
 	credential, err := stage.Output(stage.Command(ctx, l.Binary, "router", "credential", "--secret-file", l.Hosts[0].Path(secretFile)))
 	if err != nil {
 		return nil, err
@@ -71,7 +67,7 @@ func (r *Router) Start() error {
 	go func() {
 		defer close(exited)
 		// The router is killed when the thread that started it ends, so that thread waits for it.
-		err = in(r.ns, func() error {
+		err = r.Do(func() error {
 			if err := cmd.Start(); err != nil {
 				return err
 			}
@@ -121,11 +117,11 @@ func (r *Router) LoseFrom(ports ...int) error {
 	for _, port := range ports {
 		rules += fmt.Sprintf("-A INPUT -i eth0 -p tcp --sport %d -j DROP\n", port)
 	}
-	return setFilter(r.ns, rules+"COMMIT\n")
+	return setFilter(r.Endpoint, rules+"COMMIT\n")
 }
 
 func (r *Router) remove() {
 	_ = r.Stop(unix.SIGKILL)
 	mysql.DeregisterDialContext(r.lab.dialName(r.Name))
-	_ = r.ns.Close()
+	r.Close()
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/truth"
 )
@@ -98,12 +99,13 @@ func (s *Scene) Direct(server string) bool {
 // Grow waits until n more rows are acknowledged.
 func (s *Scene) Grow(n int64, bound time.Duration) error {
 	want := s.Load.Count() + n
-	return Eventually(bound, func() error {
+	_, err := polltest.Until(context.Background(), bound, func() error {
 		if has := s.Load.Count(); has < want {
 			return fmt.Errorf("%d of %d rows acknowledged", has, want)
 		}
 		return nil
 	})
+	return err
 }
 
 // readers read each writer's newest row through the virtual IP.

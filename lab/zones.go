@@ -3,6 +3,8 @@ package lab
 import (
 	"fmt"
 	"time"
+
+	"ha/lab/hosts"
 )
 
 // InZone returns the names of a zone's hosts.
@@ -29,7 +31,7 @@ func (l *Lab) DelayZones(delay time.Duration) error {
 			}
 			r.start(delay/2, 0)
 		}
-		if err := l.net.join(cable(h.Name), "box-"+h.Zone); err != nil {
+		if err := l.net.Join(hosts.Cable(h.Name), "box-"+h.Zone); err != nil {
 			return err
 		}
 	}

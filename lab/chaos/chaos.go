@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"
 )
@@ -246,16 +247,11 @@ func (c *chaos) written(ctx context.Context) error {
 		}
 	}
 	from := time.Now()
-	return lab.Eventually(writeTimeout, func() error {
+	_, err := polltest.Until(ctx, writeTimeout, polltest.Described(func() (bool, string) {
 		acks := c.viaVIP()
-		switch {
-		case len(acks) > 0 && acks[len(acks)-1].At.After(from):
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		}
-		return errors.New("nobody writes through the virtual IP, though all is well")
-	})
+		return len(acks) > 0 && acks[len(acks)-1].At.After(from), "no client writes through the virtual IP of a healthy cluster"
+	}))
+	return err
 }
 
 // inject injects a step's faults, waits for their duration and returns the undo function.

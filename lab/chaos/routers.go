@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/config"
+	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"
 )
@@ -96,12 +97,10 @@ func (c *chaos) startRouted(ctx context.Context, db *sql.DB) error {
 // awaitWrites waits until every writer of every router writes.
 func (r *routed) awaitWrites(ctx context.Context) error {
 	from := time.Now()
-	return lab.Eventually(routedTimeout+writeTimeout, func() error {
-		if err := r.sessions.AllWroteSince(from); err != nil {
-			return errors.Join(fmt.Errorf("through the routers: %w", err), ctx.Err())
-		}
-		return nil
-	})
+	if _, err := polltest.Until(ctx, routedTimeout+writeTimeout, func() error { return r.sessions.AllWroteSince(from) }); err != nil {
+		return fmt.Errorf("through the routers: %w", err)
+	}
+	return nil
 }
 
 func (r *routed) String() string {

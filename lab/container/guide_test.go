@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab/load"
 )
 
@@ -111,11 +112,8 @@ func (c *cluster) cleanStep(what, script string) {
 
 func (c *cluster) awaitWrites() {
 	c.Helper()
-	for want, end := c.writes.Count()+20, time.Now().Add(time.Minute); c.writes.Count() < want; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.Fatal("no writes through the router")
-		}
-	}
+	want := c.writes.Count() + 20
+	polltest.Eventually(c.T, time.Minute, "writes through the router", func() bool { return c.writes.Count() >= want })
 }
 
 func (c *cluster) promote(node string) {

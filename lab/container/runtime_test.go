@@ -12,6 +12,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
+	"ha/lab/manual"
 )
 
 var (
@@ -112,29 +115,25 @@ func (s shell) run(script string) string {
 }
 
 // await repeats a script until it succeeds.
-func (s shell) await(script string) string {
+func (s shell) await(script string) (out string) {
 	s.Helper()
-	for end := time.Now().Add(deadline); ; time.Sleep(500 * time.Millisecond) {
-		if out, err := s.try(script); err == nil || time.Now().After(end) {
-			s.must(err)
-			return out
-		}
-	}
+	polltest.Succeeds(s.T, deadline, script, func() (err error) {
+		out, err = s.try(script)
+		return err
+	})
+	return out
 }
 
 // guide returns the commands in a section of the guide.
 func (s shell) guide(heading string) string {
 	s.Helper()
-	page, err := os.ReadFile("../../docs/guides/containers.md")
+	section, err := manual.Read("docs/guides/containers.md", heading)
 	s.must(err)
-	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n##")
-	_, block, _ := strings.Cut(section, "```sh\n")
-	block, _, found := strings.Cut(block, "\n```")
-	if !found {
+	blocks := section.Code("sh")
+	if len(blocks) == 0 {
 		s.Fatalf("the guide has no commands under %q", heading)
 	}
-	return block
+	return strings.TrimSuffix(blocks[0], "\n")
 }
 
 // recoveries counts the crash recoveries in the error log on a volume.

@@ -15,11 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
+	"ha/lab/hosts"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -78,7 +79,7 @@ func (r *router) answer(order, from string) string {
 	case order == "take":
 		err = r.lead(from)
 	case order == "leave" && r.to == from:
-		if err = r.l.here.RouteDel(route(r.to)); err == nil {
+		if err = r.l.client.Do(func() error { return netlink.RouteDel(route(r.to)) }); err == nil {
 			r.to = ""
 		}
 	case order == "where":
@@ -92,7 +93,7 @@ func (r *router) answer(order, from string) string {
 
 // lead changes the route. The caller holds r.mu.
 func (r *router) lead(to string) error {
-	err := r.l.here.RouteReplace(route(to))
+	err := r.l.client.Do(func() error { return netlink.RouteReplace(route(to)) })
 	if err == nil {
 		r.to = to
 	}
@@ -106,7 +107,7 @@ func route(to string) *netlink.Route {
 func (r *router) leadsTo(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.to == r.l.hosts[name].addr
+	return r.to == r.l.hosts[name].Addr
 }
 
 // asks returns a command that sends order to the router and expects answer.
@@ -214,13 +215,7 @@ func (l *lan) killMysqld(name string) {
 // cable plugs a host in or out.
 func (l *lan) cable(name string, in bool) {
 	l.Helper()
-	link, err := l.here.LinkByName("to-" + name)
-	l.must(err)
-	if in {
-		l.must(l.here.LinkSetUp(link))
-	} else {
-		l.must(l.here.LinkSetDown(link))
-	}
+	l.must(l.net.SetCarrier(hosts.Cable(name), in))
 }
 
 // primary returns the primary according to `ha status`.
@@ -251,33 +246,31 @@ func TestRoutedAddress(t *testing.T) {
 		t.Skip("NOT TESTED: the commands of this test need bash")
 	}
 	l := newLAN(t, "n1", "n2", "n3")
-	mysql.RegisterDialContext("lan", l.dial)
-	defer mysql.DeregisterDialContext("lan")
 	r := newRouter(l)
 	more := "[mysql.primary_variables]\nmax_connections = 333\nno_such_variable = 1\n[mysql.replica_variables]\nmax_connections = 222\n" +
 		"[[vip]]\naddress = \"" + lanVIP + "\"\n" +
 		"[[address]]\nname = \"" + routed + "\"\ncheck_every = \"1s\"\n" +
 		"command = " + asks("take", "ok") + "\nrelease = " + asks("leave", "ok") + "\ncheck = " + asks("where", "$HA_MYSQL_HOST") + "\n"
 	for _, name := range []string{"n1", "n2", "n3"} {
-		l.address(l.hosts[name].net, "lo", routed+"/32")
+		l.must(l.hosts[name].AddAddress("lo", routed+"/32"))
 		l.start(name, data(more))
 	}
 	healthy := func() {
 		t.Helper()
 		// The only issue is the unknown variable.
-		l.eventually(3*time.Minute, "healthy", func() bool {
+		polltest.Eventually(t, 3*time.Minute, "healthy", func() bool {
 			out, code := l.ask("status")
 			return code == coded.ExitOK && strings.Count(out, "HA-VARIABLE") == 1 && strings.Count(out, " running ") == 3 && !strings.Contains(out, "HA-ADDRESS")
 		})
 	}
 	healthy()
-	l.eventually(5*time.Second, "the route leads to n1", func() bool { return r.leadsTo("n1") })
+	polltest.Eventually(t, 5*time.Second, "the route leads to n1", func() bool { return r.leadsTo("n1") })
 	l.prepare()
 	byRoute, byVIP := l.writes(routed, 0), l.writes(lanVIP, 1_000_000)
 	more100 := func() {
 		t.Helper()
 		n, v := byRoute.count(), byVIP.count()
-		l.eventually(30*time.Second, "100 more rows by each way", func() bool { return byRoute.count() > n+100 && byVIP.count() > v+100 })
+		polltest.Eventually(t, 30*time.Second, "100 more rows by each way", func() bool { return byRoute.count() > n+100 && byVIP.count() > v+100 })
 	}
 	more100()
 
@@ -308,7 +301,7 @@ func TestRoutedAddress(t *testing.T) {
 			c.back(before)
 		}
 		healthy()
-		l.eventually(15*time.Second, "the variables are those of the roles", func() bool {
+		polltest.Eventually(t, 15*time.Second, "the variables are those of the roles", func() bool {
 			return l.global(now, "max_connections") == "333" && l.global(before, "max_connections") == "222"
 		})
 	}
@@ -318,7 +311,7 @@ func TestRoutedAddress(t *testing.T) {
 	r.mu.Lock()
 	l.must(r.lead("10.77.0.99"))
 	r.mu.Unlock()
-	l.eventually(10*time.Second, "mended", func() bool { return r.leadsTo(now) })
+	polltest.Eventually(t, 10*time.Second, "mended", func() bool { return r.leadsTo(now) })
 	more100()
 
 	// If the router refuses, the primary still becomes writable, reports the problem and retries.
@@ -328,14 +321,14 @@ func TestRoutedAddress(t *testing.T) {
 	if out, code := l.ask("switchover"); code != coded.ExitOK {
 		t.Fatalf("switchover: %s", out)
 	}
-	l.eventually(30*time.Second, "an issue", func() bool {
+	polltest.Eventually(t, 30*time.Second, "an issue", func() bool {
 		out, _ := l.ask("status")
 		return strings.Contains(out, "HA-ADDRESS-NOT-MOVED") && strings.Contains(out, "the router says: you may not")
 	})
 	r.mu.Lock()
 	r.deny = false
 	r.mu.Unlock()
-	l.eventually(60*time.Second, "the route leads to the new primary", func() bool { return r.leadsTo(l.primary()) })
+	polltest.Eventually(t, 60*time.Second, "the route leads to the new primary", func() bool { return r.leadsTo(l.primary()) })
 	more100()
 	healthy()
 

@@ -24,6 +24,7 @@ import (
 	"ha/backup/s3/s3test"
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/lab/manual"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -66,24 +67,23 @@ type guide struct {
 	orders int64  // the rows in shop.orders
 }
 
-var codeBlock = regexp.MustCompile("(?ms)^ *```[a-z]*\n(.*?)^ *```$")
-
 // block returns the first code block of a guide that contains text. It replaces each example value in pairs
 // with the value that follows it.
 func (g *guide) block(page, text string, pairs ...string) string {
 	g.Helper()
-	doc, err := os.ReadFile("../../docs/guides/" + page)
+	doc, err := manual.Read("docs/guides/"+page, "")
 	g.must(err)
-	for _, m := range codeBlock.FindAllStringSubmatch(string(doc), -1) {
-		if !strings.Contains(m[1], text) {
+	blocks, _ := doc.Blocks()
+	for _, b := range blocks {
+		if !strings.Contains(b.Code, text) {
 			continue
 		}
 		for pair := range slices.Chunk(pairs, 2) {
-			if !strings.Contains(m[1], pair[0]) {
-				g.Fatalf("%s no longer has %q in:\n%s", page, pair[0], m[1])
+			if !strings.Contains(b.Code, pair[0]) {
+				g.Fatalf("%s no longer has %q in:\n%s", page, pair[0], b.Code)
 			}
 		}
-		return strings.NewReplacer(pairs...).Replace(m[1])
+		return strings.NewReplacer(pairs...).Replace(b.Code)
 	}
 	g.Fatalf("%s has no code block with %q", page, text)
 	return ""

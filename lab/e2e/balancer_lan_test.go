@@ -5,23 +5,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
-
 	"ha/internal/coded"
+	"ha/internal/polltest"
 )
 
 // Clients of HAProxy, with the configuration in docs/guides/routing.md, wait two of its checks longer than
 // those of a virtual IP at most, whatever becomes of the primary. Readers find a replica.
 func TestBalancerBesideVIP(t *testing.T) {
 	l := newLAN(t, "n1", "n2", "n3")
-	mysql.RegisterDialContext("lan", l.dial)
-	defer mysql.DeregisterDialContext("lan")
 	for _, name := range []string{"n1", "n2", "n3"} {
-		l.start(name, data("[http]\nlisten = \""+l.hosts[name].addr+"\"\n[[vip]]\naddress = \""+lanVIP+"\"\n"))
+		l.start(name, data("[http]\nlisten = \""+l.hosts[name].Addr+"\"\n[[vip]]\naddress = \""+lanVIP+"\"\n"))
 	}
 	healthy := func() {
 		t.Helper()
-		l.eventually(3*time.Minute, "healthy", func() bool {
+		polltest.Eventually(t, 3*time.Minute, "healthy", func() bool {
 			out, code := l.ask("status")
 			return code == coded.ExitOK && strings.Count(out, " running ") == 3
 		})
@@ -33,7 +30,7 @@ func TestBalancerBesideVIP(t *testing.T) {
 	more := func() {
 		t.Helper()
 		v, p, r := byVIP.count(), byProxy.count(), readers.count()
-		l.eventually(30*time.Second, "100 more of each", func() bool {
+		polltest.Eventually(t, 30*time.Second, "100 more of each", func() bool {
 			return byVIP.count() > v+100 && byProxy.count() > p+100 && readers.count() > r+100
 		})
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/lab/load"
+	"ha/lab/manual"
 )
 
 // checkEvery is how often the configuration in docs/guides/routing.md makes HAProxy check.
@@ -73,15 +74,15 @@ func haproxy(t *testing.T, network, at string) {
 	if _, err := os.Stat(program); err != nil {
 		t.Skip("no HAProxy: make deps-tests gets it")
 	}
-	page, err := os.ReadFile("../../docs/guides/routing.md")
+	page, err := manual.Read("docs/guides/routing.md", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(page)
-	if m == nil {
+	configs := page.Code("haproxy")
+	if len(configs) == 0 {
 		t.Fatal("the page has no configuration")
 	}
-	text := strings.ReplaceAll(strings.ReplaceAll(string(m[1]), "10.0.0.", network+"."), "bind 127.0.0.1:", "bind "+at+":")
+	text := strings.ReplaceAll(strings.ReplaceAll(configs[0], "10.0.0.", network+"."), "bind 127.0.0.1:", "bind "+at+":")
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

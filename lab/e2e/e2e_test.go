@@ -12,6 +12,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
@@ -140,22 +141,7 @@ func (e *e2e) grow(n int64) {
 
 func (e *e2e) eventually(bound time.Duration, what string, ok func() (bool, string)) {
 	e.Helper()
-	eventually(e.T, bound, what, ok)
-}
-
-func eventually(t *testing.T, bound time.Duration, what string, ok func() (bool, string)) {
-	t.Helper()
-	end := time.Now().Add(bound)
-	for {
-		good, seen := ok()
-		if good {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s; last seen: %s", bound, what, seen)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	polltest.Succeeds(e.T, bound, what, polltest.Described(ok))
 }
 
 func (e *e2e) status() api.Status {
@@ -189,7 +175,6 @@ func (e *e2e) catchUp(node string) {
 	const rows = "SELECT COUNT(*) FROM load_rows"
 	want := e.number(e.healthy().Primary, rows)
 	e.eventually(time.Minute, node+" has caught up", func() (bool, string) {
-		time.Sleep(100 * time.Millisecond)
 		got := e.number(node, rows)
 		return got >= want, fmt.Sprintf("%d of %d rows", got, want)
 	})

@@ -20,6 +20,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/mysqlctl/flavor"
@@ -96,14 +97,17 @@ func arm(t *testing.T, file, step string) {
 // died waits for an agent to crash and returns its node, or "" if none reached the step.
 func (e *e2e) died(file string, bound time.Duration) string {
 	e.Helper()
-	for end := time.Now().Add(bound); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if name, err := os.ReadFile(file + ".taken"); err == nil && !strings.Contains(string(name), " ") && len(name) > 0 {
-			e.eventually(10*time.Second, "the end of its agent", func() (bool, string) { return len(e.PIDs(string(name), "agent")) == 0, string(name) })
-			return string(name)
-		}
+	var node string
+	if _, err := polltest.Until(e.Context(), bound, polltest.Described(func() (bool, string) {
+		text, err := os.ReadFile(file + ".taken")
+		node = string(text)
+		return err == nil && node != "" && !strings.Contains(node, " "), node
+	})); err != nil {
+		_ = os.Remove(file)
+		return ""
 	}
-	_ = os.Remove(file)
-	return ""
+	e.eventually(10*time.Second, "the end of its agent", func() (bool, string) { return len(e.PIDs(node, "agent")) == 0, node })
+	return node
 }
 
 // During a failover, a second agent crashes between two steps, with or without its mysqld. The

@@ -69,7 +69,7 @@ func (r *receiver) renew() {
 	r.must(agent.Start())
 	r.agent = agent
 	r.Cleanup(r.end)
-	eventually(r.T, 2*time.Minute, "a cluster that could be cut over", func() (bool, string) { return r.cutOver(true) })
+	polltest.Succeeds(r.T, 2*time.Minute, "a cluster that could be cut over", polltest.Described(func() (bool, string) { return r.cutOver(true) }))
 }
 
 func (r *receiver) file(name string) string { return filepath.Join(r.dir, name) }
@@ -83,13 +83,13 @@ func (r *receiver) end() {
 	_ = r.agent.Wait()
 	r.agent = nil
 	for _, n := range []*mysqltest.Node{r.server, r.source} {
-		eventually(r.T, 30*time.Second, "the end of mysqld", func() (bool, string) {
+		polltest.Succeeds(r.T, 30*time.Second, "the end of mysqld", polltest.Described(func() (bool, string) {
 			left := processesWith("--datadir=" + n.Config.DataDir)
 			for _, pid := range left {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 			}
 			return len(left) == 0, fmt.Sprint(left)
-		})
+		}))
 	}
 	if err := stage.CheckKills([]string{r.file("agent.log")}); err != nil {
 		r.Error(err)
@@ -132,19 +132,19 @@ func (r *receiver) onSource(statements ...string) {
 func (r *receiver) reports(code string) {
 	r.Helper()
 	r.reported = code
-	eventually(r.T, 40*time.Second, code, func() (bool, string) {
+	polltest.Succeeds(r.T, 40*time.Second, code, polltest.Described(func() (bool, string) {
 		_, said := r.try("status")
 		return strings.Contains(said, code), said
-	})
+	}))
 }
 
 // memberReports waits only until the code of an earlier row is gone: the cutover must detect the problem itself.
 func (r *receiver) memberReports(string) {
 	r.Helper()
-	eventually(r.T, 40*time.Second, "the end of "+r.reported, func() (bool, string) {
+	polltest.Succeeds(r.T, 40*time.Second, "the end of "+r.reported, polltest.Described(func() (bool, string) {
 		_, said := r.try("status")
 		return !strings.Contains(said, r.reported), said
-	})
+	}))
 }
 
 var receiverProbes = map[raftfsm.Use]probe[*receiver]{raftfsm.UseCutover: (*receiver).cutOver}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -178,10 +179,10 @@ func playUnfit[T replica](t *testing.T, server T, probes map[raftfsm.Use]probe[T
 		row.spoil(server)
 		for _, i := range columns {
 			use, fit := unfitColumns[i], verdicts[i] == "yes"
-			eventually(t, 40*time.Second, fmt.Sprintf("%s: %s is %s", row.name, use, verdicts[i]), func() (bool, string) {
+			polltest.Succeeds(t, 40*time.Second, fmt.Sprintf("%s: %s is %s", row.name, use, verdicts[i]), polltest.Described(func() (bool, string) {
 				used, said := probes[use](server, fit)
 				return used == fit, said
-			})
+			}))
 		}
 		cure = row.cure
 	}

@@ -133,7 +133,6 @@ func (a archiving) archivedMoment() time.Time {
 	a.grow(5)
 	moment := mysqltest.Moment(a)
 	a.eventually(2*time.Minute, "the archive reaches the present", func() (bool, string) {
-		time.Sleep(200 * time.Millisecond)
 		st := a.status()
 		for _, n := range st.Nodes {
 			if n.Name == a.archiver && n.Archived != nil && n.Archived.After(moment) {

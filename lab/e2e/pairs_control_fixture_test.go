@@ -74,7 +74,6 @@ func (e controlCluster) do(args ...string) {
 func (e controlCluster) await(what string, ok func(api.Status) bool) {
 	e.Helper()
 	e.eventually(controlTimeout, what, func() (bool, string) {
-		time.Sleep(100 * time.Millisecond)
 		st := e.status()
 		return st.Cluster != "" && ok(st), fmt.Sprint(st.AckSet, st.Issues)
 	})

@@ -49,7 +49,6 @@ func (a archiving) rebuildDuringRotation(node string) {
 	before := a.uuid(node)
 	rebuild := a.command("rebuild", "--node", node, "--from", "best", "--throttle", "6MB")
 	a.eventually(copyTimeout, "the copy", func() (bool, string) {
-		time.Sleep(300 * time.Millisecond)
 		st := copies{a.e2e}.rebuild(node)
 		return rebuild.ended() || st.Phase == raftfsm.CopyRunning && st.Total > 0 && st.Bytes > st.Total/2, rebuild.output()
 	})

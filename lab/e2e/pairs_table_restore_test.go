@@ -79,7 +79,6 @@ func (a archiving) noCopyNamed(name string) {
 	a.Helper()
 	for _, n := range a.healthy().Nodes {
 		a.eventually(time.Minute, "no unfinished table on "+n.Name, func() (bool, string) {
-			time.Sleep(200 * time.Millisecond)
 			return a.number(n.Name, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_NAME RLIKE '_ha_restore_|^"+name+"$'") == 0, ""
 		})
 	}

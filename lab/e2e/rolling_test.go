@@ -99,7 +99,6 @@ func (e rollingCluster) abandon(flag string) {
 func (e rollingCluster) awaitIssues(n int, code, text string) {
 	e.Helper()
 	e.eventually(time.Minute, fmt.Sprintf("%d issues %s with %q", n, code, text), func() (bool, string) {
-		time.Sleep(100 * time.Millisecond)
 		st := e.status()
 		seen := fmt.Sprint(st.Issues)
 		found := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code != code || !strings.Contains(i.Text, text) })

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,11 +15,12 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
+	"ha/lab/hosts"
+	"ha/lab/hosts/hoststest"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )
@@ -35,44 +35,38 @@ const (
 	vipLease = 5*time.Second + 1500*time.Millisecond
 )
 
-// lan is a bridge in a namespace of its own; the test's thread and the clients are
-// there.
+// lan is a network of hosts that share this machine's files. The test's goroutine and the clients run on client.
 type lan struct {
 	*testing.T
-	ns    netns.NsHandle
-	here  *netlink.Handle
-	dir   string
-	ha    string
-	hosts map[string]*lanHost
+	net    *hosts.Network
+	client *hosts.Endpoint
+	dir    string
+	ha     string
+	hosts  map[string]*lanHost
 }
 
 type lanHost struct {
-	name, addr, dir string
-	ns              netns.NsHandle
-	net             *netlink.Handle
-	agent           *exec.Cmd
+	*hosts.Endpoint
+	dir   string
+	agent *exec.Cmd
 }
 
 func newLAN(t *testing.T, names ...string) *lan {
 	t.Helper()
-	switch {
-	case testing.Short() || os.Getenv("HA_MYSQLD") == "":
+	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	case os.Geteuid() != 0:
-		t.Skip("NOT TESTED: network namespaces need root; run as root to test the virtual IP")
 	}
-	l := &lan{T: t, dir: t.TempDir(), hosts: make(map[string]*lanHost)}
+	l := &lan{T: t, net: hoststest.NewNetwork(t), dir: t.TempDir(), hosts: make(map[string]*lanHost)}
 	l.ha = filepath.Join(l.dir, "ha")
 	l.must(stage.Build(t.Context(), l.ha, "ha"))
 	l.must(os.WriteFile(filepath.Join(l.dir, "secret"), []byte("not so secret, in a test\n"), 0o600))
-	runtime.LockOSThread() // never unlocked: the thread ends with the test, and the namespaces with it
-	l.ns, l.here = l.newNet()
-	l.must(l.here.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}))
-	l.address(l.here, "br0", "10.77.0.254/24")
+	l.client = hoststest.Connect(t, l.net, "client", "10.77.0.254")
+	l.must(l.client.Attach())
+	mysql.RegisterDialContext("lan", l.dial)
+	t.Cleanup(func() { mysql.DeregisterDialContext("lan") })
 	for i, name := range names {
 		l.addHost(name, i+1)
 	}
-	l.must(netns.Set(l.ns))
 	l.must(os.WriteFile(l.clientConfig(), []byte("secret_file = \"secret\"\njoin = [\"10.77.0.1\", \"10.77.0.2\", \"10.77.0.3\"]\n"), 0o600))
 	l.watch()
 	return l
@@ -88,45 +82,9 @@ func (l *lan) must(err error) {
 	}
 }
 
-func (l *lan) newNet() (netns.NsHandle, *netlink.Handle) {
-	l.Helper()
-	ns, err := netns.New()
-	l.must(err)
-	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
-	l.must(err)
-	l.Cleanup(func() { h.Close(); _ = ns.Close() })
-	lo, err := h.LinkByName("lo")
-	l.must(err)
-	l.must(h.LinkSetUp(lo))
-	return ns, h
-}
-
-func (l *lan) address(h *netlink.Handle, dev, cidr string) {
-	l.Helper()
-	link, err := h.LinkByName(dev)
-	l.must(err)
-	a, err := netlink.ParseAddr(cidr)
-	l.must(err)
-	l.must(h.AddrAdd(link, a))
-	l.must(h.LinkSetUp(link))
-}
-
 func (l *lan) addHost(name string, i int) {
 	l.Helper()
-	h := &lanHost{name: name, addr: fmt.Sprintf("10.77.0.%d", i), dir: filepath.Join(l.dir, name)}
-	h.ns, h.net = l.newNet()
-	plug := "to-" + name
-	l.must(l.here.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: plug}, PeerName: "eth0"}))
-	bridge, err := l.here.LinkByName("br0")
-	l.must(err)
-	near, err := l.here.LinkByName(plug)
-	l.must(err)
-	l.must(l.here.LinkSetMaster(near, bridge))
-	l.must(l.here.LinkSetUp(near))
-	far, err := l.here.LinkByName("eth0")
-	l.must(err)
-	l.must(l.here.LinkSetNsFd(far, int(h.ns)))
-	l.address(h.net, "eth0", h.addr+"/24")
+	h := &lanHost{Endpoint: hoststest.Connect(l.T, l.net, name, fmt.Sprint("10.77.0.", i)), dir: filepath.Join(l.dir, name)}
 	l.must(os.MkdirAll(h.dir, 0o700))
 	l.hosts[name] = h
 	l.Cleanup(func() { l.end(h) })
@@ -142,16 +100,13 @@ func (l *lan) start(name, more string) {
 	}
 	config := filepath.Join(h.dir, "ha.toml")
 	l.must(os.WriteFile(config, fmt.Appendf(nil, "name = %q\nlisten = %q\n%s\nsecret_file = \"../secret\"\ndata_dir = \"agent\"\nruntime_dir = \"agent\"\n%s",
-		name, h.addr, join, more), 0o600))
+		name, h.Addr, join, more), 0o600))
 	log, err := os.OpenFile(filepath.Join(h.dir, "agent.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	l.must(err)
 	defer log.Close()
 	h.agent = exec.Command(l.ha, "agent", "--config", config)
 	h.agent.Stdout, h.agent.Stderr = log, log
-	l.must(netns.Set(h.ns)) // the child is made by this thread
-	err = h.agent.Start()
-	l.must(netns.Set(l.ns))
-	l.must(err)
+	l.must(h.Do(h.agent.Start))
 }
 
 // end kills a host's agent and mysqld.
@@ -160,7 +115,7 @@ func (l *lan) end(h *lanHost) {
 		_ = h.agent.Process.Kill()
 		_ = h.agent.Wait()
 	}
-	l.eventually(10*time.Second, "mysqld of "+h.name+" is gone", func() bool {
+	polltest.Eventually(l.T, 10*time.Second, "mysqld of "+h.Name+" is gone", func() bool {
 		left := h.servers()
 		for _, pid := range left {
 			_ = unix.Kill(pid, unix.SIGKILL)
@@ -169,7 +124,7 @@ func (l *lan) end(h *lanHost) {
 	})
 	if l.Failed() {
 		text, _ := os.ReadFile(filepath.Join(h.dir, "agent.log"))
-		l.Logf("agent of %s:\n%s", h.name, text[max(0, len(text)-5000):])
+		l.Logf("agent of %s:\n%s", h.Name, text[max(0, len(text)-5000):])
 	}
 }
 
@@ -202,23 +157,9 @@ const bothVIPs = "[[vip]]\naddress = \"" + lanVIP + "\"\n[[vip]]\naddress = \"" 
 // has reports whether a host has an address.
 func (l *lan) has(name, addr string) bool {
 	l.Helper()
-	list, err := l.hosts[name].net.AddrList(nil, netlink.FAMILY_V4)
+	list, err := l.hosts[name].Addresses()
 	l.must(err)
-	return slices.ContainsFunc(list, func(a netlink.Addr) bool { return a.IP.String() == addr })
-}
-
-func (l *lan) eventually(bound time.Duration, what string, ok func() bool) time.Duration {
-	l.Helper()
-	began := time.Now()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Since(began) > bound {
-			l.Fatalf("not within %s: %s", bound, what)
-		}
-		<-tick.C
-	}
-	return time.Since(began)
+	return slices.Contains(list, addr)
 }
 
 // cli runs a command of ha on this network.
@@ -233,17 +174,10 @@ func (l *lan) cli(args ...string) (string, int) {
 }
 
 // dial connects from this network, whatever thread the caller is on.
-func (l *lan) dial(ctx context.Context, addr string) (conn net.Conn, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread()
-		if err = netns.Set(l.ns); err == nil {
-			conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
-		}
-	}()
-	<-done
-	return conn, err
+func (l *lan) dial(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return l.client.Dial(ctx, addr)
 }
 
 // insert writes a row through the virtual IP, on a new connection.
@@ -261,8 +195,6 @@ func (l *lan) insert(row int) error {
 
 func TestVirtualIP(t *testing.T) {
 	l := newLAN(t, "n1", "n2", "w", "alone")
-	mysql.RegisterDialContext("lan", l.dial)
-	defer mysql.DeregisterDialContext("lan")
 
 	l.start("n1", data("[[vip]]\naddress = \""+lanVIP+"\"\ninterface = \"eth7\"\n"))
 	if err := l.hosts["n1"].agent.Wait(); err == nil || l.hosts["n1"].agent.ProcessState.ExitCode() != coded.ExitFailed {
@@ -277,8 +209,8 @@ func TestVirtualIP(t *testing.T) {
 	l.start("n1", data(bothVIPs+hooks))
 	l.start("n2", data(bothVIPs+hooks))
 	l.start("w", "witness = true\n")
-	l.eventually(2*time.Minute, "healthy", func() bool { _, code := l.cli("status"); return code == coded.ExitOK })
-	l.eventually(5*time.Second, "the virtual IPs are where they belong", func() bool {
+	polltest.Eventually(t, 2*time.Minute, "healthy", func() bool { _, code := l.cli("status"); return code == coded.ExitOK })
+	polltest.Eventually(t, 5*time.Second, "the virtual IPs are where they belong", func() bool {
 		return l.has("n1", lanVIP) && !l.has("n2", lanVIP) && l.has("n2", lanReader) && !l.has("n1", lanReader)
 	})
 	l.prepare()
@@ -313,17 +245,17 @@ func TestVirtualIP(t *testing.T) {
 	if out, code := l.cli("switchover", "--to", "n2"); code != coded.ExitOK {
 		t.Fatalf("switchover: %s", out)
 	}
-	l.eventually(2*time.Second, "moved", func() bool { return l.has("n2", lanVIP) && !l.has("n1", lanVIP) })
-	l.eventually(5*time.Second, "writes through it", func() bool { return l.insert(2) == nil })
+	polltest.Eventually(t, 2*time.Second, "moved", func() bool { return l.has("n2", lanVIP) && !l.has("n1", lanVIP) })
+	polltest.Eventually(t, 5*time.Second, "writes through it", func() bool { return l.insert(2) == nil })
 	t.Logf("written through the virtual IP %s after a switchover was asked for", time.Since(began).Round(time.Millisecond))
-	l.eventually(10*time.Second, "the readers' goes to the replica", func() bool { return l.has("n1", lanReader) && !l.has("n2", lanReader) })
+	polltest.Eventually(t, 10*time.Second, "the readers' goes to the replica", func() bool { return l.has("n1", lanReader) && !l.has("n2", lanReader) })
 
 	// The agent stays down: the address expires and moves to the next primary.
-	l.eventually(time.Minute, "healthy", func() bool { _, code := l.cli("status"); return code == coded.ExitOK })
+	polltest.Eventually(t, time.Minute, "healthy", func() bool { _, code := l.cli("status"); return code == coded.ExitOK })
 	l.must(l.hosts["n2"].agent.Process.Kill())
-	took := l.eventually(vipLease, "gone from n2", func() bool { return !l.has("n2", lanVIP) })
+	took := polltest.Eventually(t, vipLease, "gone from n2", func() bool { return !l.has("n2", lanVIP) })
 	t.Logf("gone from n2 %s after its agent was killed", took.Round(time.Millisecond))
-	took = l.eventually(20*time.Second, "writes through n1", func() bool { return l.has("n1", lanVIP) && l.insert(3) == nil })
+	took = polltest.Eventually(t, 20*time.Second, "writes through n1", func() bool { return l.has("n1", lanVIP) && l.insert(3) == nil })
 	t.Logf("written through it %s later", took.Round(time.Millisecond))
 	var out string
 	defer func() {
@@ -331,7 +263,7 @@ func TestVirtualIP(t *testing.T) {
 			t.Logf("events:\n%s", out)
 		}
 	}()
-	l.eventually(5*time.Second, "the events tell it all", func() bool {
+	polltest.Eventually(t, 5*time.Second, "the events tell it all", func() bool {
 		out, _ = l.cli("events", "--number", "100")
 		return strings.Count(out, "virtual IP "+lanVIP+" (primary) is here, on eth0") == 3 &&
 			strings.Count(out, ": promote n1 primary 1 "+lanVIP) == 1 && strings.Count(out, ": promote n2 primary 2 "+lanVIP) == 1 &&

@@ -1,5 +1,5 @@
 // Package install_test runs the commands of the installation pages, as a new user would,
-// on three fresh hosts with Debian's package of MySQL or MariaDB.
+// on three fresh hosts with Debian's package of MySQL or MariaDB. Start with TestReadme; make install-test runs it.
 package install_test
 
 import (
@@ -13,12 +13,33 @@ import (
 	"time"
 
 	"ha/internal/fsutil"
-	"ha/lab"
+	"ha/internal/polltest"
+	"ha/lab/hosts"
+	"ha/lab/hosts/hoststest"
+	"ha/lab/manual"
 	"ha/lab/stage"
 )
 
 // The hosts are namespaces with a root directory each, made by debootstrap, and addresses of
-// their own. There is no systemd: systemctl.sh takes its place.
+// their own. There is no systemd: the stand-in of package hosts takes its place.
+
+// stepTimeout limits one command.
+const stepTimeout = 3 * time.Minute
+
+// setup imitates AppArmor as Debian's kernel has it. MariaDB's profile is empty.
+const setup = `mount -t tmpfs tmpfs sys/kernel/security
+mkdir sys/kernel/security/apparmor
+[ ! -e etc/apparmor.d/usr.sbin.mysqld ] || echo '/usr/sbin/mysqld (enforce)' >sys/kernel/security/apparmor/profiles
+printf '#!/bin/sh\nexec test "$*" = "-r /etc/apparmor.d/usr.sbin.mysqld"\n' >usr/local/sbin/apparmor_parser
+chmod 755 usr/local/sbin/apparmor_parser
+rm -f var/lib/mysql/auto.cnf # each installation creates its own`
+
+// network holds three hosts at the addresses that the pages use.
+type network struct {
+	*testing.T
+	hosts   []*hoststest.Host
+	mariaDB bool // the hosts have MariaDB's package, and not MySQL's
+}
 
 // enough is how long a newcomer may need, from the first command to a healthy cluster.
 const enough = 5 * time.Minute
@@ -58,146 +79,109 @@ func (n *network) follow(all []order) {
 			default:
 				n.Fatalf("%s: where is %q?", o.text, o.where)
 			}
-			h.typed(o.text, i)
+			n.typed(h, o.text, i)
 		}
 		if o.where == once {
-			n.spread(regexp.MustCompile(`> *([^ )]+)`).FindStringSubmatch(o.text)[1])
+			n.hosts[0].CopyTo(regexp.MustCompile(`> *([^ )]+)`).FindStringSubmatch(o.text)[1], n.hosts[1:]...)
 		}
 	}
 }
 
 // typed runs one command. An agent is started in the background.
-func (h *host) typed(text string, i int) {
+func (n *network) typed(h *hoststest.Host, text string, i int) {
 	h.Helper()
 	if i > 1 { // the page shows the second host
 		text = regexp.MustCompile(`--listen (\S+\.)2\b`).ReplaceAllString(text, fmt.Sprintf("--listen ${1}%d", i+1))
 	}
 	switch {
 	case strings.HasPrefix(text, "ha agent "):
-		h.run("setsid " + text + " </dev/null >/var/log/ha.log 2>&1 &")
+		h.Exec("setsid " + text + " </dev/null >/var/log/ha.log 2>&1 &")
 	case strings.HasPrefix(text, "ha doctor"):
-		h.healthy(text)
-	case text == "ha status": // until it is ok: see well
+		n.checkDoctor(h, text)
+	case text == "ha status": // until it is ok: see awaitHealthy
 	default:
-		h.run("cd /root/ha && " + text)
+		h.Exec("cd /root/ha && " + text)
 	}
 }
 
-// healthy checks that ha doctor reports only what it fixes, the test machine's clock, and that
+// checkDoctor checks that ha doctor reports only what it fixes, the test machine's clock, and that
 // the package's my.cnf binds mysqld to 127.0.0.1.
-func (h *host) healthy(doctor string) {
+func (n *network) checkDoctor(h *hoststest.Host, doctor string) {
 	h.Helper()
-	out, _ := h.try(doctor)
-	h.Logf("%s# %s\n%s", h.name, doctor, out)
+	out, _ := h.Try(doctor)
+	h.Logf("%s# %s\n%s", h.Name, doctor, out)
 	for _, f := range regexp.MustCompile(`(?m)^HA-.*\n    .*`).FindAllString(out, -1) {
 		if !strings.HasPrefix(f, "HA-CLOCK ") && !strings.HasPrefix(f, "HA-OPTION ") && !strings.Contains(f, "\n    fixed: ") {
-			h.Errorf("%s: a fresh host has %s", h.name, f)
+			h.Errorf("%s: a fresh host has %s", h.Name, f)
 		}
 	}
-	if !h.mariaDB && !strings.Contains(out, "HA-APPARMOR ") {
-		h.Errorf("%s: nothing is said of AppArmor", h.name)
-	}
-}
-
-// spread copies a file of the first host to all others, as scp -p does.
-func (n *network) spread(path string) {
-	n.Helper()
-	text, err := n.hosts[0].command("cat "+path, patience).Output()
-	n.must(err)
-	for _, h := range n.hosts[1:] {
-		cmd := h.command("umask 077; cat >"+path, patience)
-		cmd.Stdin = strings.NewReader(string(text))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			n.Fatalf("%s: copy %s: %v: %s", h.name, path, err, out)
-		}
+	if !n.mariaDB && !strings.Contains(out, "HA-APPARMOR ") {
+		h.Errorf("%s: nothing is said of AppArmor", h.Name)
 	}
 }
 
 // start makes three hosts with what a newcomer has unpacked in /root/ha.
 func start(t *testing.T, net, change string) *network {
-	ha := build(t)
-	n := newNetwork(t)
-	n.mariaDB = fsutil.Exists(filepath.Join(*root, "usr/sbin/mariadbd"))
-	units, err := filepath.Glob("../../deploy/systemd/*")
-	n.must(err)
+	files := map[string]string{"/root/ha/ha": build(t)}
+	units, err := filepath.Glob(manual.Path("deploy/systemd/*"))
+	hoststest.Must(t, err)
+	for _, unit := range units {
+		files["/root/ha/deploy/systemd/"+filepath.Base(unit)] = unit
+	}
+	n := &network{T: t, mariaDB: fsutil.Exists(filepath.Join(*root, "usr/sbin/mariadbd"))}
+	lan := hoststest.NewNetwork(t)
 	for i := 1; i <= 3; i++ {
-		h := n.host(*root, fmt.Sprintf("db%d", i), fmt.Sprintf("%s%d", net, i), change)
-		h.run("mkdir -p /root/ha/deploy/systemd")
-		h.copyIn(ha, "/root/ha/ha")
-		for _, unit := range units {
-			h.copyIn(unit, "/root/ha/deploy/systemd/"+filepath.Base(unit))
-		}
+		h := hoststest.Boot(t, lan, hosts.Config{Name: fmt.Sprint("db", i), Addr: fmt.Sprint(net, i), Root: *root, Setup: setup, Files: files}, stepTimeout)
+		h.Exec(change)
+		h.Exec("systemctl default")
+		n.hosts = append(n.hosts, h)
 	}
-	t.Cleanup(func() {
-		for _, h := range n.hosts {
-			if t.Failed() {
-				out, _ := h.try("ha status; tail -n 40 /var/log/ha.log /var/log/mysql/error.log /var/lib/*.log /var/lib/ha/*.log; ls -la /run/mysqld /var/lib /var/lib/ha")
-				t.Logf("%s:\n%s", h.name, out)
-			}
-		}
-	})
-	var watched []lab.Namespace
-	for _, h := range n.hosts {
-		watched = append(watched, lab.Namespace{Node: h.name, PID: h.pid, Path: "/usr/local/bin:/usr/bin", AgentLog: filepath.Join(n.dir, h.name, "upper/var/log/ha.log")})
-	}
-	lab.Watch(t, watched)
+	hoststest.Watch(t, n.hosts...)
 	return n
 }
 
 var nodes = regexp.MustCompile(`(?m)^db[123] .* running `)
 
-// well waits for a healthy cluster of three, then checks replication and how mysqld runs.
-func (n *network) well(since string, began time.Time) {
+// awaitHealthy waits for a healthy cluster of three, then checks replication and how mysqld runs.
+func (n *network) awaitHealthy(since string, began time.Time) {
 	n.Helper()
 	var out string
-	for {
+	polltest.Succeeds(n.T, enough-time.Since(began), "a healthy cluster of three", polltest.Described(func() (bool, string) {
 		var err error
-		out, err = n.hosts[0].try("ha status")
-		if err == nil && strings.HasPrefix(out, "ok ") && len(nodes.FindAllString(out, -1)) == 3 {
-			break
-		}
-		if time.Since(began) > enough {
-			n.Fatalf("no healthy cluster of three within %s:\n%s", enough, out)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+		out, err = n.hosts[0].Try("ha status")
+		return err == nil && strings.HasPrefix(out, "ok ") && len(nodes.FindAllString(out, -1)) == 3, out
+	}))
 	n.Logf("from %s to a healthy cluster of three: %s\n%s", since, time.Since(began).Round(100*time.Millisecond), out)
 
 	primary := regexp.MustCompile(`primary db([123])`).FindStringSubmatch(out)
 	if primary == nil {
 		n.Fatal("no primary")
 	}
-	n.hosts[primary[1][0]-'1'].run(`mysql -e "CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.t (id INT PRIMARY KEY); REPLACE INTO shop.t VALUES (42)"`)
+	n.hosts[primary[1][0]-'1'].Exec(`mysql -e "CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.t (id INT PRIMARY KEY); REPLACE INTO shop.t VALUES (42)"`)
 	for _, h := range n.hosts {
-		for end := time.Now().Add(20 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-			row, err := h.try("mysql -Ne 'SELECT id FROM shop.t'")
-			if err == nil && strings.TrimSpace(row) == "42" {
-				break
-			}
-			if time.Now().After(end) {
-				h.Errorf("%s has no row: %v: %s", h.name, err, row)
-				break
-			}
-		}
-		h.mysqld()
+		polltest.Succeeds(n.T, 20*time.Second, h.Name+" has the row", polltest.Described(func() (bool, string) {
+			row, err := h.Try("mysql -Ne 'SELECT id FROM shop.t'")
+			return err == nil && strings.TrimSpace(row) == "42", fmt.Sprint(err, ": ", row)
+		}))
+		n.checkMysqld(h)
 	}
-	if name := n.hosts[primary[1][0]-'1'].run("ha connect -- -Ne 'SELECT @@hostname'"); strings.TrimSpace(name) != "db"+primary[1] {
+	if name := n.hosts[primary[1][0]-'1'].Exec("ha connect -- -Ne 'SELECT @@hostname'"); name != "db"+primary[1] {
 		n.Errorf("ha connect reaches %s", name)
 	}
 }
 
-// mysqld checks that mysqld runs as the user mysql, and that AppArmor allows the files it uses.
-func (h *host) mysqld() {
+// checkMysqld checks that mysqld runs as the user mysql, and that AppArmor allows the files it uses.
+func (n *network) checkMysqld(h *hoststest.Host) {
 	h.Helper()
-	out := h.run(`for p in /proc/[0-9]*; do [ "$(cat $p/comm)" = mysqld ] && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
+	out := h.Exec(`for p in /proc/[0-9]*; do [ "$(cat $p/comm)" = mysqld ] && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
 	if users := regexp.MustCompile(`(?m)^user .*`).FindAllString(out, -1); !slices.Equal(users, []string{"user mysql"}) {
-		h.Errorf("%s: mysqld runs as %q", h.name, users)
+		h.Errorf("%s: mysqld runs as %q", h.Name, users)
 	}
-	if h.mariaDB { // its package has no rules for AppArmor
+	if n.mariaDB { // its package has no rules for AppArmor
 		return
 	}
 	var may []*regexp.Regexp
-	for _, rule := range regexp.MustCompile(`(/\S+) +([a-z]+),`).FindAllStringSubmatch(h.run("cat /etc/apparmor.d/usr.sbin.mysqld /etc/apparmor.d/local/usr.sbin.mysqld"), -1) {
+	for _, rule := range regexp.MustCompile(`(/\S+) +([a-z]+),`).FindAllStringSubmatch(h.Exec("cat /etc/apparmor.d/usr.sbin.mysqld /etc/apparmor.d/local/usr.sbin.mysqld"), -1) {
 		pattern := regexp.QuoteMeta(strings.TrimSuffix(rule[1], "/"))
 		pattern = strings.NewReplacer(`\*\*`, `.*`, `\*`, `[^/]*`, `\{,var/\}`, `(var/)?`).Replace(pattern)
 		may = append(may, regexp.MustCompile("^"+pattern+"/?$"))
@@ -208,15 +192,16 @@ func (h *host) mysqld() {
 			continue // the profile's abstractions
 		}
 		if !slices.ContainsFunc(may, func(re *regexp.Regexp) bool { return re.MatchString(path) }) {
-			h.Errorf("%s: AppArmor would keep mysqld from %s", h.name, path)
+			h.Errorf("%s: AppArmor would keep mysqld from %s", h.Name, path)
 		}
 	}
 }
 
-// boots simulates a reboot: it kills ha and mysqld, empties /run and starts the enabled units.
-func (h *host) boots() {
+// reboot simulates a reboot: it kills ha and mysqld, empties /run and starts the enabled units.
+func reboot(h *hoststest.Host) {
 	h.Helper()
-	h.run(`for p in /proc/[0-9]*; do case $(cat $p/comm) in ha | mysqld) kill -9 ${p#/proc/} ;; esac; done; sleep 1
+	h.Exec(`kill -9 $(cat /run/unit-ha.service) # or it would restart the agent
+		for p in /proc/[0-9]*; do case $(cat $p/comm) in ha | mysqld) kill -9 ${p#/proc/} ;; esac; done; sleep 1
 		rm -r /run/*; systemctl default`)
 }
 
@@ -235,7 +220,7 @@ func TestReadme(t *testing.T) {
 				n.follow([]order{{"systemctl disable --now mariadb.socket", onEvery}})
 			}
 			n.follow(orders(n.section("README.md", "Install")))
-			n.well("the first command", began)
+			n.awaitHealthy("the first command", began)
 		})
 	}
 }
@@ -250,29 +235,29 @@ func TestOperations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, "10.0.0.", c.change)
 			began := time.Now()
-			before, after, ok := strings.Cut(n.section("docs/start/install.md", "Install"), "3. Write `/etc/ha/ha.toml`")
+			before, after, ok := strings.Cut(string(n.section("docs/start/install.md", "Install")), "3. Write `/etc/ha/ha.toml`")
 			if !ok {
 				t.Fatal("no step 3")
 			}
-			n.follow(orders(before))
-			examples := blocks(n.section("docs/reference/configuration.md", "Smallest configuration"), "toml")
+			n.follow(orders(manual.Text(before)))
+			examples := n.section("docs/reference/configuration.md", "Smallest configuration").Code("toml")
 			for i, h := range n.hosts {
-				text := examples[min(i, 1)] + "\n" + c.more
+				text := examples[min(i, 1)] + c.more
 				if c.more == "own" {
 					text, _, _ = strings.Cut(text, "[mysql]")
 				}
 				if i > 1 {
 					text = strings.Replace(text, `listen = "10.0.0.2"`, fmt.Sprintf(`listen = "10.0.0.%d"`, i+1), 1)
 				}
-				h.run("cat >/etc/ha/ha.toml <<'END'\n" + text + "END")
+				h.Exec("cat >/etc/ha/ha.toml <<'END'\n" + text + "END")
 			}
-			n.follow(orders(after))
-			n.well("the first command", began)
+			n.follow(orders(manual.Text(after)))
+			n.awaitHealthy("the first command", began)
 			if c.change+c.more == "" {
 				for _, h := range n.hosts {
-					h.boots()
+					reboot(h)
 				}
-				n.well("the boot", time.Now())
+				n.awaitHealthy("the boot", time.Now())
 			}
 		})
 	}

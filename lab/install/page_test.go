@@ -1,9 +1,11 @@
 package install_test
 
 import (
-	"os"
 	"regexp"
 	"strings"
+
+	"ha/lab/hosts/hoststest"
+	"ha/lab/manual"
 )
 
 // order is a line of a page that is to be typed, and on which hosts.
@@ -19,37 +21,18 @@ const (
 	withMariaDB = "with MariaDB"
 )
 
-var (
-	fence   = regexp.MustCompile("(?m)^ *```([a-z]*)\n((?s:.*?))\n *```$")
-	comment = regexp.MustCompile(`(^|\s+)# ([^:]*)(:.*)?$`)
-)
+var comment = regexp.MustCompile(`(^|\s+)# ([^:]*)(:.*)?$`)
 
-// section gives a part of a page, from its heading to the next one.
-func (n *network) section(page, heading string) string {
+func (n *network) section(page, title string) manual.Text {
 	n.Helper()
-	text, err := os.ReadFile("../../" + page)
-	n.must(err)
-	_, rest, ok := strings.Cut(string(text), "\n## "+heading+"\n")
-	if !ok {
-		n.Fatalf("%s has no section %q", page, heading)
-	}
-	part, _, _ := strings.Cut(rest, "\n## ")
-	return part
-}
-
-// blocks are those of a language in a text.
-func blocks(text, language string) (out []string) {
-	for _, m := range fence.FindAllStringSubmatch(text, -1) {
-		if m[1] == language {
-			out = append(out, m[2])
-		}
-	}
-	return out
+	text, err := manual.Read(page, title)
+	hoststest.Must(n.T, err)
+	return text
 }
 
 // orders are the commands of a text, in their order.
-func orders(text string) (out []order) {
-	for _, block := range blocks(text, "") {
+func orders(text manual.Text) (out []order) {
+	for _, block := range text.Code("") {
 		where := onEvery
 		for line := range strings.Lines(block) {
 			here := where

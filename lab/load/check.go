@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/wait"
+	"ha/internal/polltest"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -52,20 +52,19 @@ func (v Verdict) String() string {
 func Check(ctx context.Context, servers []Server, acks []Ack, epochs int, bound time.Duration) (Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	for {
-		v, err := check(ctx, servers, acks, epochs)
-		if err == nil && v.OK() {
-			return v, nil
+	var v Verdict
+	if _, err := polltest.Until(ctx, bound, func() (err error) {
+		if v, err = check(ctx, servers, acks, epochs); err == nil && !v.OK() {
+			err = errors.New("the servers differ")
 		}
-		select {
-		case <-ctx.Done():
-			// The last attempt gets its own timeout.
-			last, stop := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
-			defer stop()
-			return check(last, servers, acks, epochs)
-		case <-time.After(200 * time.Millisecond):
-		}
+		return err
+	}); err == nil {
+		return v, nil
 	}
+	// The last attempt gets its own timeout.
+	last, stop := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
+	defer stop()
+	return check(last, servers, acks, epochs)
 }
 
 func check(ctx context.Context, servers []Server, acks []Ack, epochs int) (Verdict, error) {
@@ -100,18 +99,16 @@ func AwaitCaughtUp(ctx context.Context, servers []Server, l *Load) error {
 			return err
 		}
 		defer db.Close()
-		for {
+		if _, err := polltest.Until(ctx, noLimit, func() error {
 			acked := l.Count()
 			var has int64
 			err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM load_rows").Scan(&has)
 			if err == nil && has+few >= acked {
-				break
+				return nil
 			}
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("%s shows %d of %d rows: %w", s.Name, has, acked, errors.Join(ctx.Err(), err))
-			case <-time.After(100 * time.Millisecond):
-			}
+			return errors.Join(fmt.Errorf("%s shows %d of %d rows", s.Name, has, acked), err)
+		}); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -137,18 +134,16 @@ func AwaitExecuted(ctx context.Context, primary, replica *sql.DB) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	for {
-		has, err := Executed(ctx, replica)
-		if err == nil && has.Contains(want) {
-			return nil
-		}
-		if err == nil {
-			err = wait.For(ctx, 5*time.Millisecond)
-		}
-		if err != nil {
-			return fmt.Errorf("wait until the replica has caught up: %w", err)
-		}
+	var queryErr error // ends the wait
+	_, err = polltest.Until(ctx, noLimit, polltest.Described(func() (bool, string) {
+		var has gtid.Set
+		has, queryErr = Executed(ctx, replica)
+		return queryErr != nil || has.Contains(want), "transactions are missing"
+	}))
+	if err := errors.Join(err, queryErr); err != nil {
+		return fmt.Errorf("wait until the replica has caught up: %w", err)
 	}
+	return nil
 }
 
 func read(ctx context.Context, s Server) (map[Row]bool, error) {

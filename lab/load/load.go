@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/internal/polltest"
 )
 
 const (
@@ -311,26 +314,25 @@ func (l *Load) Acks() []Ack {
 	return acks
 }
 
+// noLimit leaves the end of a wait to its context.
+const noLimit = time.Duration(math.MaxInt64)
+
 // AwaitOther waits until any server except not acknowledges a row after since.
 func (l *Load) AwaitOther(ctx context.Context, not string, since time.Time) (Ack, error) {
+	var first Ack
 	next := 0
-	for {
+	_, err := polltest.Until(ctx, noLimit, polltest.Described(func() (bool, string) {
 		l.mu.Lock()
-		fresh := l.acks[next:]
-		next += len(fresh)
-		fresh = slices.Clone(fresh)
+		fresh := slices.Clone(l.acks[next:])
 		l.mu.Unlock()
-		for _, a := range fresh {
-			if a.Server != not && a.At.After(since) {
-				return a, nil
-			}
+		next += len(fresh)
+		i := slices.IndexFunc(fresh, func(a Ack) bool { return a.Server != not && a.At.After(since) })
+		if i >= 0 {
+			first = fresh[i]
 		}
-		select {
-		case <-ctx.Done():
-			return Ack{}, ctx.Err()
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+		return i >= 0, "no other server has acknowledged a row"
+	}))
+	return first, err
 }
 
 // Gap returns the longest interval between consecutive acknowledgements that overlaps from..to.

@@ -1,16 +1,23 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
+
+	"ha/internal/polltest"
+	"ha/internal/wait"
 )
 
 // ackTimeout is how long to wait for an acknowledged row.
 const ackTimeout = 30 * time.Second
 
-// ErrNobody means that no server acknowledged a row in time.
-var ErrNobody = fmt.Errorf("no row is acknowledged for %s", ackTimeout)
+// ErrNoAck means that no server acknowledged a row in time.
+var ErrNoAck = fmt.Errorf("no row is acknowledged for %s", ackTimeout)
+
+// ErrNobody is the name under which lab/bench/peers uses [ErrNoAck].
+var ErrNobody = ErrNoAck
 
 // Takeover is one change of the primary as the writers saw it.
 type Takeover struct {
@@ -32,7 +39,7 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 	var err error
 	if f.First, err = l.AwaitOther(wctx, old, at); err != nil {
 		if ctx.Err() == nil {
-			err = fmt.Errorf("%w by another server than %s", ErrNobody, old)
+			err = fmt.Errorf("%w by another server than %s", ErrNoAck, old)
 		}
 		return f, err
 	}
@@ -47,18 +54,16 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 
 // Settle lets the writers run briefly and checks that they make progress.
 func Settle(ctx context.Context, l *Load) error {
+	const briefly = 1500 * time.Millisecond
 	before := l.Count()
-	deadline := time.After(ackTimeout)
-	for pause := time.After(1500 * time.Millisecond); ; pause = time.After(100 * time.Millisecond) {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-deadline:
-			return ErrNobody
-		case <-pause:
-		}
+	if err := wait.For(ctx, briefly); err != nil {
+		return err
+	}
+	_, err := polltest.Until(ctx, ackTimeout-briefly, func() error {
 		if l.Count() > before+10 {
 			return nil
 		}
-	}
+		return cmp.Or(ctx.Err(), ErrNoAck)
+	})
+	return err
 }

@@ -1,5 +1,5 @@
 // Package packages_test installs, upgrades and removes the packages on hosts with systemd,
-// while clients write to the servers.
+// while clients write to the servers. Start with TestPackages; make packages-test runs it.
 package packages_test
 
 import (
@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/lab"
+	"ha/lab/hosts/hoststest"
 )
 
 var (
@@ -76,34 +76,32 @@ secret_file = "/etc/ha/secret"
 data_dir = "/var/lib/mysql"
 
 [hooks]
-on_promote = "systemctl start told"
+on_promote = "systemctl start promoted"
 `
 
-// told is a service that the hook starts, to show that the unit's restrictions allow this.
-const told = "[Service]\nType=oneshot\nExecStart=/usr/bin/touch /run/told\n"
+// hookUnit is a service that the hook starts, to show that the unit's restrictions allow this.
+const hookUnit = "[Service]\nType=oneshot\nExecStart=/usr/bin/touch /run/promoted\n"
 
 // logToFile keeps the agent's log readable after its host is powered off.
 const logToFile = "[Service]\nStandardError=append:/var/log/ha.log\n"
 
 // cluster installs the package on three hosts, and starts two data nodes and a witness.
 func cluster(t *testing.T, packages string) []*host {
-	sw := newSwitch(t)
+	sw := hoststest.NewNetwork(t)
 	var hosts []*host
-	var watched []lab.Namespace
+	var watched []*hoststest.Host
 	for i, name := range []string{"db1", "db2", "w"} {
 		h := newHost(t, sw, name, fmt.Sprintf("10.0.0.%d", i+1))
 		hosts = append(hosts, h)
 		h.upload(packages)
 		h.says("nothing is started yet", "dpkg -i /root/0.0.1.deb")
-		if out, _ := h.try("systemctl is-active ha ha-step-down; systemctl is-enabled ha"); out != "inactive\ninactive\ndisabled\n" {
+		if out, _ := h.Try("systemctl is-active ha ha-step-down; systemctl is-enabled ha"); out != "inactive\ninactive\ndisabled\n" {
 			t.Errorf("%s: a first installation has started or enabled something: %s", name, out)
 		}
 		if i == 0 {
-			h.run("umask 077; ha keygen >/etc/ha/secret")
+			h.Exec("umask 077; ha keygen >/etc/ha/secret")
 		} else {
-			secret, err := hosts[0].command("cat /etc/ha/secret").Output()
-			must(t, err)
-			h.write("/etc/ha/secret", secret)
+			hosts[0].CopyTo("/etc/ha/secret", h.Host)
 		}
 		join := map[bool]string{true: `join = ["10.0.0.1", "10.0.0.2"]`}[i > 0]
 		if name == "w" {
@@ -113,23 +111,23 @@ func cluster(t *testing.T, packages string) []*host {
 		if name == "w" {
 			text, _, _ = strings.Cut(text, "[mysql]")
 		}
-		h.write("/etc/ha/ha.toml", []byte(text))
-		h.write("/etc/systemd/system/told.service", []byte(told))
-		h.run("mkdir -p /etc/systemd/system/ha.service.d")
-		h.write("/etc/systemd/system/ha.service.d/log.conf", []byte(logToFile))
-		watched = append(watched, lab.Namespace{Node: name, PID: h.pid, Path: "/usr/bin", AgentLog: filepath.Join(h.disk, "var/log/ha.log")})
+		h.Write("/etc/ha/ha.toml", text)
+		h.Write("/etc/systemd/system/promoted.service", hookUnit)
+		h.Exec("mkdir -p /etc/systemd/system/ha.service.d")
+		h.Write("/etc/systemd/system/ha.service.d/log.conf", logToFile)
+		watched = append(watched, h.Host)
 		// Type=notify: it returns when the agent is a member.
-		h.run("systemctl daemon-reload; systemctl enable --now ha ha-step-down && ha status; systemctl is-active ha")
+		h.Exec("systemctl daemon-reload; systemctl enable --now ha ha-step-down && ha status; systemctl is-active ha")
 	}
-	lab.Watch(t, watched)
+	hoststest.Watch(t, watched...)
 	hosts[0].healthy()
 	return hosts
 }
 
 func (h *host) healthy() {
 	h.Helper()
-	h.until("the cluster is healthy", patience, func() bool {
-		out, err := h.try("ha status")
+	h.until("the cluster is healthy", stepTimeout, func() bool {
+		out, err := h.Try("ha status")
 		return err == nil && strings.HasPrefix(out, "ok ")
 	})
 }
@@ -143,14 +141,14 @@ func (h *host) upload(dir string) {
 		text, err := os.ReadFile(f)
 		must(h.T, err)
 		version := regexp.MustCompile(`0\.0\.\d`).FindString(filepath.Base(f))
-		h.write("/root/"+version+filepath.Ext(f), text)
+		h.Write("/root/"+version+filepath.Ext(f), string(text))
 	}
 }
 
 // pids are those of the agent and of mysqld.
 func (h *host) pids() (agent, mysqld string) {
 	h.Helper()
-	return h.run("systemctl show --value -p MainPID ha"), h.run("pgrep -u mysql || true")
+	return h.Exec("systemctl show --value -p MainPID ha"), h.Exec("pgrep -u mysql || true")
 }
 
 // writer is a client on another host that commits rows all the time, on one connection.
@@ -162,13 +160,13 @@ type writer struct {
 
 func (h *host) writes(to string) *writer {
 	h.Helper()
-	cmd := h.command(`while [ ! -e /run/enough ]; do echo 'INSERT INTO shop.t (at) VALUES (NOW(6));'; sleep 0.02; done | mysql -ushop -pshop -h ` + to)
+	cmd := h.Shell(h.Context(), `while [ ! -e /run/enough ]; do echo 'INSERT INTO shop.t (at) VALUES (NOW(6));'; sleep 0.02; done | mysql -ushop -pshop -h `+to)
 	var said strings.Builder
 	cmd.Stdout, cmd.Stderr = &said, &said
 	must(h.T, cmd.Start())
 	return &writer{on: h, cmd: cmd, stop: func() {
 		h.Helper()
-		h.run("touch /run/enough")
+		h.Exec("touch /run/enough")
 		if err := cmd.Wait(); err != nil {
 			h.Errorf("the client was interrupted: %v: %s", err, said.String())
 		}
@@ -189,8 +187,8 @@ func TestPackages(t *testing.T) {
 	}
 	hosts := cluster(t, one)
 	db1, db2, w := hosts[0], hosts[1], hosts[2]
-	socket := db1.run("find /run /tmp /var/lib -name '*.sock' | grep 'mysqld*[.]sock' | head -n 1")
-	db1.run(`mysql -S ` + socket + ` -e "CREATE DATABASE shop; CREATE TABLE shop.t (id INT AUTO_INCREMENT PRIMARY KEY, at DATETIME(6)); CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON shop.* TO shop"`)
+	socket := db1.Exec("find /run /tmp /var/lib -name '*.sock' | grep 'mysqld*[.]sock' | head -n 1")
+	db1.Exec(`mysql -S ` + socket + ` -e "CREATE DATABASE shop; CREATE TABLE shop.t (id INT AUTO_INCREMENT PRIMARY KEY, at DATETIME(6)); CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON shop.* TO shop"`)
 	client := w.writes("10.0.0.1")
 
 	step(t, "upgrade", func() {
@@ -201,38 +199,38 @@ func TestPackages(t *testing.T) {
 			h.says("ha 0.0.2 ", "ha version")
 			now, still := h.pids()
 			if now == agent || still != mysqld {
-				t.Errorf("%s: agent %s then %s, mysqld %q then %q", h.name, agent, now, mysqld, still)
+				t.Errorf("%s: agent %s then %s, mysqld %q then %q", h.Name, agent, now, mysqld, still)
 			}
 			db1.healthy()
 		}
 	})
 	step(t, "restarts without a pause", func() {
 		for i := range 4 * len(hosts) { // for longer than the primary's lease
-			hosts[i%len(hosts)].run("systemctl restart ha")
+			hosts[i%len(hosts)].Exec("systemctl restart ha")
 		}
 		db1.healthy()
 		db1.says("primary db1  epoch 1 ", "ha status")
 	})
 	step(t, "nothing new", func() {
 		agent, _ := db1.pids()
-		db1.run("dpkg -i /root/0.0.2.deb")
+		db1.Exec("dpkg -i /root/0.0.2.deb")
 		if now, _ := db1.pids(); now != agent {
 			t.Error("the agent was restarted for nothing")
 		}
 	})
 	step(t, "mistake in the configuration", func() {
 		agent, _ := db1.pids()
-		db1.run("echo 'nonsense = 1' >>/etc/ha/ha.toml")
+		db1.Exec("echo 'nonsense = 1' >>/etc/ha/ha.toml")
 		db1.says("NOT restarted", "dpkg -i /root/0.0.1.deb 2>&1")
 		if now, _ := db1.pids(); now != agent {
 			t.Error("an agent was ended that could not start again")
 		}
-		db1.run("sed -i '/nonsense/d' /etc/ha/ha.toml && dpkg -i /root/0.0.2.deb")
+		db1.Exec("sed -i '/nonsense/d' /etc/ha/ha.toml && dpkg -i /root/0.0.2.deb")
 	})
 	step(t, "mysqld's own unit", func() {
 		agent, mysqld := db1.pids()
-		db1.write("/etc/systemd/system/mysql.service", []byte("[Service]\nExecStart=/usr/sbin/mysqld --user=mysql --datadir=/var/lib/mysql\n"))
-		db1.run("systemctl daemon-reload; systemctl start mysql")
+		db1.Write("/etc/systemd/system/mysql.service", "[Service]\nExecStart=/usr/sbin/mysqld --user=mysql --datadir=/var/lib/mysql\n")
+		db1.Exec("systemctl daemon-reload; systemctl start mysql")
 		db1.says("ConditionResult=no", "systemctl show -p ConditionResult mysql")
 		if now, still := db1.pids(); now != agent || still != mysqld {
 			t.Errorf("agent %s then %s, mysqld %q then %q", agent, now, mysqld, still)
@@ -240,22 +238,22 @@ func TestPackages(t *testing.T) {
 	})
 	step(t, "completion", func() { db1.completes() })
 	step(t, "remove", func() {
-		if out, err := db1.try("dpkg -r ha"); err == nil || !strings.Contains(out, "HA-IS-PRIMARY") {
+		if out, err := db1.Try("dpkg -r ha"); err == nil || !strings.Contains(out, "HA-IS-PRIMARY") {
 			t.Errorf("removed from the primary: %v: %s", err, out)
 		}
 		db1.says("active", "systemctl is-active ha")
 		_, mysqld := db2.pids()
 		db2.says("mysqld runs on", "dpkg -r ha")
-		if still := db2.run("pgrep -u mysql"); still != mysqld {
+		if still := db2.Exec("pgrep -u mysql"); still != mysqld {
 			t.Errorf("mysqld %q, then %q", mysqld, still)
 		}
-		db2.run("dpkg --purge ha && test -e /etc/ha/secret -a -e /etc/ha/ha.toml -a -e /var/lib/mysql/ibdata1 -a -d /var/lib/ha")
-		if out, _ := db2.try("ls /etc/ha/ha.toml.example /etc/systemd/system/multi-user.target.wants/ha* /usr/share/doc/ha"); strings.Contains(out, "ha.toml.example\n") {
+		db2.Exec("dpkg --purge ha && test -e /etc/ha/secret -a -e /etc/ha/ha.toml -a -e /var/lib/mysql/ibdata1 -a -d /var/lib/ha")
+		if out, _ := db2.Try("ls /etc/ha/ha.toml.example /etc/systemd/system/multi-user.target.wants/ha* /usr/share/doc/ha"); strings.Contains(out, "ha.toml.example\n") {
 			t.Errorf("purged, and still there: %s", out)
 		}
 	})
 	client.stop()
-	gap, err := strconv.ParseFloat(db1.run(`mysql -S `+socket+` -Ne "SELECT MAX(TIMESTAMPDIFF(MICROSECOND, was, at))/1e6 FROM (SELECT at, LAG(at) OVER (ORDER BY id) AS was FROM shop.t) AS x"`), 64)
+	gap, err := strconv.ParseFloat(db1.Exec(`mysql -S `+socket+` -Ne "SELECT MAX(TIMESTAMPDIFF(MICROSECOND, was, at))/1e6 FROM (SELECT at, LAG(at) OVER (ORDER BY id) AS was FROM shop.t) AS x"`), 64)
 	if err != nil || gap > noticed.Seconds() {
 		t.Errorf("clients waited %.1f s (%v)", gap, err)
 	}
@@ -263,28 +261,28 @@ func TestPackages(t *testing.T) {
 	step(t, "rpm", func() { db2.rpm() })
 	step(t, "hook", func() {
 		db1.healthy()
-		db1.run("ha switchover --to db2")
-		db2.until("the hook has started a service", time.Minute, func() bool { _, err := db2.try("test -e /run/told"); return err == nil })
+		db1.Exec("ha switchover --to db2")
+		db2.until("the hook has started a service", time.Minute, func() bool { _, err := db2.Try("test -e /run/promoted"); return err == nil })
 	})
 	step(t, "failover", func() {
 		db1.healthy()
 		query := `mysql -S ` + socket + ` -Ne "INSERT INTO shop.t (at) VALUES (NULL); SELECT COUNT(*) FROM shop.t WHERE at IS NULL"`
 		_, mysqld := db2.pids()
-		db2.run(query + " && kill -9 " + mysqld)
-		db1.until("db1 is the primary, and db2 has rejoined", patience, func() bool {
-			out, _ := db1.try("ha status")
+		db2.Exec(query + " && kill -9 " + mysqld)
+		db1.until("db1 is the primary, and db2 has rejoined", stepTimeout, func() bool {
+			out, _ := db1.Try("ha status")
 			return strings.HasPrefix(out, "ok  primary db1 ")
 		})
-		if rows := db1.run(query); rows != "2" {
+		if rows := db1.Exec(query); rows != "2" {
 			t.Errorf("%s rows, want one from each primary", rows)
 		}
-		db1.run("ha switchover --to db2")
+		db1.Exec("ha switchover --to db2")
 	})
 	step(t, "shutdown of the primary's host", func() {
 		db1.healthy()
-		_, _ = db2.try("systemctl poweroff") // it may end with the host
+		_, _ = db2.Try("systemctl poweroff") // it may end with the host
 		db1.until("the role was handed over", time.Minute, func() bool {
-			out, _ := db1.try("ha events")
+			out, _ := db1.Try("ha events")
 			return strings.Contains(out, "switchover to db1")
 		})
 	})
@@ -297,17 +295,17 @@ func TestRemoveWhileJoining(t *testing.T) {
 	if *built == "" {
 		packages = build(t, "../..", "0.0.1")
 	}
-	h := newHost(t, newSwitch(t), "w", "10.0.0.3")
+	h := newHost(t, hoststest.NewNetwork(t), "w", "10.0.0.3")
 	h.upload(packages)
-	h.run("dpkg -i /root/0.0.1.deb; umask 077; ha keygen >/etc/ha/secret")
-	h.write("/etc/ha/ha.toml", []byte("listen = \"10.0.0.3\"\nsecret_file = \"/etc/ha/secret\"\njoin = [\"10.0.0.1\"]\nwitness = true\n"))
-	h.run("systemctl start --no-block ha")
+	h.Exec("dpkg -i /root/0.0.1.deb; umask 077; ha keygen >/etc/ha/secret")
+	h.Write("/etc/ha/ha.toml", "listen = \"10.0.0.3\"\nsecret_file = \"/etc/ha/secret\"\njoin = [\"10.0.0.1\"]\nwitness = true\n")
+	h.Exec("systemctl start --no-block ha")
 	h.until("it waits for its cluster", time.Minute, func() bool {
-		out, _ := h.try("systemctl show --value -p StatusText ha")
+		out, _ := h.Try("systemctl show --value -p StatusText ha")
 		return strings.Contains(out, "not a member of a cluster yet")
 	})
-	h.run("dpkg -r ha")
-	if out, err := h.try("pgrep -x ha"); err == nil {
+	h.Exec("dpkg -r ha")
+	if out, err := h.Try("pgrep -x ha"); err == nil {
 		t.Errorf("the agent runs on without its package: process %s", out)
 	}
 }
@@ -318,15 +316,15 @@ func (h *host) rpm() {
 	const rpm = "rpm --force-debian --nodeps "
 	_, mysqld := h.pids()
 	h.says("nothing is started yet", rpm+"-i /root/0.0.1.rpm 2>&1")
-	h.run("systemctl enable --now ha")
+	h.Exec("systemctl enable --now ha")
 	h.says("mysqld was not", rpm+"-U /root/0.0.2.rpm 2>&1")
 	h.says("ha 0.0.2 ", "ha version")
 	h.says("mysqld runs on", rpm+"-e ha 2>&1")
-	if out, _ := h.try("ls /usr/bin/ha"); strings.HasPrefix(out, "/") {
+	if out, _ := h.Try("ls /usr/bin/ha"); strings.HasPrefix(out, "/") {
 		h.Error("rpm -e leaves the program")
 	}
-	h.run(rpm + "-i /root/0.0.2.rpm && systemctl enable --now ha ha-step-down")
-	if still := h.run("pgrep -u mysql"); still != mysqld {
+	h.Exec(rpm + "-i /root/0.0.2.rpm && systemctl enable --now ha ha-step-down")
+	if still := h.Exec("pgrep -u mysql"); still != mysqld {
 		h.Errorf("mysqld %q, then %q", mysqld, still)
 	}
 }
@@ -337,7 +335,7 @@ func (h *host) completes() {
 	h.says("db1 db2 w", `source /usr/share/bash-completion/bash_completion; _completion_loader ha
 		compopt() { :; }; COMP_WORDS=(ha mysqld stop '') COMP_CWORD=3; _ha; echo ${COMPREPLY[*]}`)
 	h.says("db2\treplica", "fish -c 'complete -C \"ha switchover --to \"'")
-	h.run(`cat >/root/tab.zsh <<'END'
+	h.Exec(`cat >/root/tab.zsh <<'END'
 zmodload zsh/zpty
 zpty shell zsh -f -i
 zpty -w shell 'PS1=; autoload -U compinit; compinit -u; echo REA''DY'

@@ -17,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
+
+	"ha/internal/polltest"
 )
 
 // waitTimeout limits each wait, and testTimeout a whole test.
@@ -149,14 +151,8 @@ func get[T any](p *tab, script string) T {
 // await waits until JavaScript is true.
 func (p *tab) await(script string) {
 	p.t.Helper()
-	end := time.Now().Add(waitTimeout)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for !get[bool](p, "!!("+script+")") {
-		if time.Now().After(end) {
-			p.t.Fatalf("not within %s: %s\nthe page says:\n%s", waitTimeout, script, get[string](p, "document.body.innerText"))
-		}
-		<-tick.C
+	if _, err := polltest.Until(p.t.Context(), waitTimeout, polltest.Described(func() (bool, string) { return get[bool](p, "!!("+script+")"), script })); err != nil {
+		p.t.Fatalf("%v\nthe page says:\n%s", err, get[string](p, "document.body.innerText"))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
@@ -112,11 +113,7 @@ func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.load.Stop() })
-	for end := time.Now().Add(30 * time.Second); c.load.Count() < 100; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("no rows are acknowledged")
-		}
-	}
+	polltest.Eventually(t, 30*time.Second, "rows are acknowledged", func() bool { return c.load.Count() >= 100 })
 	return c
 }
 

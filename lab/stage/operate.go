@@ -9,22 +9,15 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
-	"ha/internal/wait"
+	"ha/internal/polltest"
 )
 
-// Await calls try until it succeeds. After limit, it returns the last error.
+// Await is [polltest.Until] for the benchmarks. The context of try ends after limit.
 func Await(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return nil
-		}
-		if ended := wait.For(ctx, 20*time.Millisecond); ended != nil {
-			return errors.Join(err, ended)
-		}
-	}
+	_, err := polltest.Until(ctx, limit, func() error { return try(ctx) })
+	return err
 }
 
 // UpWithSettings is like [Up], with lines for the [mysqld] section of every server's my.cnf.

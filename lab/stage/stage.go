@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
-	"ha/internal/wait"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
@@ -140,16 +141,15 @@ func (st *Stage) awaitUncompressed(ctx context.Context, node string) error {
 		return err
 	}
 	defer db.Close()
-	for {
+	_, err = polltest.Until(ctx, math.MaxInt64, func() error {
 		var on bool
 		err := db.QueryRowContext(ctx, "SELECT @@global.binlog_transaction_compression").Scan(&on)
 		if err == nil && !on {
 			return nil
 		}
-		if ended := wait.For(ctx, 100*time.Millisecond); ended != nil {
-			return fmt.Errorf("%s still compresses its binary log: %w", node, errors.Join(err, ended))
-		}
-	}
+		return errors.Join(fmt.Errorf("%s still compresses its binary log", node), err)
+	})
+	return err
 }
 
 // AcksBy sets whether the replicas' mysqlds or their agents acknowledge, and waits until they do.
@@ -180,16 +180,15 @@ func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
 		return err
 	}
 	defer primary.Close()
-	for {
+	_, err = polltest.Until(ctx, math.MaxInt64, func() error {
 		var n int
 		err := primary.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&n)
 		if err == nil && n == want {
 			return nil
 		}
-		if ended := wait.For(ctx, 100*time.Millisecond); ended != nil {
-			return fmt.Errorf("%d agents acknowledge, and %d are to: %w", n, want, errors.Join(err, ended))
-		}
-	}
+		return errors.Join(fmt.Errorf("%d agents acknowledge, want %d", n, want), err)
+	})
+	return err
 }
 
 // Primary returns the primary's name.

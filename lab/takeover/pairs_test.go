@@ -21,7 +21,7 @@ func TestPairTakeover(t *testing.T) {
 	l.servers()
 	var servers []load.Server
 	for i := 1; i <= 3; i++ {
-		servers = append(servers, load.Server{Name: fmt.Sprintf("db%d", i), DSN: fmt.Sprintf("app:app@tcp(%s%d:3306)/app?timeout=1s", l.base, i)})
+		servers = append(servers, load.Server{Name: fmt.Sprintf("db%d", i), DSN: fmt.Sprintf("app:app@lan(%s%d:3306)/app?timeout=1s", l.base, i)})
 	}
 	l.must(load.CreateTable(t.Context(), servers[:1]))
 	writers, err := load.Roam(t.Context(), servers, 1, 50*time.Millisecond)
@@ -35,8 +35,9 @@ func TestPairTakeover(t *testing.T) {
 	l.on(2, `mkdir /var/lib/logs /var/lib/backups; printf '[archive]\ndir = "/var/lib/logs"\n[backup]\nto = "/var/lib/backups"\nschedule = "@daily"\nverify = "never"\n' >>/etc/ha/ha.toml`)
 	l.on(2, takeOver)
 	l.on(3, takeOver)
-	l.daemon(1, "witness", "ha agent --witness --name w --listen "+l.base+"4 --join "+l.base+"2 --secret-file /etc/ha/secret --data-dir /var/lib/witness --runtime-dir /run/witness")
-	l.until("both follow", l.well(3, "follows ", "db3   replica", "witness"))
+	l.must(l.hosts[1].AddAddress("eth0", l.base+"4/24"))
+	l.daemon(1, "ha agent --witness --name w --listen "+l.base+"4 --join "+l.base+"2 --secret-file /etc/ha/secret --data-dir /var/lib/witness --runtime-dir /run/witness")
+	l.until("both follow", l.healthy(3, "follows ", "db3   replica", "witness"))
 	l.until("the first backup", l.works(2, "ha backup list | grep -w whole"))
 
 	t.Log("the archive advances before the cutover, and a table restore writes nothing")
@@ -44,7 +45,7 @@ func TestPairTakeover(t *testing.T) {
 	l.refused(2, "ha restore --table app.load_rows --until "+l.moment(), "no server accepts writes")
 
 	t.Log("the host that receives from the source and archives is lost")
-	l.on(2, "kill -9 $(cat /run/agent.pid /run/mysqld/mysqld.pid)")
+	l.on(2, "kill -9 -- -$(cat /run/unit-ha.service) $(cat /run/mysqld/mysqld.pid)")
 	l.until("db3 receives", l.works(3, "ha status | grep 'db3 *receiver'"))
 	l.on(2, "systemctl enable --now ha")
 	l.until("db2 is back", l.works(3, "ha status | grep 'db2 .* running .* s .* up'"))
@@ -54,16 +55,16 @@ func TestPairTakeover(t *testing.T) {
 		l.on(3, "ha maintenance "+c.node+" on")
 		l.until(c.other+" receives", l.works(3, "ha status | grep '"+c.other+" *receiver'"))
 		l.on(3, "ha maintenance "+c.node+" off")
-		l.until(c.node+" is back", l.well(3))
+		l.until(c.node+" is back", l.healthy(3))
 	}
 
 	t.Log("a cutover to the donor of a running backup, with a router that was started before")
 	l.on(3, "umask 077; ha router credential >/run/credential")
-	l.daemon(3, "router", "ha router --agent "+l.base+"2 --credential-file /run/credential --state-dir /var/lib/router --listen "+l.base+"3:6446")
+	l.daemon(3, "ha router --agent "+l.base+"2 --credential-file /run/credential --state-dir /var/lib/router --listen "+l.base+"3:6446")
 	routed := "client -h " + l.base + "3 -P 6446 --protocol=tcp -uapp -papp -e 'INSERT INTO app.big (v) VALUES (1)'"
 	l.on(2, "mkdir /var/lib/more; ha backup --from db2 --to /var/lib/more >/run/backup.out 2>&1 &\n"+
 		"until grep -q ^copy /run/backup.out || ! kill -0 $!; do sleep 0.05; done; "+cutOver+" && wait $! || ! cat /run/backup.out")
-	l.until("the cluster has a primary", l.well(2, "primary db2"))
+	l.until("the cluster has a primary", l.healthy(2, "primary db2"))
 	l.until("a write through the router", l.works(3, routed))
 
 	t.Log("the backup from before the cutover is rolled forward across it")
@@ -74,7 +75,7 @@ func TestPairTakeover(t *testing.T) {
 	if got, _ := strconv.ParseInt(l.sql(2, "SELECT COUNT(*) FROM app.restored"), 10, 64); got < acknowledged {
 		t.Errorf("%d of %d rows are restored", got, acknowledged)
 	}
-	verdict, err := load.Check(t.Context(), servers[1:], writers.Stop(), -1, patience)
+	verdict, err := load.Check(t.Context(), servers[1:], writers.Stop(), -1, stepTimeout)
 	l.must(err)
 	if t.Log(verdict); verdict.Lost() > 0 || len(verdict.Differs) > 0 {
 		t.Fail()
@@ -96,8 +97,8 @@ func (l *lab) works(i int, command string) func() bool {
 	}
 }
 
-// daemon runs a command in the background until [lab.end].
-func (l *lab) daemon(i int, name, command string) {
+// daemon runs a command in the background until the host stops.
+func (l *lab) daemon(i int, command string) {
 	l.Helper()
-	l.on(i, fmt.Sprintf("mkdir -p /var/lib/daemons; %s >>/var/log/mysql/agent.log 2>&1 & echo $! >/var/lib/daemons/%s.pid", command, name))
+	l.on(i, command+" >>/var/log/ha.log 2>&1 &")
 }

@@ -1,85 +1,63 @@
 // Package takeover_test runs the commands of docs/start/migrate.md: three manually configured
-// servers become a cluster under load, and the migration is then rolled back.
+// servers become a cluster under load, and the migration is then rolled back. Start with TestTakeover.
 package takeover_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"ha/internal/fsutil"
-	halab "ha/lab"
+	driver "github.com/go-sql-driver/mysql"
+
+	"ha/internal/polltest"
+	"ha/lab/hosts"
+	"ha/lab/hosts/hoststest"
 	"ha/lab/load"
+	"ha/lab/manual"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )
 
-// The hosts are mount namespaces: each has its own /etc/ha, /etc/mysql, /var/lib and /run.
-// They share a network, on loopback. There is no systemd: systemctl is a stand-in that starts
-// and stops what its unit would.
-
 const (
-	patience = 2 * time.Minute
+	stepTimeout = 2 * time.Minute
 	// longest is how long writers may wait.
 	longest = time.Second
 )
 
 var megabytes = flag.Int("data", 30, "how many MB of data the servers begin with")
 
-// systemctl is the stand-in: it knows the unit ha, and no other runs here.
-const systemctl = `#!/bin/sh
-case "$1 $2 $3" in
-"enable --now ha") ha agent --config /etc/ha/ha.toml >>/var/log/mysql/agent.log 2>&1 & echo $! >/run/agent.pid ;;
-"disable --now ha") kill $(cat /run/agent.pid); while kill -0 $(cat /run/agent.pid) 2>/dev/null; do sleep 0.1; done ;;
-*) echo "systemctl $*: no such unit here" >&2; exit 1 ;;
-esac
-`
-
 type lab struct {
 	*testing.T
 	product
 	version string
-	dir     string
 	base    string
-	bin     string // directories of ha, mysqld and the stand-in
-	pids    [4]int // of the processes that keep the namespaces alive
+	hosts   [4]*hoststest.Host // by number, from 1
 }
 
 func newLab(t *testing.T) *lab {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
-	if out, err := exec.Command("unshare", "-m", "true").CombinedOutput(); err != nil {
-		t.Skipf("needs mount namespaces (root): %s", out)
-	}
-	l := &lab{T: t, dir: t.TempDir(), base: "127.0.187.", product: mysql, version: mysqltest.Version(t, mysqltest.Mysqld(t))}
+	n := hoststest.NewNetwork(t)
+	l := &lab{T: t, base: "10.0.0.", product: mysql, version: mysqltest.Version(t, mysqltest.Mysqld(t))}
 	if mysqltest.IsMariaDB(l.version) {
 		l.product = mariaDB
 	}
-	tools := filepath.Join(l.dir, "bin")
-	l.must(os.MkdirAll(tools, 0o755))
-	l.must(stage.Build(t.Context(), filepath.Join(tools, "ha"), "ha"))
-	l.must(os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755))                                                          //nolint:gosec // a program
-	l.must(os.WriteFile(filepath.Join(tools, "client"), []byte("#!/bin/sh\nexec "+l.client+` --defaults-file=/etc/mysql/my.cnf "$@"`), 0o755)) //nolint:gosec // a program
-	l.bin = tools + ":" + filepath.Dir(os.Getenv("HA_MYSQLD"))
-	secret, err := exec.Command(filepath.Join(tools, "ha"), "keygen").Output()
+	ha := filepath.Join(t.TempDir(), "ha")
+	l.must(stage.Build(t.Context(), ha, "ha"))
+	secret, err := exec.Command(ha, "keygen").Output()
 	l.must(err)
-	var hosts []halab.Namespace
 	for i := 1; i <= 3; i++ {
-		l.host(i, string(secret))
-		name := fmt.Sprintf("db%d", i)
-		hosts = append(hosts, halab.Namespace{Node: name, PID: l.pids[i], SharesPIDs: true, Path: tools, AgentLog: filepath.Join(l.dir, name, "log/mysql/agent.log")})
+		l.boot(n, i, ha, string(secret))
 	}
-	t.Cleanup(l.end)
-	halab.Watch(t, hosts)
+	driver.RegisterDialContext("lan", hoststest.Connect(t, n, "app", l.base+"200").Dial)
+	t.Cleanup(func() { driver.DeregisterDialContext("lan") })
+	hoststest.Watch(t, l.hosts[1:]...)
 	return l
 }
 
@@ -90,87 +68,41 @@ func (l *lab) must(err error) {
 	}
 }
 
-// host creates a host: its directories, its files, and a process that keeps them mounted.
-func (l *lab) host(i int, secret string) {
-	root := filepath.Join(l.dir, fmt.Sprintf("db%d", i))
-	mounts := map[string]string{"etc-ha": "/etc/ha", "etc-mysql": "/etc/mysql", "lib": "/var/lib", "run": "/run", "log": "/var/log"}
-	// The agent records next to /var/lib that it is a mount point, and that is outside the host's own directories.
-	if marker := "/var/.lib.ha-mount"; !fsutil.Exists(marker) {
-		l.Cleanup(func() { _ = os.Remove(marker) })
-	}
-	script := "set -e\n"
-	for name, at := range mounts {
-		l.must(os.MkdirAll(filepath.Join(root, name), 0o755))
-		script += "mkdir -p " + at + "; mount --bind " + filepath.Join(root, name) + " " + at + "\n"
-	}
+// boot starts a host with its programs and configuration files.
+func (l *lab) boot(n *hosts.Network, i int, ha, secret string) {
 	addr := l.base + fmt.Sprint(i)
+	h := hoststest.Boot(l.T, n, hosts.Config{
+		Name: fmt.Sprint("db", i), Addr: addr, Mysqld: os.Getenv("HA_MYSQLD"), Setup: "mkdir run/mysqld var/log/mysql",
+		Files: map[string]string{"/usr/local/bin/ha": ha, "/etc/systemd/system/ha.service": manual.Path("deploy/systemd/ha.service")},
+	}, stepTimeout)
+	l.hosts[i] = h
+	l.must(h.WriteFile(l.Context(), "/usr/local/bin/client", []byte("#!/bin/sh\nexec "+l.client+` --defaults-file=/etc/mysql/my.cnf "$@"`), 0o755))
 	toml := fmt.Sprintf("name = \"db%d\"\nlisten = \"%s\"\nsecret_file = \"/etc/ha/secret\"\n", i, addr)
 	if i != 2 {
 		toml += fmt.Sprintf("join = [\"%s2\"]\n", l.base)
 	}
 	toml += "\n[mysql]\ndata_dir = \"/var/lib/mysql\"\ndefaults_file = \"/etc/mysql/my.cnf\"\n"
-	for name, text := range map[string]string{"etc-ha/ha.toml": toml, "etc-ha/secret": secret, "etc-ha/db1.password": "admin\n", "etc-mysql/my.cnf": fmt.Sprintf(l.myCnf, i, addr) + l.moreCnf[i]} {
-		l.must(os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))
-	}
-	keep := exec.Command("unshare", "-m", "sh", "-c", script+"mkdir -p /run/mysqld /var/log/mysql; echo ready; exec sleep 3600")
-	keep.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := keep.StdoutPipe()
-	l.must(err)
-	keep.Stderr = os.Stderr
-	l.must(keep.Start())
-	_, err = out.Read(make([]byte, 8))
-	l.must(err)
-	l.pids[i] = keep.Process.Pid
-	l.Cleanup(func() { _ = keep.Process.Kill(); _ = keep.Wait() })
+	h.Write("/etc/ha/ha.toml", toml)
+	h.Write("/etc/ha/secret", secret)
+	h.Write("/etc/ha/db1.password", "admin\n")
+	h.Write("/etc/mysql/my.cnf", fmt.Sprintf(l.myCnf, i, addr)+l.moreCnf[i])
 }
 
-// end kills the agents and servers of all hosts.
-func (l *lab) end() {
-	for i := 1; i <= 3; i++ {
-		if l.Failed() {
-			out, _ := l.try(i, "ha status; tail -n 30 /var/log/mysql/agent.log; tail -n 15 /var/lib/ha/takeover.log; tail -n 15 /var/log/mysql/error.log /var/lib/mysqld.log 2>/dev/null")
-			l.Logf("db%d:\n%s", i, out)
-		}
-		_, _ = l.try(i, "for f in /run/agent.pid /run/mysqld/mysqld.pid /var/lib/mysqld.pid /var/lib/*/*.pid; do [ -f $f ] && kill -9 $(cat $f); done; sleep 0.3")
-	}
-}
-
-func (l *lab) try(i int, commands string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "nsenter", "-t", fmt.Sprint(l.pids[i]), "-m", "--", "bash", "-c", commands)
-	cmd.Env = append(os.Environ(), "PATH="+l.bin+":"+os.Getenv("PATH"), "HOME=/etc/mysql/home")
-	cmd.WaitDelay = time.Second
-	out, err := cmd.CombinedOutput()
-	if err == exec.ErrWaitDelay { //nolint:errorlint // it is returned as it is: what was started in the background keeps the pipe
-		err = nil
-	}
-	return string(out), err
-}
+func (l *lab) try(i int, commands string) (string, error) { return l.hosts[i].Try(commands) }
 
 // on runs commands on a host.
 func (l *lab) on(i int, commands string) string {
 	l.Helper()
-	began := time.Now()
-	out, err := l.try(i, commands)
-	l.Logf("db%d (%s)$ %s\n%s", i, time.Since(began).Round(100*time.Millisecond), commands, out)
-	if err != nil {
-		l.Fatalf("db%d: %v", i, err)
-	}
-	return out
+	return l.hosts[i].Exec(commands)
 }
 
 func (l *lab) until(what string, ok func() bool) {
 	l.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			l.Fatalf("not within %s: %s", patience, what)
-		}
-	}
+	polltest.Eventually(l.T, stepTimeout, what, ok)
 }
 
-// well returns a check that `ha status` exits with 0 and prints all the words.
-func (l *lab) well(i int, words ...string) func() bool {
+// healthy returns a check that `ha status` exits with 0 and prints all the words.
+func (l *lab) healthy(i int, words ...string) func() bool {
 	return func() bool {
 		out, err := l.try(i, "ha status")
 		for _, w := range words {
@@ -184,11 +116,13 @@ func (l *lab) well(i int, words ...string) func() bool {
 
 // steps returns the command blocks of the page, keyed by the line that introduces each.
 func (l *lab) steps() map[string]string {
-	text, err := os.ReadFile("../../docs/start/migrate.md")
+	page, err := manual.Read("docs/start/migrate.md", "")
 	l.must(err)
 	out := map[string]string{}
-	for _, m := range regexp.MustCompile("(?m)^([^\n]+):\n\n```\n((?:.*\n)*?)```").FindAllStringSubmatch(string(text), -1) {
-		out[m[1]] = m[2]
+	blocks, _ := page.Blocks()
+	for _, b := range blocks {
+		intro := b.Intro()
+		out[strings.TrimSuffix(intro[strings.LastIndex(intro, "\n")+1:], ":")] = b.Code
 	}
 	return out
 }
@@ -199,7 +133,7 @@ func (l *lab) startBy(i int, command string) {
 	l.on(i, "setsid -f "+command+" >/dev/null 2>&1; until client -e 'DO 1' 2>/dev/null; do sleep 0.1; done")
 }
 
-// undo rolls a host's takeover back, and starts the server as it is told to.
+// undo rolls a host's takeover back, and starts the server with the command that ha prints.
 func (l *lab) undo(i int) {
 	l.Helper()
 	l.on(i, "set -o pipefail; ha takeover --back | tee /dev/stderr | sed -n 's/^start mysqld as before: //p' >/run/again")
@@ -209,7 +143,7 @@ func (l *lab) undo(i int) {
 // sql runs statements that are written for MySQL.
 func (l *lab) sql(i int, statements string) string {
 	l.Helper()
-	return strings.TrimSpace(l.on(i, `client -Ne "`+mysqltest.ForVersion(l.version, statements)+`"`))
+	return l.on(i, `client -Ne "`+mysqltest.ForVersion(l.version, statements)+`"`)
 }
 
 // refused runs a command that must fail with all these words.
@@ -242,7 +176,7 @@ func (l *lab) servers() {
 	l.sql(1, more+"SHUTDOWN")
 	l.on(1, "while [ -e /run/mysqld/mysqld.pid ]; do sleep 0.1; done")
 	for i := 2; i <= 3; i++ {
-		from, to := filepath.Join(l.dir, "db1/lib/mysql"), filepath.Join(l.dir, fmt.Sprintf("db%d/lib/", i))
+		from, to := l.hosts[1].Stored("/var/lib/mysql"), l.hosts[i].Stored("/var/lib")
 		if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
 			l.Fatalf("%v: %s", err, out)
 		}
@@ -260,7 +194,7 @@ func TestTakeover(t *testing.T) {
 	l.servers()
 	var servers []load.Server
 	for i := 1; i <= 3; i++ {
-		servers = append(servers, load.Server{Name: fmt.Sprintf("db%d", i), DSN: fmt.Sprintf("app:app@tcp(%s%d:3306)/app?timeout=1s", l.base, i)})
+		servers = append(servers, load.Server{Name: fmt.Sprintf("db%d", i), DSN: fmt.Sprintf("app:app@lan(%s%d:3306)/app?timeout=1s", l.base, i)})
 	}
 	l.must(load.CreateTable(t.Context(), servers[:1]))
 	writers, err := load.Roam(t.Context(), servers, 4, 40*time.Millisecond)
@@ -309,7 +243,7 @@ func TestTakeover(t *testing.T) {
 		onDB3 = strings.Replace(onDB3, "ha takeover", "ha takeover --discard binary_logs", 1)
 	}
 	l.on(3, onDB3)
-	l.until("both follow", l.well(3, "follows "+l.base+"1:3306", "db3   replica"))
+	l.until("both follow", l.healthy(3, "follows "+l.base+"1:3306", "db3   replica"))
 	waited("the replicas", began)
 
 	const account = " --user admin --password-file /etc/ha/db1.password"
@@ -338,7 +272,7 @@ func TestTakeover(t *testing.T) {
 	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; for _ in $(seq 600); do %s && break; sleep 0.1; done
 		client -e "%s"
 		} | client & ha cutover%s`, comparing,
-		mysqltest.ForVersion(l.version, "CHANGE REPLICATION SOURCE TO SOURCE_HOST='"+l.base+"1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"), account))
+		mysqltest.ForVersion(l.version, "CHANGE REPLICATION SOURCE TO SOURCE_HOST='"+l.base+"1', SOURCE_USER='unknown'; START REPLICA IO_THREAD"), account))
 	if err == nil || !strings.Contains(meanwhile, "the source is itself a replica of") {
 		t.Fatalf("a cutover from a source that has changed since the first check: %v: %s", err, meanwhile)
 	}
@@ -347,7 +281,7 @@ func TestTakeover(t *testing.T) {
 	at := time.Now()
 	cutover := steps["When `ha status` is `ok`, on any of the hosts"]
 	l.on(3, cutover)
-	l.until("the cluster has a primary", l.well(2, "primary db2"))
+	l.until("the cluster has a primary", l.healthy(2, "primary db2"))
 	waited("the cutover", at)
 	eventsRunOn(2)
 	if got := sql(2, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_no_tx'"); !strings.HasSuffix(got, "\t0") {
@@ -356,7 +290,7 @@ func TestTakeover(t *testing.T) {
 
 	at = time.Now()
 	l.on(2, "ha cutover --back --user admin --password-file /etc/ha/db1.password")
-	l.until("the cluster follows again", l.well(2, "follows "+l.base+"1:3306"))
+	l.until("the cluster follows again", l.healthy(2, "follows "+l.base+"1:3306"))
 	waited("the way back", at)
 	eventsRunOn(1)
 
@@ -374,15 +308,15 @@ func TestTakeover(t *testing.T) {
 		return strings.Contains(out, "_Host: "+l.base+"1\n") && strings.Count(out, "_Running: Yes") == 2 && strings.Contains(out, "closed: 1")
 	})
 	l.on(3, steps["Then the same on db3"])
-	l.until("it follows again", l.well(3, "db3   replica"))
+	l.until("it follows again", l.healthy(3, "db3   replica"))
 	l.on(2, "ha cutover --skip-verify"+account)
-	l.until("the cluster has a primary again", l.well(2, "primary db2"))
+	l.until("the cluster has a primary again", l.healthy(2, "primary db2"))
 	l.on(1, steps["On db1"])
-	l.until("all acknowledge", l.well(1, "set db1 db3"))
+	l.until("all acknowledge", l.healthy(1, "set db1 db3"))
 	waited("all the rest", at)
 
 	acks := writers.Stop()
-	verdict, err := load.Check(t.Context(), servers, acks, -1, patience)
+	verdict, err := load.Check(t.Context(), servers, acks, -1, stepTimeout)
 	l.must(err)
 	if verdict.Lost() > 0 || len(verdict.Differs) > 0 {
 		t.Errorf("rows were lost: %s", verdict)

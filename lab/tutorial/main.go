@@ -1,5 +1,5 @@
-// Command tutorial makes the four hosts of docs/start/tutorial.md on this machine, says how to enter them,
-// and keeps them until Ctrl-C.
+// Command tutorial creates the four hosts of docs/start/tutorial.md on this machine, prints how to enter them,
+// and runs until Ctrl-C. Its tests follow that page and the Xenon guide; start with TestTutorial.
 //
 //	sudo go run ./lab/tutorial
 package main
@@ -16,6 +16,8 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/lab"
+	"ha/lab/hosts"
+	"ha/lab/stage"
 )
 
 func main() {
@@ -29,7 +31,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	if m := lab.Missing(); m != "" {
+	if m := hosts.Missing(); m != "" {
 		return fmt.Errorf("no hosts can be made here: %s", m)
 	}
 	here, err := filepath.Abs("ha")
@@ -46,14 +48,27 @@ func run(ctx context.Context) error {
 	}
 	defer os.RemoveAll(dir)
 	fmt.Println("making db1 to db4 ...")
-	w, err := newWorld(ctx, dir, mysqld)
+	ha := filepath.Join(dir, "ha")
+	if err := stage.Build(ctx, ha, "ha"); err != nil {
+		return err
+	}
+	n, err := hosts.NewNetwork()
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer n.Close()
 	fmt.Println("\nEnter each in a terminal of its own, as root:")
-	for i, h := range w.hosts {
-		fmt.Printf("  %s  %s%d\n      %s\n", h.name, network, i+1, strings.Join(h.enter(), " "))
+	for i := 1; i <= hostCount; i++ {
+		config := hostConfig(i, ha, mysqld)
+		if config.Dir, err = os.MkdirTemp(dir, config.Name); err != nil {
+			return err
+		}
+		h, err := n.Boot(ctx, config)
+		if err != nil {
+			return err
+		}
+		defer h.Stop()
+		fmt.Printf("  %s  %s\n      %s\n", h.Name, h.Addr, strings.Join(h.Login(ctx, "TERM="+os.Getenv("TERM")).Args, " "))
 	}
 	fmt.Println("All of it goes with Ctrl-C.")
 	<-ctx.Done()

@@ -1,10 +1,12 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"ha/lab/hosts/hoststest"
+	"ha/lab/manual"
 )
 
 // section is a part of the page, with what it has the reader do and see, in order.
@@ -21,7 +23,6 @@ type step struct {
 }
 
 var (
-	fence = regexp.MustCompile("(?m)^```([a-z]*)\n((?s:.*?))^```$")
 	names = regexp.MustCompile(`db\d`)
 	says  = regexp.MustCompile("says ((?:`[^`]+`(?:,? and |, )?)+)")
 	words = regexp.MustCompile("`([^`]+)`")
@@ -30,54 +31,44 @@ var (
 // read gives the sections of the page that are numbered, and its blocks of TOML.
 func read(t *testing.T) (sections []section, toml []string) {
 	t.Helper()
-	for _, part := range strings.Split(page(t, "start/tutorial.md"), "\n## ")[1:] {
-		title, rest, _ := strings.Cut(part, "\n")
-		if title[0] < '0' || title[0] > '9' {
-			continue
+	for _, s := range page(t, "tutorial.md", "").Sections() {
+		if s.Title[0] >= '0' && s.Title[0] <= '9' {
+			sections, toml = append(sections, section{s.Title, stepsOf(t, s.Text)}), append(toml, s.Code("toml")...)
 		}
-		steps, files := stepsOf(t, rest)
-		sections, toml = append(sections, section{title, steps}), append(toml, files...)
 	}
 	return sections, toml
 }
 
-func page(t *testing.T, name string) string {
+func page(t *testing.T, name, title string) manual.Text {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	text, err := manual.Read("docs/start/"+name, title)
+	hoststest.Must(t, err)
+	return text
 }
 
-// stepsOf gives what a text has the reader do and see, and its blocks of TOML.
-func stepsOf(t *testing.T, rest string) (steps []step, toml []string) {
+// stepsOf returns what a text has the reader do and see.
+func stepsOf(t *testing.T, text manual.Text) (steps []step) {
 	t.Helper()
-	for rest != "" {
-		prose, block := rest, ""
-		at := fence.FindStringSubmatchIndex(rest)
-		if at != nil {
-			prose, block = rest[:at[0]], rest[at[4]:at[5]]
+	blocks, rest := text.Blocks()
+	for _, b := range blocks {
+		steps = append(steps, expectations(b.Prose)...)
+		if b.Language != "toml" {
+			steps = append(steps, step{hosts: hostsOf(t, b.Intro()), commands: b.Code})
 		}
-		for _, m := range says.FindAllStringSubmatch(strings.ReplaceAll(prose, "\n", " "), -1) {
-			var all []string
-			for _, w := range words.FindAllStringSubmatch(m[1], -1) {
-				all = append(all, w[1])
-			}
-			steps = append(steps, step{says: all})
-		}
-		if at == nil {
-			break
-		}
-		if rest[at[2]:at[3]] == "toml" {
-			toml = append(toml, block)
-		} else {
-			lines := strings.Split(strings.TrimSpace(prose), "\n\n")
-			steps = append(steps, step{hosts: hostsOf(t, lines[len(lines)-1]), commands: block})
-		}
-		rest = rest[at[1]:]
 	}
-	return steps, toml
+	return append(steps, expectations(rest)...)
+}
+
+// expectations returns a step for each output of `ha status` that prose quotes.
+func expectations(prose string) (steps []step) {
+	for _, m := range says.FindAllStringSubmatch(strings.ReplaceAll(prose, "\n", " "), -1) {
+		var all []string
+		for _, w := range words.FindAllStringSubmatch(m[1], -1) {
+			all = append(all, w[1])
+		}
+		steps = append(steps, step{says: all})
+	}
+	return steps
 }
 
 // hostsOf are those that a sentence begins with: "On db2 and db3:".
@@ -100,7 +91,7 @@ func TestCommandsAreFew(t *testing.T) {
 			n += strings.Count(step.commands, "\n")
 		}
 	}
-	if promise := regexp.MustCompile(`takes (\w+) commands`).FindStringSubmatch(page(t, "start/tutorial.md")); promise == nil || promise[1] != "13" || n != 13 {
+	if promise := regexp.MustCompile(`takes (\w+) commands`).FindStringSubmatch(string(page(t, "tutorial.md", ""))); promise == nil || promise[1] != "13" || n != 13 {
 		t.Errorf("%d commands, and the page says %q", n, promise)
 	}
 	if len(toml) != 2 || len(sections) != 7 {

@@ -2,11 +2,11 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,11 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"ha/lab"
+	"ha/internal/polltest"
+	"ha/lab/hosts/hoststest"
+	"ha/lab/stage"
 )
 
 const (
-	patience = 2 * time.Minute // for what one step brings about
+	stepTimeout = 2 * time.Minute
 	// noticed is the longest wait of the client that the page allows. The client starts a
 	// program for each row.
 	noticed = 3 * time.Second
@@ -28,8 +30,8 @@ const (
 // reader does what the page says.
 type reader struct {
 	*testing.T
-	*world
-	rows *rows
+	hosts []*hoststest.Host
+	rows  *rows
 }
 
 // rows are the numbers that the client on db4 has seen.
@@ -67,9 +69,9 @@ func (r *rows) gap(since time.Time) (longest time.Duration) {
 	return longest
 }
 
-func (r *reader) host(name string) *host {
+func (r *reader) host(name string) *hoststest.Host {
 	r.Helper()
-	i := slices.IndexFunc(r.hosts, func(h *host) bool { return h.name == name })
+	i := slices.IndexFunc(r.hosts, func(h *hoststest.Host) bool { return h.Name == name })
 	if i < 0 {
 		r.Fatalf("there is no %s", name)
 	}
@@ -79,15 +81,7 @@ func (r *reader) host(name string) *host {
 // on types commands on a host.
 func (r *reader) on(name, commands string) string {
 	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
-	defer cancel()
-	began := time.Now()
-	out, err := r.host(name).run(ctx, commands)
-	r.Logf("%s (%s)# %s\n%s", name, time.Since(began).Round(100*time.Millisecond), strings.TrimSpace(commands), out)
-	if err != nil {
-		r.Fatalf("%s: %v", name, err)
-	}
-	return out
+	return r.host(name).Exec(commands)
 }
 
 // do runs a block of commands on its hosts. Findings of ha doctor and a status that is not ok yet
@@ -111,7 +105,7 @@ func (r *reader) do(s step) {
 // write has the client's loop run in a terminal of its own.
 func (r *reader) write(name, loop string) {
 	r.Helper()
-	cmd := r.host(name).typed(r.Context(), "echo $$ >/run/loop\n"+loop)
+	cmd := r.host(name).Shell(r.Context(), "echo $$ >/run/loop\n"+loop)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		r.Fatal(err)
@@ -122,59 +116,43 @@ func (r *reader) write(name, loop string) {
 	r.rows = &rows{}
 	go r.rows.read(out)
 	r.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	r.until("numbers", func() (string, bool) { return "", r.rows.count() > 10 })
+	r.until("numbers", func() (bool, string) { return r.rows.count() > 10, "" })
 }
 
-func (r *reader) until(what string, ok func() (string, bool)) {
+func (r *reader) until(what string, ok func() (bool, string)) {
 	r.Helper()
-	last := ""
-	for end := time.Now().Add(patience); time.Now().Before(end) && r.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
-		var is bool
-		if last, is = ok(); is {
-			return
-		}
-	}
-	r.Fatalf("not within %s: %s\n%s", patience, what, last)
+	polltest.Succeeds(r.T, stepTimeout, what, polltest.Described(ok))
 }
 
 // sees waits until the first line of `ha status` on a host has all the wanted fields.
 func (r *reader) sees(name string, want []string) {
 	r.Helper()
-	r.until(strings.Join(want, ", "), func() (string, bool) {
-		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
-		defer cancel()
-		out, _ := r.host(name).run(ctx, "ha status")
+	r.until(strings.Join(want, ", "), func() (bool, string) {
+		out, _ := r.host(name).TryWithin(10*time.Second, "ha status")
 		first, _, _ := strings.Cut(out, "\n")
 		for _, w := range want {
 			if !slices.Contains(strings.Split(first, "  "), w) { // epoch and acks are there, too
-				return out, false
+				return false, out
 			}
 		}
 		if want[0] == "ok" && strings.Contains(out, " down ") { // all that runs is back
-			return out, false
+			return false, out
 		}
-		return out, true
+		return true, out
 	})
 }
 
-// newReader makes the hosts, until the test's end.
-func newReader(t *testing.T, mysqld string) *reader {
+// newReader boots the hosts until the test ends. agents is how many of them will run an agent.
+func newReader(t *testing.T, mysqld string, agents int) *reader {
 	t.Helper()
-	w, err := newWorld(t.Context(), t.TempDir(), mysqld)
-	if err != nil {
-		t.Fatal(err)
+	n, ha := hoststest.NewNetwork(t), filepath.Join(t.TempDir(), "ha")
+	hoststest.Must(t, stage.Build(t.Context(), ha, "ha"))
+	r := &reader{T: t}
+	for i := 1; i <= hostCount; i++ {
+		r.hosts = append(r.hosts, hoststest.Boot(t, n, hostConfig(i, ha, mysqld), stepTimeout))
 	}
-	t.Cleanup(w.end)
-	t.Cleanup(func() {
-		for _, h := range w.hosts {
-			if t.Failed() {
-				out, _ := h.run(context.Background(), "timeout 5 ha status; tail -n 40 /var/log/ha.log /var/lib/ha/takeover.log /var/log/xenon.log; tail -n 20 /var/log/mysql/error.log /var/lib/mysqld.log; ls -la /run/mysqld /var/lib; ip -br address")
-				t.Logf("%s:\n%s", h.name, out)
-			}
-		}
-	})
-	w.watch(t)
-	return &reader{T: t, world: w}
+	hoststest.Watch(t, r.hosts[:agents]...)
+	return r
 }
 
 func TestTutorial(t *testing.T) {
@@ -184,14 +162,11 @@ func TestTutorial(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), os.Getenv("HA_MYSQLD"), "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), "Debian") {
 		t.Skipf("NOT TESTED: the page is for Debian's package of MySQL, which has its files elsewhere than %s", out)
 	}
-	if m := lab.Missing(); m != "" {
-		t.Skip("NOT TESTED: no hosts can be made here: " + m)
-	}
 	sections, toml := read(t)
-	r := newReader(t, os.Getenv("HA_MYSQLD"))
+	r := newReader(t, os.Getenv("HA_MYSQLD"), hostCount)
 	for i, h := range r.hosts {
 		text := strings.Replace(toml[min(i, 1)], `listen = "10.0.0.2"`, fmt.Sprintf(`listen = "%s%d"`, network, i+1), 1)
-		r.on(h.name, "cat >/etc/ha/ha.toml <<'END'\n"+text+"END\n")
+		r.on(h.Name, "cat >/etc/ha/ha.toml <<'END'\n"+text+"END\n")
 	}
 	for _, s := range sections {
 		t.Logf("== %s", s.title)
@@ -203,20 +178,20 @@ func TestTutorial(t *testing.T) {
 			if step.commands == "" {
 				r.sees("db1", step.says)
 				if step.says[0] == "no_quorum" {
-					r.stands()
+					r.checkNoWrites()
 				}
 				continue
 			}
 			r.do(step)
 			if strings.Contains(step.commands, "keygen") {
-				r.spread("/etc/ha/secret")
+				r.hosts[0].CopyTo("/etc/ha/secret", r.hosts[1:]...)
 			}
 		}
 		if r.rows == nil {
 			continue
 		}
 		n := r.rows.count()
-		r.until("the numbers go on", func() (string, bool) { return "", r.rows.count() > n+5 })
+		r.until("the numbers go on", func() (bool, string) { return r.rows.count() > n+5, "" })
 		gap := r.rows.gap(began)
 		t.Logf("== %s: the client waited %s", s.title, gap.Round(time.Millisecond))
 		if gap > noticed && !strings.HasPrefix(s.title, "4.") {
@@ -225,15 +200,6 @@ func TestTutorial(t *testing.T) {
 	}
 	r.compare(r.hosts)
 	r.on("db4", "ha backup list /var/backups && ha backup verify /var/backups/*/")
-}
-
-// spread copies a file of db1 to the others, as scp -p does.
-func (r *reader) spread(path string) {
-	r.Helper()
-	text := r.on("db1", "cat "+path)
-	for _, h := range r.hosts[1:] {
-		r.on(h.name, "umask 077; cat >"+path+" <<'END'\n"+text+"END\n")
-	}
 }
 
 // addHost runs on db4 the commands that started the other hosts.
@@ -246,46 +212,42 @@ func (r *reader) addHost(first section) {
 		}
 	}
 	acks := regexp.MustCompile(`(?m)^db4 +replica .* yes `)
-	r.until("db4 acknowledges", func() (string, bool) {
-		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
-		defer cancel()
-		out, _ := r.hosts[0].run(ctx, "ha status")
-		return out, acks.MatchString(out)
+	r.until("db4 acknowledges", func() (bool, string) {
+		out, _ := r.hosts[0].TryWithin(10*time.Second, "ha status")
+		return acks.MatchString(out), out
 	})
 }
 
-// stands checks that no server accepts a row.
-func (r *reader) stands() {
+// checkNoWrites checks that no server accepts a row.
+func (r *reader) checkNoWrites() {
 	r.Helper()
 	n := r.rows.count()
-	time.Sleep(3 * time.Second) // that is what is to be seen
+	time.Sleep(3 * time.Second)
 	if now := r.rows.count(); now > n {
 		r.Errorf("%d rows were taken without a majority", now-n)
 	}
 }
 
 // compare ends the client and looks for each of its numbers on these hosts.
-func (r *reader) compare(hosts []*host) {
+func (r *reader) compare(hosts []*hoststest.Host) {
 	r.Helper()
 	r.on("db4", "kill $(cat /run/loop)")
 	r.rows.mu.Lock()
 	defer r.rows.mu.Unlock()
 	r.Logf("%d rows were confirmed", len(r.rows.ids))
 	for _, h := range hosts {
-		r.until("all rows on "+h.name, func() (string, bool) {
-			ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
-			defer cancel()
-			out, err := h.run(ctx, `MYSQL_PWD=app mysql -u app -h 127.0.0.1 -Ne "SELECT id FROM shop.orders" 2>&1`)
+		r.until("all rows on "+h.Name, func() (bool, string) {
+			out, err := h.TryWithin(10*time.Second, `MYSQL_PWD=app mysql -u app -h 127.0.0.1 -Ne "SELECT id FROM shop.orders" 2>&1`)
 			has := map[string]bool{}
 			for id := range strings.FieldsSeq(out) {
 				has[id] = true
 			}
 			for _, id := range r.rows.ids {
 				if !has[strconv.Itoa(id)] {
-					return fmt.Sprintf("%d of %d rows, and not %d (%v)", len(has), len(r.rows.ids), id, err), false
+					return false, fmt.Sprintf("%d of %d rows, and not %d (%v)", len(has), len(r.rows.ids), id, err)
 				}
 			}
-			return "", true
+			return true, ""
 		})
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/lab"
+	"ha/lab/hosts/hoststest"
 )
 
 // TestLeaveXenon has three hosts that Xenon itself manages move over to ha as docs/start/xenon.md says,
@@ -23,12 +23,8 @@ func TestLeaveXenon(t *testing.T) {
 	if _, err := os.Stat(mysqld); err != nil {
 		t.Skipf("needs MySQL 8.0: %v", err)
 	}
-	if m := lab.Missing(); m != "" {
-		t.Skip("NOT TESTED: no hosts can be made here: " + m)
-	}
-	_, moving, _ := strings.Cut(page(t, "start/xenon.md"), "\n## Move a running cluster\n")
-	steps, _ := stepsOf(t, moving)
-	r := newReader(t, mysqld)
+	steps := stepsOf(t, page(t, "xenon.md", "Move a running cluster"))
+	r := newReader(t, mysqld, 3)
 	r.manageByXenon(xenon)
 	r.on("db1", `mysql -uroot -proot -h127.0.0.1 -e "CREATE DATABASE shop; CREATE TABLE shop.orders (id INT AUTO_INCREMENT PRIMARY KEY); CREATE USER app IDENTIFIED BY 'app'; GRANT ALL ON shop.* TO app"`)
 	for _, s := range tutorial(t) {
@@ -37,7 +33,7 @@ func TestLeaveXenon(t *testing.T) {
 		}
 	}
 	r.on("db1", "(umask 077; ha keygen > /etc/ha/secret)")
-	r.spread("/etc/ha/secret")
+	r.hosts[0].CopyTo("/etc/ha/secret", r.hosts[1:]...)
 	began := time.Now()
 	for _, s := range steps {
 		if s.commands == "" {
@@ -48,7 +44,7 @@ func TestLeaveXenon(t *testing.T) {
 	}
 	r.sees("db2", []string{"ok"})
 	n := r.rows.count()
-	r.until("the numbers go on", func() (string, bool) { return "", r.rows.count() > n+5 })
+	r.until("the numbers go on", func() (bool, string) { return r.rows.count() > n+5, "" })
 	gap := r.rows.gap(began)
 	t.Logf("the client waited %s", gap.Round(time.Millisecond))
 	if gap > 2*noticed { // two commands are typed while the virtual IP moves
@@ -112,11 +108,9 @@ func (r *reader) manageByXenon(programs string) {
 	r.Helper()
 	for _, name := range []string{"xenon", "xenoncli"} {
 		text, err := os.ReadFile(filepath.Join(programs, name))
-		if err == nil {
-			err = os.WriteFile(filepath.Join(r.dir, "tools", name), text, 0o755) //nolint:gosec // a program
-		}
-		if err != nil {
-			r.Fatal(err)
+		hoststest.Must(r.T, err)
+		for _, h := range r.hosts {
+			hoststest.Must(r.T, h.WriteFile(r.Context(), "/usr/local/bin/"+name, text, 0o755))
 		}
 	}
 	var peers []string
@@ -124,7 +118,7 @@ func (r *reader) manageByXenon(programs string) {
 		peers = append(peers, fmt.Sprintf("%s%d:8801", network, i+1))
 	}
 	for i, h := range r.hosts[:3] {
-		r.on(h.name, "mkdir -p /etc/xenon /etc/mysql /var/lib/xenon; install -d -o mysql /run/mysqld /var/log/mysql /var/lib/mysql\ncat >/etc/xenon/xenon.json <<'END'\n"+
+		r.on(h.Name, "mkdir -p /etc/xenon /etc/mysql /var/lib/xenon; install -d -o mysql /run/mysqld /var/log/mysql /var/lib/mysql\ncat >/etc/xenon/xenon.json <<'END'\n"+
 			fmt.Sprintf(xenonFile, fmt.Sprint(network, i+1))+"END\ncat >/etc/mysql/my.cnf <<'END'\n"+fmt.Sprintf(xenonCnf, i+1)+"END\necho /etc/xenon/xenon.json >config.path\n"+
 			`mysqld --defaults-file=/etc/mysql/my.cnf --initialize-insecure --skip-log-bin --init-file=/dev/null
 			echo "SET sql_log_bin=0; ALTER USER root@localhost IDENTIFIED BY 'root'" >/run/first.sql; chmod 644 /run/first.sql
@@ -133,20 +127,20 @@ func (r *reader) manageByXenon(programs string) {
 			setsid xenon -c /etc/xenon/xenon.json >/var/log/xenon.log 2>&1 </dev/null &`)
 	}
 	for _, h := range r.hosts[:3] {
-		r.until("Xenon on "+h.name, func() (string, bool) {
-			out, err := h.run(r.Context(), "timeout 5 xenoncli cluster add "+strings.Join(peers, ","))
-			return out, err == nil
+		r.until("Xenon on "+h.Name, func() (bool, string) {
+			out, err := h.Try("timeout 5 xenoncli cluster add " + strings.Join(peers, ","))
+			return err == nil, out
 		})
 	}
-	r.until("db1 leads and has the virtual IP", func() (string, bool) {
-		out, _ := r.hosts[0].run(r.Context(), "timeout 5 xenoncli cluster status; ip -br address show eth0")
+	r.until("db1 leads and has the virtual IP", func() (bool, string) {
+		out, _ := r.hosts[0].Try("timeout 5 xenoncli cluster status; ip -br address show eth0")
 		if strings.Contains(out, "10.0.0.100") && strings.Count(out, "[true/true]") >= 2 && strings.Contains(out, "READWRITE") {
-			return out, true
+			return true, out
 		}
 		if strings.Contains(out, "LEADER") && !strings.Contains(out, "10.0.0.100") { // another one
-			_, _ = r.hosts[0].run(r.Context(), "timeout 5 xenoncli raft trytoleader; sleep 4")
+			_, _ = r.hosts[0].Try("timeout 5 xenoncli raft trytoleader; sleep 4")
 		}
-		return out, false
+		return false, out
 	})
 	r.on("db1", "xenoncli cluster status")
 }

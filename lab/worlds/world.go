@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
@@ -333,24 +334,20 @@ COMMIT`, j))
 func (w *world) same(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, behind)
 	defer cancel()
-	for {
+	var readErr error // ends the wait
+	_, err := polltest.Until(ctx, behind, polltest.Described(func() (bool, string) {
 		var sums []string
 		for _, s := range w.servers {
 			sum, err := checksum(ctx, s)
 			if err != nil {
-				return fmt.Errorf("read the orders of %s: %w", s.Name, err)
+				readErr = fmt.Errorf("read the orders of %s: %w", s.Name, err)
+				return true, ""
 			}
 			sums = append(sums, sum)
 		}
-		if len(slices.Compact(slices.Clone(sums))) == 1 {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("the servers hold other orders than each other: %v", sums)
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+		return len(slices.Compact(slices.Clone(sums))) == 1, fmt.Sprint("the servers hold different orders: ", sums)
+	}))
+	return errors.Join(err, readErr)
 }
 
 func checksum(ctx context.Context, s load.Server) (sum string, err error) {

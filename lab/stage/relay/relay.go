@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/polltest"
 	"ha/lab/load"
+	"ha/lab/manual"
 	"ha/lab/stage"
 )
 
@@ -70,15 +72,15 @@ func WithHAProxy(ctx context.Context, binary, base string, run func(context.Cont
 
 // startHAProxy restarts the agents with health checks, and starts HAProxy with the guide's first configuration.
 func startHAProxy(ctx context.Context, st *stage.Stage) (*Relay, error) {
-	page, err := os.ReadFile(guide)
+	page, err := manual.Read(guide, "")
 	if err != nil {
-		return nil, fmt.Errorf("%w: run this command at the top of the repository", err)
+		return nil, fmt.Errorf("%w: run this command in the repository", err)
 	}
-	match := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(page)
-	if match == nil {
+	configs := page.Code("haproxy")
+	if len(configs) == 0 {
 		return nil, fmt.Errorf("%s has no configuration for HAProxy", guide)
 	}
-	config := strings.ReplaceAll(string(match[1]), "bind 127.0.0.1:", "bind "+host(st.Nodes[0])+":")
+	config := strings.ReplaceAll(configs[0], "bind 127.0.0.1:", "bind "+host(st.Nodes[0])+":")
 	for i, n := range st.Nodes {
 		config = strings.ReplaceAll(config, fmt.Sprintf("10.0.0.%d:3306", i+1), n.MySQL)
 		if err := enableChecks(ctx, st, n); err != nil {
@@ -103,7 +105,7 @@ func startHAProxy(ctx context.Context, st *stage.Stage) (*Relay, error) {
 		return nil, err
 	}
 	// HAProxy uses every server until it has checked it.
-	err = stage.Await(ctx, 30*time.Second, func(context.Context) error {
+	_, err = polltest.Until(ctx, 30*time.Second, func() error {
 		if len(regexp.MustCompile(`mysql-writes/\S+ is DOWN`).FindAllString(r.Log(), -1)) < len(st.Nodes)-1 {
 			return errors.New("HAProxy still sends writes to replicas")
 		}
@@ -153,7 +155,9 @@ func (r *Relay) start(ctx context.Context) error {
 	if err := r.cmd.Start(); err != nil {
 		return err
 	}
-	err = stage.Await(ctx, 30*time.Second, func(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	_, err = polltest.Until(ctx, 30*time.Second, func() error {
 		session, err := load.Idle(ctx, stage.App(r.Addr).DSN(), 1)
 		if err == nil {
 			session.Close()

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A stand-in for systemctl: there is no systemd in the test. It does what the units on this host
-# say, as far as ha and mysqld need it.
+# A stand-in for systemctl on hosts without systemd. It follows the host's unit files, as far as ha
+# and mysqld need it. /run/unit-UNIT holds the process group of a running unit.
 set -e
 
 file() { # of a unit; the administrator's comes first
@@ -24,7 +24,7 @@ start() {
 	user=$(get "$1" User)
 	dir=$(get "$1" RuntimeDirectory)
 	[[ -z $dir ]] || install -d -m "$(get "$1" RuntimeDirectoryMode)" -o "${user:-root}" "/run/$dir"
-	local clean=(env -i "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin")
+	local clean=(env -i "PATH=/usr/local/sbin:/usr/local/bin:/opt/bin:/opt/sbin:/usr/sbin:/usr/bin")
 	get "$1" ExecStartPre | sed /galera_recovery/d | while read -r command; do "${clean[@]}" $command; done
 	[[ -z $user ]] || as=(setpriv "--reuid=$user" "--regid=$user" --init-groups)
 	command=$(get "$1" ExecStart | sed 's/ \$[A-Z_]*//g') # no variable is set
@@ -32,9 +32,25 @@ start() {
 		"${clean[@]}" $command
 		return
 	fi
+	[[ $(get "$1" Restart) != always ]] || command="$0 supervise $1 $command"
 	setsid "${as[@]}" "${clean[@]}" $command >>"/var/log/${1%.service}.log" 2>&1 </dev/null &
 	echo $! >"/run/unit-$1"
 	[[ $1 != mariadb.service ]] || until mariadb-admin ping &>/dev/null || ! running "$1"; do sleep 0.1; done
+}
+
+# Runs a unit's command with Restart=always and KillMode=process.
+supervise() {
+	local final child code
+	final=$(get "$1" RestartPreventExitStatus)
+	trap 'kill "$child"; wait "$child"; exit 0' TERM
+	while :; do
+		"${@:2}" &
+		child=$! code=0
+		wait "$child" || code=$?
+		[[ " $final " != *" $code "* ]] || exit "$code"
+		echo "systemctl: restarting $1 after exit status $code"
+		sleep 0.5
+	done
 }
 
 # Boots: creates the package's directories in /run, and starts the enabled units of the server and of ha.
@@ -61,6 +77,7 @@ stop() {
 verb=$1 now=""
 shift
 [[ $verb != daemon-reload ]] || exit 0
+[[ $verb != supervise ]] || supervise "$@"
 [[ ${1:-} != --now ]] || { now=1; shift; }
 wants=/etc/systemd/system/multi-user.target.wants
 [[ $verb != default ]] || default
@@ -81,7 +98,7 @@ for unit; do
 		;;
 	start | stop) "$verb" "$unit" ;;
 	*)
-		echo "systemctl $verb: the stand-in does not know that" >&2
+		echo "systemctl $verb: not supported by the stand-in" >&2
 		exit 1
 		;;
 	esac
