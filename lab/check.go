@@ -107,7 +107,7 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 			held, err = load.Executed(ctx, primary)
 		}
 		if err != nil || !held.Contains(set) {
-			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and nobody says so: %s %s", server.Name, st.Primary, set.Beyond(held), errSuffix(err)))
+			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and the status does not report it: %s %s", server.Name, st.Primary, set.Beyond(held), errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)

@@ -117,7 +117,7 @@ func init() {
 		{name: "all agents have 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, _ api.Status) {
 			s.starve(nil, 12*time.Second)
 		}},
-		{name: "nobody reads the agents' logs, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "the agents' logs are not read, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, h := range s.Hosts {
 				s.must(h.Mute())
 				defer func() { _ = h.Unmute() }()

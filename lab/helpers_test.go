@@ -94,7 +94,7 @@ func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	})
 	s.Cleanup(thaw)
 	for _, kind := range kinds {
-		polltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" stands", func() bool { return mysqltest.AllStopped(h.PIDs(kind)...) })
+		polltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" is stopped", func() bool { return mysqltest.AllStopped(h.PIDs(kind)...) })
 	}
 	return thaw
 }

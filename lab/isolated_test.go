@@ -45,7 +45,7 @@ func (s *scene) closed(name string, since time.Time) (at time.Time) {
 		ctx, cancel := context.WithTimeout(s.Context(), time.Second)
 		defer cancel()
 		var ro bool
-		var down *net.OpError // nobody listens
+		var down *net.OpError // nothing listens
 		err := db.QueryRowContext(ctx, "SELECT @@global.super_read_only").Scan(&ro)
 		at = time.Now()
 		return err == nil && ro || errors.As(err, &down) && ctx.Err() == nil, fmt.Sprint("read-only: ", ro, " ", err)
@@ -134,23 +134,23 @@ func (s *scene) blockedClient(client string) <-chan time.Time {
 	db, err := sql.Open("mysql", s.DSN(client, lab.VIP, 0))
 	s.must(err)
 	ctx, stop := context.WithCancel(context.Background())
-	told := make(chan time.Time, 1)
+	disconnected := make(chan time.Time, 1)
 	s.Cleanup(func() { stop(); db.Close() })
 	c, err := db.Conn(ctx)
 	s.must(err)
 	go func() {
 		_, _ = c.ExecContext(ctx, "DO SLEEP(1000000)")
-		told <- time.Now()
+		disconnected <- time.Now()
 		c.Close()
 	}()
-	return told
+	return disconnected
 }
 
 // awaitDisconnect waits until a blockedClient gets its error, which is due when the lease expires.
-func (s *scene) awaitDisconnect(told <-chan time.Time, since time.Time) {
+func (s *scene) awaitDisconnect(disconnected <-chan time.Time, since time.Time) {
 	s.Helper()
 	select {
-	case at := <-told:
+	case at := <-disconnected:
 		s.seen("a client without a timeout got an error after %s", at.Sub(since).Round(100*time.Millisecond))
 	case <-time.After(time.Until(since.Add(leaseOver + time.Second))):
 		s.Errorf("a client that was connected to the virtual IP on the old primary waits still")

@@ -50,7 +50,7 @@ func child(how string) {
 	}
 	fmt.Println()
 	if how == "panic" {
-		panic("as I was told")
+		panic("requested by the test")
 	}
 	select {}
 }

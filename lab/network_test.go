@@ -37,13 +37,13 @@ func init() {
 			s.must(s.Grow(100, 20*time.Second))
 			s.silent(st.Primary, closed)
 		}},
-		{name: "nobody hears the primary", follows: true, moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "packets from the primary are lost", follows: true, moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.Lose(lab.Loss{From: st.Primary, To: s.others(st.Primary)[0]}, lab.Loss{From: st.Primary, To: s.others(st.Primary)[1]}))
 			s.takenOver(st.Primary, at, 20*time.Second)
 			s.silent(st.Primary, s.closed(st.Primary, at))
 		}},
-		{name: "the primary hears nobody", follows: true, moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "packets to the primary are lost", follows: true, moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.Lose(lab.Loss{To: st.Primary}))
 			s.takenOver(st.Primary, at, 20*time.Second)
@@ -53,7 +53,7 @@ func init() {
 		{name: "only the replication ports are cut", direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.Lose(both(st.Primary, s.others(st.Primary), mysqlPort)...))
-			s.eventually(15*time.Second, "status says that nobody acknowledges", func() (bool, string) {
+			s.eventually(15*time.Second, "status says that no replica acknowledges", func() (bool, string) {
 				now, _ := s.Status(s.Context())
 				return now.Acks == 0, fmt.Sprint(now.Acks)
 			})

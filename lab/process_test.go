@@ -25,7 +25,7 @@ func init() {
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "mysqld of the primary killed and started by a stranger", moves: moved, direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "mysqld of the primary killed and started without the agent", moves: moved, direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			argv := s.commandLine(st.Primary)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)

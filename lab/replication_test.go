@@ -183,7 +183,7 @@ func init() {
 			code, said := s.ha("switchover", "--timeout", "10s")
 			s.seen("exit %d", code)
 			if code == coded.ExitOK {
-				s.Errorf("nobody could take over: %s", said)
+				s.Errorf("no replica could take over: %s", said)
 			}
 		}},
 	}

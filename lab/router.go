@@ -22,7 +22,7 @@ type Router struct {
 	exited  chan struct{} // closed when process has exited
 }
 
-// AddRouter adds a machine named r1, r2, … and starts its router, which is told of one agent only.
+// AddRouter adds a machine named r1, r2, … and starts its router, which is configured with one agent only.
 func (l *Lab) AddRouter(ctx context.Context) (*Router, error) {
 	i := len(l.Routers) + 1
 	machine, err := l.net.Connect(fmt.Sprintf("r%d", i), fmt.Sprintf("%s%d", network, 150+i))

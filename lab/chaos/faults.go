@@ -235,7 +235,7 @@ func (c *chaos) findTargets(st api.Status) (targets, error) {
 	}
 	data := slices.DeleteFunc(slices.Clone(t.others), func(h *lab.Host) bool { return h.Witness })
 	if t.primary == nil || t.coordinator == nil || len(data) == 0 {
-		return t, fmt.Errorf("nobody to strike: primary %q, coordinator %q", st.Primary, st.Coordinator)
+		return t, fmt.Errorf("no target for the fault: primary %q, coordinator %q", st.Primary, st.Coordinator)
 	}
 	t.replica = data[c.rand.IntN(len(data))]
 	return t, nil

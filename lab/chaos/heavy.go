@@ -68,7 +68,7 @@ func (h *heavy) writeLarge(ctx context.Context, batch int) error {
 	if err != nil {
 		return err
 	}
-	defer tx.Rollback() //nolint:errcheck // it fails after the commit
+	defer func() { _ = tx.Rollback() }() // it fails after the commit
 	if _, err := tx.ExecContext(ctx, "UPDATE large SET batch = ?, v = REPEAT(RANDOM_BYTES(1000), ?)", batch, largeRowSize/1000); err != nil {
 		return err
 	}

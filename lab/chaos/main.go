@@ -1,5 +1,6 @@
 // Command chaos injects random faults into a lab cluster while clients write and read, and checks
-// the guarantees after each fault. The seed determines the sequence of faults.
+// the guarantees after each fault. The seed determines the sequence of faults. Start with chaos.go; faults.go
+// lists the faults.
 package main
 
 import (
@@ -127,8 +128,8 @@ func chooseLayouts(fl flavor.Flavor, only string, agents, heavy bool) ([]layout,
 }
 
 func write(path, text string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // for people
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // a report
+	return os.WriteFile(path, []byte(text), 0o644)
 }

@@ -1,4 +1,5 @@
 // Package container runs the commands and files of docs/guides/containers.md in Podman: make container-test.
+// Start with TestGuide in guide_test.go.
 package container
 
 import (

@@ -1,4 +1,5 @@
 // Command drivers checks that client libraries behave through `ha router` as they do directly.
+// Start with main.go; suite.go runs the tests of a driver, and commands.go the programs in programs/.
 package main
 
 import (

@@ -166,7 +166,7 @@ func TestArchiveSpansRebuildOfStoppedReplica(t *testing.T) {
 // would lose that commit.
 func TestArchiveOmitsWaitingCommit(t *testing.T) {
 	const (
-		marker      = "nobody has acknowledged this row"
+		marker      = "no replica has acknowledged this row"
 		checkpoints = 12 * time.Second // long enough for two checkpoints
 	)
 	needsTwoReplicas(t)

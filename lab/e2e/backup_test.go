@@ -78,7 +78,7 @@ func TestBackup(t *testing.T) {
 		t.Error("nothing was written meanwhile")
 	}
 	set, err := gtid.Parse(b.Executed)
-	if err != nil || set.Count() < uint64(before) { //nolint:gosec // not negative
+	if err != nil || set.Count() < uint64(before) {
 		t.Errorf("%d rows were there, and the backup has %s (%v)", before, b.Executed, err)
 	}
 	e.noLeftover()
@@ -106,7 +106,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("verify of a flipped bit: exit %d\n%s", code, out)
 	}
 	if code, out := e.try("backup", "--to", dir, "--from", "n9"); code != coded.ExitUsage {
-		t.Errorf("from nobody: exit %d\n%s", code, out)
+		t.Errorf("from an unknown node: exit %d\n%s", code, out)
 	}
 	e.check()
 }

@@ -132,25 +132,25 @@ func TestBalancer(t *testing.T) {
 		} else {
 			e.ha("switchover")
 		}
-		var told time.Duration
+		var noticed time.Duration
 		e.eventually(20*time.Second, "another one takes writes", func() (bool, string) {
 			w := takes("/primary")
 			if len(w) > 1 {
 				t.Errorf("two take writes: %s", w)
 			}
-			told = time.Since(at)
+			noticed = time.Since(at)
 			return len(w) == 1 && w[0] != before.Primary, strings.Join(w, " ")
 		})
 		rows := through.Count()
 		e.eventually(10*time.Second, "writes through HAProxy again", func() (bool, string) { return through.Count() > rows+100, fmt.Sprint(through.Count()) })
 		own, _ := load.LongestGap(e.load.Acks(), at, time.Now())
 		gap, _ := load.LongestGap(through.Acks(), at, time.Now())
-		t.Logf("%s: balancers are told after %s; clients of HAProxy waited %s, others %s", fault, told.Round(time.Millisecond), gap.Round(time.Millisecond), own.Round(time.Millisecond))
+		t.Logf("%s: balancers see the change after %s; clients of HAProxy waited %s, others %s", fault, noticed.Round(time.Millisecond), gap.Round(time.Millisecond), own.Round(time.Millisecond))
 		if gap > own+2*checkEvery+500*time.Millisecond { // and a busy machine
 			t.Errorf("%s: clients of HAProxy waited %s, others %s", fault, gap, own)
 		}
 	}
-	through.Stop() // servers are compared while nobody writes
+	through.Stop() // servers are compared while no client writes
 	e.healthy()
 	e.check()
 }

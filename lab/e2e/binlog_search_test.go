@@ -48,7 +48,7 @@ func TestBinlogSearch(t *testing.T) {
 		t.Errorf("exit code %d, or no command that undoes the DELETE", code)
 	}
 
-	// A copy of the archive stands for an archive that is behind.
+	// A copy of the archive simulates an archive that is behind.
 	e.archived("n3", first.Time.Add(-time.Millisecond))
 	behind := filepath.Join(t.TempDir(), "behind")
 	if err := os.CopyFS(behind, os.DirFS(dir)); err != nil {
@@ -66,7 +66,7 @@ func TestBinlogSearch(t *testing.T) {
 	deletes(2, "n2")
 	deletes(1, "n2", "--binlogs", behind)
 	deletes(2, "n3", "--live")
-	if code, out := ask("n3", "--node", "nobody"); code != coded.ExitUsage {
+	if code, out := ask("n3", "--node", "unknown"); code != coded.ExitUsage {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 

@@ -1,3 +1,5 @@
+// Package e2e tests whole clusters of real agents and servers under load, mostly on loopback. Start with the fixture in
+// e2e_test.go and with TestPrimaryKilled; each other file covers one feature or kind of fault.
 package e2e
 
 import (

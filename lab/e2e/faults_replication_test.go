@@ -94,7 +94,7 @@ var replicationFaults = []fault{
 		code, said := e.try("switchover", "--timeout", "10s")
 		e.Logf("exit %d after %s: %s", code, time.Since(at).Round(10*time.Millisecond), strings.TrimSpace(said))
 		if code == coded.ExitOK {
-			e.Errorf("nobody could take over: %s", said)
+			e.Errorf("no replica could take over: %s", said)
 		}
 		if took := time.Since(at); took > 12*time.Second {
 			e.Errorf("it gave up after %s", took)

@@ -125,14 +125,14 @@ func TestDeathBetweenTwoSteps(t *testing.T) {
 		e.kill(before.Primary, sandbox.KillMysqld)
 		who := e.died(file, 15*time.Second)
 		if who == "" {
-			t.Errorf("%s: nobody came by", step)
+			t.Errorf("%s: no agent reached the step", step)
 		}
 		since := time.Now()
 		if who != "" {
 			e.start(who)
 		}
 		e.grow(20)
-		first := "nobody"
+		first := "none"
 		for _, a := range e.load.Acks() {
 			if a.At.After(at.Add(5*time.Millisecond)) && a.Server != before.Primary {
 				first = a.Server + " after " + a.At.Sub(at).Round(time.Millisecond).String()
@@ -393,29 +393,29 @@ func TestAllDieAtEachPhase(t *testing.T) {
 		who := e.died(file, 15*time.Second)
 		e.killAll()
 		if who == "" {
-			t.Errorf("%s: nobody came by", step)
+			t.Errorf("%s: no agent reached the step", step)
 		}
 		order := startOrder(i, round)
 		late := e.Nodes[order[2]].Name
 		e.start(e.Nodes[order[0]].Name)
 		e.start(e.Nodes[order[1]].Name)
-		told := ""
+		reported := ""
 		since := time.Now()
 		e.eventually(30*time.Second, step+": rows, or status names whom it waits for", func() (bool, string) {
 			acks := e.load.Acks()
 			if acks[len(acks)-1].At.After(since) {
-				told = "opens"
+				reported = "opens"
 				return true, ""
 			}
 			st := e.status()
-			told = fmt.Sprint(st.Health, " ", st.Doing, st.Issues)
-			return st.Health == api.HealthNoPrimary && time.Since(since) > 8*time.Second && strings.Contains(told, late), told
+			reported = fmt.Sprint(st.Health, " ", st.Doing, st.Issues)
+			return st.Health == api.HealthNoPrimary && time.Since(since) > 8*time.Second && strings.Contains(reported, late), reported
 		})
 		took := time.Since(since)
 		e.start(late)
 		e.grow(20)
 		after := e.healthy()
-		t.Logf("%s: %s died, started %v, without %s after %s: %s; epoch %d to %d", step, who, order[:2], late, took.Round(10*time.Millisecond), told, before.Epoch, after.Epoch)
+		t.Logf("%s: %s died, started %v, without %s after %s: %s; epoch %d to %d", step, who, order[:2], late, took.Round(10*time.Millisecond), reported, before.Epoch, after.Epoch)
 	}
 	e.check()
 }
@@ -542,10 +542,10 @@ var faults = []fault{
 		one()
 		two()
 	}, moved},
-	{"mysqld of the primary killed and started by a stranger", func(e *e2e, st api.Status) { e.startUnmanaged(st, 0) }, moved},
-	{"mysqld of the primary killed, and a stranger starts one after 1 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, time.Second) }, moved},
-	{"mysqld of the primary killed, and a stranger starts one after 2.5 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, 2500*time.Millisecond) }, moved},
-	{"mysqld of the primary killed, and a stranger starts one before anybody else hears of it", func(e *e2e, st api.Status) {
+	{"mysqld of the primary killed and started without the agent", func(e *e2e, st api.Status) { e.startUnmanaged(st, 0) }, moved},
+	{"mysqld of the primary killed, and an unmanaged one starts after 1 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, time.Second) }, moved},
+	{"mysqld of the primary killed, and an unmanaged one starts after 2.5 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, 2500*time.Millisecond) }, moved},
+	{"mysqld of the primary killed, and an unmanaged one starts before the other nodes notice", func(e *e2e, st api.Status) {
 		for _, n := range st.Nodes {
 			if n.Name != st.Primary {
 				defer e.frozen(n.Name, "agent")()
@@ -662,11 +662,11 @@ func (e *e2e) restarted(node string, after time.Duration) (args []string) {
 	args = strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
 	e.kill(node, sandbox.KillMysqld)
 	e.wait(after)
-	stranger := exec.Command(args[0], args[1:]...)
-	if err := stranger.Start(); err != nil {
+	unmanaged := exec.Command(args[0], args[1:]...)
+	if err := unmanaged.Start(); err != nil {
 		e.Fatal(err)
 	}
-	go func() { _ = stranger.Wait() }()
+	go func() { _ = unmanaged.Wait() }()
 	return args
 }
 

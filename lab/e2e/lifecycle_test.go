@@ -40,12 +40,12 @@ func TestRestartsKeepAnAcker(t *testing.T) {
 		}
 	}
 	if asyncEvents() != was {
-		t.Errorf("commits waited for nobody:\n%s", e.ha("events", "-n", "30"))
+		t.Errorf("commits waited for no replica:\n%s", e.ha("events", "-n", "30"))
 	}
 	e.check()
 }
 
-// A former primary that is started without its agent is read-only. If somebody writes to it all the
+// A former primary that is started without its agent is read-only. If an operator writes to it all the
 // same, its agent later restarts and rebuilds it.
 func TestFormerPrimaryStartedWithoutAgent(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "without SET PERSIST, only my.cnf can make a server start read-only")

@@ -154,7 +154,7 @@ func TestMetrics(t *testing.T) {
 	p.await(`max(ha_epoch)`, func(s series) bool { return s.value() == float64(after.Epoch) })
 	outage := p.await(`sum(ha_outage_seconds_sum{kind="failover"})`, func(s series) bool { return s.value() > 0 })
 	gap, _ := load.LongestGap(e.load.Acks(), at, time.Now())
-	t.Logf("%s after %s: Prometheus says that nobody took writes for %.3f s, clients waited %.3f s", after.Primary, before.Primary, outage.value(), gap.Seconds())
+	t.Logf("%s after %s: Prometheus says that no server took writes for %.3f s, clients waited %.3f s", after.Primary, before.Primary, outage.value(), gap.Seconds())
 	if outage.value() > gap.Seconds()+.5 {
 		t.Errorf("an outage of %.3f s, and clients waited %.3f s", outage.value(), gap.Seconds())
 	}

@@ -35,7 +35,7 @@ func (c copies) mount(node string) (data string) {
 		}
 	})
 	must(os.Mkdir(filepath.Join(data, "lost+found"), 0o700))
-	must(os.WriteFile(filepath.Join(data, "dump.sql"), []byte("somebody's"), 0o600))
+	must(os.WriteFile(filepath.Join(data, "dump.sql"), []byte("not ours"), 0o600))
 	return data
 }
 
@@ -53,8 +53,8 @@ func (c copies) tidy(data string, keeps ...string) {
 	if beside, _ := filepath.Glob(data + ".*"); len(beside) > 0 {
 		c.Errorf("beside the mount point, on another disk: %v", beside)
 	}
-	if text, err := os.ReadFile(filepath.Join(data, "dump.sql")); err != nil || string(text) != "somebody's" {
-		c.Errorf("a file of somebody's is %q: %v", text, err)
+	if text, err := os.ReadFile(filepath.Join(data, "dump.sql")); err != nil || string(text) != "not ours" {
+		c.Errorf("the operator's file is %q: %v", text, err)
 	}
 }
 

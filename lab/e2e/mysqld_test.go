@@ -65,7 +65,7 @@ func TestMysqldStopped(t *testing.T) {
 		t.Errorf("it is taken for a hang:\n%s", events)
 	}
 	if !slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == coded.CodeStopped && i.Node == before.Primary }) {
-		t.Errorf("status does not say that somebody stopped it: %+v", e.status().Issues)
+		t.Errorf("status does not say that an operator stopped it: %+v", e.status().Issues)
 	}
 
 	e.eventually(10*time.Second, "the kill is an event", func() (bool, string) {
@@ -125,7 +125,7 @@ func TestMysqldCommand(t *testing.T) {
 		says string
 	}{
 		{[]string{"mysqld", "stop", name}, coded.ExitOK, "is stopped"}, // it is already
-		{[]string{"mysqld", "stop", "nobody"}, coded.ExitUsage, "no node"},
+		{[]string{"mysqld", "stop", "unknown"}, coded.ExitUsage, "no node"},
 		{[]string{"mysqld", "stop"}, coded.ExitUsage, "NODE is missing"},
 		{[]string{"mysqld", "start", name}, coded.ExitOK, "runs"},
 		{[]string{"mysqld", "restart", name}, coded.ExitOK, "runs"},

@@ -96,7 +96,7 @@ func (in *inbox) await(event notify.Event, code, node string) notify.Message {
 	in.Helper()
 	const bound = 60 * time.Second
 	began := time.Now()
-	in.eventually(bound, fmt.Sprintf("people are told: %s %s %s", event, code, node), func() (bool, string) {
+	in.eventually(bound, fmt.Sprintf("a notification: %s %s %s", event, code, node), func() (bool, string) {
 		if len(in.messages(event, code, node)) > 0 || time.Since(began) < bound-time.Second {
 			return len(in.messages(event, code, node)) > 0, ""
 		}
@@ -119,7 +119,7 @@ func TestNotify(t *testing.T) {
 	e.kill(before.Primary, sandbox.KillMysqld)
 	first := e.takenOver(before.Primary, at, 20*time.Second)
 	m := in.await(notify.Failover, coded.CodeFailover, first.Server)
-	t.Logf("told %s after the failover: %s", time.Since(first.At).Round(time.Millisecond), m.Text)
+	t.Logf("notified %s after the failover: %s", time.Since(first.At).Round(time.Millisecond), m.Text)
 	if m.Former != before.Primary || m.Primary != first.Server || m.Outage <= 0 {
 		t.Errorf("%+v", m)
 	}
@@ -147,16 +147,16 @@ func TestNotify(t *testing.T) {
 
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	told, again := map[string]string{}, 0
+	sent, again := map[string]string{}, 0
 	for _, m := range in.all {
 		what := fmt.Sprint(m.Event, m.Code, m.Node)
-		switch id := told[what]; id {
+		switch id := sent[what]; id {
 		case "":
-			told[what] = m.ID
+			sent[what] = m.ID
 		case m.ID:
 			again++
 		default:
-			t.Errorf("%s was told as %s and as %s", what, id, m.ID)
+			t.Errorf("%s was sent as %s and as %s", what, id, m.ID)
 		}
 	}
 	if again > 1 { // the coordinator may die before it records a delivery

@@ -35,21 +35,21 @@ func TestHands(t *testing.T) {
 	gap := load.Gap(e.load.Acks(), at, time.Now())
 	after := e.healthy()
 
-	var told explain.Explanation
+	var explanation explain.Explanation
 	e.eventually(10*time.Second, "what the coordinator saw", func() (bool, string) {
-		told = explain.Explanation{}
+		explanation = explain.Explanation{}
 		code, out := e.try("explain", "-o", "json")
-		err := json.Unmarshal([]byte(out), &told)
-		return code == 0 && err == nil && told.Change != nil && told.Change.Seen != nil, out
+		err := json.Unmarshal([]byte(out), &explanation)
+		return code == 0 && err == nil && explanation.Change != nil && explanation.Change.Seen != nil, out
 	})
-	c := told.Change
+	c := explanation.Change
 	if c.Before != before.Primary || c.Primary != after.Primary || c.Epoch != after.Epoch || c.SeenBy != "the agent of "+before.Primary || c.Chosen == "" || c.Need != 2 || len(c.Seen.Nodes) < 2 {
-		t.Errorf("%s crashed, and the story is %+v, seen %+v", before.Primary, c, c.Seen)
+		t.Errorf("%s crashed, and the explanation is %+v, seen %+v", before.Primary, c, c.Seen)
 	}
 	if waited := time.Duration(c.OutageMS) * time.Millisecond; waited == 0 || waited > gap+100*time.Millisecond {
-		t.Errorf("writes waited %s, and the story says %s", gap, waited)
+		t.Errorf("writes waited %s, and the explanation says %s", gap, waited)
 	}
-	if now := told.Now; now == nil || now.Primary != after.Primary || len(now.Mysqld.Next) == 0 || len(now.Host.Next) == 0 {
+	if now := explanation.Now; now == nil || now.Primary != after.Primary || len(now.Mysqld.Next) == 0 || len(now.Host.Next) == 0 {
 		t.Errorf("what would follow: %+v", now)
 	}
 	_, text := e.try("explain")

@@ -34,7 +34,7 @@ func newBackupSite(e *e2e, store backup.Store, g *gate, key, public, location st
 	host, err := os.MkdirTemp(e.Sandbox.Dir, "spare")
 	e.must(err)
 	e.Cleanup(func() { _ = os.RemoveAll(host) })
-	e.must(os.Chmod(host, 0o755)) //nolint:gosec // mysqld's user needs access
+	e.must(os.Chmod(host, 0o755)) // mysqld's user needs access
 	s := &backupSite{e2e: e, store: store, gate: g, key: key, host: host, config: filepath.Join(host, "ha.toml"), rows: map[string]int64{},
 		settings: fmt.Sprintf("[backup]\nrecipients = [%q]\n%s", public, location)}
 	text, err := os.ReadFile(filepath.Join(e.NodeDir("n1"), "ha.toml"))

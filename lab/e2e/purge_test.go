@@ -103,7 +103,7 @@ func TestPurgedByHand(t *testing.T) {
 	e.start(away)
 	e.healthy()
 	if now := e.uuid(away); now != uuid {
-		t.Errorf("%s was copied anew: server_uuid %s, was %s", away, now, uuid)
+		t.Errorf("%s was rebuilt: server_uuid %s, was %s", away, now, uuid)
 	}
 	e.check()
 }

@@ -24,7 +24,7 @@ import (
 
 const routerTimeout = 30 * time.Second
 
-// testRouter is an `ha router` process that is told of the first agent only.
+// testRouter is an `ha router` process that is configured with the first agent only.
 type testRouter struct {
 	e           *e2e
 	name, dir   string

@@ -162,7 +162,7 @@ func TestRouterWithoutAgents(t *testing.T) {
 	for _, n := range e.Nodes[1:] {
 		e.start(n.Name)
 	}
-	r.await("it finds the agents that it was not told of", func(api.RouterStatus) bool { return true })
+	r.await("it finds the agents that are not in its configuration", func(api.RouterStatus) bool { return true })
 }
 
 func TestRouterReadPort(t *testing.T) {

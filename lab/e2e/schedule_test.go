@@ -59,7 +59,7 @@ func TestSchedule(t *testing.T) {
 	dir := t.TempDir()
 	place := func(name string) string {
 		path := filepath.Join(dir, name)
-		if err := os.Mkdir(path, 0o755); err != nil { //nolint:gosec // mysqld's user may look
+		if err := os.Mkdir(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		return path

@@ -111,7 +111,7 @@ func TestUnits(t *testing.T) {
 	}
 	timeout, err := time.ParseDuration(stop[i+1])
 	if err != nil || timeout+30*time.Second > down.duration(t, "Service.TimeoutStopSec") {
-		t.Errorf("systemd's patience: %v, %v", stop, err)
+		t.Errorf("systemd's stop timeout: %v, %v", stop, err)
 	}
 	for _, code := range []string{"2", "3"} {
 		if !agent.has("Service.RestartPreventExitStatus", code) {
@@ -172,7 +172,7 @@ func (e *e2e) signal(node, kind string, sig unix.Signal) {
 	}
 	switch sig {
 	case unix.SIGSTOP:
-		e.eventually(10*time.Second, kind+" of "+node+" stands", func() (bool, string) {
+		e.eventually(10*time.Second, kind+" of "+node+" is stopped", func() (bool, string) {
 			return mysqltest.AllStopped(e.PIDs(node, kind)...), ""
 		})
 	case unix.SIGTERM:
@@ -276,9 +276,9 @@ func TestHostStoppedWhileCommitsWait(t *testing.T) {
 			t.Errorf("%s: said %q", what, said)
 		}
 		if err := <-answer; err == nil {
-			t.Errorf("%s: a commit that nobody acknowledged was answered OK", what)
+			t.Errorf("%s: an unacknowledged commit was answered OK", what)
 		} else {
-			t.Logf("%s: the waiting client was told: %v", what, err)
+			t.Logf("%s: the waiting client received: %v", what, err)
 		}
 		for _, a := range e.load.Acks() {
 			if a.At.After(frozen.Add(200 * time.Millisecond)) {

@@ -148,7 +148,7 @@ func TestDeathInASwitchover(t *testing.T) {
 		}()
 		who := e.died(file, 20*time.Second)
 		if who == "" {
-			t.Errorf("%s: nobody came by", step)
+			t.Errorf("%s: no agent reached the step", step)
 		} else {
 			e.start(who)
 		}

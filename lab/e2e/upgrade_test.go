@@ -136,11 +136,11 @@ func (c *calm) from(at time.Time) time.Duration {
 func (c *calm) beside() time.Duration {
 	c.e.Helper()
 	dir := c.e.TempDir()
-	stranger := exec.CommandContext(c.e.Context(), c.e.Binary, "agent", "--witness", "--name", "stranger", "--listen", "127.0.250.1", "--data-dir", dir, "--runtime-dir", dir)
-	if err := stranger.Start(); err != nil {
+	unrelated := exec.CommandContext(c.e.Context(), c.e.Binary, "agent", "--witness", "--name", "unrelated", "--listen", "127.0.250.1", "--data-dir", dir, "--runtime-dir", dir)
+	if err := unrelated.Start(); err != nil {
 		c.e.Fatal(err)
 	}
-	defer func() { _ = stranger.Process.Kill(); _ = stranger.Wait() }()
+	defer func() { _ = unrelated.Process.Kill(); _ = unrelated.Wait() }()
 	return c.from(time.Now())
 }
 

@@ -36,7 +36,7 @@ type Config struct {
 	Setup string
 	// Files maps paths on the host to files of this machine, which are copied there.
 	Files map[string]string
-	// Cgroup is the control group in which Root's systemd runs. If it is nil, systemctl.sh stands in for systemd.
+	// Cgroup is the control group in which Root's systemd runs. If it is nil, systemctl.sh replaces systemd.
 	Cgroup *os.File
 }
 

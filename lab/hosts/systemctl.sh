@@ -48,7 +48,7 @@ supervise() {
 		child=$! code=0
 		wait "$child" || code=$?
 		[[ " $final " != *" $code "* ]] || exit "$code"
-		echo "systemctl: restarting $1 after exit status $code"
+		((code == 128 + 9)) || echo "systemctl: restarting $1 after exit status $code" # tests use kill -9 on purpose
 		sleep 0.5
 	done
 }

@@ -1,5 +1,5 @@
 // Package load writes rows to a MySQL cluster like an application that tries every server, and
-// checks afterwards that no acknowledged row was lost.
+// checks afterwards that no acknowledged row was lost. Start with [Start] and [Check].
 package load
 
 import (

@@ -24,12 +24,12 @@ func TestPrimaries(t *testing.T) {
 		changes, late, double int
 		ok                    bool
 	}{
-		{"nobody", nil, 0, 0, 0, 0, true},
+		{"no acknowledgements", nil, 0, 0, 0, 0, true},
 		{"one", every("a", 0, 500), 0, 0, 0, 0, true},
 		{"a change", change, 1, 1, 0, 0, true},
 		{"and back", back, 2, 2, 0, 0, true},
 		{"of unknown epochs", back, -1, 2, 0, 0, true},
-		{"with epochs that nobody acknowledged in", back, 5, 2, 0, 0, true},
+		{"with epochs without acknowledgements", back, 5, 2, 0, 0, true},
 		{"a change without an epoch", change, 0, 1, 0, 0, false},
 		{"two changes in one epoch", back, 1, 2, 0, 0, false},
 		{"sent before, and late", slices.Concat(change, []Ack{ok("a", 590, 900)}), 1, 1, 1, 0, true},

@@ -1,4 +1,5 @@
 // Package page_test opens the agents' page in a real browser, on statuses that were recorded.
+// Start with page_test.go.
 package page_test
 
 import (

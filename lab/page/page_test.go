@@ -39,7 +39,7 @@ func situations(t *testing.T) []situation {
 	well.VIPs[1].Holder, well.VIPs[1].Interface = "n2", "eth0"
 	blocked := recorded(t, "no_primary")
 	blocked.Issues[0].Next = "bring back n1"
-	blocked.Issues = append(blocked.Issues, api.Issue{Code: "HA-FAILOVER-BLOCKED", Severity: api.Critical, Text: "nobody can take over from n1: n2 cannot apply", Next: "bring back n1"})
+	blocked.Issues = append(blocked.Issues, api.Issue{Code: "HA-FAILOVER-BLOCKED", Severity: api.Critical, Text: "no replica can take over from n1: n2 cannot apply", Next: "bring back n1"})
 	return []situation{
 		{"well", judged(well), old, "ok", "Clients can write", "Nothing is wrong."},
 		{"failing-over", recorded(t, "no_primary"), failing(old, 3*time.Second), "bad", "Clients cannot write", "mysqld of n1 is gone. A new primary is being chosen."},
@@ -117,7 +117,7 @@ func TestKeyboard(t *testing.T) {
 		p.do(chromedp.KeyEvent(kb.Tab))
 		order = append(order, get[string](p, "(document.activeElement.querySelector('b') || document.activeElement).textContent"))
 		if !get[bool](p, "getComputedStyle(document.activeElement).outlineStyle !== 'none'") {
-			t.Errorf("nobody sees that %s has the focus", order[len(order)-1])
+			t.Errorf("nothing shows that %s has the focus", order[len(order)-1])
 		}
 	}
 	if want := []string{"n1", "n2", "n3", "4 earlier", "All events"}; !slices.Equal(order, want) {
@@ -142,8 +142,8 @@ func TestLive(t *testing.T) {
 
 	st := recorded(t, "degraded")
 	st.Issues[0].Text = strings.Replace(st.Issues[0].Text, "1m4s", "1m5s", 1)
-	stray := api.Issue{Code: "HA-STRAY-ACKER", Severity: api.Warning, Node: "n1", Text: "a stranger acknowledges"}
-	st.Issues = append([]api.Issue{{Code: "HA-NO-SUCCESSOR", Severity: api.Warning, Text: "nobody could take over"}, stray, stray}, st.Issues...)
+	stray := api.Issue{Code: "HA-STRAY-ACKER", Severity: api.Warning, Node: "n1", Text: "an unknown replica acknowledges"}
+	st.Issues = append([]api.Issue{{Code: "HA-NO-SUCCESSOR", Severity: api.Warning, Text: "no replica could take over"}, stray, stray}, st.Issues...)
 	st.Primary, st.Epoch = "n2", 4 // the servers change their places
 	st.Nodes[0].Role, st.Nodes[1].Role = "replica", "primary"
 	st.Nodes[1].ReadOnly = false
@@ -161,8 +161,8 @@ func TestLive(t *testing.T) {
 	if now := get[string](p, "getSelection().toString()"); now != chosen {
 		t.Errorf("%q was selected, and now %q", chosen, now)
 	}
-	if said := p.text("#said"); !strings.Contains(said, "Nobody could take over") {
-		t.Errorf("a screen reader is told %q", said)
+	if said := p.text("#said"); !strings.Contains(said, "No replica could take over") {
+		t.Errorf("a screen reader announces %q", said)
 	}
 	if live := get[string](p, "document.querySelector('#said').getAttribute('role')"); live != "status" {
 		t.Errorf("role %q", live)

@@ -1,5 +1,5 @@
 // Package series_test runs ha on the older MySQL series that `make deps-mysql` has installed, and
-// upgrades a cluster from one series to the next.
+// upgrades a cluster from one series to the next. Start with series_test.go.
 package series_test
 
 import (

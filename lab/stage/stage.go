@@ -1,4 +1,5 @@
-// Package stage sets up and tears down sandboxes for benchmarks.
+// Package stage sets up and tears down sandboxes, which are clusters on loopback, for benchmarks and end-to-end
+// tests. Start with [Up].
 package stage
 
 import (

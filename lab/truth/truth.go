@@ -1,6 +1,6 @@
 // Package truth checks that `ha status` says ok only when that is true. It polls the status during
 // a test and compares each ok with the real processes and servers. It shares no code with
-// status, and takes only the nodes' intended roles from the status.
+// status, and takes only the nodes' intended roles from the status. Start with [During].
 package truth
 
 import (

@@ -95,7 +95,7 @@ func (t trip) verdict() string {
 // world is a cluster with these settings, under load.
 type world struct {
 	*sandbox.Sandbox
-	told     Options
+	options  Options
 	settings []Setting
 	dir      string
 	servers  []load.Server
@@ -109,8 +109,8 @@ func play(ctx context.Context, o Options, settings []Setting, seed uint64, last 
 	if err != nil {
 		return trip{err: err}
 	}
-	r := rand.New(rand.NewPCG(seed, 2)) //nolint:gosec // repeatable
-	w := &world{told: o, settings: settings, dir: dir}
+	r := rand.New(rand.NewPCG(seed, 2))
+	w := &world{options: o, settings: settings, dir: dir}
 	defer w.end()
 	for _, j := range order(r)[:o.Journeys] {
 		l, err := w.travel(ctx, j)
@@ -137,7 +137,7 @@ func (e lostError) Error() string { return "rows were lost, or differ: " + e.Str
 
 // travel runs one journey under load and checks every row acknowledged since the world began.
 func (w *world) travel(ctx context.Context, j journey) (leg, error) {
-	ctx, cancel := context.WithTimeout(ctx, w.told.Bound)
+	ctx, cancel := context.WithTimeout(ctx, w.options.Bound)
 	defer cancel()
 	if j == form {
 		if err := w.form(ctx); err != nil {
@@ -176,7 +176,7 @@ func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 	if err != nil {
 		return leg{}, err
 	}
-	v, err := load.Check(ctx, w.servers, w.acks, int(now.Epoch-w.epoch), behind) //nolint:gosec // a few
+	v, err := load.Check(ctx, w.servers, w.acks, int(now.Epoch-w.epoch), behind)
 	if err != nil {
 		return leg{}, err
 	}
@@ -232,13 +232,13 @@ func (w *world) form(ctx context.Context) error {
 	}
 	s, _, err := sandbox.Up(ctx, sandbox.Options{
 		Dir: filepath.Join(w.dir, "s"), Nodes: 2, Witnesses: 1, Base: "127.0.141.0",
-		Binary: w.told.Binary, Mysqld: w.told.Mysqld, DefaultsFile: cnf,
+		Binary: w.options.Binary, Mysqld: w.options.Mysqld, DefaultsFile: cnf,
 	})
 	w.Sandbox = s
 	if err != nil {
 		return err
 	}
-	if w.told.Agents {
+	if w.options.Agents {
 		if err := w.ha(ctx, "config", "set", "acks_by=agent"); err != nil {
 			return err
 		}
@@ -392,7 +392,7 @@ func (w *world) take(ctx context.Context, j journey) error {
 		return errors.New("there is no replica")
 	case restart:
 		if err = w.Down(ctx, false, nil); err == nil {
-			_, _, err = sandbox.Up(ctx, sandbox.Options{Dir: w.Dir, Witnesses: -1, Binary: w.told.Binary, Mysqld: w.told.Mysqld})
+			_, _, err = sandbox.Up(ctx, sandbox.Options{Dir: w.Dir, Witnesses: -1, Binary: w.options.Binary, Mysqld: w.options.Mysqld})
 		}
 	}
 	return err
@@ -400,7 +400,7 @@ func (w *world) take(ctx context.Context, j journey) error {
 
 // ha runs an ha command.
 func (w *world) ha(ctx context.Context, args ...string) error {
-	cmd := exec.CommandContext(ctx, w.told.Binary, args...)
+	cmd := exec.CommandContext(ctx, w.options.Binary, args...)
 	cmd.Env = append(os.Environ(), "HA_CONFIG="+w.ClientConfig())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -455,7 +455,7 @@ func tail(text string, n int) string {
 func (w *world) end() {
 	if w.Sandbox != nil {
 		if err := w.Down(context.Background(), true, nil); err != nil {
-			fmt.Fprintln(w.told.Out, "sandbox down:", err)
+			fmt.Fprintln(w.options.Out, "sandbox down:", err)
 			return // keep the files for diagnosis
 		}
 	}

@@ -1,6 +1,7 @@
 // Package worlds checks the guarantees on servers with realistic settings. It packs a table of
 // settings into the my.cnf of small clusters (worlds) and runs each through every operation
 // (journey) in a seeded order under load. A failure is reduced to the settings that cause it.
+// Start with [Run]; table.go has the settings.
 package worlds
 
 import (
@@ -132,7 +133,7 @@ func (f Fault) String() string {
 // Run runs all journeys with the settings.
 func Run(ctx context.Context, o Options) (Report, error) {
 	var r Report
-	packed := pack(o.Settings, o.Size, rand.New(rand.NewPCG(o.Seed, 1))) //nolint:gosec // repeatable
+	packed := pack(o.Settings, o.Size, rand.New(rand.NewPCG(o.Seed, 1)))
 	if o.Worlds > 0 {
 		packed = packed[:min(o.Worlds, len(packed))]
 	}
@@ -147,7 +148,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 			return r, ctx.Err()
 		}
 		began := time.Now()
-		t := play(ctx, o, settings, o.Seed+uint64(i), "") //nolint:gosec // not negative
+		t := play(ctx, o, settings, o.Seed+uint64(i), "")
 		r.Worlds++
 		r.Settings += len(settings)
 		r.Lost += t.lost
@@ -163,7 +164,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		f := Fault{Journey: t.failed.String(), Err: t.err}
 		again := 0
 		f.Guilty = shrink(settings, func(some []Setting) bool {
-			t := play(ctx, o, some, o.Seed+uint64(i), f.Journey) //nolint:gosec // not negative
+			t := play(ctx, o, some, o.Seed+uint64(i), f.Journey)
 			fmt.Fprintf(o.Out, "  with %d of them: %s\n", len(some), t.verdict())
 			if t.err != nil {
 				again++

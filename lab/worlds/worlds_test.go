@@ -77,8 +77,8 @@ func options(t *testing.T) Options {
 	return o
 }
 
-// untilTold ends when somebody ends the test: its clusters are taken away then.
-func untilTold(t *testing.T) context.Context {
+// untilInterrupted returns a context that ends when the test is interrupted, so that its clusters are removed.
+func untilInterrupted(t *testing.T) context.Context {
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
 	return ctx
@@ -114,7 +114,7 @@ func TestWorlds(t *testing.T) {
 		o.Worlds, o.Journeys = 1, 4
 	}
 	fmt.Printf("worlds: seed %d; again: go test ./lab/worlds -run '^TestWorlds$' -args -seed %d\n", o.Seed, o.Seed)
-	r, err := Run(untilTold(t), o)
+	r, err := Run(untilInterrupted(t), o)
 	r.Table(os.Stdout)
 	if err != nil {
 		t.Fatal(err)
@@ -155,7 +155,7 @@ func TestGuardGone(t *testing.T) {
 		}
 		o.Binary = build(t, map[string]string{path: patched})
 		o.Settings = []Setting{{Cnf: g.setting}, {Cnf: "binlog_row_image=MINIMAL"}}
-		r, err := Run(untilTold(t), o)
+		r, err := Run(untilInterrupted(t), o)
 		if err != nil {
 			t.Fatal(err)
 		}

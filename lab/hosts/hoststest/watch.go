@@ -17,8 +17,9 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Watch fails the test at its end if a mysqld was killed without a listed reason, if the stand-in for systemd had to
-// restart an agent, or if the status was ok when that was not true. Each agent must log to /var/log/ha.log.
+// Watch fails the test at its end if a mysqld was killed without a listed reason, if an agent exited by itself under
+// the stand-in for systemd, or if the status was ok when that was not true. Each agent must
+// log to /var/log/ha.log.
 func Watch(t *testing.T, all ...*Host) {
 	c := &cluster{hosts: all, byNode: map[string]*Host{}}
 	var logs []string

@@ -1,4 +1,4 @@
-// Package relay runs `ha router` or HAProxy in front of a benchmark's sandbox.
+// Package relay runs `ha router` or HAProxy in front of a benchmark's sandbox. Start with [Relay].
 package relay
 
 import (
