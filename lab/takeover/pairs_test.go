@@ -60,8 +60,8 @@ func TestPairTakeover(t *testing.T) {
 
 	t.Log("a cutover to the donor of a running backup, with a router that was started before")
 	l.on(3, "umask 077; ha router credential >/run/credential")
-	l.daemon(3, "ha router --agent "+l.base+"2 --credential-file /run/credential --state-dir /var/lib/router --listen "+l.base+"3:6446")
-	routed := "client -h " + l.base + "3 -P 6446 --protocol=tcp -uapp -papp -e 'INSERT INTO app.big (v) VALUES (1)'"
+	l.daemon(3, "ha router --agent "+l.base+"2 --credential-file /run/credential --state-dir /var/lib/router --listen 127.0.0.1:6446")
+	routed := "client -h 127.0.0.1 -P 6446 --protocol=tcp -uapp -papp -e 'INSERT INTO app.big (v) VALUES (1)'"
 	l.on(2, "mkdir /var/lib/more; ha backup --from db2 --to /var/lib/more >/run/backup.out 2>&1 &\n"+
 		"until grep -q ^copy /run/backup.out || ! kill -0 $!; do sleep 0.05; done; "+cutOver+" && wait $! || ! cat /run/backup.out")
 	l.until("the cluster has a primary", l.healthy(2, "primary db2"))
