@@ -183,7 +183,9 @@ func (e *Endpoint) AddAddress(name, cidr string) error {
 	if err != nil {
 		return err
 	}
-	return e.onLink(name, func(link netlink.Link) error { return errors.Join(netlink.AddrAdd(link, addr), netlink.LinkSetUp(link)) })
+	return e.onLink(name, func(link netlink.Link) error {
+		return errors.Join(netlink.AddrAdd(link, addr), netlink.LinkSetUp(link))
+	})
 }
 
 // Addresses returns the IPv4 addresses of all interfaces.
