@@ -7,7 +7,7 @@ import (
 
 // RouterTrust returns, from memory, how a router can verify a member's mysqld. The source_tls policy does not apply.
 func (t *Service) RouterTrust(id raftfsm.NodeID) routing.Trust {
-	if id == t.ID && (t.md == nil || t.restarted()) {
+	if id == t.ID && (t.md() == nil || t.restarted()) {
 		return routing.Trust{}
 	}
 	t.mu.Lock()
