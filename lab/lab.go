@@ -23,7 +23,6 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
-	"ha/internal/polltest"
 	"ha/internal/wire"
 	"ha/lab/hosts"
 	"ha/lab/stage"
@@ -309,18 +308,4 @@ func (l *Lab) Down() {
 		l.closeZoneRelays()
 		l.net.Close()
 	}
-}
-
-// Eventually is [polltest.Until] for the benchmarks. It also ends when try returns context.Canceled.
-func Eventually(limit time.Duration, try func() error) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	_, err := polltest.Until(ctx, limit, func() error {
-		err := try()
-		if errors.Is(err, context.Canceled) {
-			cancel()
-		}
-		return err
-	})
-	return err
 }

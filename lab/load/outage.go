@@ -16,9 +16,6 @@ const ackTimeout = 30 * time.Second
 // ErrNoAck means that no server acknowledged a row in time.
 var ErrNoAck = fmt.Errorf("no row is acknowledged for %s", ackTimeout)
 
-// ErrNobody is the name under which lab/bench/peers uses [ErrNoAck].
-var ErrNobody = ErrNoAck
-
 // Takeover is one change of the primary as the writers saw it.
 type Takeover struct {
 	Gap   time.Duration // the longest time without an acknowledged row around it

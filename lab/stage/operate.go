@@ -12,7 +12,7 @@ import (
 	"ha/internal/polltest"
 )
 
-// Await is [polltest.Until] for the benchmarks. The context of try ends after limit.
+// Await is [polltest.Until] for a try that may block: its context ends after limit.
 func Await(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

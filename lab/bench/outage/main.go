@@ -204,7 +204,7 @@ func back(l *lab.Lab) error {
 // has written meanwhile.
 func rested(ctx context.Context, l *lab.Lab, w *load.Load, primary string) error {
 	from := time.Now()
-	return lab.Eventually(bound, func() error {
+	return stage.Await(ctx, bound, func(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -222,7 +222,7 @@ func rested(ctx context.Context, l *lab.Lab, w *load.Load, primary string) error
 // has an end.
 func resumed(ctx context.Context, l *lab.Lab, w *load.Load, old string) error {
 	var moved time.Time
-	return lab.Eventually(bound, func() error {
+	return stage.Await(ctx, bound, func(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

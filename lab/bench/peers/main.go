@@ -163,7 +163,7 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 			switch {
 			case err == nil:
 				gaps = append(gaps, gap)
-			case p.again != nil && errors.Is(err, load.ErrNobody): // no failover is also a result
+			case p.again != nil && errors.Is(err, load.ErrNoAck): // no failover is also a result
 				timeouts++
 			default:
 				return err
