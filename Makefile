@@ -1,6 +1,8 @@
 # Run `make` to list the targets.
 
 SHELL := /bin/bash
+# With the flag of scripts/build.sh, all targets and all clones share their compiled packages.
+export GOFLAGS := $(sort $(GOFLAGS) -trimpath)
 export HA_DEPS_DIR ?= $(CURDIR)/.deps
 
 # FLAVOR is mysql or mariadb. MARIADB is 10.11 or 11.8, and implies FLAVOR=mariadb.
@@ -52,7 +54,7 @@ test: deps-tests ## run the linters and the tests, on real servers too (10 minut
 	@scripts/test.sh --background virtual,check unit real smoke
 
 test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (2 hours or more)
-	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab older mariadb e2e faults worlds chaos benchmarks; \
+	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab older mariadb e2e rolling worlds chaos benchmarks; \
 	status=$$?; echo '== left out; run them with make suite NAME='; $(call list,,lab/suites.mk) | grep -v '^  e2e '; exit $$status
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
@@ -112,7 +114,7 @@ packages: ## write a .deb, a .rpm and a tarball to artifacts/packages
 
 # What .ci/run adds to make test.
 test-ci: deps
-	@scripts/test.sh --background bubble_race clusters older mariadb faults chaos race
+	@scripts/test.sh --background bubble_race clusters older mariadb faults rolling chaos race
 
 # Installs HAProxy, Prometheus, Chromium and SeaweedFS.
 deps-tests: deps

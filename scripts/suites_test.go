@@ -61,7 +61,7 @@ func TestSuitesExist(t *testing.T) {
 		listed[fields[0]] = true
 		tests := testsIn(t, fields[1])
 		for _, name := range fields[2:] {
-			if !slices.Contains(tests, name) {
+			if !strings.HasPrefix(name, "-") && !slices.Contains(tests, name) {
 				t.Errorf("suites.txt: package %s has no test %s", fields[1], name)
 			}
 		}
@@ -91,7 +91,7 @@ func TestSuitesExist(t *testing.T) {
 // Every package that the Makefile names exists, and every alternative of a -run pattern matches a test.
 func TestMakefileSelectsTests(t *testing.T) {
 	t.Chdir("..")
-	makefile := readText(t, "Makefile")
+	makefile := readText(t, "Makefile") + readText(t, "lab/suites.mk") + readText(t, "lab/bench/benchmarks.mk")
 	commands := regexp.MustCompile(`(?m)^\t.*go (test|run) (\./\S+)(.*)$`).FindAllStringSubmatch(makefile, -1)
 	runFlag := regexp.MustCompile(` -run '?([^' /]+)`) // without the part for subtests
 	group := regexp.MustCompile(`^(.*)\((.*)\)(.*)$`)

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Usage: test.sh [--background STAGE,...] STAGE...
 #
-# Compiles the module, runs the stages in order and lists the failures at the end. Only a compile
-# error stops it early. It is called by make, which installs the dependencies first.
+# Compiles the module, runs the stages in order and lists the slowest tests and the failures at the end. Only
+# a compile error stops it early. make calls it, after installing the dependencies.
 #
 # Stages without a server:
-#   compile        only compile the code and its tests
+#   compile        only compile the code and link its tests
 #   check          gofmt, go vet, golangci-lint
 #   pages          check that the generated pages are current (short and unit include this)
 #   short          go test -short on every package, except the tests in virtual time
@@ -19,33 +19,36 @@
 #   virtual_race   virtual_all with the race detector
 #
 # Stages with real servers:
-#   real           every package outside lab/ that has such tests, three processes at a time
+#   real           every package outside lab/ that has such tests, each test in a process of its own
 #   slow           the tests that real leaves out
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
 #   older          the router and read locks on MySQL 8.0 and 8.4, and takeover on 8.0
-#   mariadb        the core journeys on MariaDB 10.11
+#   mariadb        the core journeys on MariaDB 10.11, and the router on 11.8
+#   faults         a network partition, killed processes and a lost host (needs root; lab includes this)
+#   rolling        a rolling restart under load
 #   lab            the packages in lab/, except lab/e2e
 #   e2e            all of lab/e2e, two processes at a time
 #   worlds         one sample of server settings
 #   chaos          two minutes of random faults with a fixed seed (needs root)
+#   benchmarks     every benchmark for a few seconds, without judging its figures
 #
 # Background stages get only the CPU time that the others leave, so they must not depend on the
 # real clock. That is true of check, virtual* and bubble_race.
 #
-# suites.txt lists the packages and tests that are selected by name. If HA_TEST_FAILURES names a
+# suites.txt lists the packages and tests that are selected by name, and runtests runs them. If HA_TEST_FAILURES names a
 # file, the failures are appended to it as well.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 export HA_DEPS_DIR=${HA_DEPS_DIR:-$PWD/.deps}
 export HA_MYSQLD=${HA_MYSQLD:-$HA_DEPS_DIR/mysql/bin/mysqld}
-# The tests build their binaries without cgo. With the same setting, each package is compiled once.
+# These are the settings of build.sh, so that each package is compiled once, and for all clones.
 export CGO_ENABLED=0
+[[ ${GOFLAGS:-} == *-trimpath* ]] || export GOFLAGS="${GOFLAGS:-} -trimpath"
 
 # The tests that run whole agents in virtual time.
-bubbles=^TestBubble
-# The check stage runs go vet.
-go_test=(go test -vet=off -timeout 40m)
+bubbles='TestBubble.*'
+runtests=$PWD/.cache/runtests
 
 # --- Cleaning up --------------------------------------------------------------
 
@@ -55,9 +58,19 @@ begin_run() {
 	RUN=$(mktemp -d "${TMPDIR:-/tmp}/ha.XXXX") || exit 1
 	chmod 1777 "$RUN" # some servers run as another user
 	export TMPDIR=$RUN HA_TEST_RUN=$RUN
+	# The real stage starts some 500 servers, and each syncs 100 MB. That is much faster in memory.
+	export HA_TEST_MEMORY=$RUN
+	if has_room_in_memory; then HA_TEST_MEMORY=$(mktemp -d /dev/shm/ha.XXXX) && chmod 1777 "$HA_TEST_MEMORY" || exit 1; fi
 	trap clean_up EXIT
 	trap 'exit 130' INT TERM HUP
 }
+
+# Reports whether /dev/shm can hold 6 GB with as much memory to spare, and whether programs may run from it.
+has_room_in_memory() {
+	local room spare
+	room=$(df --output=avail -k /dev/shm | tail -n 1) && spare=$(awk '/^MemAvailable/ { print $2 }' /proc/meminfo) &&
+		((room > 6 << 20 && spare > 12 << 20)) && [[ -w /dev/shm && $(findmnt -n -o OPTIONS /dev/shm) != *noexec* ]]
+} 2>/dev/null
 
 leftover_pids() {
 	local file pid
@@ -76,7 +89,7 @@ clean_up() {
 		echo "== killing leftover processes: $(ps -o comm= -p "${pids//$'\n'/,}" 2>/dev/null | sort | uniq -c | xargs)"
 		kill -9 $pids 2>/dev/null
 	fi
-	rm -rf --one-file-system "$RUN"
+	rm -rf --one-file-system "$RUN" "$HA_TEST_MEMORY"
 }
 
 # --- Background stages --------------------------------------------------------
@@ -117,13 +130,8 @@ packages_of() {
 	packages $(awk -v sets=" $* " 'NF && index(sets, " " $1 " ") { print $2 }' scripts/suites.txt)
 }
 
-# Prints the arguments of go test for each line of a set in suites.txt.
-jobs_of() {
-	local set package tests
-	while read -r set package tests; do
-		if [[ $set == "$1" ]]; then echo "$package${tests:+ -run ^(${tests// /|})\$}"; fi
-	done <scripts/suites.txt
-}
+# Prints the lines of a set in suites.txt, which are jobs for runtests.
+jobs_of() { sed -n "s/^$1 //p" scripts/suites.txt; }
 
 # Prints the packages that have a test file that matches a pattern.
 packages_matching() {
@@ -152,56 +160,52 @@ real_packages() { server_packages | grep -vE '^\./lab(/|$)' | except $(packages_
 # Copies its input without the lines that equal one of the arguments.
 except() { grep -vxFf <(printf '%s\n' "$@"); }
 
-# Prints the arguments of go test for each package on its input, for the real stage. A package with
-# many files of server tests is split into several jobs. Those come last, to keep all processes busy
-# until the end.
+# Prints a word that makes a job skip the test, for each test that the sets name in a package.
+skipping() {
+	awk -v package="$1" -v sets=" ${*:2} " '$2 == package && index(sets, " " $1 " ") { for (i = 3; i <= NF; i++) printf " !%s", $i }' scripts/suites.txt
+}
+
+# Prints the jobs of the real stage, in the order of the packages on its input.
 real_jobs() {
-	local package skip parts
+	local package dir on_disk
+	on_disk=$(packages_of on_disk)
 	while read -r package; do
-		skip=$bubbles$(awk -v p="$package" '$1 == "slow" && $2 == p { for (i = 3; i <= NF; i++) printf "|^%s$", $i }' scripts/suites.txt)
-		parts=$(($(grep -l 'mysqltest\.' "$package"/*_test.go | wc -l) / 5))
-		if ((parts < 2)); then
-			echo "0 $package -skip $skip"
-			continue
-		fi
-		grep -ohE '^func (Test|Fuzz|Example)\w*' "$package"/*_test.go | awk -v parts="$parts" -v job="1 $package -skip $skip" '
-			{ names[NR % parts] = names[NR % parts] "|" $2 }
-			END { for (i in names) print job " -run ^(" substr(names[i], 2) ")$" }'
-	done | sort -s -k 1,1 | cut -d ' ' -f 2-
+		dir=$HA_TEST_MEMORY
+		if grep -qxF "$package" <<<"$on_disk"; then dir=$TMPDIR; fi
+		echo "TMPDIR=$dir $package each !$bubbles$(skipping "$package" slow)"
+	done
 }
 
-# Prints the arguments of go test for the end-to-end tests that run alone.
-e2e_alone_jobs() {
-	jobs_of ci_alone
-	jobs_of timed
-}
-
-# Prints the arguments of go test for the end-to-end tests, without those that run alone. The tests of
-# one file are in the same job, because they may share addresses.
+# Prints the jobs for the end-to-end tests, without those that run alone. The tests of one file are
+# in the same job, because they may share addresses.
 e2e_jobs() {
-	local package alone
+	local package
 	package=$(packages_of e2e)
-	alone=$(e2e_alone_jobs | cut -d ' ' -f 3 | paste -sd '|')
-	awk -F '[ (]' -v parts=16 -v job="$package -skip $alone" '
+	awk -F '[ (]' -v parts=16 -v package="$package" -v skip="$(skipping "$package" ci_alone timed)" '
 		FNR == 1 { part = (part + 1) % parts }
-		/^func Test/ { names[part] = names[part] "|" $2 }
-		END { for (i in names) print job " -run ^(" substr(names[i], 2) ")$" }' "$package"/*_test.go
+		/^func Test/ { names[part] = names[part] " " $2 }
+		END { for (i in names) print package names[i] skip }' "$package"/*_test.go
 }
 
-# run_jobs N [ARGUMENT...] runs go test once for each line of its input, N at a time.
-# Results on real servers are never taken from the cache.
-run_jobs() {
-	if [[ ! -x $HA_MYSQLD ]]; then
-		echo "no mysqld at $HA_MYSQLD: run make deps, or set HA_MYSQLD"
+# with WORD... appends the words to each job on its input.
+with() { sed "s|\$| $*|"; }
+
+# run_jobs N [-race] runs the jobs on its input, N processes at a time.
+run_jobs() { "$runtests" -results "$HA_TEST_RUN/results" -p "$@"; }
+
+# run_on_servers N [MYSQLD] is run_jobs for tests that start servers, by default with HA_MYSQLD.
+run_on_servers() {
+	if [[ ! -x ${2:-$HA_MYSQLD} ]]; then
+		echo "no mysqld at ${2:-$HA_MYSQLD}: run make deps, or set HA_MYSQLD"
 		return 1
 	fi
-	sed "s|\$|${2:+ ${*:2}}|" | xargs -r -L 1 -P "$1" "${go_test[@]}" -count=1
+	sed "s|^|${2:+HA_MYSQLD=$2 }|" | run_jobs "$1"
 }
 
 # --- Stages -------------------------------------------------------------------
 
-# -export compiles the packages and their tests without linking them.
-stage_compile() { go list -export -test ./... >/dev/null; }
+# -export compiles the packages, also those that no test imports.
+stage_compile() { go list -export ./... >/dev/null && go build -o "$runtests" ./scripts/runtests && "$runtests" -link; }
 
 stage_check() {
 	local unformatted status=0
@@ -218,93 +222,84 @@ stage_check() {
 	return $status
 }
 
-stage_pages() {
-	"${go_test[@]}" -short $(packages_matching 'flag\.Bool\("rewrite"' | except $(packages_of simulator))
-}
+stage_pages() { packages_matching 'flag\.Bool\("rewrite"' | run_short 4; }
 
-# Runs the tests without a server in the packages on its input. The arguments are flags of go test.
-# These tests mostly wait for timers, so more packages run at a time than two cores would suggest.
-run_short() { "${go_test[@]}" -short -skip "$bubbles" "$@" $(except $(packages_of simulator)); }
+# run_short N [-race] runs the tests without a server in the packages on its input. These tests
+# mostly wait for timers, so more packages run at a time than two cores would suggest.
+run_short() { except $(packages_of simulator) | with "!$bubbles" -test.short | run_jobs "$@"; }
 
-stage_short() { packages ./... | run_short -p 4; }
-stage_unit() { packages ./... | except $(real_packages) | run_short -p 4; }
-stage_race() { packages_of race | CGO_ENABLED=1 run_short -race -p 3; }
-stage_race_all() { packages_of race race_more | CGO_ENABLED=1 run_short -race; }
+stage_short() { packages ./... | run_short 4; }
+stage_unit() { packages ./... | except $(real_packages) | run_short 4; }
+stage_race() { packages_of race | run_short 3 -race; }
+stage_race_all() { packages_of race race_more | run_short 2 -race; }
 
-run_simulator() { "${go_test[@]}" $(packages_of simulator) "$@"; }
-run_bubbles() { "${go_test[@]}" -run "$bubbles" "$@" $(packages_matching "^func ${bubbles#^}"); }
+bubble_jobs() { packages_matching "^func $bubbles" | with "$bubbles" "$@"; }
 
-# run_virtual FLAG [SIMULATOR_FLAG...] passes FLAG to the tests of whole agents.
-run_virtual() {
-	local status=0
-	run_simulator "${@:2}" || status=1
-	run_bubbles "$1" && return $status
-}
-
-stage_virtual_quick() { run_virtual -short -args -sim.runs=100; }
-stage_virtual() { run_virtual -short; }
-stage_virtual_all() { run_virtual -short=false; }
-stage_bubble_race() { CGO_ENABLED=1 run_bubbles -race -short; }
-stage_virtual_race() { CGO_ENABLED=1 run_virtual -race -race; }
+stage_virtual_quick() { { packages_of simulator | with -sim.runs=100 && bubble_jobs -test.short; } | run_jobs 1; }
+stage_virtual() { { packages_of simulator && bubble_jobs -test.short; } | run_jobs 1; }
+stage_virtual_all() { { packages_of simulator && bubble_jobs; } | run_jobs 1; }
+stage_bubble_race() { bubble_jobs -test.short | run_jobs 1 -race; }
+stage_virtual_race() { { packages_of simulator && bubble_jobs; } | run_jobs 1 -race; }
 
 stage_real() {
-	local all alone status=0
+	local first
 	if ((EUID)); then echo "== NOT TESTED without root: virtual IPs, and faults of hosts and networks"; fi
 	if [[ ! -x $HA_DEPS_DIR/mariadb/bin/mariadb-backup ]]; then
 		echo "== NOT TESTED: rebuilds with a real mariadb-backup; make deps-mariadb installs it"
 	fi
 	echo "== NOT TESTED: the real xtrabackup; the tests use a substitute"
-	all=$(real_packages)
-	alone=$(packages_of alone)
-	# The servers listen on free ports, and the tests spend about half of their time waiting for them.
-	except $alone <<<"$all" | real_jobs | run_jobs 3 || status=1
-	grep -xF "$alone" <<<"$all" | real_jobs | run_jobs 1 && return $status
+	first=$(packages_of first)
+	# The servers listen on free ports, and the tests spend more than half of their time waiting for them.
+	{ echo "$first" && real_packages | except $first; } | real_jobs | run_on_servers 4
 }
 
-stage_slow() { jobs_of slow | run_jobs 1; }
-stage_smoke() { jobs_of smoke | run_jobs 1; }
-stage_worlds() { jobs_of worlds | run_jobs 1 -args -sample; }
-stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2e) | run_jobs 1; }
+stage_slow() { jobs_of slow | run_on_servers 1; }
+stage_smoke() { jobs_of smoke | run_on_servers 1; }
+stage_faults() { jobs_of faults | run_on_servers 1; }
+stage_rolling() { jobs_of rolling | HA_ROLLING=1 run_on_servers 1; }
+stage_worlds() { jobs_of worlds | run_on_servers 1; }
+stage_benchmarks() { jobs_of benchmarks | run_on_servers 1; }
+stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2e) | run_on_servers 1; }
 
 stage_e2e() {
 	local status=0
-	e2e_jobs | run_jobs 2 || status=1
-	e2e_alone_jobs | run_jobs 1 && return $status
+	e2e_jobs | run_on_servers 2 || status=1
+	{ jobs_of ci_alone && jobs_of timed; } | run_on_servers 1 && return $status
 }
 
 stage_clusters() {
 	local status=0
-	jobs_of ci_paired | run_jobs 2 || status=1
-	jobs_of ci_alone | run_jobs 1 && return $status
+	jobs_of ci_paired | run_on_servers 2 || status=1
+	jobs_of ci_alone | run_on_servers 1 && return $status
+}
+
+# run_if_installed PROGRAM TARGET runs the jobs on its input on a server in HA_DEPS_DIR, two at a time.
+run_if_installed() {
+	if [[ -x $HA_DEPS_DIR/$1 ]]; then
+		run_on_servers 2 "$HA_DEPS_DIR/$1"
+	else
+		cat >/dev/null
+		echo "== NOT TESTED: ${1%%/*}; make $2 installs it"
+	fi
 }
 
 stage_older() {
-	local series mysqld status=0
-	for series in 8.0 8.4; do
-		mysqld=$HA_DEPS_DIR/mysql-$series/bin/mysqld
-		if [[ -x $mysqld ]]; then
-			echo "== MySQL $series"
-			{
-				if [[ $series == 8.0 ]]; then jobs_of only_80; fi
-				jobs_of older
-			} | HA_MYSQLD=$mysqld run_jobs 2 || status=1
-		else
-			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
-		fi
-	done
-	return $status
+	local status=0
+	{ jobs_of only_80 && jobs_of older; } | run_if_installed mysql-8.0/bin/mysqld 'deps-mysql MYSQL=8.0' || status=1
+	jobs_of older | run_if_installed mysql-8.4/bin/mysqld 'deps-mysql MYSQL=8.4' && return $status
 }
 
 stage_mariadb() {
-	local mariadbd=$HA_DEPS_DIR/mariadb/bin/mariadbd
-	if [[ ! -x $mariadbd ]]; then
-		echo "== NOT TESTED: MariaDB; make deps-mariadb installs it"
-		return
-	fi
-	jobs_of mariadb | HA_MYSQLD=$mariadbd run_jobs 2
+	local status=0
+	jobs_of mariadb | run_if_installed mariadb/bin/mariadbd deps-mariadb || status=1
+	jobs_of mariadb_118 | run_if_installed mariadb-11.8/bin/mariadbd 'deps-mariadb MARIADB=11.8' && return $status
 }
 
 stage_chaos() {
+	if ((EUID)); then
+		echo "== NOT TESTED without root: chaos"
+		return
+	fi
 	# Unlike with go run, the program itself receives Ctrl-C and the signal of timeout, and can
 	# remove its hosts.
 	go build -o artifacts/chaos ./lab/chaos || return
@@ -321,7 +316,7 @@ run_stages() {
 		if ! "stage_$stage" 2>&1 | tee -i "$log"; then
 			{
 				echo "stage $stage"
-				grep -aE '^(--- FAIL|FAIL[[:space:]]|panic: )' "$log" | sed 's/^/    /'
+				grep -aE '^(--- FAIL|FAIL[[:space:]]|panic: |runtests: (package|go|list))' "$log" | sed 's/^/    /'
 			} >>"$HA_TEST_RUN/failures"
 		fi
 		echo "== stage $stage: $((SECONDS - began)) s"
@@ -356,6 +351,10 @@ if ((${#background_stages[@]})); then start_background "${background_stages[@]}"
 run_stages "$@"
 if [[ -n $background ]] && ! wait "$background"; then
 	echo "the background stages were interrupted" >>"$RUN/failures"
+fi
+if [[ -s $RUN/results ]]; then
+	cp "$RUN/results" .cache/results.json
+	"$runtests" -summary -results "$RUN/results"
 fi
 if [[ -s $RUN/failures ]]; then
 	echo "== FAILED after $SECONDS s:"

@@ -6,11 +6,13 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,19 +26,22 @@ import (
 
 // These tests run the real binary with real servers, as a user would.
 
-var binary string
+// build returns the path of ha. It is kept between runs, because each test may have a process of its own.
+var build = sync.OnceValues(func() (string, error) {
+	binary, err := filepath.Abs("../../.cache/sandbox/ha")
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "ha")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build: %w\n%s", err, out)
+	}
+	return binary, nil
+})
 
-func TestMain(m *testing.M) {
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "ha-sandbox-test-")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "ha")
-		return m.Run()
-	}())
-}
+// binary is set by newTestSandbox.
+var binary string
 
 // testSandbox is a test's sandbox, with its own addresses and registry.
 type testSandbox struct {
@@ -52,12 +57,9 @@ func newTestSandbox(t *testing.T, base string) *testSandbox {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD, and no -short")
 	}
-	if _, err := os.Stat(binary); err != nil {
-		build := exec.Command("go", "build", "-o", binary, "ha")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build: %v\n%s", err, out)
-		}
+	var err error
+	if binary, err = build(); err != nil {
+		t.Fatal(err)
 	}
 	home, err := os.MkdirTemp("", "hat") // a short path, because it will contain sockets
 	if err != nil {
