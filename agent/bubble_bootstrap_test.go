@@ -22,7 +22,7 @@ func (b *bubble) staysWithoutCluster(hosts ...*bubbleHost) {
 	b.t.Helper()
 	time.Sleep(30 * time.Second)
 	for _, h := range hosts {
-		if isOver(h.done) || h.conn.ClusterID() != "" {
+		if isClosed(h.done) || h.conn.ClusterID() != "" {
 			b.t.Fatalf("%s is in cluster %q, or has ended", h.name, h.conn.ClusterID())
 		}
 	}
@@ -102,7 +102,7 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		for _, h := range b.hosts {
-			if isOver(h.done) {
+			if isClosed(h.done) {
 				b.t.Fatalf("%s has ended: %v", h.name, h.err)
 			}
 			b.within(formTimeout, h.name+" reports the conflict", func() (bool, string) {

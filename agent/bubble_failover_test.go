@@ -105,7 +105,7 @@ func (f *failover) run() {
 		b.net.Isolate(primary.ip)
 		primary.kill()
 	}
-	primary.db.crash()
+	primary.db.Crash()
 
 	returned := false
 	var after raftfsm.State // the state of the coordinator, which may die at this moment

@@ -110,7 +110,7 @@ func (b *bubble) oneClient() {
 			pause := time.Millisecond
 			if h := b.writableHost(); h != nil {
 				body := fmt.Sprintf("row %d", i)
-				if key, err := h.db.insert(ctx, body); err == nil {
+				if key, err := h.db.Insert(ctx, body); err == nil {
 					b.mu.Lock()
 					b.rows = append(b.rows, ackedRow{key, body, h, b.now()})
 					b.mu.Unlock()
@@ -275,7 +275,7 @@ func (b *bubble) timedFailover(d *decisions) {
 	}
 	b.mu.Unlock()
 	before := cpuTime()
-	old.db.crash()
+	old.db.Crash()
 	select {
 	case <-settled:
 	case <-time.After(fiftyTimeout):

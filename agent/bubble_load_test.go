@@ -2,12 +2,13 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/wait"
-	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -16,47 +17,6 @@ type ackedRow struct {
 	key, body string
 	on        *bubbleHost
 	at        time.Duration
-}
-
-var errSessionEnded = errors.New("this session was ended")
-
-// insert runs a client's transaction.
-func (s *fakeServer) insert(ctx context.Context, body string) (key string, err error) {
-	var w *fakeWaiter
-	for {
-		s.db.mu.Lock()
-		exit, changed, ended := s.exit, s.changed, s.clients
-		switch {
-		case !s.alive:
-			err = mysqlctl.ErrNotRunning
-		case s.setting > 0:
-		case s.superRO:
-			err = mysqlctl.ErrReadOnly
-		default:
-			var t *fakeTxn
-			t, w = s.write(body)
-			key = t.key
-		}
-		s.db.mu.Unlock()
-		if err != nil || key != "" && w == nil {
-			return key, err
-		}
-		done := (chan struct{})(nil)
-		if w != nil {
-			done, changed = w.done, nil
-		}
-		select {
-		case <-done:
-			return key, nil
-		case <-changed:
-		case <-exit:
-			return key, mysqlctl.ErrNotRunning
-		case <-ended:
-			return key, errSessionEnded
-		case <-ctx.Done():
-			return key, ctx.Err()
-		}
-	}
 }
 
 // writePause is the longest pause between two rows of a client.
@@ -73,12 +33,12 @@ func (b *bubble) clients() {
 		b.load.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				body := fmt.Sprintf("row %d of %s", i, h.name)
-				if key, err := h.db.insert(ctx, body); err == nil {
+				if key, err := h.db.Insert(ctx, body); err == nil {
 					b.mu.Lock()
 					b.rows = append(b.rows, ackedRow{key, body, h, b.now()})
 					b.mu.Unlock()
 				}
-				_ = wait.For(ctx, randomUpTo(writePause))
+				_ = wait.For(ctx, 1+rand.N(writePause))
 			}
 		})
 	}
@@ -99,13 +59,13 @@ func (b *bubble) acked(since time.Duration) []ackedRow {
 func (b *bubble) checkRows(on *bubbleHost) {
 	b.t.Helper()
 	rows := b.acked(0)
-	b.db.mu.Lock()
-	defer b.db.mu.Unlock()
+	var stored map[string]string
+	on.db.View(func(s *nodetest.State) { stored = maps.Clone(s.Rows) })
 	lost := 0
 	for _, r := range rows {
-		if on.db.img.rows[r.key] != r.body {
+		if stored[r.key] != r.body {
 			if lost++; lost < 4 {
-				b.t.Errorf("%v: %s, acknowledged by %s at %v as %q, is %q on %s", b.now(), r.key, r.on.name, r.at, r.body, on.db.img.rows[r.key], on.name)
+				b.t.Errorf("%v: %s, acknowledged by %s at %v as %q, is %q on %s", b.now(), r.key, r.on.name, r.at, r.body, stored[r.key], on.name)
 			}
 		}
 	}
@@ -169,18 +129,10 @@ func (b *bubble) isHealthy() (bool, string) {
 
 // follows reports whether h receives the primary's transactions. Membership of the ack set does not
 // show that: the set also includes replicas that only might acknowledge.
-func (h *bubbleHost) follows(primary *bubbleHost) bool {
-	h.db.db.mu.Lock()
-	defer h.db.db.mu.Unlock()
-	return h.db.alive && h.db.link != nil && h.db.link.src == primary.db
-}
+func (h *bubbleHost) follows(primary *bubbleHost) bool { return h.db.Follows(primary.db) }
 
 // writable reports whether clients can write to the host's server now.
-func (h *bubbleHost) writable() bool {
-	h.db.db.mu.Lock()
-	defer h.db.db.mu.Unlock()
-	return h.db.alive && !h.db.superRO
-}
+func (h *bubbleHost) writable() bool { return h.db.Writable() }
 
 // policy changes the cluster's policy.
 func (b *bubble) policy(change func(*raftfsm.Policy)) {

@@ -60,7 +60,7 @@ func TestBubbleMetrics(t *testing.T) {
 		began := b.now()
 		b.net.Isolate(primary.ip) // its host dies, which only a timeout can detect
 		primary.kill()
-		primary.db.crash()
+		primary.db.Crash()
 		b.within(time.Minute, "another primary", func() (bool, string) {
 			_, s := b.coordinator()
 			return s.Epoch > before.Epoch && s.Phase == raftfsm.PhaseSettled, s.Name(s.Primary)

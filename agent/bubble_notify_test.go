@@ -83,7 +83,7 @@ func TestBubbleNotify(t *testing.T) {
 
 		_, s := b.coordinator()
 		old := b.primaryOf(&s)
-		old.db.crash()
+		old.db.Crash()
 		got := l.after(time.Minute)
 		b.within(time.Minute, "all is well again", b.isHealthy)
 		_, s = b.coordinator()
@@ -103,7 +103,7 @@ func TestBubbleNotify(t *testing.T) {
 			t.Fatal("there is no such host")
 		}
 		replica.kill()
-		replica.db.crash()
+		replica.db.Crash()
 		l.expect("a host dies", l.after(time.Minute), "appeared HA-NODE-DOWN "+replica.name)
 		replica.join()
 		replica.start()

@@ -66,7 +66,7 @@ func TestBubbleRecover(t *testing.T) {
 				}
 				b.within(30*time.Second, "the lost hosts have ended", func() (bool, string) {
 					for _, h := range lost {
-						if !isOver(h.done) {
+						if !isClosed(h.done) {
 							return false, h.name + " runs"
 						}
 					}
@@ -111,7 +111,7 @@ func (b *bubble) loseHosts(s *raftfsm.State, primary bool, others int) (lost []*
 	for _, h := range lost {
 		h.kill()
 		if h.db != nil {
-			h.db.crash()
+			h.db.Crash()
 		}
 	}
 	for _, h := range lost {
@@ -209,7 +209,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 
 		// n2 is lost, and n3 is disconnected from n1 only, so n1 considers n3 lost too.
 		n2.kill()
-		n2.db.crash()
+		n2.db.Crash()
 		n2.join()
 		time.Sleep(5 * time.Second)
 		refused(n1, coded.CodeQuorum, "is the coordinator", "n2")
@@ -236,7 +236,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
 			t.Errorf("two at once: %+v, %v", r, err)
 		}
-		if n1.conn.Raft.Generation().Number != 0 || isOver(n1.done) {
+		if n1.conn.Raft.Generation().Number != 0 || isClosed(n1.done) {
 			t.Error("something was begun")
 		}
 		n2.start()
@@ -257,7 +257,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		}
 		for _, h := range b.hosts[:2] {
 			h.kill()
-			h.db.crash()
+			h.db.Crash()
 			h.join()
 		}
 		if r, err := last.early.recovery.Recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != coded.CodeNothingLeft {
@@ -319,7 +319,7 @@ func TestBubbleLostHostsReturnUnreachable(t *testing.T) {
 		healed := b.now()
 		b.net.Cut(nil)
 		b.within(10*time.Second, "the lost hosts have ended", func() (bool, string) {
-			return !slices.ContainsFunc(lost, func(h *bubbleHost) bool { return !isOver(h.done) || h.writable() }), ""
+			return !slices.ContainsFunc(lost, func(h *bubbleHost) bool { return !isClosed(h.done) || h.writable() }), ""
 		})
 		took := b.now() - healed
 		time.Sleep(10 * time.Second)

@@ -24,7 +24,7 @@ func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 		}
 		h.start()
 		time.Sleep(10 * time.Second)
-		if !isOver(h.done) {
+		if !isClosed(h.done) {
 			t.Fatalf("it runs, in cluster %q", h.conn.ClusterID())
 		}
 		if coded.Word(h.err) != coded.CodeClusterLives {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/raftfsm"
 )
 
@@ -16,9 +17,9 @@ func TestServerIDOfAnotherMember(t *testing.T) {
 		for i := range 3 {
 			all = append(all, hostIP(i+1)+":8801")
 		}
-		b.dataHost().db.serverID = 1
-		b.dataHost(all...).db.serverID = 1
-		b.dataHost(all...).db.serverID = 2
+		b.dataHost().db.ID = 1
+		b.dataHost(all...).db.ID = 1
+		b.dataHost(all...).db.ID = 2
 		for _, h := range b.hosts {
 			h.start()
 		}
@@ -49,9 +50,7 @@ func TestServerIDOfAnotherMember(t *testing.T) {
 				t.Errorf("%s says %s", refused.name, err)
 			}
 		}
-		b.db.mu.Lock()
-		refused.db.serverID = 3
-		b.db.mu.Unlock()
+		refused.db.Set(func(s *nodetest.State) { s.ID = 3 })
 		b.within(time.Minute, "all run", func() (bool, string) {
 			up, _, err := states()
 			return up == 3, err

@@ -22,7 +22,7 @@ import (
 )
 
 // The bubble tests run whole agents, with real Raft, gossip and TLS, on an in-memory network and in
-// virtual time. Their servers are fakes: see fakedb_test.go.
+// virtual time. Their servers are fakes: see package nodetest.
 
 // bubble is a cluster in a synctest bubble.
 type bubble struct {
@@ -31,7 +31,7 @@ type bubble struct {
 	net   *wiretest.Network
 	dir   string
 	log   safeBuffer
-	db    *fakeDB
+	db    *nodetest.Group
 	hosts []*bubbleHost
 
 	mu     sync.Mutex
@@ -51,8 +51,8 @@ type bubbleHost struct {
 	proc *wiretest.Process
 	stop context.CancelFunc
 	done chan struct{}
-	err  error       // of Run, once done is closed
-	db   *fakeServer // nil for a witness
+	err  error            // of Run, once done is closed
+	db   *nodetest.Server // nil for a witness
 }
 
 // inBubble runs f in a bubble, and fails if a goroutine of the agents outlives it.
@@ -61,7 +61,7 @@ func inBubble(t *testing.T, f func(b *bubble)) {
 	dir := bubbleDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, began: time.Now(), net: wiretest.New(), dir: dir, stop: func() {}}
-		b.db = newFakeDB(b.net)
+		b.db = nodetest.NewGroup(t, b.net)
 		defer b.end()
 		f(b)
 	})
@@ -86,7 +86,7 @@ func (b *bubble) end() {
 	for _, h := range b.hosts {
 		h.join()
 	}
-	b.db.end()
+	b.db.Close()
 	b.load.Wait()
 	time.Sleep(time.Minute) // let Raft's pending operations time out
 	if b.t.Failed() {
@@ -113,7 +113,7 @@ func (b *bubble) dataHost(join ...string) *bubbleHost {
 	h := b.host(join...)
 	h.cfg.Witness = false
 	h.cfg.MySQL = config.MySQL{Mysqld: "/bin/true", DataDir: filepath.Join(h.cfg.DataDir, "mysql"), Host: h.ip}
-	h.db = b.db.server(h.cfg.MySQL.DataDir, h.ip)
+	h.db = b.db.Server(h.cfg.MySQL.DataDir, h.ip)
 	return h
 }
 
@@ -132,14 +132,14 @@ func (h *bubbleHost) start() {
 	a.sys = environment{network: h.proc, clock: bubbleClock{b.began}, local: newQuietSocket}
 	proc := h.proc
 	a.sys.mysqld = func(c mysqlctl.Config) localdb.Base {
-		fake := fakeSQL{s: b.db.server(c.DataDir, h.ip), gone: proc.Dead()}
+		fake := b.db.Server(c.DataDir, h.ip).ForAgent(proc.Dead())
 		return localdb.Base{Server: nodetest.Parts(fake), ReadID: fake.ServerID}
 	}
 	a.Step = func(step string) {
 		b.mu.Lock()
 		on := b.onStep
 		b.mu.Unlock()
-		if on != nil && !isOver(proc.Dead()) {
+		if on != nil && !isClosed(proc.Dead()) {
 			on(h, step)
 		}
 	}
@@ -159,7 +159,16 @@ func (h *bubbleHost) kill() {
 	}
 }
 
-func (h *bubbleHost) alive() bool { return h.proc != nil && !isOver(h.proc.Dead()) }
+func (h *bubbleHost) alive() bool { return h.proc != nil && !isClosed(h.proc.Dead()) }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
 
 // join waits until a killed agent has exited.
 func (h *bubbleHost) join() {

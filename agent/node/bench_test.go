@@ -19,6 +19,11 @@ import (
 	"ha/raftfsm"
 )
 
+const (
+	ownUUID   = nodetest.OwnUUID
+	otherUUID = nodetest.OtherUUID
+)
+
 // testClock is the bubble's clock, and can jump as a suspended machine's does.
 type testClock struct {
 	began time.Time
@@ -81,7 +86,7 @@ func (c *coordinator) last() raftfsm.Report {
 type bench struct {
 	t     *testing.T
 	n     *Node
-	md    *fakeMysqld
+	md    *nodetest.Server
 	co    *coordinator
 	clock *testClock
 	cfg   Config
@@ -94,13 +99,13 @@ type bench struct {
 func inBubble(t *testing.T, f func(b *bench)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{t: t, md: newFake(t), co: &coordinator{}, clock: &testClock{began: time.Now()}}
+		b := &bench{t: t, md: nodetest.New(t), co: &coordinator{}, clock: &testClock{began: time.Now()}}
 		dir := t.TempDir()
-		b.md.dir = filepath.Join(dir, "mysql")
-		if err := os.Mkdir(b.md.dir, 0o750); err != nil {
+		b.md.Dir = filepath.Join(dir, "mysql")
+		if err := os.Mkdir(b.md.Dir, 0o750); err != nil {
 			t.Fatal(err)
 		}
-		b.cfg = Config{ID: "n1", Version: "test", DataDir: dir, RuntimeDir: dir, Mysqld: nodetest.Parts(b.md), MysqlDir: b.md.dir,
+		b.cfg = Config{ID: "n1", Version: "test", DataDir: dir, RuntimeDir: dir, Mysqld: nodetest.Parts(b.md), MysqlDir: b.md.Dir,
 			Cluster: func() string { return "c1" }, FillReport: func(r *raftfsm.Report) { r.LastIndex = 7 }, Send: b.co.send, Clock: b.clock,
 			Opened: func(uint64, time.Duration) { b.note("open") }, Closed: b.noteClosed,
 			Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))}
@@ -163,7 +168,7 @@ func (b *bench) end() {
 // up begins on a running mysqld.
 func (b *bench) up() {
 	b.t.Helper()
-	b.md.set(func(f *fakeMysqld) { f.run() })
+	b.md.Set(func(f *nodetest.State) { f.Run() })
 	b.begin()
 }
 
@@ -201,18 +206,14 @@ func (b *bench) within(d time.Duration, what string, ok func() bool) time.Durati
 	began := time.Now()
 	for synctest.Wait(); !ok(); synctest.Wait() {
 		if time.Since(began) > d {
-			b.t.Fatalf("not within %s: %s (%s)", d, what, b.md.effects())
+			b.t.Fatalf("not within %s: %s (%s)", d, what, b.md.Effects())
 		}
 		time.Sleep(time.Millisecond)
 	}
 	return time.Since(began)
 }
 
-func (b *bench) open() bool {
-	b.md.mu.Lock()
-	defer b.md.mu.Unlock()
-	return b.md.alive && !b.md.superRO
-}
+func (b *bench) open() bool { return b.md.Writable() }
 
 var errTest = errors.New("made by the test")
 

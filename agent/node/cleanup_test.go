@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/agent/node/rebuild"
 	"ha/raftfsm"
 )
@@ -22,12 +23,12 @@ func TestNoCopyIsReported(t *testing.T) {
 		"outside": {func(b *bench) { b.cfg.NoCopy = func() string { return "undo logs elsewhere" } }, "undo logs elsewhere", false},
 		"too many": {func(b *bench) {
 			for _, name := range []string{".old", ".kept-1", ".kept-2", ".kept-3"} {
-				if err := os.Mkdir(b.md.dir+name, 0o700); err != nil {
+				if err := os.Mkdir(b.md.Dir+name, 0o700); err != nil {
 					b.t.Fatal(err)
 				}
 			}
 		}, "too many directories of old data are kept", false},
-		"no CLONE": {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.noClone = true }) }, "", true},
+		"no CLONE": {func(b *bench) { b.md.Set(func(f *nodetest.State) { f.NoClone = true }) }, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -47,9 +48,9 @@ func TestNoCopyIsReported(t *testing.T) {
 // link moves the data away and leaves a symbolic link to them.
 func (b *bench) link() {
 	b.t.Helper()
-	err := os.Rename(b.md.dir, b.md.dir+"-real")
+	err := os.Rename(b.md.Dir, b.md.Dir+"-real")
 	if err == nil {
-		err = os.Symlink(b.md.dir+"-real", b.md.dir)
+		err = os.Symlink(b.md.Dir+"-real", b.md.Dir)
 	}
 	if err != nil {
 		b.t.Fatal(err)
@@ -64,10 +65,10 @@ func TestLeftoversAreRemovedWhileMysqldRuns(t *testing.T) {
 		b.up()
 		time.Sleep(2*rebuild.CleanEvery + rebuild.CleanEvery/2) // between two rounds
 		for _, name := range []string{".clone", ".new", ".gone"} {
-			if err := os.MkdirAll(b.md.dir+name+"/app", 0o700); err != nil {
+			if err := os.MkdirAll(b.md.Dir+name+"/app", 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(b.md.dir+name+"/app/t.ibd", make([]byte, 1<<20), 0o600); err != nil {
+			if err := os.WriteFile(b.md.Dir+name+"/app/t.ibd", make([]byte, 1<<20), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}

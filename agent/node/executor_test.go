@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
@@ -26,7 +27,7 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
-		b.md.forget()
+		b.md.Forget()
 		for _, o := range []raftfsm.Order{
 			{Token: tok(1, 99, 9), Op: raftfsm.OpSeal},
 			{Token: tok(2, 20, 1), Op: raftfsm.OpPromote},
@@ -37,12 +38,12 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 				t.Errorf("%s %s: %+v", o.Op, o.Token, a)
 			}
 		}
-		if got := b.md.effects(); got != "" {
+		if got := b.md.Effects(); got != "" {
 			t.Errorf("a stale order did %s", got)
 		}
 		// A repeated order is executed again.
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
-		if got := b.md.effects(); got != "Follow" {
+		if got := b.md.Effects(); got != "Follow" {
 			t.Errorf("again: %s", got)
 		}
 	})
@@ -52,7 +53,7 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 func TestSealSupersedesHangingFollow(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.hang["Follow"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Hang["Follow"] = true })
 		old := make(chan raftfsm.Answer)
 		go func() {
 			old <- b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
@@ -60,16 +61,16 @@ func TestSealSupersedesHangingFollow(t *testing.T) {
 		time.Sleep(time.Second)
 		began := time.Now()
 		a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took > 2*killGrace {
+		if took := time.Since(began); took > 2*nodetest.KillDelay {
 			t.Errorf("the seal took %s", took)
 		}
-		if !a.Running || !a.Executed.Equal(b.md.executed) || a.ServerUUID != ownUUID {
+		if !a.Running || !a.Executed.Equal(b.md.Executed) || a.ServerUUID != ownUUID {
 			t.Errorf("%+v", a)
 		}
 		if a := <-old; a.OK || a.Code != coded.CodeStaleToken {
 			t.Errorf("the older order: %+v", a)
 		}
-		if got := b.md.effects(); got != "KillOwnSessions Follow-ended SealReplica" {
+		if got := b.md.Effects(); got != "KillOwnSessions Follow-ended SealReplica" {
 			t.Errorf("did %s", got)
 		}
 	})
@@ -79,7 +80,7 @@ func TestSealSupersedesHangingFollow(t *testing.T) {
 func TestOnlyTheNewestOrderWaits(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.hang["Follow"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Hang["Follow"] = true })
 		answers := make(chan raftfsm.Answer, 2)
 		go func() {
 			answers <- b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
@@ -93,7 +94,7 @@ func TestOnlyTheNewestOrderWaits(t *testing.T) {
 				t.Errorf("%+v", a)
 			}
 		}
-		if b.md.did("SetReplicaAck-false") {
+		if b.md.Did("SetReplicaAck-false") {
 			t.Error("an order that was superseded before its turn was carried out")
 		}
 	})
@@ -103,10 +104,10 @@ func TestOnlyTheNewestOrderWaits(t *testing.T) {
 func TestAbandonedStatementDoesNotKill(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.fail["SetReplicaAck-false"] = mysqlctl.ErrAbandoned })
+		b.md.Set(func(f *nodetest.State) { f.Fail["SetReplicaAck-false"] = mysqlctl.ErrAbandoned })
 		a := b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpExclude})
-		if a.OK || b.md.did("Kill") {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		if a.OK || b.md.Did("Kill") {
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 	})
 }
@@ -118,8 +119,8 @@ func TestSealBehindASlowOrder(t *testing.T) {
 		b.n.exec.orderLock <- struct{}{}
 		time.AfterFunc(4*sealTimeout, func() { <-b.n.exec.orderLock })
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if b.md.did("Kill") {
-			t.Errorf("did %s", b.md.effects())
+		if b.md.Did("Kill") {
+			t.Errorf("did %s", b.md.Effects())
 		}
 	})
 }
@@ -130,14 +131,14 @@ func TestPrepareKillsBlockers(t *testing.T) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpSeal})
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 2), Op: raftfsm.OpPrepare})
-		if b.md.did("KillClients") {
-			t.Errorf("ended for nothing: %s", b.md.effects())
+		if b.md.Did("KillClients") {
+			t.Errorf("ended for nothing: %s", b.md.Effects())
 		}
-		b.md.set(func(f *fakeMysqld) { f.hang["Drain"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Hang["Drain"] = true })
 		ctx, cancel := context.WithTimeout(b.t.Context(), 2*blockersAfter)
 		defer cancel()
-		if a := b.n.Execute(ctx, raftfsm.Order{Token: tok(1, 10, 3), To: "n1", Op: raftfsm.OpPrepare}); a.OK || !b.md.did("KillClients") {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		if a := b.n.Execute(ctx, raftfsm.Order{Token: tok(1, 10, 3), To: "n1", Op: raftfsm.OpPrepare}); a.OK || !b.md.Did("KillClients") {
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 	})
 }
@@ -147,22 +148,22 @@ func TestPromote(t *testing.T) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		b.md.set(func(f *fakeMysqld) { f.received = gtid.MustParse(otherUUID + ":1-12") })
+		b.md.Set(func(f *nodetest.State) { f.Received = gtid.MustParse(otherUUID + ":1-12") })
 		a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 2), Op: raftfsm.OpPrepare})
 		if want := gtid.MustParse(otherUUID + ":1-12"); !a.Executed.Equal(want) || !a.Running {
 			t.Errorf("prepared: %+v", a)
 		}
-		b.md.forget()
+		b.md.Forget()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		o := raftfsm.Order{Token: tok(2, 12, 1), Op: raftfsm.OpPromote, K: 1}
 		if a := b.mustOrder(o); a.Executed.IsEmpty() || a.ServerUUID != ownUUID {
 			t.Errorf("promoted: %+v", a)
 		}
-		if got := b.md.effects(); got != "ConfigureSource1 OpenWrites" {
+		if got := b.md.Effects(); got != "ConfigureSource1 OpenWrites" {
 			t.Errorf("did %s", got)
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(2, 12, 2), Op: raftfsm.OpBarrier, Allowed: []string{otherUUID}})
-		b.within(2*time.Second, "old channel removed", func() bool { return b.md.did("ResetReplica") })
+		b.within(2*time.Second, "old channel removed", func() bool { return b.md.Did("ResetReplica") })
 		if r := b.co.last(); r.LeaseEpoch != 2 {
 			t.Errorf("report names the lease of epoch %d", r.LeaseEpoch)
 		}
@@ -195,8 +196,8 @@ func TestPromoteWithoutGrantStaysReadOnly(t *testing.T) {
 					t.Errorf("%+v", a)
 				}
 				time.Sleep(3 * time.Second)
-				if b.md.did("OpenWrites") || b.hooked() != "" {
-					t.Errorf("opened: %s", b.md.effects())
+				if b.md.Did("OpenWrites") || b.hooked() != "" {
+					t.Errorf("opened: %s", b.md.Effects())
 				}
 			})
 		})
@@ -210,9 +211,9 @@ func TestPromoteReportsBeforeAnswering(t *testing.T) {
 		b.up()
 		late := gtid.MustParse(otherUUID + ":1-9")
 		var opened time.Time
-		b.md.set(func(f *fakeMysqld) {
-			f.statusDelay = observer.FreshPoll / 2
-			f.after["OpenWrites"] = func(f *fakeMysqld) { opened, f.statusDelay, f.executed = time.Now(), 0, f.executed.Union(late) }
+		b.md.Set(func(f *nodetest.State) {
+			f.StatusDelay = observer.FreshPoll / 2
+			f.After["OpenWrites"] = func(f *nodetest.State) { opened, f.StatusDelay, f.Executed = time.Now(), 0, f.Executed.Union(late) }
 		})
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		time.Sleep(2 * observer.Heartbeat) // a poll is in progress
@@ -263,7 +264,7 @@ func TestSealSupersedesPromotion(t *testing.T) {
 				if step == "grant" {
 					b.co.set(func(c *coordinator) { c.delay = time.Second })
 				} else {
-					b.md.set(func(f *fakeMysqld) { f.hang[step] = true })
+					b.md.Set(func(f *nodetest.State) { f.Hang[step] = true })
 				}
 				answer := make(chan raftfsm.Answer)
 				go func() { answer <- b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1}) }()
@@ -276,8 +277,8 @@ func TestSealSupersedesPromotion(t *testing.T) {
 					t.Errorf("promotion: %+v", a)
 				}
 				time.Sleep(3 * time.Second)
-				if b.open() || b.md.did("OpenWrites") {
-					t.Errorf("opened: %s", b.md.effects())
+				if b.open() || b.md.Did("OpenWrites") {
+					t.Errorf("opened: %s", b.md.Effects())
 				}
 			})
 		})
@@ -301,12 +302,12 @@ func TestLeaseEndsWhileOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.grantOnce(2)
-		b.md.set(func(f *fakeMysqld) {
-			f.after["OpenWrites"] = func(*fakeMysqld) { b.clock.jump.Add(int64(time.Minute)) }
+		b.md.Set(func(f *nodetest.State) {
+			f.After["OpenWrites"] = func(*nodetest.State) { b.clock.jump.Add(int64(time.Minute)) }
 		})
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
 		if a.OK || a.Code != coded.CodeNoGrant || b.open() {
-			t.Errorf("%+v, %s", a, b.md.effects())
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 	})
 }
@@ -316,8 +317,8 @@ func TestLeaseEndsBeforeOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		err := b.n.exec.openWrites(b.t.Context(), 2)
-		if coded.Word(err) != coded.CodeNoGrant || b.open() || b.md.did("OpenWrites") {
-			t.Errorf("%v, %s", err, b.md.effects())
+		if coded.Word(err) != coded.CodeNoGrant || b.open() || b.md.Did("OpenWrites") {
+			t.Errorf("%v, %s", err, b.md.Effects())
 		}
 	})
 }
@@ -327,8 +328,8 @@ func TestFencedWhileOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.grantOnce(2)
-		b.md.set(func(f *fakeMysqld) {
-			f.after["OpenWrites"] = func(*fakeMysqld) {
+		b.md.Set(func(f *nodetest.State) {
+			f.After["OpenWrites"] = func(*nodetest.State) {
 				b.clock.jump.Add(int64(time.Minute))
 				gen := b.n.fence.Armed()
 				b.n.fence.Disarm(gen) // as a fence does that was done before the statement
@@ -336,7 +337,7 @@ func TestFencedWhileOpening(t *testing.T) {
 		})
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
 		if a.OK || b.open() {
-			t.Errorf("%+v, %s", a, b.md.effects())
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 	})
 }
@@ -345,24 +346,24 @@ func TestSealReplicaThatDoesNotStop(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
-		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Hang["SealReplica"] = true })
 		go func() {
-			b.within(2*sealKillAfter, "killed", func() bool { return b.md.did("Kill") })
-			b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false })
+			b.within(2*sealKillAfter, "killed", func() bool { return b.md.Did("Kill") })
+			b.md.Set(func(f *nodetest.State) { f.Hang["SealReplica"] = false })
 		}()
 		began := time.Now()
 		a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took < sealKillAfter || took > sealKillAfter+sealTimeout+b.md.startFor || !b.md.did("KillClients") {
+		if took := time.Since(began); took < sealKillAfter || took > sealKillAfter+sealTimeout+b.md.StartFor || !b.md.Did("KillClients") {
 			t.Errorf("took %s", took)
 		}
-		if !a.Running || b.md.io {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		if !a.Running || b.md.Receiving {
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 		// Only an order unseals the replica.
-		b.md.crash()
+		b.md.Crash()
 		b.within(5*time.Second, "started again", func() bool { return b.n.sup.IsUp() })
 		time.Sleep(time.Minute)
-		if b.md.io || b.md.did("OpenWrites") {
+		if b.md.Receiving || b.md.Did("OpenWrites") {
 			t.Error("unsealed by itself")
 		}
 	})
@@ -375,34 +376,34 @@ func TestSealPrimary(t *testing.T) {
 		want    string
 	}{
 		"alive":         {func(*bench) {}, true, "Fence SealReplica KillClients"},
-		"commits wait":  {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.waiting = 3 }) }, false, "Fence-ended Poison Kill OfflinePosition"},
-		"frozen":        {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.frozen = true }) }, false, "Fence-ended Poison-ended Kill OfflinePosition"},
-		"dead":          {func(b *bench) { b.md.crash(); time.Sleep(time.Second) }, false, "OfflinePosition"},
-		"dumping core":  {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.dumping, f.frozen = true, true }) }, false, "Kill OfflinePosition"},
-		"died just now": {func(b *bench) { b.md.crash() }, false, "OfflinePosition"},
+		"commits wait":  {func(b *bench) { b.md.Set(func(f *nodetest.State) { f.Waiting = 3 }) }, false, "Fence-ended Poison Kill OfflinePosition"},
+		"frozen":        {func(b *bench) { b.md.Set(func(f *nodetest.State) { f.Frozen = true }) }, false, "Fence-ended Poison-ended Kill OfflinePosition"},
+		"dead":          {func(b *bench) { b.md.Crash(); time.Sleep(time.Second) }, false, "OfflinePosition"},
+		"dumping core":  {func(b *bench) { b.md.Set(func(f *nodetest.State) { f.DumpingCore, f.Frozen = true, true }) }, false, "Kill OfflinePosition"},
+		"died just now": {func(b *bench) { b.md.Crash() }, false, "OfflinePosition"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
 				time.Sleep(time.Second)
-				b.md.forget()
+				b.md.Forget()
 				tc.change(b)
 				began := time.Now()
 				a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true})
-				if took := time.Since(began); took > readOnlyTimeout+supervisor.PoisonTimeout+3*killGrace {
+				if took := time.Since(began); took > readOnlyTimeout+supervisor.PoisonTimeout+3*nodetest.KillDelay {
 					t.Errorf("took %s", took)
 				}
 				if a.Running != tc.running || a.ServerUUID != ownUUID || a.Executed.IsEmpty() {
 					t.Errorf("%+v", a)
 				}
 				time.Sleep(time.Millisecond) // sessions are ended after the answer
-				if got := b.md.effects(); got != tc.want {
+				if got := b.md.Effects(); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
 				time.Sleep(time.Minute)
 				if b.md.Alive() != tc.running || b.open() {
-					t.Errorf("not sealed any more: %s", b.md.effects())
+					t.Errorf("not sealed any more: %s", b.md.Effects())
 				}
 				if b.hooked() != "open closed" {
 					t.Error(b.hooked())
@@ -418,7 +419,7 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.crash()
+		b.md.Crash()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n2"} })
 		time.Sleep(time.Minute)
 		if b.md.Alive() {
@@ -428,7 +429,7 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 		if !a.Running || a.Executed.IsEmpty() {
 			t.Errorf("%+v", a)
 		}
-		b.md.crash()
+		b.md.Crash()
 		b.within(5*time.Second, "started again by itself", b.n.sup.IsUp)
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		if got := b.n.tokens.Now().Role; got != lease.RoleReplica {
@@ -442,17 +443,17 @@ func TestFollowOfAnUnfenceablePrimary(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 1 })
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpFollow, Source: source("n2")})
-		if a.OK || !b.md.did("Kill") || b.md.did("Follow") {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		if a.OK || !b.md.Did("Kill") || b.md.Did("Follow") {
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 		// The grant answers a report that was sent before the lease ended.
 		if a := b.order(raftfsm.Order{Token: tok(2, 21, 1), Op: raftfsm.OpFollow, Source: source("n2")}); a.OK {
-			t.Errorf("%+v, %s", a, b.md.effects())
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 		time.Sleep(time.Minute)
-		if b.md.Alive() || b.md.did("Follow") {
+		if b.md.Alive() || b.md.Did("Follow") {
 			t.Error("started without an order")
 		}
 	})
@@ -462,7 +463,7 @@ func TestFollowDiscards(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Discard: true})
-		if got := b.md.effects(); got != "KillOwnSessions DiscardReceived Follow" {
+		if got := b.md.Effects(); got != "KillOwnSessions DiscardReceived Follow" {
 			t.Errorf("did %s", got)
 		}
 	})
@@ -473,10 +474,10 @@ func TestFollowOfOtherData(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		o := raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true, UUID: otherUUID}
-		if a := b.order(o); a.OK || !strings.Contains(a.Err, otherUUID) || b.md.did("Follow") {
-			t.Errorf("%+v, did %s", a, b.md.effects())
+		if a := b.order(o); a.OK || !strings.Contains(a.Err, otherUUID) || b.md.Did("Follow") {
+			t.Errorf("%+v, did %s", a, b.md.Effects())
 		}
-		o.Token, o.UUID = tok(1, 10, 2), b.md.uuid
+		o.Token, o.UUID = tok(1, 10, 2), b.md.UUID
 		b.mustOrder(o)
 	})
 }
@@ -486,21 +487,21 @@ func TestBarrierWithStrays(t *testing.T) {
 		b.up()
 		b.lead(1)
 		const stray = "00000000-0000-0000-0000-0000000000ff"
-		b.md.set(func(f *fakeMysqld) { f.attached = []string{otherUUID, stray} })
+		b.md.Set(func(f *nodetest.State) { f.Attached = []string{otherUUID, stray} })
 		o := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpBarrier, Allowed: []string{otherUUID}}
-		b.md.forget()
+		b.md.Forget()
 		b.mustOrder(o)
-		if got := b.md.effects(); got != "KillDump EnsureSchema Barrier" {
+		if got := b.md.Effects(); got != "KillDump EnsureSchema Barrier" {
 			t.Errorf("did %s", got)
 		}
 		// The barrier fails if a stray acker reconnects at once, or during the commit.
-		attach := func(f *fakeMysqld) { f.attached = []string{otherUUID, stray} }
-		b.md.set(func(f *fakeMysqld) { attach(f); f.after["KillDump"] = attach })
+		attach := func(f *nodetest.State) { f.Attached = []string{otherUUID, stray} }
+		b.md.Set(func(f *nodetest.State) { attach(f); f.After["KillDump"] = attach })
 		o.Token.Step++
 		if a := b.order(o); a.OK || a.Code != coded.CodeStrayAcker {
 			t.Errorf("%+v", a)
 		}
-		b.md.set(func(f *fakeMysqld) { f.attached = []string{otherUUID}; f.after["Barrier"] = attach })
+		b.md.Set(func(f *nodetest.State) { f.Attached = []string{otherUUID}; f.After["Barrier"] = attach })
 		o.Token.Step++
 		if a := b.order(o); a.OK || a.Code != coded.CodeStrayAcker {
 			t.Errorf("attached during the barrier: %+v", a)
@@ -519,14 +520,14 @@ func TestSetAcks(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSetAcks, K: 2})
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.within(7*time.Second, "fenced", func() bool { return !b.open() })
-		b.md.forget()
+		b.md.Forget()
 		if a := b.order(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpSetAcks}); a.Code != coded.CodeNoGrant {
 			t.Errorf("without a lease: %+v", a)
 		}
 		if a := b.order(raftfsm.Order{Token: tok(2, 13, 1), Op: raftfsm.OpSetAcks}); a.OK {
 			t.Errorf("in a later epoch: %+v", a)
 		}
-		if got := b.md.effects(); got != "" {
+		if got := b.md.Effects(); got != "" {
 			t.Errorf("did %s", got)
 		}
 	})
@@ -536,12 +537,12 @@ func TestSimpleOrders(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.forget()
+		b.md.Forget()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpLockOut, Account: "ha_r_n2", UUID: otherUUID})
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpAccounts, Accounts: []raftfsm.Account{{User: "ha_r_n2"}, {User: "ha_r_n3"}}})
 		b.mustOrder(raftfsm.Order{Token: tok(1, 13, 1), Op: raftfsm.OpExclude})
 		want := "Lock-ha_r_n2-true KillDump Account-ha_r_n2 Lock-ha_r_n2-false Account-ha_r_n3 Lock-ha_r_n3-false SetReplicaAck-false"
-		if got := b.md.effects(); got != want {
+		if got := b.md.Effects(); got != want {
 			t.Errorf("did %s", got)
 		}
 		for _, a := range []raftfsm.Answer{
@@ -592,26 +593,26 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		order   raftfsm.Order
-		change  func(*fakeMysqld)
+		change  func(*nodetest.State)
 		flushed bool
 	}{
-		{"long", follow, func(f *fakeMysqld) { f.binlog = long }, true},
-		{"short", follow, func(f *fakeMysqld) { f.binlog = short }, false},
-		{"receives nothing", follow, func(f *fakeMysqld) { f.binlog, f.io = long, false }, false},
-		{"no replica", raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpSeal}, func(f *fakeMysqld) { f.binlog = long }, false},
+		{"long", follow, func(f *nodetest.State) { f.BinlogBytes = long }, true},
+		{"short", follow, func(f *nodetest.State) { f.BinlogBytes = short }, false},
+		{"receives nothing", follow, func(f *nodetest.State) { f.BinlogBytes, f.Receiving = long, false }, false},
+		{"no replica", raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpSeal}, func(f *nodetest.State) { f.BinlogBytes = long }, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.mustOrder(tc.order)
-				b.md.forget()
-				b.md.set(tc.change)
+				b.md.Forget()
+				b.md.Set(tc.change)
 				time.Sleep(5 * time.Second)
-				if got := b.md.did("flush"); got != tc.flushed {
-					t.Errorf("flushed: %t (%s)", got, b.md.effects())
+				if got := b.md.Did("flush"); got != tc.flushed {
+					t.Errorf("flushed: %t (%s)", got, b.md.Effects())
 				}
-				if b.md.effects() != "" && b.md.effects() != "flush" {
-					t.Errorf("did %s", b.md.effects())
+				if b.md.Effects() != "" && b.md.Effects() != "flush" {
+					t.Errorf("did %s", b.md.Effects())
 				}
 			})
 		})
@@ -620,10 +621,10 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 		inBubble(t, func(b *bench) {
 			b.up()
 			b.lead(1)
-			b.md.set(func(f *fakeMysqld) { f.binlog = long })
+			b.md.Set(func(f *nodetest.State) { f.BinlogBytes = long })
 			time.Sleep(5 * time.Second)
-			if b.md.did("flush") {
-				t.Errorf("did %s", b.md.effects())
+			if b.md.Did("flush") {
+				t.Errorf("did %s", b.md.Effects())
 			}
 		})
 	})
@@ -631,12 +632,12 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 		inBubble(t, func(b *bench) {
 			b.up()
 			b.mustOrder(follow)
-			b.md.set(func(f *fakeMysqld) { f.binlog = long; f.hang["flush"] = true })
+			b.md.Set(func(f *nodetest.State) { f.BinlogBytes = long; f.Hang["flush"] = true })
 			time.Sleep(2 * time.Second)
 			began := time.Now()
 			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-			if took := time.Since(began); took > 100*time.Millisecond || !b.md.did("flush-ended") {
-				t.Errorf("the order waited %s; %s", took, b.md.effects())
+			if took := time.Since(began); took > 100*time.Millisecond || !b.md.Did("flush-ended") {
+				t.Errorf("the order waited %s; %s", took, b.md.Effects())
 			}
 		})
 	})
@@ -658,11 +659,11 @@ func TestReplicaDisablesSemiSyncSource(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.mustOrder(tc.order)
-				b.md.forget()
-				b.md.set(func(f *fakeMysqld) { f.k, f.waiting = 1, tc.waiting })
+				b.md.Forget()
+				b.md.Set(func(f *nodetest.State) { f.SemiSync, f.Waiting = true, tc.waiting })
 				time.Sleep(5 * time.Second)
-				if got := b.md.did("ConfigureSource0"); got != tc.off {
-					t.Errorf("switched off: %t (%s)", got, b.md.effects())
+				if got := b.md.Did("ConfigureSource0"); got != tc.off {
+					t.Errorf("switched off: %t (%s)", got, b.md.Effects())
 				}
 			})
 		})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -41,7 +42,7 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 			t.Errorf("%d reports in the second after that", got)
 		}
 		time.Sleep(2 * time.Second)
-		b.md.crash()
+		b.md.Crash()
 		if took := b.within(time.Second, "its end", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown }); took > 5*time.Millisecond {
 			t.Errorf("the end of mysqld was reported after %s", took)
 		}
@@ -62,9 +63,9 @@ func TestIdleTimeIsNotAHang(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.grant.IdleInterval = time.Second })
 		time.Sleep(3 * time.Second)
 		for range 5 {
-			b.md.set(func(f *fakeMysqld) { f.statusDelay = 2 * observer.PollWait })
+			b.md.Set(func(f *nodetest.State) { f.StatusDelay = 2 * observer.PollWait })
 			time.Sleep(2 * time.Second)
-			b.md.set(func(f *fakeMysqld) { f.statusDelay = 0 })
+			b.md.Set(func(f *nodetest.State) { f.StatusDelay = 0 })
 			time.Sleep(3 * time.Second)
 		}
 		reports, _ := b.co.all()
@@ -73,7 +74,7 @@ func TestIdleTimeIsNotAHang(t *testing.T) {
 				t.Fatalf("mysqld answers within %s, but is reported as hung for %s", 2*observer.PollWait, r.HungFor)
 			}
 		}
-		b.md.set(func(f *fakeMysqld) { f.statusDelay = 10 * time.Second })
+		b.md.Set(func(f *nodetest.State) { f.StatusDelay = 10 * time.Second })
 		b.within(time.Second+nodeutil.QueryTimeout+observer.Heartbeat, "that it hangs", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
 	})
 }
@@ -87,18 +88,18 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		last := 10
 		probes := func(load bool) int {
 			before := 0
-			b.md.set(func(f *fakeMysqld) { before = f.probes })
+			b.md.Set(func(f *nodetest.State) { before = f.Probes })
 			for range 100 {
 				time.Sleep(100 * time.Millisecond)
-				b.md.set(func(f *fakeMysqld) {
+				b.md.Set(func(f *nodetest.State) {
 					if load {
 						last++
-						f.executed = f.executed.Union(gtid.MustParse(fmt.Sprintf("%s:%d", otherUUID, last)))
+						f.Executed = f.Executed.Union(gtid.MustParse(fmt.Sprintf("%s:%d", otherUUID, last)))
 					}
 				})
 			}
 			after := 0
-			b.md.set(func(f *fakeMysqld) { after = f.probes })
+			b.md.Set(func(f *nodetest.State) { after = f.Probes })
 			return after - before
 		}
 		if got := probes(true) + probes(true) + probes(true); b.md.SyncTime() == 0 {
@@ -111,7 +112,7 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		if got := probes(true) + probes(true); got < 1 || got > 3 {
 			t.Errorf("%d probes in 20 s under load", got)
 		}
-		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskHung })
+		b.md.Set(func(f *nodetest.State) { f.Fail["ProbeDisk"] = mysqlctl.ErrDiskHung })
 		b.within(3*time.Second, "a disk that hangs", func() bool { return len(b.co.last().Problems) > 0 })
 	})
 }

@@ -12,28 +12,24 @@ import (
 	"ha/raftfsm"
 )
 
-func (f slowShutdown) Stop(ctx context.Context) error {
-	return f.changes(ctx, "Stop", func() error { f.die(); return nil })
-}
-
 // Neither an order nor a later agent starts a mysqld that an operator has stopped.
 func TestStoppedMysqldIsKeptDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: make(chan string)})
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{Server: b.md, by: make(chan string)})
 		b.up()
 		ctx := b.t.Context()
-		b.md.set(func(f *fakeMysqld) { f.fail["Stop"] = errTest })
+		b.md.Set(func(f *nodetest.State) { f.Fail["Stop"] = errTest })
 		if err := b.n.StopMysqld(ctx, "ops"); !errors.Is(err, supervisor.ErrStillRunning) || !b.n.sup.IsUp() {
 			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
-		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Stop"); f.log = nil })
+		b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Stop"); f.Log = nil })
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil || b.md.Alive() {
 			t.Fatalf("%v, alive %v", err, b.md.Alive())
 		}
 		for range 2 {
 			time.Sleep(time.Minute)
-			if a := b.order(raftfsm.Order{Token: tok(1, 1, uint64(time.Now().Unix())), Op: raftfsm.OpStart}); a.OK || b.md.did("Start") {
-				t.Errorf("%+v, %s", a, b.md.effects())
+			if a := b.order(raftfsm.Order{Token: tok(1, 1, uint64(time.Now().Unix())), Op: raftfsm.OpStart}); a.OK || b.md.Did("Start") {
+				t.Errorf("%+v, %s", a, b.md.Effects())
 			}
 			if r := b.co.last(); r.Mysqld != raftfsm.MysqldDown || !problem(r, coded.CodeKeptDown) {
 				t.Errorf("reported %s %+v", r.Mysqld, r.Problems)
@@ -49,7 +45,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		b.md.set(func(f *fakeMysqld) { f.run() })
+		b.md.Set(func(f *nodetest.State) { f.Run() })
 		b.within(10*time.Second, "found", b.n.sup.IsUp)
 		time.Sleep(2 * supervisor.ManualStartEvery)
 		if problem(b.co.last(), coded.CodeKeptDown) {
@@ -61,23 +57,23 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 // A manual start is noticed even if mysqld was already down when stopped. Earlier failed starts do not count.
 func TestStoppedWhileItIsDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: make(chan string)})
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{Server: b.md, by: make(chan string)})
 		b.up()
 		ctx := b.t.Context()
-		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest; f.die() })
+		b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest; f.Die() })
 		time.Sleep(time.Minute)
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil {
 			t.Fatal(err)
 		}
-		b.md.set(func(f *fakeMysqld) { f.run() })
+		b.md.Set(func(f *nodetest.State) { f.Run() })
 		b.within(10*time.Second, "found", b.n.sup.IsUp)
 
-		b.md.set(func(f *fakeMysqld) { f.die() })
+		b.md.Set(func(f *nodetest.State) { f.Die() })
 		time.Sleep(time.Minute)
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil {
 			t.Fatal(err)
 		}
-		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") })
+		b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Start") })
 		if err := b.n.StartMysqld(ctx); err != nil || !b.n.sup.IsUp() {
 			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
@@ -90,7 +86,7 @@ func TestExitRightAfterTheStart(t *testing.T) {
 		b.up()
 		tokens := b.n.tokens
 		b.end()
-		b.md.set(func(f *fakeMysqld) { f.die() })
+		b.md.Set(func(f *nodetest.State) { f.Die() })
 		ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 		defer cancel()
 		starts, startsAtExit := 0, 0
@@ -99,7 +95,7 @@ func TestExitRightAfterTheStart(t *testing.T) {
 			InMaintenance: func() bool { return false }, Trigger: func() {}, OnAdopt: func() {}, OnDead: func() {}, Start: b.md.Start,
 			AfterStart: func() {
 				if starts++; starts == 1 {
-					b.md.set(func(f *fakeMysqld) { f.die() })
+					b.md.Set(func(f *nodetest.State) { f.Die() })
 				}
 			},
 			OnExit: func(bool) { startsAtExit = starts },

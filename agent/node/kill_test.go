@@ -145,19 +145,19 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 	}
 	nothing := func(*bench) {}
 
-	statement := func(f *fakeMysqld) { f.blocked = true }
-	rollback := func(f *fakeMysqld) { f.blocked, f.rollback = true, 30*time.Second }
-	commits := func(f *fakeMysqld) { f.waiting = 1 }
-	frozen := func(f *fakeMysqld) { f.frozen = true }
-	stuck := func(f *fakeMysqld) { f.hang["SealReplica"] = true }
-	refuses := func(f *fakeMysqld) {
-		f.fail["Status"], f.fail["Fence"], f.fail["SealReplica"] = errDropped, errDropped, errDropped
+	statement := func(f *nodetest.State) { f.Blocked = true }
+	rollback := func(f *nodetest.State) { f.Blocked, f.Rollback = true, 30*time.Second }
+	commits := func(f *nodetest.State) { f.Waiting = 1 }
+	frozen := func(f *nodetest.State) { f.Frozen = true }
+	stuck := func(f *nodetest.State) { f.Hang["SealReplica"] = true }
+	refuses := func(f *nodetest.State) {
+		f.Fail["Status"], f.Fail["Fence"], f.Fail["SealReplica"] = errDropped, errDropped, errDropped
 	}
 
 	for _, tc := range []struct {
 		name               string
 		role               func(*bench)
-		change             func(*fakeMysqld)
+		change             func(*nodetest.State)
 		then               func(*bench)
 		alone, maintenance bool
 		want               supervisor.KillReason
@@ -167,12 +167,12 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 		{name: "fence, long rollback", role: primary, change: rollback, then: loseLease, readOnly: true},
 		{name: "fence, commits wait", role: primary, change: commits, then: loseLease, want: supervisor.KillNotFenced},
 		{name: "fence, commits wait behind a rollback", role: primary, change: rollback, want: supervisor.KillNotFenced,
-			then: func(b *bench) { loseLease(b); time.Sleep(2 * testLease); b.md.set(commits) }},
+			then: func(b *bench) { loseLease(b); time.Sleep(2 * testLease); b.md.Set(commits) }},
 		{name: "fence, frozen", role: primary, change: frozen, then: loseLease, want: supervisor.KillNotFenced},
 		{name: "fence, refused", role: primary, change: refuses, then: loseLease, want: supervisor.KillNotFenced},
 		{name: "fence, refused, only host", role: primary, change: refuses, then: loseLease, alone: true},
 		{name: "refused under a lease", role: primary, change: refuses, then: nothing},
-		{name: "replica opened by hand", role: replica, change: func(f *fakeMysqld) { f.superRO, f.hang["Fence"] = false, true }, then: nothing},
+		{name: "replica opened by hand", role: replica, change: func(f *nodetest.State) { f.ReadOnly, f.Hang["Fence"] = false, true }, then: nothing},
 		{name: "seal of a primary, long statement", role: primary, change: statement, then: sealFormer, readOnly: true},
 		{name: "seal of a primary, long rollback", role: primary, change: rollback, then: sealFormer, want: supervisor.KillNotFenced},
 		{name: "seal of a primary, long rollback, succeeded", role: primary, change: rollback, then: succeeded, readOnly: true},
@@ -184,7 +184,7 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 		{name: "deposed, commits wait", role: primary, change: commits, then: depose, want: supervisor.KillNotFenced},
 		{name: "seal of an acker, stuck", role: replica, change: stuck, then: seal, want: supervisor.KillNotSealed},
 		{name: "seal of an acker, slow", role: replica, change: stuck, then: func(b *bench) {
-			time.AfterFunc(3*time.Second, func() { b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false }) })
+			time.AfterFunc(3*time.Second, func() { b.md.Set(func(f *nodetest.State) { f.Hang["SealReplica"] = false }) })
 			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
 		}},
 		{name: "seal of an acker, stuck, succeeded", role: replica, change: stuck, then: succeeded},
@@ -192,7 +192,7 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 		{name: "seal of an acker, refused", role: replica, change: refuses, then: seal, want: supervisor.KillNotSealed},
 		{name: "seal of another replica, frozen", role: replica, change: frozen, then: sealFormer},
 		{name: "seal under maintenance", role: replica, change: frozen, then: seal, maintenance: true},
-		{name: "core dump", role: primary, change: func(f *fakeMysqld) { f.dumping, f.frozen = true, true }, then: sealFormer, want: supervisor.KillCrashed},
+		{name: "core dump", role: primary, change: func(f *nodetest.State) { f.DumpingCore, f.Frozen = true, true }, then: sealFormer, want: supervisor.KillCrashed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -204,18 +204,18 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 				tc.role(b)
 				time.Sleep(time.Second)
 				maintained.Store(tc.maintenance, nil)
-				b.md.set(tc.change)
+				b.md.Set(tc.change)
 				tc.then(b)
 				time.Sleep(time.Minute)
 				got := events.String()
-				if tc.want == "" && (got != "" || b.md.did("Kill")) {
-					t.Errorf("killed: %s; did %s", got, b.md.effects())
+				if tc.want == "" && (got != "" || b.md.Did("Kill")) {
+					t.Errorf("killed: %s; did %s", got, b.md.Effects())
 				}
-				if tc.want != "" && (!strings.HasPrefix(got, fmt.Sprintf("mysqld was killed (%s)", tc.want)) || strings.Contains(got, "\n") || !b.md.did("Kill")) {
-					t.Errorf("events %q, want one for %s; did %s", got, tc.want, b.md.effects())
+				if tc.want != "" && (!strings.HasPrefix(got, fmt.Sprintf("mysqld was killed (%s)", tc.want)) || strings.Contains(got, "\n") || !b.md.Did("Kill")) {
+					t.Errorf("events %q, want one for %s; did %s", got, tc.want, b.md.Effects())
 				}
 				if tc.readOnly && b.open() {
-					t.Errorf("still writable: %s", b.md.effects())
+					t.Errorf("still writable: %s", b.md.Effects())
 				}
 			})
 		})
@@ -226,7 +226,7 @@ func TestLeaseReturnsDuringARollback(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.blocked, f.rollback = true, time.Minute })
+		b.md.Set(func(f *nodetest.State) { f.Blocked, f.Rollback = true, time.Minute })
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		time.Sleep(2 * testLease)
 		if got := b.hooked(); got != "open closed" {
@@ -238,8 +238,8 @@ func TestLeaseReturnsDuringARollback(t *testing.T) {
 			t.Errorf("with a new lease: writes are held up: %t; hooks: %s", queued, b.hooked())
 		}
 		time.Sleep(2 * time.Minute)
-		if !b.open() || b.md.did("Kill") {
-			t.Errorf("after the rollback: did %s", b.md.effects())
+		if !b.open() || b.md.Did("Kill") {
+			t.Errorf("after the rollback: did %s", b.md.Effects())
 		}
 	})
 }
@@ -248,10 +248,10 @@ func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.InMaintenance = func() bool { return true }
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.superRO = false })
+		b.md.Set(func(f *nodetest.State) { f.ReadOnly = false })
 		time.Sleep(time.Minute)
 		if !b.open() {
-			t.Errorf("did %s", b.md.effects())
+			t.Errorf("did %s", b.md.Effects())
 		}
 	})
 }
@@ -266,12 +266,12 @@ func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 		maintained.Store(true)
 		time.Sleep(10 * time.Second)
 		if b.open() {
-			t.Fatalf("still writable: did %s", b.md.effects())
+			t.Fatalf("still writable: did %s", b.md.Effects())
 		}
-		b.md.set(func(f *fakeMysqld) { f.superRO = false })
+		b.md.Set(func(f *nodetest.State) { f.ReadOnly = false })
 		time.Sleep(time.Minute)
 		if !b.open() {
-			t.Errorf("the operator's change was undone: did %s", b.md.effects())
+			t.Errorf("the operator's change was undone: did %s", b.md.Effects())
 		}
 	})
 }
@@ -279,20 +279,20 @@ func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 func TestOnlyHostShutsDownCleanly(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld, b.cfg.Alone = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: by}), func() bool { return true }
+		b.cfg.Mysqld, b.cfg.Alone = nodetest.Parts(slowShutdown{Server: b.md, by: by}), func() bool { return true }
 		b.up()
 		b.lead(1)
 		by <- "SHUTDOWN by root"
-		b.md.set(func(f *fakeMysqld) { f.frozen = true })
+		b.md.Set(func(f *nodetest.State) { f.Frozen = true })
 		time.Sleep(time.Minute)
-		if b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}); b.md.did("Kill") {
-			t.Errorf("did %s", b.md.effects())
+		if b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}); b.md.Did("Kill") {
+			t.Errorf("did %s", b.md.Effects())
 		}
 	})
 }
 
 // abandoning is a fake in which a statement of the agent is stuck.
-type abandoning struct{ *fakeMysqld }
+type abandoning struct{ *nodetest.Server }
 
 func (abandoning) HasAbandoned() bool { return true }
 
@@ -303,13 +303,13 @@ func TestDeadlockedReplicaIsKilled(t *testing.T) {
 		b.cfg.Mysqld, b.cfg.Record = nodetest.Parts(abandoning{b.md}), events.record
 		b.up()
 		time.Sleep(10 * time.Minute)
-		b.md.set(func(f *fakeMysqld) { f.frozen = true })
-		if took := b.within(2*observer.DeadlockedAfter, "killed", func() bool { return b.md.did("Kill") }); took < observer.DeadlockedAfter-time.Second {
+		b.md.Set(func(f *nodetest.State) { f.Frozen = true })
+		if took := b.within(2*observer.DeadlockedAfter, "killed", func() bool { return b.md.Did("Kill") }); took < observer.DeadlockedAfter-time.Second {
 			t.Errorf("killed after %s", took)
 		}
 		time.Sleep(10 * time.Second)
 		if !strings.Contains(events.String(), "(hung)") || !b.n.sup.IsUp() {
-			t.Errorf("events %q; did %s", events.String(), b.md.effects())
+			t.Errorf("events %q; did %s", events.String(), b.md.Effects())
 		}
 	})
 }
@@ -322,7 +322,7 @@ func TestKillIsRecordedLater(t *testing.T) {
 		b.up()
 		b.lead(1)
 		b.co.set(func(c *coordinator) { c.err = errTest })
-		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 1 })
 		time.Sleep(10 * time.Minute)
 		b.end()
 		events.away = false
@@ -354,9 +354,9 @@ func TestRefusalIsNotAHang(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
-				b.md.set(func(f *fakeMysqld) { f.hang["Status"] = tc.after })
+				b.md.Set(func(f *nodetest.State) { f.Hang["Status"] = tc.after })
 				time.Sleep(3 * time.Second)
-				b.md.set(func(f *fakeMysqld) { f.fail["Status"], f.fail["Adopt"] = tc.err, tc.err })
+				b.md.Set(func(f *nodetest.State) { f.Fail["Status"], f.Fail["Adopt"] = tc.err, tc.err })
 				if tc.restart {
 					b.end()
 					b.begin()
@@ -364,9 +364,9 @@ func TestRefusalIsNotAHang(t *testing.T) {
 				time.Sleep(time.Minute)
 				r := b.co.last()
 				if r.Mysqld != tc.want || problem(r, coded.CodeAgentRefused) == tc.after || !b.open() {
-					t.Errorf("reported %s %+v; did %s", r.Mysqld, r.Problems, b.md.effects())
+					t.Errorf("reported %s %+v; did %s", r.Mysqld, r.Problems, b.md.Effects())
 				}
-				b.md.set(func(f *fakeMysqld) { clear(f.fail); clear(f.hang) })
+				b.md.Set(func(f *nodetest.State) { clear(f.Fail); clear(f.Hang) })
 				b.within(5*time.Second, "well again", func() bool {
 					r := b.co.last()
 					return r.Mysqld == raftfsm.MysqldRunning && len(r.Problems) == 0

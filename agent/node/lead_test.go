@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -91,7 +92,7 @@ func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 		b.within(testLease+time.Second, "led away at the end of the lease", func() bool { return l.all(b) == "here1 away" })
 		b.co.set(func(c *coordinator) { c.err = nil })
 		b.within(5*time.Second, "it has a lease again", func() bool { return b.n.lease.Held() == 1 })
-		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) // read-only, and then it does not go on
+		b.md.Set(func(f *nodetest.State) { f.Hang["SealReplica"] = true }) // read-only, and then it does not go on
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
 		if a.Code != coded.CodeBlocked || !b.open() || l.all(b) != "here1 away here1" {
 			t.Errorf("%+v, open %v, %s", a, b.open(), l.all(b))
@@ -147,7 +148,7 @@ func TestLeadWhenMysqldDies(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l routing
 		l.on(b)
-		l.ready = func(context.Context) error { b.md.crash(); return errTest }
+		l.ready = func(context.Context) error { b.md.Crash(); return errTest }
 		b.up()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})

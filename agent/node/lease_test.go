@@ -10,6 +10,7 @@ import (
 
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/raftfsm"
 )
@@ -21,20 +22,20 @@ func TestFenceAtTheEndOfTheLease(t *testing.T) {
 		b.lead(1)
 		time.Sleep(20 * time.Second) // it is renewed
 		if !b.open() || b.hooked() != "open" {
-			t.Fatalf("closed under a lease: %s, %s", b.md.effects(), b.hooked())
+			t.Fatalf("closed under a lease: %s, %s", b.md.Effects(), b.hooked())
 		}
 		b.co.set(func(c *coordinator) { c.err = errTest })
-		b.md.forget()
+		b.md.Forget()
 		took := b.within(6*time.Second, "fenced", func() bool { return !b.open() })
 		if took < testLease-2*observer.Heartbeat || took > testLease+fence.Timeout {
 			t.Errorf("fenced after %s", took)
 		}
-		b.within(time.Second, "clients cut", func() bool { return b.md.did("KillClients") })
-		if b.md.did("Kill") || b.hooked() != "open closed" {
-			t.Errorf("%s, %s", b.md.effects(), b.hooked())
+		b.within(time.Second, "clients cut", func() bool { return b.md.Did("KillClients") })
+		if b.md.Did("Kill") || b.hooked() != "open closed" {
+			t.Errorf("%s, %s", b.md.Effects(), b.hooked())
 		}
 		time.Sleep(time.Minute)
-		if got := b.md.effects(); strings.Count(got, "Fence") != 1 {
+		if got := b.md.Effects(); strings.Count(got, "Fence") != 1 {
 			t.Errorf("fenced over and over: %s", got)
 		}
 	})
@@ -43,16 +44,16 @@ func TestFenceAtTheEndOfTheLease(t *testing.T) {
 // A commit that waits holds up the SET: SIGKILL after half a second, and a
 // former primary is not started again.
 func TestFenceKillsWhenCommitsWait(t *testing.T) {
-	for name, change := range map[string]func(*fakeMysqld){
-		"waiting commits": func(f *fakeMysqld) { f.waiting = 1 },
-		"frozen":          func(f *fakeMysqld) { f.frozen = true },
+	for name, change := range map[string]func(*nodetest.State){
+		"waiting commits": func(f *nodetest.State) { f.Waiting = 1 },
+		"frozen":          func(f *nodetest.State) { f.Frozen = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
 				b.co.set(func(c *coordinator) { c.err = errTest })
-				b.md.set(change)
+				b.md.Set(change)
 				took := b.within(7*time.Second, "killed", func() bool { return !b.md.Alive() })
 				if took > testLease+fence.Timeout+200*time.Millisecond {
 					t.Errorf("killed after %s", took)
@@ -116,7 +117,7 @@ func TestFenceOfAServerOpenedByHand(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		time.Sleep(time.Second)
-		b.md.set(func(f *fakeMysqld) { f.superRO = false })
+		b.md.Set(func(f *nodetest.State) { f.ReadOnly = false })
 		b.within(time.Second, "fenced", func() bool { return !b.open() })
 	})
 }
@@ -129,7 +130,7 @@ func TestStartUp(t *testing.T) {
 	valid := fmt.Sprintf(`{"boot":%q,"epoch":1,"deadline":%d}`, boot, time.Hour+4*time.Second)
 	for name, tc := range map[string]struct {
 		lease  string
-		change func(*fakeMysqld)
+		change func(*nodetest.State)
 		primed bool // role primary is stored
 		want   string
 	}{
@@ -139,16 +140,16 @@ func TestStartUp(t *testing.T) {
 		"another boot":            {lease: strings.ReplaceAll(valid, boot, "x"), primed: true, want: "KillOwnSessions Fence KillClients"},
 		"over":                    {lease: strings.ReplaceAll(valid, "3604", "3599"), primed: true, want: "KillOwnSessions Fence KillClients"},
 		"garbage":                 {lease: "{", primed: true, want: "KillOwnSessions Fence KillClients"},
-		"commits wait":            {primed: true, change: func(f *fakeMysqld) { f.waiting = 1 }, want: "KillOwnSessions Fence-ended Kill"},
-		"frozen":                  {primed: true, change: func(f *fakeMysqld) { f.frozen = true }, want: "Fence-ended Kill"},
-		"read-only already":       {primed: true, change: func(f *fakeMysqld) { f.superRO = true }, want: "KillOwnSessions"},
-		"replica that is hanging": {change: func(f *fakeMysqld) { f.superRO, f.hang["Adopt"] = true, true }, want: ""},
+		"commits wait":            {primed: true, change: func(f *nodetest.State) { f.Waiting = 1 }, want: "KillOwnSessions Fence-ended Kill"},
+		"frozen":                  {primed: true, change: func(f *nodetest.State) { f.Frozen = true }, want: "Fence-ended Kill"},
+		"read-only already":       {primed: true, change: func(f *nodetest.State) { f.ReadOnly = true }, want: "KillOwnSessions"},
+		"replica that is hanging": {change: func(f *nodetest.State) { f.ReadOnly, f.Hang["Adopt"] = true, true }, want: ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
-				b.md.set(func(f *fakeMysqld) {
-					f.run()
-					f.superRO = false
+				b.md.Set(func(f *nodetest.State) {
+					f.Run()
+					f.ReadOnly = false
 					if tc.change != nil {
 						tc.change(f)
 					}
@@ -166,7 +167,7 @@ func TestStartUp(t *testing.T) {
 				}
 				b.begin()
 				b.within(8*time.Second, "taken over", func() bool { return b.n.exec.running() != nil })
-				if got := b.md.effects(); got != tc.want {
+				if got := b.md.Effects(); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
 				if name == "valid lease" {
@@ -189,13 +190,13 @@ func TestRestartDoesHousekeeping(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(1, 5, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		b.lead(1)
 		b.end()
-		if b.md.did("ResetReplica") {
+		if b.md.Did("ResetReplica") {
 			t.Fatal("it had the time to")
 		}
-		b.md.forget()
+		b.md.Forget()
 		b.begin()
 		b.within(2*time.Second, "the channel and the flag are gone", func() bool {
-			return b.md.did("ResetReplica") && b.md.did("SetReplicaAck-false")
+			return b.md.Did("ResetReplica") && b.md.Did("SetReplicaAck-false")
 		})
 	})
 }
@@ -208,11 +209,11 @@ func TestRestartKeepsTheLease(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		b.end()
 		time.Sleep(3 * time.Second)
-		b.md.forget()
+		b.md.Forget()
 		b.begin()
 		time.Sleep(10 * time.Second)
-		if !b.open() || b.md.did("Fence") {
-			t.Errorf("clients noticed: %s", b.md.effects())
+		if !b.open() || b.md.Did("Fence") {
+			t.Errorf("clients noticed: %s", b.md.Effects())
 		}
 		if s := b.n.tokens.Now(); s.Role != lease.RolePrimary || s.PrimaryEpoch != 1 {
 			t.Errorf("stored %+v", s)
@@ -228,17 +229,17 @@ func TestFrozenPrimaryIsFoundUnderItsLease(t *testing.T) {
 		time.Sleep(time.Second)
 		b.end()
 		b.co.set(func(c *coordinator) { c.grant.Lease = time.Minute })
-		b.md.set(func(f *fakeMysqld) { f.frozen = true })
+		b.md.Set(func(f *nodetest.State) { f.Frozen = true })
 		b.clock.jump.Store(-int64(2 * testLease)) // the lease outlasts the poll of mysqld
 		b.begin()
 		b.within(20*time.Second, "reported", func() bool {
 			r := b.co.last()
 			return r.Mysqld == raftfsm.MysqldHung && r.HungFor > 3*time.Second
 		})
-		if b.md.did("Kill") {
+		if b.md.Did("Kill") {
 			t.Error("killed under its lease")
 		}
-		b.md.set(func(f *fakeMysqld) { f.frozen = false })
+		b.md.Set(func(f *nodetest.State) { f.Frozen = false })
 		b.within(10*time.Second, "well", func() bool { return b.co.last().Mysqld == raftfsm.MysqldRunning })
 		if !b.open() {
 			t.Error("closed")

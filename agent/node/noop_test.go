@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -15,7 +16,7 @@ func TestExamine(t *testing.T) {
 	void, row, late := gtid.MustParse(ownUUID+":5"), gtid.MustParse(ownUUID+":6"), gtid.MustParse(ownUUID+":7")
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.noOps = void.Union(late) })
+		b.md.Set(func(f *nodetest.State) { f.NoOpSet = void.Union(late) })
 		step := uint64(0)
 		examine := func(set gtid.Set) raftfsm.Order {
 			step++
@@ -33,7 +34,7 @@ func TestExamine(t *testing.T) {
 		reported("two were", void.Union(row), void)
 
 		// A cancelled order reports nothing about unread transactions.
-		b.md.set(func(f *fakeMysqld) { f.hang["Void"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Hang["NoOps"] = true })
 		old := make(chan raftfsm.Answer)
 		go func() { old <- b.order(examine(late)) }()
 		time.Sleep(time.Second)
@@ -69,9 +70,9 @@ func TestSealReportsNoOpTransactions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
-				b.md.set(func(f *fakeMysqld) {
-					f.executed = f.executed.Union(void).Union(others)
-					f.noOps, f.hang["Void"] = void.Union(others), c.hang
+				b.md.Set(func(f *nodetest.State) {
+					f.Executed = f.Executed.Union(void).Union(others)
+					f.NoOpSet, f.Hang["NoOps"] = void.Union(others), c.hang
 				})
 				c.order.Token, c.order.Op = tok(1, 11, 1), raftfsm.OpSeal
 				began := time.Now()
@@ -95,14 +96,14 @@ func TestFillGaps(t *testing.T) {
 			t.Error("a replica filled it")
 		}
 		b.lead(2)
-		b.md.forget()
+		b.md.Forget()
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpInjectEmpty, Await: gap})
-		if got := b.md.effects(); got != "fillGaps "+gap.String() {
+		if got := b.md.Effects(); got != "fillGaps "+gap.String() {
 			t.Errorf("did %s", got)
 		}
-		b.md.forget()
-		b.md.set(func(f *fakeMysqld) { f.superRO = true })
-		if a := b.order(raftfsm.Order{Token: tok(2, 20, 3), Op: raftfsm.OpInjectEmpty, Await: gtid.MustParse(otherUUID + ":600")}); a.OK || b.md.did("fillGaps "+otherUUID+":600") {
+		b.md.Forget()
+		b.md.Set(func(f *nodetest.State) { f.ReadOnly = true })
+		if a := b.order(raftfsm.Order{Token: tok(2, 20, 3), Op: raftfsm.OpInjectEmpty, Await: gtid.MustParse(otherUUID + ":600")}); a.OK || b.md.Did("fillGaps "+otherUUID+":600") {
 			t.Errorf("it is read-only: %+v", a)
 		}
 	})

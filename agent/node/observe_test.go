@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/raftfsm"
 )
@@ -14,12 +15,12 @@ func TestWaitingIsCountedFromTheLastAck(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.waiting, f.waitFor = 1, time.Minute })
+		b.md.Set(func(f *nodetest.State) { f.Waiting, f.WaitingFor = 1, time.Minute })
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Waiting != 1 || r.WaitingFor > 1200*time.Millisecond || r.WaitingFor < 500*time.Millisecond {
 			t.Errorf("after a second: %d wait for %s", r.Waiting, r.WaitingFor)
 		}
-		b.md.set(func(f *fakeMysqld) { f.yes++ })
+		b.md.Set(func(f *nodetest.State) { f.YesTx++ })
 		time.Sleep(500 * time.Millisecond)
 		if r := b.co.last(); r.WaitingFor > 600*time.Millisecond {
 			t.Errorf("after an ack: %s", r.WaitingFor)
@@ -35,14 +36,14 @@ func TestWaitingIsCountedFromTheLastAck(t *testing.T) {
 func TestUnackedCommitsAreReported(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.no = 7 })
+		b.md.Set(func(f *nodetest.State) { f.NoTx = 7 })
 		time.Sleep(time.Second)
 		b.lead(1)
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 0 {
 			t.Errorf("%d from before", r.Unacked)
 		}
-		b.md.set(func(f *fakeMysqld) { f.no += 2 })
+		b.md.Set(func(f *nodetest.State) { f.NoTx += 2 })
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 2 {
 			t.Errorf("Unacked = %d, want 2", r.Unacked)
@@ -53,14 +54,14 @@ func TestUnackedCommitsAreReported(t *testing.T) {
 			t.Errorf("Unacked = %d after semi-sync was configured again", r.Unacked)
 		}
 		// One that was being committed meanwhile: the barrier holds for it.
-		b.md.set(func(f *fakeMysqld) { f.no++ })
+		b.md.Set(func(f *nodetest.State) { f.NoTx++ })
 		time.Sleep(time.Second)
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 2), Op: raftfsm.OpBarrier})
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 0 {
 			t.Errorf("%d from before the barrier", r.Unacked)
 		}
-		b.md.set(func(f *fakeMysqld) { f.no++ })
+		b.md.Set(func(f *nodetest.State) { f.NoTx++ })
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 1 {
 			t.Errorf("Unacked = %d after the barrier, want 1", r.Unacked)
@@ -72,7 +73,7 @@ func TestUnackedCommitsAreReported(t *testing.T) {
 func TestDisabledEvents(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.events = 2 })
+		b.md.Set(func(f *nodetest.State) { f.EventsOff = 2 })
 		time.Sleep(observer.RefreshEvery + time.Second)
 		if r := b.co.last(); r.DisabledEvents != 0 {
 			t.Errorf("a replica reports %d events", r.DisabledEvents)
@@ -84,8 +85,8 @@ func TestDisabledEvents(t *testing.T) {
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpEvents})
 		time.Sleep(time.Second)
-		if r := b.co.last(); r.DisabledEvents != 0 || !b.md.did("enableEvents") {
-			t.Errorf("%d events sleep still: %s", r.DisabledEvents, b.md.effects())
+		if r := b.co.last(); r.DisabledEvents != 0 || !b.md.Did("enableEvents") {
+			t.Errorf("%d events sleep still: %s", r.DisabledEvents, b.md.Effects())
 		}
 	})
 }
@@ -93,7 +94,7 @@ func TestDisabledEvents(t *testing.T) {
 // No report is sent before the first poll: it would wrongly show that commits wait for no replica.
 func TestNoReportBeforeFirstPoll(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.statusDelay = 10 * observer.PollWait })
+		b.md.Set(func(f *nodetest.State) { f.StatusDelay = 10 * observer.PollWait })
 		b.up()
 		time.Sleep(3 * nodeutil.QueryTimeout)
 		b.co.set(func(c *coordinator) {
@@ -113,7 +114,7 @@ func TestNoReportBeforeFirstPoll(t *testing.T) {
 func TestNoSlowPollWhileClientsWait(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.events = 2 })
+		b.md.Set(func(f *nodetest.State) { f.EventsOff = 2 })
 		b.lead(1)
 		b.n.Trigger()
 		time.Sleep(clientsWaitFor / 2)

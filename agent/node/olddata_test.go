@@ -16,7 +16,7 @@ import (
 func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 	lay := func(b *bench, files ...string) {
 		for _, name := range files {
-			path := filepath.Join(b.md.dir, name)
+			path := filepath.Join(b.md.Dir, name)
 			err := os.MkdirAll(filepath.Dir(path), 0o750)
 			if err == nil {
 				err = os.WriteFile(path, []byte("they differ"), 0o600)
@@ -55,12 +55,12 @@ func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 					t.Helper()
 					time.Sleep(time.Minute)
 					if r := b.n.Report(); why == "" && (len(b.leftovers()) > 0 || r.OldWhy != "") ||
-						why != "" && (len(b.leftovers()) != 1 || !strings.Contains(r.OldWhy, why) || !strings.Contains(r.OldWhy, "rm -r "+b.md.dir+".old")) {
+						why != "" && (len(b.leftovers()) != 1 || !strings.Contains(r.OldWhy, why) || !strings.Contains(r.OldWhy, "rm -r "+b.md.Dir+".old")) {
 						t.Errorf("%v, %q; want %q", b.leftovers(), r.OldWhy, why)
 					}
 				}
 				kept(tc.why)
-				if rebuild.AwaitsComparison(b.md.dir) != tc.compared {
+				if rebuild.AwaitsComparison(b.md.Dir) != tc.compared {
 					t.Errorf("waits for a comparison: %v", !tc.compared)
 				}
 				if tc.why == "" {

@@ -20,7 +20,7 @@ func TestReader(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.grant.Reader = testLease })
 		b.within(time.Second, "a call to hold the address again", func() bool { return b.hooked() == "true false true" })
 		b.co.set(func(c *coordinator) { c.grant.Reader = 0; c.err = errTest })
-		b.md.crash()
+		b.md.Crash()
 		b.within(50*time.Millisecond, "dropped with mysqld", func() bool { return b.hooked() == "true false true false" })
 	})
 }

@@ -54,14 +54,14 @@ func (b *bench) ended(lease uint64) raftfsm.RebuildReport {
 }
 
 func (b *bench) data() string {
-	content, _ := os.ReadFile(filepath.Join(b.md.dir, "ibdata1"))
+	content, _ := os.ReadFile(filepath.Join(b.md.Dir, "ibdata1"))
 	return string(content)
 }
 
 func (b *bench) oldData() {
 	b.t.Helper()
 	for _, name := range []string{"ibdata1", "mysql.ibd"} {
-		if err := os.WriteFile(filepath.Join(b.md.dir, name), []byte("old"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(b.md.Dir, name), []byte("old"), 0o600); err != nil {
 			b.t.Fatal(err)
 		}
 	}
@@ -69,7 +69,7 @@ func (b *bench) oldData() {
 
 func (b *bench) leftovers() []string {
 	b.t.Helper()
-	found, err := filepath.Glob(b.md.dir + ".*")
+	found, err := filepath.Glob(b.md.Dir + ".*")
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestFailedSwapEndsTheRebuild(t *testing.T) {
 			return r != nil && r.Phase == raftfsm.CopyReady
 		})
 		// As on a full disk, the position of the old data cannot be recorded.
-		if err := os.Mkdir(filepath.Join(b.md.dir, "ha.replaced"), 0o700); err != nil {
+		if err := os.Mkdir(filepath.Join(b.md.Dir, "ha.replaced"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if a := b.order(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: 19}); a.Code != coded.CodeFailed {
@@ -110,22 +110,22 @@ func TestFailedSwapEndsTheRebuild(t *testing.T) {
 func TestRebuild(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.AwaitArchived = func(_ context.Context, set gtid.Set) {
-			if !b.md.did("SealReplica") || b.md.did("StopFast") || !set.Equal(b.md.position().All()) {
-				t.Errorf("the archive is waited for, to have %s, after %s", set, b.md.effects())
+			if !b.md.Did("SealReplica") || b.md.Did("StopFast") || !set.Equal(b.md.CurrentPosition().All()) {
+				t.Errorf("the archive is waited for, to have %s, after %s", set, b.md.Effects())
 			}
-			b.md.set(func(f *fakeMysqld) { f.log = append(f.log, "archived") })
+			b.md.Set(func(f *nodetest.State) { f.Log = append(f.Log, "archived") })
 		}
 		b.oldData()
 		b.up()
-		b.md.set(func(f *fakeMysqld) {
-			f.clone = func(ctx context.Context, dir string) error {
+		b.md.Set(func(f *nodetest.State) {
+			f.OnClone = func(ctx context.Context, dir string) error {
 				if !wait.Sleep(ctx, 10*time.Second) {
 					return ctx.Err()
 				}
-				return cloneFiles(dir)
+				return nodetest.CloneFiles(dir)
 			}
 		})
-		b.md.forget()
+		b.md.Forget()
 		began := time.Now()
 		b.mustOrder(rebuildOrder(1, 19))
 		if time.Since(began) > time.Second {
@@ -139,7 +139,7 @@ func TestRebuild(t *testing.T) {
 		if r := b.ended(19); !r.Done || r.Err != "" {
 			t.Fatalf("%+v", r)
 		}
-		if got := b.md.effects(); got != "Clone SealReplica archived StopFast Start DiscardReceived" {
+		if got := b.md.Effects(); got != "Clone SealReplica archived StopFast Start DiscardReceived" {
 			t.Errorf("did %s", got)
 		}
 		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.sup.IsUp() || b.n.tokens.Now().Role != lease.RoleNone {
@@ -149,7 +149,7 @@ func TestRebuild(t *testing.T) {
 		o.Token = b.next()
 		b.mustOrder(o)
 		time.Sleep(time.Minute)
-		if strings.Count(b.md.effects(), "Clone") != 1 {
+		if strings.Count(b.md.Effects(), "Clone") != 1 {
 			t.Error("copied twice")
 		}
 	})
@@ -161,13 +161,13 @@ func TestRebuildWaitsForItsAccount(t *testing.T) {
 		inBubble(t, func(b *bench) {
 			b.oldData()
 			b.up()
-			b.md.set(func(f *fakeMysqld) {
-				f.clone = func(_ context.Context, dir string) error {
+			b.md.Set(func(f *nodetest.State) {
+				f.OnClone = func(_ context.Context, dir string) error {
 					if refusals--; refusals >= 0 {
 						_ = os.MkdirAll(dir, 0o750)
 						return fmt.Errorf("test: %w", mysqlctl.ErrDenied)
 					}
-					return cloneFiles(dir)
+					return nodetest.CloneFiles(dir)
 				}
 			})
 			began := time.Now()
@@ -184,30 +184,30 @@ func TestRebuildWaitsForItsAccount(t *testing.T) {
 func TestAbandonedCopyKills(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.Mysqld = nodetest.Parts(struct {
-			*fakeMysqld
+			*nodetest.Server
 			_ func()
-		}{fakeMysqld: b.md})
+		}{Server: b.md})
 		b.oldData()
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.fail["Clone"] = mysqlctl.ErrAbandoned })
+		b.md.Set(func(f *nodetest.State) { f.Fail["Clone"] = mysqlctl.ErrAbandoned })
 		b.mustOrder(rebuildOrder(1, 19))
-		if r := b.ended(19); r.Err == "" || !b.md.did("Kill") || b.data() != "old" {
-			t.Errorf("%+v, %s, data %q", r, b.md.effects(), b.data())
+		if r := b.ended(19); r.Err == "" || !b.md.Did("Kill") || b.data() != "old" {
+			t.Errorf("%+v, %s, data %q", r, b.md.Effects(), b.data())
 		}
 	})
 }
 
 // A failed copy leaves the data unchanged, and no leftovers.
 func TestRebuildFails(t *testing.T) {
-	for name, change := range map[string]func(*fakeMysqld){
-		"clone fails": func(f *fakeMysqld) { f.fail["Clone"] = errTest },
-		"incomplete": func(f *fakeMysqld) {
-			f.clone = func(_ context.Context, dir string) error { return os.MkdirAll(dir, 0o750) }
+	for name, change := range map[string]func(*bench, *nodetest.State){
+		"clone fails": func(_ *bench, f *nodetest.State) { f.Fail["Clone"] = errTest },
+		"incomplete": func(_ *bench, f *nodetest.State) {
+			f.OnClone = func(_ context.Context, dir string) error { return os.MkdirAll(dir, 0o750) }
 		},
-		"mysqld dies": func(f *fakeMysqld) {
-			f.clone = func(ctx context.Context, dir string) error {
+		"mysqld dies": func(b *bench, f *nodetest.State) {
+			f.OnClone = func(ctx context.Context, dir string) error {
 				_ = os.MkdirAll(dir, 0o750)
-				f.crash()
+				b.md.Crash()
 				return errTest
 			}
 		},
@@ -216,7 +216,7 @@ func TestRebuildFails(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
 				b.up()
-				b.md.set(change)
+				b.md.Set(func(f *nodetest.State) { change(b, f) })
 				b.mustOrder(rebuildOrder(1, 19))
 				if r := b.ended(19); r.Err == "" || r.Done {
 					t.Errorf("%+v", r)
@@ -236,15 +236,15 @@ func TestRebuildUnderAnotherLease(t *testing.T) {
 		b.oldData()
 		b.up()
 		var first = true
-		b.md.set(func(f *fakeMysqld) {
-			f.clone = func(ctx context.Context, dir string) error {
+		b.md.Set(func(f *nodetest.State) {
+			f.OnClone = func(ctx context.Context, dir string) error {
 				if first {
 					first = false
 					_ = os.MkdirAll(dir, 0o750)
 					<-ctx.Done()
 					return ctx.Err()
 				}
-				return cloneFiles(dir)
+				return nodetest.CloneFiles(dir)
 			}
 		})
 		b.mustOrder(rebuildOrder(1, 19))
@@ -264,8 +264,8 @@ func TestRebuildEndsWithTheAgent(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()
-		b.md.set(func(f *fakeMysqld) {
-			f.clone = func(ctx context.Context, dir string) error {
+		b.md.Set(func(f *nodetest.State) {
+			f.OnClone = func(ctx context.Context, dir string) error {
 				_ = os.MkdirAll(dir, 0o750)
 				<-ctx.Done()
 				return ctx.Err()
@@ -274,7 +274,7 @@ func TestRebuildEndsWithTheAgent(t *testing.T) {
 		b.mustOrder(rebuildOrder(1, 19))
 		time.Sleep(time.Second)
 		b.end()
-		b.md.crash()
+		b.md.Crash()
 		b.begin()
 		b.within(10*time.Second, "up", b.n.sup.IsUp)
 		if b.data() != "old" || len(b.leftovers()) != 0 || b.n.Report().Rebuild != nil {
@@ -298,7 +298,7 @@ func TestRebuildRefused(t *testing.T) {
 		if a := b.order(raftfsm.Order{Token: tok(3, 30, 2), Op: raftfsm.OpRebuild, Source: source("n2")}); a.OK {
 			t.Errorf("without a lease: %+v", a)
 		}
-		if b.md.did("Clone") || b.data() != "old" {
+		if b.md.Did("Clone") || b.data() != "old" {
 			t.Error("copied")
 		}
 	})
@@ -315,12 +315,12 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 			b.lead(1)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 15, 1), Op: raftfsm.OpSeal, Former: true})
 			time.Sleep(time.Second) // a poll in progress has still found it writable
-			b.md.set(func(f *fakeMysqld) {
-				f.clone = func(ctx context.Context, dir string) error {
+			b.md.Set(func(f *nodetest.State) {
+				f.OnClone = func(ctx context.Context, dir string) error {
 					if !wait.Sleep(ctx, 10*time.Second) {
 						return ctx.Err()
 					}
-					return cloneFiles(dir)
+					return nodetest.CloneFiles(dir)
 				}
 			})
 			b.mustOrder(rebuildOrder(1, 19))
@@ -341,17 +341,17 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 func TestRebuildOfBrokenData(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
-		scratch := newFake(t)
+		scratch := nodetest.New(t)
 		var at string
 		b.cfg.Scratch = func(dir string) *mysqld.Server {
 			at = dir
 			return nodetest.Parts(scratch)
 		}
-		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
-		scratch.set(func(f *fakeMysqld) {
-			f.clone = func(_ context.Context, dir string) error {
-				b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") }) // the copy is sound
-				return cloneFiles(dir)
+		b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest })
+		scratch.Set(func(f *nodetest.State) {
+			f.OnClone = func(_ context.Context, dir string) error {
+				b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Start") }) // the copy is sound
+				return nodetest.CloneFiles(dir)
 			}
 		})
 		b.begin()
@@ -360,7 +360,7 @@ func TestRebuildOfBrokenData(t *testing.T) {
 		if r := b.ended(19); !r.Done {
 			t.Errorf("%+v", r)
 		}
-		if got := scratch.effects(); got != "Initialize Start Clone Kill" || !strings.HasPrefix(at, b.md.dir+".clone") {
+		if got := scratch.Effects(); got != "Initialize Start Clone Kill" || !strings.HasPrefix(at, b.md.Dir+".clone") {
 			t.Errorf("the temporary server on %s did %s", at, got)
 		}
 		if b.data() != "new" || !b.n.sup.IsUp() || len(b.leftovers()) != 1 {
@@ -372,7 +372,7 @@ func TestRebuildOfBrokenData(t *testing.T) {
 func TestRebuildOfBrokenDataWithoutHelp(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
-		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
+		b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest })
 		b.begin()
 		time.Sleep(10 * time.Second)
 		b.mustOrder(rebuildOrder(1, 19))
@@ -402,13 +402,13 @@ func TestCopyIsTakenBack(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
 				b.up()
-				b.md.set(func(f *fakeMysqld) {
-					f.startFor = 20 * time.Second
-					f.clone = func(_ context.Context, dir string) error {
+				b.md.Set(func(f *nodetest.State) {
+					f.StartFor = 20 * time.Second
+					f.OnClone = func(_ context.Context, dir string) error {
 						if tc.refuses {
-							b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
+							b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest })
 						}
-						return cloneFiles(dir)
+						return nodetest.CloneFiles(dir)
 					}
 				})
 				o := rebuildOrder(1, 19)
@@ -421,7 +421,7 @@ func TestCopyIsTakenBack(t *testing.T) {
 					})
 					b.mustOrder(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: 19})
 					b.end()
-					b.md.crash()
+					b.md.Crash()
 					b.begin()
 					again := rebuildOrder(1, 19)
 					again.Token, again.Keep = b.next(), more // of a later epoch
@@ -441,28 +441,28 @@ func TestCopyIsTakenBack(t *testing.T) {
 func TestOldDataOfADeadServer(t *testing.T) {
 	errant := gtid.MustParse(ownUUID + ":1-3")
 	for name, tc := range map[string]struct {
-		change func(*fakeMysqld)
+		change func(*nodetest.State)
 		why    string // they are kept; empty: removed
 	}{
-		"nothing of its own": {func(*fakeMysqld) {}, ""},
-		"errant":             {func(f *fakeMysqld) { f.offline = f.offline.Union(errant) }, "the rebuilt server lacks: " + errant.String()},
-		"received":           {func(f *fakeMysqld) { f.received = errant }, "the rebuilt server lacks: " + errant.String()},
-		"unreadable":         {func(f *fakeMysqld) { f.fail["OfflinePosition"] = errTest }, "could not be read"},
-		"relay unreadable":   {func(f *fakeMysqld) { f.fail["OfflineReceived"] = errTest }, "could not be read"},
+		"nothing of its own": {func(*nodetest.State) {}, ""},
+		"errant":             {func(f *nodetest.State) { f.Logged = f.Logged.Union(errant) }, "the rebuilt server lacks: " + errant.String()},
+		"received":           {func(f *nodetest.State) { f.Received = errant }, "the rebuilt server lacks: " + errant.String()},
+		"unreadable":         {func(f *nodetest.State) { f.Fail["OfflinePosition"] = errTest }, "could not be read"},
+		"relay unreadable":   {func(f *nodetest.State) { f.Fail["OfflineReceived"] = errTest }, "could not be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
-				scratch := newFake(t)
+				scratch := nodetest.New(t)
 				b.cfg.Scratch = func(string) *mysqld.Server { return nodetest.Parts(scratch) }
-				b.md.set(func(f *fakeMysqld) {
-					f.fail["Start"] = errTest
+				b.md.Set(func(f *nodetest.State) {
+					f.Fail["Start"] = errTest
 					tc.change(f)
 				})
-				scratch.set(func(f *fakeMysqld) {
-					f.clone = func(_ context.Context, dir string) error {
-						b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") })
-						return cloneFiles(dir)
+				scratch.Set(func(f *nodetest.State) {
+					f.OnClone = func(_ context.Context, dir string) error {
+						b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Start") })
+						return nodetest.CloneFiles(dir)
 					}
 				})
 				b.begin()
@@ -477,7 +477,7 @@ func TestOldDataOfADeadServer(t *testing.T) {
 				if tc.why == "" && (len(b.leftovers()) > 0 || r.OldWhy != "") || tc.why != "" && (len(b.leftovers()) != 1 || !strings.Contains(r.OldWhy, tc.why)) {
 					t.Errorf("%v, %q", b.leftovers(), r.OldWhy)
 				}
-				if tc.why != "" && !strings.HasSuffix(r.OldWhy, b.md.dir+".old") {
+				if tc.why != "" && !strings.HasSuffix(r.OldWhy, b.md.Dir+".old") {
 					t.Errorf("%q does not name the directory", r.OldWhy)
 				}
 			})
@@ -498,10 +498,10 @@ func TestInterruptedSwapIsCompleted(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancel(b.t.Context())
 		defer cancel()
-		b.md.set(func(f *fakeMysqld) {
-			f.after["StopFast"] = func(f *fakeMysqld) {
-				delete(f.after, "StopFast")
-				if err := os.Rename(f.dir, f.dir+".old"); err != nil {
+		b.md.Set(func(f *nodetest.State) {
+			f.After["StopFast"] = func(f *nodetest.State) {
+				delete(f.After, "StopFast")
+				if err := os.Rename(f.Dir, f.Dir+".old"); err != nil {
 					t.Error(err)
 				}
 				cancel()
@@ -510,10 +510,10 @@ func TestInterruptedSwapIsCompleted(t *testing.T) {
 		if a := b.n.Execute(ctx, raftfsm.Order{Token: b.next(), To: "n1", Op: raftfsm.OpSwap, Lease: 19}); a.OK {
 			t.Errorf("%+v", a)
 		}
-		if r := b.ended(19); !r.Done || b.data() != "new" || b.md.did("Initialize") {
-			t.Errorf("%+v, %q, %s", r, b.data(), b.md.effects())
+		if r := b.ended(19); !r.Done || b.data() != "new" || b.md.Did("Initialize") {
+			t.Errorf("%+v, %q, %s", r, b.data(), b.md.Effects())
 		}
-		if old, err := os.ReadFile(b.md.dir + ".old/ibdata1"); string(old) != "old" {
+		if old, err := os.ReadFile(b.md.Dir + ".old/ibdata1"); string(old) != "old" {
 			t.Errorf("old data %q: %v", old, err)
 		}
 	})
@@ -536,7 +536,7 @@ func TestRebuildCrashPoints(t *testing.T) {
 				if err := place.Prepare(); err != nil {
 					t.Fatal(err)
 				}
-				err := place.Take(b.t.Context(), func(_ context.Context, dir string) error { return cloneFiles(dir) })
+				err := place.Take(b.t.Context(), func(_ context.Context, dir string) error { return nodetest.CloneFiles(dir) })
 				if err == nil {
 					err = place.Swap()
 				}
@@ -544,7 +544,7 @@ func TestRebuildCrashPoints(t *testing.T) {
 					t.Fatal("no crash")
 				}
 				b.end()
-				b.md.crash()
+				b.md.Crash()
 				b.begin()
 				b.within(10*time.Second, "up", b.n.sup.IsUp)
 				if got := b.data(); got != "old" && got != "new" {

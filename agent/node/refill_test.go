@@ -12,7 +12,7 @@ import (
 
 // emptied is a fake whose MEMORY tables are empty after each start, unless they are refilled.
 type emptied struct {
-	*fakeMysqld
+	*nodetest.Server
 	tables []mysqlctl.MemoryTable
 	next   *mysqlctl.Refill
 	refuse bool // it takes no rows
@@ -21,16 +21,16 @@ type emptied struct {
 
 func (f *emptied) MemoryTables() ([]mysqlctl.MemoryTable, error) { return f.tables, nil }
 
-func (f *emptied) RefillNext(r *mysqlctl.Refill) { f.set(func(*fakeMysqld) { f.next = r }) }
+func (f *emptied) RefillNext(r *mysqlctl.Refill) { f.Set(func(*nodetest.State) { f.next = r }) }
 
 func (f *emptied) UnfilledReason() (why string) {
-	f.set(func(*fakeMysqld) { why = f.why })
+	f.Set(func(*nodetest.State) { why = f.why })
 	return why
 }
 
 func (f *emptied) Start(ctx context.Context) error {
-	err := f.fakeMysqld.Start(ctx)
-	f.set(func(*fakeMysqld) {
+	err := f.Server.Start(ctx)
+	f.Set(func(*nodetest.State) {
 		if f.why = ""; f.next != nil {
 			f.why = f.next.Why
 		}
@@ -42,17 +42,17 @@ func (f *emptied) Start(ctx context.Context) error {
 }
 
 func (f *emptied) LogEmptiedTables(context.Context) error {
-	f.set(func(*fakeMysqld) { f.why, f.log = "", append(f.log, "LogEmptiedTables") })
+	f.Set(func(*nodetest.State) { f.why, f.Log = "", append(f.Log, "LogEmptiedTables") })
 	return nil
 }
 
-func (f *emptied) Stop(context.Context) error { f.crash(); return nil }
+func (f *emptied) Stop(context.Context) error { f.Crash(); return nil }
 
 // MEMORY tables are refilled while mysqld starts. If the primary did not answer then, mysqld is
 // restarted once when it does.
 func TestRefill(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		md := &emptied{fakeMysqld: b.md, tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m"}}}
+		md := &emptied{Server: b.md, tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m"}}}
 		answers := false
 		b.cfg.Mysqld = nodetest.Parts(md)
 		b.cfg.Refill = func(ctx context.Context, _ raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
@@ -66,12 +66,12 @@ func TestRefill(t *testing.T) {
 			return &mysqlctl.Refill{Tables: tables}, nil
 		}
 		runs := func() (n int) {
-			b.md.set(func(f *fakeMysqld) { n = f.runs })
+			b.md.Set(func(f *nodetest.State) { n = f.Runs })
 			return n
 		}
 		b.up() // it runs already: its tables are as they are
 		began := time.Now()
-		b.md.crash()
+		b.md.Crash()
 		time.Sleep(time.Millisecond)
 		b.within(10*time.Second, "started", b.n.sup.IsUp)
 		if took := time.Since(began); took > refillTimeout+2*time.Second || md.UnfilledReason() == "" {
@@ -92,8 +92,8 @@ func TestRefill(t *testing.T) {
 
 		// A server that always rejects the rows is not restarted forever.
 		first = runs()
-		b.md.set(func(*fakeMysqld) { md.refuse = true })
-		b.md.crash()
+		b.md.Set(func(*nodetest.State) { md.refuse = true })
+		b.md.Crash()
 		for i := range uint64(3 * maxRefillRestarts) {
 			time.Sleep(15 * time.Minute)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 10, 2+i), Op: raftfsm.OpFollow, Source: source("n2")})
@@ -101,19 +101,19 @@ func TestRefill(t *testing.T) {
 		if n := runs(); n != first+1+maxRefillRestarts || !b.n.sup.IsUp() {
 			t.Errorf("restarted %d times in vain", n-first-1)
 		}
-		b.md.set(func(*fakeMysqld) { md.refuse = false })
+		b.md.Set(func(*nodetest.State) { md.refuse = false })
 
 		// It becomes the primary with empty tables, so they are emptied on all servers.
 		answers = false
-		b.md.crash()
+		b.md.Crash()
 		time.Sleep(time.Millisecond)
 		b.within(10*time.Second, "started again", b.n.sup.IsUp)
 		b.lead(2)
-		b.within(2*unfilledEvery, "the empty tables are logged", func() bool { return b.md.did("LogEmptiedTables") })
+		b.within(2*unfilledEvery, "the empty tables are logged", func() bool { return b.md.Did("LogEmptiedTables") })
 		b.mustOrder(raftfsm.Order{Token: tok(3, 30, 1), Op: raftfsm.OpFollow, Source: source("n2")})
 
 		md.tables = nil
-		b.md.crash()
+		b.md.Crash()
 		time.Sleep(time.Millisecond)
 		b.within(5*time.Second, "started again", b.n.sup.IsUp)
 		if md.next != nil {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -22,12 +23,12 @@ func TestSkipBacklog(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
-				b.md.set(func(f *fakeMysqld) {
-					f.channel, f.executed, f.received, f.hang["Drain"] = tt.channel, gtid.MustParse("0-1-10"), gtid.MustParse("0-1-20"), tt.stuck
+				b.md.Set(func(f *nodetest.State) {
+					f.Source.Host, f.Executed, f.Received, f.Hang["Drain"] = tt.channel, gtid.MustParse("0-1-10"), gtid.MustParse("0-1-20"), tt.stuck
 				})
 				b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpFollow, Source: source("new"), Ack: true, Keep: gtid.MustParse(tt.keep)})
-				if b.md.did("DiscardReceived") != tt.discards || !b.md.did("Follow") {
-					b.t.Errorf("effects: %s", b.md.effects())
+				if b.md.Did("DiscardReceived") != tt.discards || !b.md.Did("Follow") {
+					b.t.Errorf("effects: %s", b.md.Effects())
 				}
 			})
 		})
@@ -38,14 +39,14 @@ func TestSkipBacklog(t *testing.T) {
 func TestSlowSealIsNotRetried(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		const takes = 1100 * time.Millisecond
-		b.md.set(func(f *fakeMysqld) { f.version, f.sealFor = "10.11.18-MariaDB", takes })
+		b.md.Set(func(f *nodetest.State) { f.Version, f.SealFor = "10.11.18-MariaDB", takes })
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("old"), Ack: true})
 		b.within(time.Second, "a report of the flavor", func() bool { return b.co.last().Flavor.SlowSeal })
 		began := time.Now()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took > takes+10*time.Millisecond || b.md.did("KillClients") {
-			b.t.Errorf("the seal took %s: %s", took, b.md.effects())
+		if took := time.Since(began); took > takes+10*time.Millisecond || b.md.Did("KillClients") {
+			b.t.Errorf("the seal took %s: %s", took, b.md.Effects())
 		}
 	})
 }

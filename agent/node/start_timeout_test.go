@@ -11,7 +11,7 @@ import (
 )
 
 // progressingMysqld keeps making progress while it starts.
-type progressingMysqld struct{ *fakeMysqld }
+type progressingMysqld struct{ *nodetest.Server }
 
 func (progressingMysqld) Starting(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
@@ -22,14 +22,14 @@ func TestStartWithProgressOutlastsTimeout(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 10 * time.Second
 		b.cfg.Mysqld = nodetest.Parts(progressingMysqld{b.md})
-		b.md.set(func(f *fakeMysqld) { f.startFor = 2 * time.Minute })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = 2 * time.Minute })
 		b.begin()
 		time.Sleep(time.Minute)
 		if r := b.co.last(); r.Mysqld != raftfsm.MysqldStarting || r.HungFor < 58*time.Second || r.MysqldErr != "" {
 			t.Errorf("after a minute: %s for %s, %q", r.Mysqld, r.HungFor, r.MysqldErr)
 		}
 		b.within(2*time.Minute, "up", b.n.sup.IsUp)
-		if b.md.did("Kill") {
+		if b.md.Did("Kill") {
 			t.Error("it was killed")
 		}
 	})
@@ -41,13 +41,13 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 		b.oldData()
 		b.cfg.StartTimeout = 20 * time.Second
 		b.cfg.Mysqld = nodetest.Parts(progressingMysqld{b.md})
-		scratch := newFake(t)
+		scratch := nodetest.New(t)
 		b.cfg.Scratch = func(string) *mysqld.Server { return nodetest.Parts(scratch) }
-		b.md.set(func(f *fakeMysqld) { f.startFor = 100 * time.Hour })
-		scratch.set(func(f *fakeMysqld) {
-			f.clone = func(_ context.Context, dir string) error {
-				b.md.set(func(f *fakeMysqld) { f.startFor = time.Second }) // the copy's
-				return cloneFiles(dir)
+		b.md.Set(func(f *nodetest.State) { f.StartFor = 100 * time.Hour })
+		scratch.Set(func(f *nodetest.State) {
+			f.OnClone = func(_ context.Context, dir string) error {
+				b.md.Set(func(f *nodetest.State) { f.StartFor = time.Second }) // the copy's
+				return nodetest.CloneFiles(dir)
 			}
 		})
 		b.begin()
@@ -56,8 +56,8 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 		if r := b.ended(19); !r.Done {
 			t.Errorf("%+v", r)
 		}
-		if b.data() != "new" || !scratch.did("Clone") {
-			t.Errorf("data %q, the temporary server did %s", b.data(), scratch.effects())
+		if b.data() != "new" || !scratch.Did("Clone") {
+			t.Errorf("data %q, the temporary server did %s", b.data(), scratch.Effects())
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/agent/node/supervisor"
 	"ha/raftfsm"
 )
@@ -18,11 +19,11 @@ func TestKillAndKeepDown(t *testing.T) {
 		if !b.n.MayBeWritable() {
 			t.Error("a primary does not reign")
 		}
-		b.md.forget()
+		b.md.Forget()
 		if err := b.n.KillAndKeepDown(context.Background(), supervisor.KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
-		if got := b.md.effects(); got != "Poison Kill" {
+		if got := b.md.Effects(); got != "Poison Kill" {
 			t.Errorf("did %s", got)
 		}
 		if b.n.MayBeWritable() {
@@ -35,8 +36,8 @@ func TestKillAndKeepDown(t *testing.T) {
 			t.Errorf("sealed: %+v", a)
 		}
 		time.Sleep(10 * time.Minute)
-		if b.md.did("Start") {
-			t.Errorf("did %s", b.md.effects())
+		if b.md.Did("Start") {
+			t.Errorf("did %s", b.md.Effects())
 		}
 	})
 }
@@ -44,7 +45,7 @@ func TestKillAndKeepDown(t *testing.T) {
 // A start that was in progress does not bring mysqld up either.
 func TestKillAndKeepDownDuringStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.startFor = 20 * time.Second })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = 20 * time.Second })
 		b.begin()
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -54,7 +55,7 @@ func TestKillAndKeepDownDuringStart(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		if b.md.Alive() {
-			t.Errorf("it runs: %s", b.md.effects())
+			t.Errorf("it runs: %s", b.md.Effects())
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // slowShutdown is a fake that takes 10 s to shut down after an external request.
 type slowShutdown struct {
-	*fakeMysqld
+	*nodetest.Server
 	by       chan string
 	released bool
 }
@@ -42,28 +42,28 @@ func problem(r raftfsm.Report, code string) bool {
 func TestStoppedPrimaryIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld = nodetest.Parts(slowShutdown{fakeMysqld: b.md, by: by, released: true})
+		b.cfg.Mysqld = nodetest.Parts(slowShutdown{Server: b.md, by: by, released: true})
 		b.up()
 		by <- "SHUTDOWN by root"
 		time.Sleep(time.Second)
-		if b.md.did("Kill") || !b.md.Alive() {
-			t.Errorf("a server that is no primary: %s", b.md.effects())
+		if b.md.Did("Kill") || !b.md.Alive() {
+			t.Errorf("a server that is no primary: %s", b.md.Effects())
 		}
 		if r := b.co.last(); !problem(r, coded.CodeStopped) || problem(r, coded.CodeLetGo) {
 			t.Errorf("reported %+v", r.Problems)
 		}
-		b.md.crash()
+		b.md.Crash()
 		b.within(5*time.Second, "started again", b.n.sup.IsUp)
 
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.waiting = 3 })
-		b.md.forget()
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 3 })
+		b.md.Forget()
 		by <- "SIGTERM"
 		if took := b.within(time.Second, "gone", func() bool { return !b.md.Alive() }); took > 5*time.Millisecond {
 			t.Errorf("killed after %s", took)
 		}
-		if !b.md.did("Poison") || !b.md.did("Kill") {
-			t.Errorf("did %s", b.md.effects())
+		if !b.md.Did("Poison") || !b.md.Did("Kill") {
+			t.Errorf("did %s", b.md.Effects())
 		}
 		time.Sleep(time.Second)
 		r := b.co.last()

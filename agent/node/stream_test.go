@@ -25,10 +25,10 @@ func TestRebuildByATool(t *testing.T) {
 				b.oldData()
 				b.cfg.Scratch = func(string) *mysqld.Server {
 					t.Error("a temporary server was started")
-					return nodetest.Parts(newFake(t))
+					return nodetest.Parts(nodetest.New(t))
 				}
 				b.cfg.Stream = func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
-					b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") }) // the copy is sound
+					b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Start") }) // the copy is sound
 					if o.Engine != raftfsm.EngineXtraBackup || o.Source.Node != "n2" {
 						t.Errorf("asked for %+v", o)
 					}
@@ -49,23 +49,23 @@ func TestRebuildByATool(t *testing.T) {
 					if r := b.n.rebuild.Report(); r.Phase != rebuild.PhaseVerify || r.Bytes != 5 || r.Total != 10 {
 						t.Errorf("when all has come: %+v", r)
 					}
-					return cloneFiles(dir)
+					return nodetest.CloneFiles(dir)
 				}
 				if how == "broken data" {
-					b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
+					b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest })
 					b.begin()
 				} else {
 					b.up()
 				}
-				b.md.forget()
+				b.md.Forget()
 				o := rebuildOrder(1, 19)
 				o.Engine, o.InPlace = raftfsm.EngineXtraBackup, how == "in place"
 				o.Source.Node = "n2"
 				b.mustOrder(o)
 				r := b.ended(19)
 				want := map[bool]string{true: "new", false: "old"}[ok]
-				if r.Done != ok || (r.Err == "") != ok || b.data() != want || b.md.did("Clone") || r.Bytes != 5 {
-					t.Errorf("%+v, data %q, did %s", r, b.data(), b.md.effects())
+				if r.Done != ok || (r.Err == "") != ok || b.data() != want || b.md.Did("Clone") || r.Bytes != 5 {
+					t.Errorf("%+v, data %q, did %s", r, b.data(), b.md.Effects())
 				}
 				b.within(10*time.Second, "up", b.n.sup.IsUp)
 			})
@@ -77,9 +77,9 @@ func TestRebuildByATool(t *testing.T) {
 func TestServerOnAnUnfinishedCopyIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
-		left := newFake(t)
-		left.set(func(f *fakeMysqld) { f.run() })
-		unfinished := filepath.Join(b.md.dir+".clone", "data")
+		left := nodetest.New(t)
+		left.Set(func(f *nodetest.State) { f.Run() })
+		unfinished := filepath.Join(b.md.Dir+".clone", "data")
 		if err := os.MkdirAll(unfinished, 0o750); err != nil {
 			t.Fatal(err)
 		}
@@ -93,8 +93,8 @@ func TestServerOnAnUnfinishedCopyIsKilled(t *testing.T) {
 			return nodetest.Parts(left)
 		}
 		b.up()
-		if !left.did("Kill") || b.data() != "old" || len(b.leftovers()) != 0 {
-			t.Errorf("it did %s; data %q, leftovers %v", left.effects(), b.data(), b.leftovers())
+		if !left.Did("Kill") || b.data() != "old" || len(b.leftovers()) != 0 {
+			t.Errorf("it did %s; data %q, leftovers %v", left.Effects(), b.data(), b.leftovers())
 		}
 	})
 }

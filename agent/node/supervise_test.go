@@ -13,6 +13,7 @@ import (
 
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
@@ -23,10 +24,10 @@ import (
 
 func TestEmptyDataDirIsInitialised(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.inited = false })
+		b.md.Set(func(f *nodetest.State) { f.Empty = true })
 		b.begin()
 		b.within(5*time.Second, "up", b.n.sup.IsUp)
-		if got := b.md.effects(); got != "Initialize Start" {
+		if got := b.md.Effects(); got != "Initialize Start" {
 			t.Errorf("did %s", got)
 		}
 		if b.open() {
@@ -39,10 +40,10 @@ func TestPrimaryIsNotReinitialized(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.inited = false; f.die() })
+		b.md.Set(func(f *nodetest.State) { f.Empty = true; f.Die() })
 		time.Sleep(time.Second)
-		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart}); a.OK || b.md.did("Initialize") {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart}); a.OK || b.md.Did("Initialize") {
+			t.Errorf("%+v, %s", a, b.md.Effects())
 		}
 	})
 }
@@ -54,13 +55,13 @@ func TestNoInitializationDuringASwap(t *testing.T) {
 		t.Run(fmt.Sprint("mount point ", mounted), func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
-				b.md.set(func(f *fakeMysqld) { f.inited = false })
+				b.md.Set(func(f *nodetest.State) { f.Empty = true })
 				b.halfWay(mounted)
-				away := b.md.dir + "-away"
-				hide := b.md.dir + ".old"
+				away := b.md.Dir + "-away"
+				hide := b.md.Dir + ".old"
 				if mounted {
-					hide = filepath.Join(b.md.dir, xtra.Hidden, "moving")
-				} else if err := os.RemoveAll(b.md.dir + ".new"); err != nil { // then it cannot be finished
+					hide = filepath.Join(b.md.Dir, xtra.Hidden, "moving")
+				} else if err := os.RemoveAll(b.md.Dir + ".new"); err != nil { // then it cannot be finished
 					t.Fatal(err)
 				}
 				if mounted {
@@ -76,7 +77,7 @@ func TestNoInitializationDuringASwap(t *testing.T) {
 				if err := n.tryStart(b.t.Context(), true); err == nil || !strings.Contains(err.Error(), "mysqld is not started") {
 					t.Errorf("got %v", err)
 				}
-				if got := b.md.effects(); got != "" {
+				if got := b.md.Effects(); got != "" {
 					t.Errorf("did %s", got)
 				}
 				if !mounted {
@@ -85,9 +86,9 @@ func TestNoInitializationDuringASwap(t *testing.T) {
 				if err := os.Rename(away, hide); err != nil {
 					t.Fatal(err)
 				}
-				b.md.set(func(f *fakeMysqld) { f.inited = true })
-				if err := n.tryStart(b.t.Context(), true); err != nil || b.data() != "new" || b.md.did("Initialize") {
-					t.Errorf("%v, %q, %s", err, b.data(), b.md.effects())
+				b.md.Set(func(f *nodetest.State) { f.Empty = false })
+				if err := n.tryStart(b.t.Context(), true); err != nil || b.data() != "new" || b.md.Did("Initialize") {
+					t.Errorf("%v, %q, %s", err, b.data(), b.md.Effects())
 				}
 			})
 		})
@@ -97,9 +98,9 @@ func TestNoInitializationDuringASwap(t *testing.T) {
 // A disk that is gone with half of the data leaves an empty directory.
 func TestNothingStartsWithoutTheDisk(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.inited = false })
-		mark := filepath.Join(filepath.Dir(b.md.dir), ".mysql.ha-moving")
-		if err := os.WriteFile(mark, []byte(b.md.dir+"\n"), 0o600); err != nil {
+		b.md.Set(func(f *nodetest.State) { f.Empty = true })
+		mark := filepath.Join(filepath.Dir(b.md.Dir), ".mysql.ha-moving")
+		if err := os.WriteFile(mark, []byte(b.md.Dir+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		b.begin()
@@ -107,7 +108,7 @@ func TestNothingStartsWithoutTheDisk(t *testing.T) {
 			why := b.co.last().MysqldErr
 			return strings.Contains(why, "HA-NOT-MOUNTED") && strings.Contains(why, mark)
 		})
-		if got := b.md.effects(); got != "" {
+		if got := b.md.Effects(); got != "" {
 			t.Errorf("did %s", got)
 		}
 		if err := os.Remove(mark); err != nil { // the operator gives up the disk
@@ -127,13 +128,13 @@ func (b *bench) halfWay(mounted bool) {
 		}
 	}
 	if !mounted {
-		must(errors.Join(os.Rename(b.md.dir, b.md.dir+".old"), cloneFiles(b.md.dir+".new")))
+		must(errors.Join(os.Rename(b.md.Dir, b.md.Dir+".old"), nodetest.CloneFiles(b.md.Dir+".new")))
 		return
 	}
-	hidden := filepath.Join(b.md.dir, xtra.Hidden)
-	must(errors.Join(os.MkdirAll(filepath.Join(hidden, "old"), 0o700), cloneFiles(filepath.Join(hidden, "new"))))
+	hidden := filepath.Join(b.md.Dir, xtra.Hidden)
+	must(errors.Join(os.MkdirAll(filepath.Join(hidden, "old"), 0o700), nodetest.CloneFiles(filepath.Join(hidden, "new"))))
 	for _, name := range []string{"ibdata1", "mysql.ibd"} {
-		must(os.Rename(filepath.Join(b.md.dir, name), filepath.Join(hidden, "old", name)))
+		must(os.Rename(filepath.Join(b.md.Dir, name), filepath.Join(hidden, "old", name)))
 	}
 	must(os.WriteFile(filepath.Join(hidden, "moving"), []byte(`{"out":"old","in":"new","emptied":true}`), 0o600))
 }
@@ -142,11 +143,11 @@ func (b *bench) halfWay(mounted bool) {
 func TestRestartBacksOff(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
-		b.md.forget()
-		b.md.crash()
+		b.md.Set(func(f *nodetest.State) { f.Fail["Start"] = errTest })
+		b.md.Forget()
+		b.md.Crash()
 		time.Sleep(10 * time.Minute)
-		starts := strings.Count(b.md.effects(), "Start")
+		starts := strings.Count(b.md.Effects(), "Start")
 		if starts < 20 || starts > 26 { // 1+2+4+8+16, then each 30 s
 			t.Errorf("%d starts in ten minutes", starts)
 		}
@@ -157,10 +158,10 @@ func TestRestartBacksOff(t *testing.T) {
 		if a := b.order(raftfsm.Order{Token: tok(1, 1, 1), Op: raftfsm.OpStart}); a.OK || !strings.Contains(a.Err, errTest.Error()) {
 			t.Errorf("%+v", a)
 		}
-		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") })
+		b.md.Set(func(f *nodetest.State) { delete(f.Fail, "Start") })
 		began := time.Now()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 1, 2), Op: raftfsm.OpStart})
-		if took := time.Since(began); took > b.md.startFor+10*time.Millisecond {
+		if took := time.Since(began); took > b.md.StartFor+10*time.Millisecond {
 			t.Errorf("the order waited %s", took)
 		}
 	})
@@ -171,15 +172,15 @@ func TestStartErrorIsReportedUntilStarted(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 5 * time.Second
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.startFor = 3 * time.Second })
-		b.md.crash()
+		b.md.Set(func(f *nodetest.State) { f.StartFor = 3 * time.Second })
+		b.md.Crash()
 		time.Sleep(2 * time.Second)
 		if r := b.co.last(); r.Mysqld != raftfsm.MysqldStarting || r.MysqldErr != "" {
 			t.Errorf("after a crash: %s %q", r.Mysqld, r.MysqldErr)
 		}
 		b.within(10*time.Second, "up", b.n.sup.IsUp)
-		b.md.set(func(f *fakeMysqld) { f.startFor = time.Hour })
-		b.md.crash()
+		b.md.Set(func(f *nodetest.State) { f.StartFor = time.Hour })
+		b.md.Crash()
 		time.Sleep(10 * time.Second) // one attempt
 		states := map[raftfsm.MysqldState]bool{}
 		for range 300 {
@@ -193,7 +194,7 @@ func TestStartErrorIsReportedUntilStarted(t *testing.T) {
 		if !states[raftfsm.MysqldStarting] || !states[raftfsm.MysqldDown] {
 			t.Errorf("looked at %v only", states)
 		}
-		b.md.set(func(f *fakeMysqld) { f.startFor = time.Second })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = time.Second })
 		b.within(time.Minute, "up without an error", func() bool {
 			r := b.co.last()
 			return r.Mysqld == raftfsm.MysqldRunning && r.MysqldErr == ""
@@ -209,14 +210,14 @@ func TestCrashLoopBacksOff(t *testing.T) {
 		for time.Now().Before(end) {
 			b.within(time.Minute, "up", b.n.sup.IsUp)
 			time.Sleep(2 * time.Second)
-			b.md.crash()
+			b.md.Crash()
 		}
-		if starts := strings.Count(b.md.effects(), "Start"); starts > 28 {
+		if starts := strings.Count(b.md.Effects(), "Start"); starts > 28 {
 			t.Errorf("%d starts in ten minutes", starts)
 		}
 		b.within(time.Minute, "up", b.n.sup.IsUp)
 		time.Sleep(2 * supervisor.RestartReset) // up for long: the next crash costs no wait
-		b.md.crash()
+		b.md.Crash()
 		if took := b.within(time.Minute, "up", b.n.sup.IsUp); took > 2*time.Second {
 			t.Errorf("started after %s", took)
 		}
@@ -226,7 +227,7 @@ func TestCrashLoopBacksOff(t *testing.T) {
 // A seal waits for a start until its deadline, and the start continues after the order ends.
 func TestSealDuringStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.startFor = 10 * time.Second })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = 10 * time.Second })
 		b.begin()
 		time.Sleep(time.Second)
 		short := raftfsm.Order{Token: tok(1, 10, 1), To: "n1", Op: raftfsm.OpSeal}
@@ -244,8 +245,8 @@ func TestSealDuringStart(t *testing.T) {
 		if took := time.Since(began); took < 7*time.Second || took > 9*time.Second || !a.Running {
 			t.Errorf("after %s: %+v", took, a)
 		}
-		if b.md.did("Kill") || strings.Count(b.md.effects(), "Start") != 1 {
-			t.Errorf("did %s", b.md.effects())
+		if b.md.Did("Kill") || strings.Count(b.md.Effects(), "Start") != 1 {
+			t.Errorf("did %s", b.md.Effects())
 		}
 	})
 }
@@ -255,7 +256,7 @@ func TestOrderInterruptsWaitForStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.startFor = time.Minute; f.die() })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = time.Minute; f.Die() })
 		time.Sleep(time.Second)
 		answer := make(chan raftfsm.Answer)
 		go func() { answer <- b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPrepare}) }()
@@ -274,10 +275,10 @@ func TestOrderInterruptsWaitForStart(t *testing.T) {
 func TestStartTimeout(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 20 * time.Second
-		b.md.set(func(f *fakeMysqld) { f.startFor = time.Hour })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = time.Hour })
 		b.begin()
-		b.within(25*time.Second, "killed", func() bool { return b.md.did("Kill") })
-		b.md.set(func(f *fakeMysqld) { f.startFor = time.Second })
+		b.within(25*time.Second, "killed", func() bool { return b.md.Did("Kill") })
+		b.md.Set(func(f *nodetest.State) { f.StartFor = time.Second })
 		b.within(10*time.Second, "up", b.n.sup.IsUp)
 	})
 }
@@ -285,12 +286,12 @@ func TestStartTimeout(t *testing.T) {
 // A mysqld that is found in crash recovery is awaited and then cleaned up.
 func TestAdoptWhileStarting(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.run(); f.hang["Adopt"] = true })
+		b.md.Set(func(f *nodetest.State) { f.Run(); f.Hang["Adopt"] = true })
 		b.begin()
 		b.within(8*time.Second, "reported", func() bool { return b.co.last().Mysqld == raftfsm.MysqldStarting })
-		b.md.set(func(f *fakeMysqld) { delete(f.hang, "Adopt") })
+		b.md.Set(func(f *nodetest.State) { delete(f.Hang, "Adopt") })
 		b.within(10*time.Second, "up", b.n.sup.IsUp)
-		if got := b.md.effects(); got != "KillOwnSessions" {
+		if got := b.md.Effects(); got != "KillOwnSessions" {
 			t.Errorf("did %s", got)
 		}
 	})
@@ -302,7 +303,7 @@ func TestExitIsReportedAtOnce(t *testing.T) {
 		b.up()
 		b.lead(1)
 		time.Sleep(time.Second + 50*time.Millisecond)
-		b.md.crash()
+		b.md.Crash()
 		if took := b.within(time.Second, "reported", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown }); took > 5*time.Millisecond {
 			t.Errorf("after %s", took)
 		}
@@ -313,19 +314,19 @@ func TestExitIsReportedAtOnce(t *testing.T) {
 func TestSilentSourceIsReportedSoon(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.channel, f.io = "n9", true })
+		b.md.Set(func(f *nodetest.State) { f.Source.Host, f.Receiving = "n9", true })
 		time.Sleep(time.Second)
 		for phase := range 10 {
 			time.Sleep(observer.Heartbeat / 10 * time.Duration(phase))
 			began := time.Now()
-			b.md.set(func(f *fakeMysqld) { f.lastReceived = began })
+			b.md.Set(func(f *nodetest.State) { f.LastReceived = began })
 			for _, silence := range []time.Duration{450 * time.Millisecond, 800 * time.Millisecond} {
 				b.within(2*time.Second, "reported", func() bool { return b.co.last().Replica.Silence >= silence })
 				if took := time.Since(began); took > silence+observer.SilenceEvery+10*time.Millisecond {
 					t.Errorf("a silence of %s was reported after %s", silence, took)
 				}
 			}
-			b.md.set(func(f *fakeMysqld) { f.lastReceived = time.Time{} })
+			b.md.Set(func(f *nodetest.State) { f.LastReceived = time.Time{} })
 			time.Sleep(time.Second)
 		}
 		before, _ := b.co.all()
@@ -342,7 +343,7 @@ func TestHungMysqld(t *testing.T) {
 		b.up()
 		b.lead(1)
 		time.Sleep(time.Second)
-		b.md.set(func(f *fakeMysqld) { f.frozen = true })
+		b.md.Set(func(f *nodetest.State) { f.Frozen = true })
 		hung := b.within(3*time.Second, "hung", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
 		if hung > nodeutil.QueryTimeout+2*observer.Heartbeat {
 			t.Errorf("hung after %s", hung)
@@ -358,7 +359,7 @@ func TestHungMysqld(t *testing.T) {
 				t.Fatalf("no report for %s", gap)
 			}
 		}
-		b.md.set(func(f *fakeMysqld) { f.frozen = false })
+		b.md.Set(func(f *nodetest.State) { f.Frozen = false })
 		b.within(2*time.Second, "well", func() bool { return b.co.last().Mysqld == raftfsm.MysqldRunning })
 	})
 }
@@ -366,7 +367,7 @@ func TestHungMysqld(t *testing.T) {
 // An agent that was stopped itself does not blame mysqld for the time.
 func TestAgentPauseIsNotAHang(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.statusDelay = 2 * observer.PollWait }) // starved, as it will be
+		b.md.Set(func(f *nodetest.State) { f.StatusDelay = 2 * observer.PollWait }) // starved, as it will be
 		b.up()
 		time.Sleep(time.Second)
 		for range 5 {
@@ -387,7 +388,7 @@ func TestCoreDumpCountsAsDown(t *testing.T) {
 		b.up()
 		b.lead(1)
 		time.Sleep(time.Second)
-		b.md.set(func(f *fakeMysqld) { f.fail["Status"] = errTest; f.dumping = true })
+		b.md.Set(func(f *nodetest.State) { f.Fail["Status"] = errTest; f.DumpingCore = true })
 		b.within(time.Second, "down", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown })
 	})
 }
@@ -395,27 +396,27 @@ func TestCoreDumpCountsAsDown(t *testing.T) {
 // A killed mysqld is reported as down at once, and restarted only after it has released its memory.
 func TestDeadCountsAsDown(t *testing.T) {
 	for name, tc := range map[string]struct {
-		kill   func(*fakeMysqld)
+		kill   func(*nodetest.State)
 		within time.Duration
 	}{
-		"a kernel that tells":           {(*fakeMysqld).doom, 5 * time.Millisecond},
-		"one where it has to be looked": {func(f *fakeMysqld) { f.diedSilently, f.frozen = true, true }, observer.Heartbeat + observer.PollWait + 5*time.Millisecond},
+		"a kernel that tells":           {(*nodetest.State).Doom, 5 * time.Millisecond},
+		"one where it has to be looked": {func(f *nodetest.State) { f.DiedSilently, f.Frozen = true, true }, observer.Heartbeat + observer.PollWait + 5*time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
 				time.Sleep(time.Second)
-				b.md.set(tc.kill)
+				b.md.Set(tc.kill)
 				b.within(tc.within, "down", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown })
 				b.within(time.Millisecond, "clients sent away", func() bool { return strings.Contains(b.hooked(), "closed") })
 				time.Sleep(10 * time.Second)
-				if b.md.runs != 1 || b.co.last().Mysqld != raftfsm.MysqldDown {
-					t.Errorf("started %d times, and %s, while its process lasts", b.md.runs, b.co.last().Mysqld)
+				if b.md.Runs != 1 || b.co.last().Mysqld != raftfsm.MysqldDown {
+					t.Errorf("started %d times, and %s, while its process lasts", b.md.Runs, b.co.last().Mysqld)
 				}
-				b.md.crash()
-				if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart}); !a.OK || b.md.runs != 2 {
-					t.Errorf("not started after its end: %+v, %d", a, b.md.runs)
+				b.md.Crash()
+				if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart}); !a.OK || b.md.Runs != 2 {
+					t.Errorf("not started after its end: %+v, %d", a, b.md.Runs)
 				}
 			})
 		})
@@ -426,12 +427,12 @@ func TestDiskProblems(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		for code, err := range map[string]error{"HA-DISK-FULL": mysqlctl.ErrDiskFull, "HA-READ-ONLY-FS": mysqlctl.ErrDiskReadOnly, "HA-DISK-STALL": mysqlctl.ErrDiskHung, "HA-DISK-WAIT": mysqlctl.ErrDiskWait} {
-			b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = err })
+			b.md.Set(func(f *nodetest.State) { f.Fail["ProbeDisk"] = err })
 			b.within(3*time.Second, code, func() bool {
 				return slices.ContainsFunc(b.co.last().Problems, func(p raftfsm.Problem) bool { return p.Code == code })
 			})
 		}
-		b.md.set(func(f *fakeMysqld) { delete(f.fail, "ProbeDisk") })
+		b.md.Set(func(f *nodetest.State) { delete(f.Fail, "ProbeDisk") })
 		b.within(3*time.Second, "well", func() bool { return len(b.co.last().Problems) == 0 })
 	})
 }
@@ -440,10 +441,10 @@ func TestDiskProblems(t *testing.T) {
 func TestReplicaThatWaitsForSpaceIsLeftRunning(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
+		b.md.Set(func(f *nodetest.State) { f.Fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
 		time.Sleep(time.Minute)
-		if b.md.did("Kill") || !problem(b.co.last(), coded.CodeDiskWait) {
-			t.Errorf("did %s, reported %+v", b.md.effects(), b.co.last().Problems)
+		if b.md.Did("Kill") || !problem(b.co.last(), coded.CodeDiskWait) {
+			t.Errorf("did %s, reported %+v", b.md.Effects(), b.co.last().Problems)
 		}
 	})
 }
@@ -455,9 +456,9 @@ func TestDiskWaitEndsWithItsMysqld(t *testing.T) {
 		waits := func(r raftfsm.Report) bool {
 			return slices.ContainsFunc(r.Problems, func(p raftfsm.Problem) bool { return p.Code == coded.CodeDiskWait })
 		}
-		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
+		b.md.Set(func(f *nodetest.State) { f.Fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
 		b.within(3*time.Second, "it waits", func() bool { return waits(b.co.last()) })
-		b.md.crash()
+		b.md.Crash()
 		b.within(3*time.Second, "down", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown })
 		before, _ := b.co.all()
 		b.within(3*time.Second, "up", func() bool { return b.co.last().Mysqld == raftfsm.MysqldRunning })
@@ -546,7 +547,7 @@ func TestHungDiskOfTheAgent(t *testing.T) {
 		if b.co.last().Seq < before+4 || !b.open() {
 			t.Error("no reports")
 		}
-		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 1 })
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.within(testLease+time.Second, "killed", func() bool { return !b.md.Alive() })
 		close(disk.release)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -14,33 +15,36 @@ import (
 // A switchover makes the primary read-only or leaves it writable, but never kills it.
 func TestSealGently(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change func(*fakeMysqld)
+		change func(*nodetest.State)
 		end    bool // blockers
 		code   string
 		want   string
 	}{
-		"idle":            {func(*fakeMysqld) {}, false, "", "Fence SealReplica KillClients"},
-		"commits wait":    {func(f *fakeMysqld) { f.waiting = 1 }, false, coded.CodeBlocked, "Fence-ended"},
-		"blockers end":    {func(f *fakeMysqld) { f.waiting = 1; f.after["KillClients"] = func(f *fakeMysqld) { f.waiting = 0 } }, true, "", "Fence-ended KillClients Fence SealReplica KillClients"},
-		"blockers do not": {func(f *fakeMysqld) { f.waiting = 1 }, true, coded.CodeBlocked, "Fence-ended KillClients Fence-ended"},
+		"idle":         {func(*nodetest.State) {}, false, "", "Fence SealReplica KillClients"},
+		"commits wait": {func(f *nodetest.State) { f.Waiting = 1 }, false, coded.CodeBlocked, "Fence-ended"},
+		"blockers end": {func(f *nodetest.State) {
+			f.Waiting = 1
+			f.After["KillClients"] = func(f *nodetest.State) { f.Waiting = 0 }
+		}, true, "", "Fence-ended KillClients Fence SealReplica KillClients"},
+		"blockers do not": {func(f *nodetest.State) { f.Waiting = 1 }, true, coded.CodeBlocked, "Fence-ended KillClients Fence-ended"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
 				time.Sleep(time.Second)
-				b.md.forget()
-				b.md.set(tc.change)
+				b.md.Forget()
+				b.md.Set(tc.change)
 				began := time.Now()
 				a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true, EndBlockers: tc.end})
-				if took := time.Since(began); took > 2*switchoverReadOnlyTimeout+4*killGrace {
+				if took := time.Since(began); took > 2*switchoverReadOnlyTimeout+4*nodetest.KillDelay {
 					t.Errorf("took %s", took)
 				}
 				time.Sleep(time.Second)
 				if a.Code != tc.code || a.OK != (tc.code == "") {
 					t.Errorf("%+v", a)
 				}
-				if got := b.md.effects(); got != tc.want {
+				if got := b.md.Effects(); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
 				if b.open() == a.OK || !b.md.Alive() {
@@ -58,7 +62,7 @@ func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 		b.lead(1)
 		time.Sleep(time.Second)
 		before, _ := b.co.all()
-		b.md.set(func(f *fakeMysqld) { f.blocked = true })
+		b.md.Set(func(f *nodetest.State) { f.Blocked = true })
 		time.AfterFunc(switchoverReadOnlyTimeout/2, b.n.Trigger)
 		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
 		if a := b.order(seal); a.Code != coded.CodeBlocked {
@@ -73,7 +77,7 @@ func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 				t.Errorf("report %d says read-only", r.Seq)
 			}
 		}
-		b.md.set(func(f *fakeMysqld) { f.blocked = false })
+		b.md.Set(func(f *nodetest.State) { f.Blocked = false })
 		seal.Token = tok(1, 12, 1)
 		b.mustOrder(seal)
 		b.within(time.Second, "it is reported as read-only", func() bool { return b.co.last().SuperReadOnly })
@@ -85,7 +89,7 @@ func TestDeclinedSwitchoverOpensAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) // read-only, and then it does not go on
+		b.md.Set(func(f *nodetest.State) { f.Hang["SealReplica"] = true }) // read-only, and then it does not go on
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
 		if a.Code != coded.CodeBlocked || !b.open() {
 			t.Errorf("%+v, open %v", a, b.open())
@@ -100,12 +104,12 @@ func TestDeclinedSealIsDeclinedAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 1 })
 		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
 		if a := b.order(seal); a.Code != coded.CodeBlocked {
 			t.Fatalf("%+v", a)
 		}
-		b.md.set(func(f *fakeMysqld) { f.waiting = 0 })
+		b.md.Set(func(f *nodetest.State) { f.Waiting = 0 })
 		if a := b.order(seal); a.Code != coded.CodeBlocked || !b.open() {
 			t.Errorf("the same again: %+v, open %v", a, b.open())
 		}
@@ -123,7 +127,7 @@ func TestSealAwaits(t *testing.T) {
 		all := gtid.MustParse(otherUUID + ":1-12")
 		go func() {
 			time.Sleep(200 * time.Millisecond)
-			b.md.set(func(f *fakeMysqld) { f.executed, f.received = all, all })
+			b.md.Set(func(f *nodetest.State) { f.Executed, f.Received = all, all })
 		}()
 		began := time.Now()
 		a := b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpSeal, Await: all})
@@ -145,21 +149,21 @@ func TestTruncateBeforeStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.set(func(f *fakeMysqld) { f.offline = gtid.MustParse(otherUUID + ":1-12") })
+		b.md.Set(func(f *nodetest.State) { f.Logged = gtid.MustParse(otherUUID + ":1-12") })
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpStart, Truncate: true, Keep: keep})
-		if b.md.did("cut") {
+		if b.md.Did("cut") {
 			t.Error("cut while it reigned")
 		}
-		b.md.crash()
+		b.md.Crash()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n2"} })
 		time.Sleep(time.Second)
-		b.md.forget()
+		b.md.Forget()
 		a := b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart, Truncate: true, Keep: keep})
-		if got := b.md.effects(); got != "cut Start" || a.ServerUUID == ownUUID {
+		if got := b.md.Effects(); got != "cut Start" || a.ServerUUID == ownUUID {
 			t.Errorf("did %q, answer %+v", got, a)
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpStart, Truncate: true, Keep: keep})
-		if got := b.md.effects(); got != "cut Start" {
+		if got := b.md.Effects(); got != "cut Start" {
 			t.Errorf("again: %q", got)
 		}
 	})
@@ -170,15 +174,15 @@ func TestClientsAreDisconnectedOnceAfterASwitchover(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.md.forget()
+		b.md.Forget()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
 		time.Sleep(disconnectDelay / 3)
-		if b.md.did("KillClients") {
+		if b.md.Did("KillClients") {
 			t.Error("clients were disconnected while no server was writable")
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(2, 12, 1), Op: raftfsm.OpFollow, Source: source("n2")})
 		time.Sleep(2 * disconnectDelay)
-		if got := b.md.effects(); strings.Count(got, "KillClients") != 1 {
+		if got := b.md.Effects(); strings.Count(got, "KillClients") != 1 {
 			t.Errorf("not once: %s", got)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
@@ -17,9 +18,9 @@ func upTo(n int) gtid.Set { return gtid.MustParse(fmt.Sprintf("%s:1-%d", otherUU
 func TestReady(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.forget()
+		b.md.Forget()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-5")})
-		if got := b.md.effects(); got != "flush" {
+		if got := b.md.Effects(); got != "flush" {
 			t.Errorf("did %q", got)
 		}
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 2), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-99")})
@@ -47,7 +48,7 @@ func TestReadyReducesLag(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				executed, received := 10, 10+tc.behind
-				b.md.set(func(f *fakeMysqld) { f.received = upTo(received) })
+				b.md.Set(func(f *nodetest.State) { f.Received = upTo(received) })
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				go func() {
@@ -55,12 +56,12 @@ func TestReadyReducesLag(t *testing.T) {
 					for wait.Sleep(ctx, step) {
 						received += writes
 						executed = min(received, executed+tc.applies)
-						b.md.set(func(f *fakeMysqld) { f.executed, f.received = upTo(executed), upTo(received) })
+						b.md.Set(func(f *nodetest.State) { f.Executed, f.Received = upTo(executed), upTo(received) })
 					}
 				}()
 				began := time.Now()
 				b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: upTo(10), Within: tc.told})
-				pos := b.md.position()
+				pos := b.md.CurrentPosition()
 				if left, took := pos.Received.Minus(pos.Executed).Count(), time.Since(began); left > tc.left || took > tc.within {
 					t.Errorf("ready after %s, with %d transactions to apply", took, left)
 				}
@@ -73,7 +74,7 @@ func TestReadyReducesLag(t *testing.T) {
 func TestTargetSealsWhileItApplies(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.forget()
+		b.md.Forget()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
 		answer := make(chan raftfsm.Answer)
 		go func() {
@@ -82,14 +83,14 @@ func TestTargetSealsWhileItApplies(t *testing.T) {
 		did := func(want string) {
 			t.Helper()
 			time.Sleep(100 * time.Millisecond)
-			if got := b.md.effects(); got != want {
+			if got := b.md.Effects(); got != want {
 				t.Errorf("did %q, want %q", got, want)
 			}
 		}
 		did("")
-		b.md.set(func(f *fakeMysqld) { f.received = upTo(12) })
+		b.md.Set(func(f *nodetest.State) { f.Received = upTo(12) })
 		did("SealReplica")
-		b.md.set(func(f *fakeMysqld) { f.executed = upTo(12) })
+		b.md.Set(func(f *nodetest.State) { f.Executed = upTo(12) })
 		did("SealReplica ConfigureSource1 OpenWrites")
 		if a := <-answer; !a.OK {
 			t.Errorf("%+v", a)
@@ -101,15 +102,15 @@ func TestTargetSealsWhileItApplies(t *testing.T) {
 // receiving, so it must apply them before its own transactions take their numbers.
 func TestTargetAppliesWhatItHasAcknowledged(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.version = "10.11.18-MariaDB" })
+		b.md.Set(func(f *nodetest.State) { f.Version = "10.11.18-MariaDB" })
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.executed, f.received = gtid.MustParse("0-1-12"), gtid.MustParse("0-1-13") })
+		b.md.Set(func(f *nodetest.State) { f.Executed, f.Received = gtid.MustParse("0-1-12"), gtid.MustParse("0-1-13") })
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
 		promote := raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1, Await: gtid.MustParse("0-1-12")}
-		if a := b.order(promote); a.Code != coded.CodeBehind || b.open() || b.md.did("ConfigureSource1") {
-			t.Errorf("%+v, did %s", a, b.md.effects())
+		if a := b.order(promote); a.Code != coded.CodeBehind || b.open() || b.md.Did("ConfigureSource1") {
+			t.Errorf("%+v, did %s", a, b.md.Effects())
 		}
-		b.md.set(func(f *fakeMysqld) { f.executed = f.received })
+		b.md.Set(func(f *nodetest.State) { f.Executed = f.Received })
 		promote.Token = tok(2, 20, 2)
 		b.mustOrder(promote)
 	})

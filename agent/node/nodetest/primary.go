@@ -1,0 +1,228 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+var errSessionKilled = errors.New("this session was killed")
+
+// waiter is a commit that is in the binary log and not acknowledged.
+type waiter struct {
+	t    *txn
+	at   int // position in the binary log
+	from time.Time
+	done chan struct{}
+}
+
+// write appends a transaction to the binary log and commits it as soon as it has its acknowledgements.
+func (s *State) write(body string) *waiter {
+	var t *txn
+	for t == nil || s.has(t) || s.Logged.Contains(t.set) {
+		s.next++
+		key := fmt.Sprintf("%s:%d", s.UUID, s.next)
+		t = &txn{key: key, set: gtid.MustParse(key), body: body}
+	}
+	s.writeBinlog(t)
+	w := &waiter{t: t, at: len(s.binlog), from: time.Now(), done: make(chan struct{})}
+	s.waiters = append(s.waiters, w)
+	s.release()
+	s.notify()
+	return w
+}
+
+// release answers the commits that have their acknowledgements.
+func (s *State) release() {
+	for len(s.waiters) > 0 {
+		w, n := s.waiters[0], 0
+		for _, at := range s.acked {
+			if at >= w.at {
+				n++
+			}
+		}
+		if s.SemiSync && n < s.AckCount {
+			return
+		}
+		if s.SemiSync {
+			s.YesTx++
+		} else {
+			s.NoTx++
+		}
+		s.waiters = s.waiters[1:]
+		s.execute(w.t)
+		close(w.done)
+		s.notify()
+	}
+}
+
+// dumpThreads returns the dump threads, including those whose replica disconnected unnoticed.
+func (s *State) dumpThreads() []*link {
+	var out []*link
+	for _, l := range s.dumps {
+		if !l.ended || !s.group.net.Reaches(l.replica.host, s.host) {
+			out = append(out, l)
+		}
+	}
+	s.dumps = out
+	return out
+}
+
+// Insert runs a client's transaction on a server in a group, and returns its GTID.
+func (s *Server) Insert(ctx context.Context, body string) (string, error) {
+	var killed <-chan struct{}
+	s.View(func(s *State) { killed = s.clients })
+	return s.transact(ctx, body, killed)
+}
+
+// transact writes a transaction and waits for its acknowledgements. If ctx ends or killed is closed, it returns, and
+// the transaction keeps waiting.
+func (s *Server) transact(ctx context.Context, body string, killed <-chan struct{}) (string, error) {
+	var w *waiter
+	var exit <-chan struct{}
+	err := s.await(ctx, func() (bool, error) {
+		switch {
+		case isClosed(killed):
+			return false, errSessionKilled
+		case s.fences > 0:
+			return false, nil
+		case s.ReadOnly:
+			return false, mysqlctl.ErrReadOnly
+		}
+		w, exit = s.write(body), s.exit
+		return true, nil
+	})
+	if err != nil {
+		return "", err
+	}
+	select {
+	case <-w.done:
+	case <-exit:
+		err = mysqlctl.ErrNotRunning
+	case <-killed:
+		err = errSessionKilled
+	case <-s.agentKilled:
+		err = errAgentKilled
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return w.t.key, err
+}
+
+// commit runs a transaction of the agent, unless needed is not nil and returns false. A server that runs alone only
+// logs it.
+func (s *Server) commit(ctx context.Context, name, body string, needed func() (bool, error)) error {
+	write := true
+	err := s.change(ctx, name, func() (err error) {
+		if needed != nil {
+			write, err = needed()
+		}
+		return err
+	})
+	if err == nil && write && s.networked() {
+		_, err = s.transact(ctx, body, nil)
+	}
+	return err
+}
+
+// Barrier commits a transaction.
+func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
+	return s.commit(ctx, "Barrier", fmt.Sprintf("barrier of %d under %d", epoch, index), nil)
+}
+
+// Writable reports whether clients can write now.
+func (s *Server) Writable() bool {
+	defer s.lock()()
+	return s.Running && !s.ReadOnly
+}
+
+// OpenWrites clears super_read_only.
+func (s *Server) OpenWrites(ctx context.Context) error {
+	return s.change(ctx, "OpenWrites", func() error { s.ReadOnly = false; return nil })
+}
+
+// Fence blocks new writes, waits for the running ones, and sets super_read_only.
+func (s *Server) Fence(ctx context.Context) error {
+	var run int
+	s.Set(func(s *State) { s.fences, run = s.fences+1, s.Runs })
+	defer s.Set(func(s *State) {
+		if s.Runs == run {
+			s.fences--
+		}
+	})
+	err := s.await(ctx, func() (bool, error) { return !s.Blocked && len(s.waiters) == 0, nil })
+	if err == nil || ctx.Err() != nil { // injected faults also apply to a statement that has timed out
+		err = s.change(ctx, "Fence", func() error { s.ReadOnly = true; return nil })
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", mysqlctl.ErrNotFenced, err)
+	}
+	return nil
+}
+
+func (s *State) fenceQueued() bool { return s.fences > 0 && s.Blocked }
+
+// FenceQueued reports whether Fence waits for a client's statement.
+func (s *Server) FenceQueued(ctx context.Context) (queued bool, err error) {
+	err = s.read(ctx, "FenceQueued", func() { queued = s.fenceQueued() })
+	return queued && err == nil, err
+}
+
+// Poison makes commits wait for more acknowledgements than they can get.
+func (s *Server) Poison(ctx context.Context) error {
+	return s.change(ctx, "Poison", func() error { s.AckCount = 100; return nil })
+}
+
+// ConfigureSource makes commits wait for k acknowledgements.
+func (s *Server) ConfigureSource(ctx context.Context, k int) error {
+	return s.change(ctx, fmt.Sprintf("ConfigureSource%d", k), func() error { s.requireAcks(k); return nil })
+}
+
+func (s *State) requireAcks(k int) {
+	if s.SemiSync = k > 0; s.SemiSync {
+		s.AckCount = k
+	}
+	s.release()
+}
+
+// KillClients kills the sessions of clients.
+func (s *Server) KillClients(ctx context.Context) error {
+	return s.change(ctx, "KillClients", func() error {
+		close(s.clients)
+		s.clients = make(chan struct{})
+		if s.Blocked {
+			time.AfterFunc(s.Rollback, func() { s.Set(func(s *State) { s.Blocked = false }) })
+		}
+		return nil
+	})
+}
+
+// KillOwnSessions is only logged.
+func (s *Server) KillOwnSessions(ctx context.Context) error {
+	return s.change(ctx, "KillOwnSessions", nil)
+}
+
+// KillDump disconnects a replica.
+func (s *Server) KillDump(ctx context.Context, uuid, _ string) error {
+	return s.change(ctx, "KillDump", func() error {
+		s.Attached = slices.DeleteFunc(s.Attached, func(u string) bool { return u == uuid })
+		s.dumps = slices.DeleteFunc(s.dumps, func(l *link) bool {
+			if l.uuid == uuid {
+				l.ended = true
+				l.replica.notify()
+			}
+			return l.uuid == uuid
+		})
+		return nil
+	})
+}
+
+// Blockers returns no sessions.
+func (s *Server) Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) {
+	return nil, s.read(ctx, "blockers", nil)
+}

@@ -1,0 +1,213 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"ha/internal/wait"
+	"ha/mysqlctl"
+)
+
+// Run starts the process in mysqld's initial state, after crash recovery.
+func (s *State) Run() {
+	for _, t := range s.binlog[s.fileAt:] {
+		if !s.Executed.Contains(t.set) {
+			s.execute(t.txn)
+		}
+	}
+	s.fileAt = len(s.binlog)
+	if s.UUID == "" {
+		s.UUID = s.group.newUUID()
+	}
+	s.Running, s.Runs, s.Frozen, s.DumpingCore, s.DiedSilently = true, s.Runs+1, false, false, false
+	s.dead, s.exit, s.clients = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	s.ReadOnly, s.SemiSync, s.AckCount, s.Waiting, s.YesTx, s.NoTx = true, false, 1, 0, 0, 0
+	s.fences, s.acked = 0, map[string]int{}
+	s.Receiving, s.Ack, s.applying, s.ioErr = false, false, !s.networked(), ""
+	s.notify()
+	if exit := s.exit; s.networked() {
+		s.group.wg.Go(func() { s.replicate(exit) })
+	}
+}
+
+// Doom kills the server, but its process remains while it frees memory.
+func (s *State) Doom() {
+	if !isClosed(s.dead) {
+		close(s.dead)
+	}
+}
+
+// Die ends the process as SIGKILL does: no client gets a reply.
+func (s *State) Die() {
+	if errors.Is(s.Fail["ProbeDisk"], mysqlctl.ErrDiskWait) { // the wait ends with the process
+		delete(s.Fail, "ProbeDisk")
+	}
+	if !s.Running {
+		return
+	}
+	s.Running, s.DumpingCore, s.waiters, s.dumps = false, false, nil, nil
+	s.Doom()
+	close(s.exit)
+	s.disconnect()
+	s.notify()
+}
+
+// Crash ends the process without the node's knowledge.
+func (s *Server) Crash() { s.Set((*State).Die) }
+
+// Initialized reports whether the data directory exists and has data.
+func (s *Server) Initialized() (bool, error) {
+	defer s.lock()()
+	_, err := os.Lstat(s.Dir) // halfway through a swap there is no directory
+	return err == nil && s.load() == nil && !s.Empty, nil
+}
+
+// Initialize creates the data of an empty server.
+func (s *Server) Initialize(ctx context.Context) error {
+	s.delay(2 * time.Second)
+	if !wait.Sleep(ctx, time.Second) {
+		return ctx.Err()
+	}
+	defer s.lock()()
+	if isClosed(s.agentKilled) {
+		return errAgentKilled
+	}
+	s.Empty, s.Log = false, append(s.Log, "Initialize")
+	if !s.networked() {
+		return nil
+	}
+	d := newData()
+	d.UUID = s.group.newUUID()
+	return s.group.store(s.Dir, d)
+}
+
+// Start runs the process and returns after StartFor.
+func (s *Server) Start(ctx context.Context) error {
+	unlock := s.lock()
+	err := s.start()
+	exit, takes := s.exit, s.StartFor
+	unlock()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-time.After(takes):
+		return nil
+	case <-exit:
+		return mysqlctl.ErrExited
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *Server) start() error {
+	switch {
+	case isClosed(s.agentKilled):
+		return errAgentKilled
+	case s.Running:
+		return mysqlctl.ErrRunning
+	}
+	s.Log = append(s.Log, "Start")
+	if err := s.Fail["Start"]; err != nil {
+		return err
+	}
+	if err := s.load(); err != nil {
+		return err
+	}
+	s.copyStarted = true
+	s.Run()
+	return nil
+}
+
+// Adopt connects to the server if it is running.
+func (s *Server) Adopt(ctx context.Context) (bool, error) {
+	switch {
+	case isClosed(s.agentKilled):
+		return false, errAgentKilled
+	case !s.Alive():
+		return false, nil
+	}
+	return true, s.read(ctx, "Adopt", nil)
+}
+
+// Kill ends the process at once.
+func (s *Server) Kill(context.Context) error { return s.signal("Kill") }
+
+// Terminate ends the process at once.
+func (s *Server) Terminate(context.Context) error { return s.signal("Terminate") }
+
+func (s *Server) signal(name string) error {
+	if isClosed(s.agentKilled) {
+		return errAgentKilled
+	}
+	s.Set(func(s *State) { s.Log = append(s.Log, name); s.Die() })
+	return nil
+}
+
+// Stop shuts the server down, which returns OK to waiting commits.
+func (s *Server) Stop(ctx context.Context) error { return s.change(ctx, "Stop", s.shutDown) }
+
+// StopFast is like Stop.
+func (s *Server) StopFast(ctx context.Context) error { return s.change(ctx, "StopFast", s.shutDown) }
+
+func (s *State) shutDown() error {
+	s.requireAcks(0)
+	s.fileAt = len(s.binlog)
+	s.Die()
+	return nil
+}
+
+// PID returns a different number for each run, and 0 for a stopped server.
+func (s *Server) PID() int {
+	defer s.lock()()
+	if !s.Running {
+		return 0
+	}
+	return 1000 + s.Runs
+}
+
+// Alive reports whether the process exists.
+func (s *Server) Alive() bool { return s.PID() != 0 }
+
+// Exited returns a channel that is closed when the process has exited.
+func (s *Server) Exited() <-chan struct{} {
+	defer s.lock()()
+	return s.exit
+}
+
+// Dead returns a channel that is closed when the server has stopped working.
+func (s *Server) Dead() <-chan struct{} {
+	defer s.lock()()
+	return s.dead
+}
+
+// CheckDead detects a silent death.
+func (s *Server) CheckDead() {
+	defer s.lock()()
+	if s.DiedSilently {
+		s.Doom()
+	}
+}
+
+// CoreDumping returns DumpingCore.
+func (s *Server) CoreDumping() bool {
+	defer s.lock()()
+	return s.DumpingCore
+}
+
+// StartedByAgent returns false during UnmanagedRun.
+func (s *Server) StartedByAgent() bool {
+	defer s.lock()()
+	return !s.Running || s.Runs != s.UnmanagedRun
+}
+
+// AwaitStop waits until the process exits and returns "", which means that it got no shutdown request.
+func (s *Server) AwaitStop(ctx context.Context) string {
+	select {
+	case <-ctx.Done():
+	case <-s.Exited():
+	}
+	return ""
+}
