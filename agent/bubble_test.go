@@ -17,6 +17,7 @@ import (
 	"ha/agent/localdb"
 	"ha/agent/node/nodetest"
 	"ha/internal/config"
+	"ha/internal/polltest"
 	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
 )
@@ -180,17 +181,7 @@ func (h *bubbleHost) join() {
 // within waits until ok holds and returns how long that took.
 func (b *bubble) within(d time.Duration, what string, ok func() (bool, string)) time.Duration {
 	b.t.Helper()
-	began := time.Now()
-	for {
-		good, seen := ok()
-		if good {
-			return time.Since(began)
-		}
-		if time.Since(began) > d {
-			b.t.Fatalf("at %v: not within %v: %s; last seen: %s", b.now(), d, what, seen)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	return polltest.Succeeds(b.t, d, fmt.Sprintf("%s, waiting since %v", what, b.now()), polltest.Described(ok))
 }
 
 // bubbleClock is a boottime clock in virtual time.

@@ -19,6 +19,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/polltest"
 	"ha/internal/porttest"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -102,19 +103,9 @@ func (r *runningAgent) ended(t *testing.T) error {
 }
 
 // eventually polls until ok holds or the timeout expires.
-func eventually(t *testing.T, bound time.Duration, what string, ok func() (bool, string)) {
+func eventually(t *testing.T, limit time.Duration, what string, ok func() (bool, string)) {
 	t.Helper()
-	end := time.Now().Add(bound)
-	for {
-		good, seen := ok()
-		if good {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s; last seen: %s", bound, what, seen)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	polltest.Succeeds(t, limit, what, polltest.Described(ok))
 }
 
 // oneCluster waits until all agents know the same n members of one cluster, have

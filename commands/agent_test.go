@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/api/locate"
 	"ha/internal/coded"
+	"ha/internal/polltest"
 )
 
 // An agent exits with 0 when asked to stop, and with 1 if its port is in use.
@@ -31,15 +33,11 @@ func TestAgentStops(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	polltest.Succeeds(t, 20*time.Second, "the agent answers", polltest.Described(func() (bool, string) {
 		var p api.Ping
-		if _, err = client.Get(t.Context(), api.PathPing, &p); err == nil && p.Name == "w1" {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no answer: %v\n%s", err, log.String())
-		}
-	}
+		_, err := client.Get(t.Context(), api.PathPing, &p)
+		return err == nil && p.Name == "w1", fmt.Sprintf("%v\n%s", err, log.String())
+	}))
 	var talk bytes.Buffer
 	taken, stop := context.WithTimeout(t.Context(), 20*time.Second) // the agent would keep running if the port were free
 	defer stop()

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"ha/internal/polltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,26 +34,6 @@ func inBubble(t *testing.T, f func(t *testing.T, n *memnet)) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		f(t, &memnet{})
 	})
-}
-
-// poll waits until ok holds; it reports whether that was within d.
-func poll(d time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(d); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
-// within waits up to d for ok and returns how long that took. It fails the test on timeout.
-func within(t *testing.T, d time.Duration, what string, ok func() bool) time.Duration {
-	t.Helper()
-	start := time.Now()
-	if !poll(d, ok) {
-		t.Fatalf("not within %v: %s", d, what)
-	}
-	return time.Since(start)
 }
 
 // buffer is a bytes.Buffer that may be written and read at once.
@@ -92,7 +74,7 @@ func trio(t *testing.T, n *memnet) (a, b, c *Gossip) {
 	a = mustStart(t, n.host(seedA).config("a", seedA))
 	b = mustStart(t, n.host(seedB).config("b", seedA))
 	c = mustStart(t, n.host(seedC).config("c", seedA))
-	within(t, 2*time.Second, "three see each other", func() bool {
+	polltest.Eventually(t, 2*time.Second, "three see each other", func() bool {
 		return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b")
 	})
 	return a, b, c
@@ -112,7 +94,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
 		c.Stop()
-		took := within(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+		took := polltest.Eventually(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 		t.Logf("noticed after %v", took)
 		for _, p := range a.Peers() {
 			if p.ID == "c" && (p.Alive || time.Since(p.Since) > took) {
@@ -121,7 +103,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 		}
 		// Same port and id, like a restarted agent.
 		mustStart(t, n.hosts[netip.MustParseAddrPort(seedC)].config("c", seedA))
-		within(t, 2*time.Second, "c is back", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") })
+		polltest.Eventually(t, 2*time.Second, "c is back", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") })
 	})
 }
 
@@ -130,7 +112,7 @@ func TestQuickRestartIsNoConflict(t *testing.T) {
 		a, b, c := trio(t, n)
 		c.Stop() // back at another address before the failure is detected: peers see a conflict
 		c = mustStart(t, n.host("10.0.0.9:8801").config("c", seedA))
-		took := within(t, 10*time.Second, "c is seen at its new address", func() bool {
+		took := polltest.Eventually(t, 10*time.Second, "c is seen at its new address", func() bool {
 			for _, g := range []*Gossip{a, b} {
 				if p := g.Peers()[1]; p.ID != "c" || !p.Alive || p.Addr != "10.0.0.9:8801" {
 					return false
@@ -155,9 +137,8 @@ func TestConflict(t *testing.T) {
 		_, b, _ := trio(t, n)
 		twin := mustStart(t, n.host("10.0.0.9:8801").config("b", seedA))
 		for name, g := range map[string]*Gossip{"the old": b, "the new": twin} {
-			if !poll(20*time.Second, func() bool { return len(g.conflict) > 0 }) {
-				t.Errorf("%s one did not notice", name)
-			} else if why := <-g.Conflict(); !strings.Contains(why, "10.0.0.") {
+			polltest.Eventually(t, 20*time.Second, name+" one notices", func() bool { return len(g.conflict) > 0 })
+			if why := <-g.Conflict(); !strings.Contains(why, "10.0.0.") {
 				t.Errorf("%s one: %q", name, why)
 			}
 		}
@@ -169,10 +150,10 @@ func TestPartitionHeals(t *testing.T) {
 		a, b, c := trio(t, n)
 		isC := func(x netip.AddrPort) bool { return x == netip.MustParseAddrPort(seedC) }
 		n.setCut(func(from, to netip.AddrPort) bool { return isC(from) != isC(to) })
-		within(t, 7*time.Second, "the cut shows", func() bool { return sees(a, "b") && sees(b, "a") && sees(c) })
+		polltest.Eventually(t, 7*time.Second, "the cut shows", func() bool { return sees(a, "b") && sees(b, "a") && sees(c) })
 		time.Sleep(5 * time.Minute) // far longer than memberlist gossips to the dead
 		n.setCut(nil)
-		took := within(t, 2*time.Second, "healed", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
+		took := polltest.Eventually(t, 2*time.Second, "healed", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
 		t.Logf("healed after %v", took)
 	})
 }
@@ -183,7 +164,7 @@ func TestMetaChangeSpreads(t *testing.T) {
 		if err := b.SetMeta(Meta{ID: "b", Cluster: "k", Witness: true}); err != nil {
 			t.Fatal(err)
 		}
-		took := within(t, time.Second, "the change is seen", func() bool { return a.Peers()[0].Witness && c.Peers()[1].Witness })
+		took := polltest.Eventually(t, time.Second, "the change is seen", func() bool { return a.Peers()[0].Witness && c.Peers()[1].Witness })
 		t.Logf("seen after %v", took)
 		if p := a.Peers()[0]; p.Cluster != "k" || p.Name != "" {
 			t.Errorf("b: %+v", p)
@@ -198,7 +179,7 @@ func TestForeignCluster(t *testing.T) {
 		var log buffer
 		ca.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		a, b, c := mustStart(t, ca), mustStart(t, cb), mustStart(t, cc)
-		within(t, 2*time.Second, "foreigners are kept apart", func() bool {
+		polltest.Eventually(t, 2*time.Second, "foreigners are kept apart", func() bool {
 			return sees(a, "c") && sees(b, "c") && sees(c, "a", "b")
 		})
 		if f := a.Foreign(); len(f) != 1 || f[0].ID != "b" {
@@ -207,7 +188,7 @@ func TestForeignCluster(t *testing.T) {
 		if err := c.SetMeta(Meta{ID: "c", Cluster: "one"}); err != nil {
 			t.Fatal(err)
 		}
-		within(t, 2*time.Second, "c is foreign to b", func() bool { return sees(a, "c") && sees(b) && sees(c, "a") })
+		polltest.Eventually(t, 2*time.Second, "c is foreign to b", func() bool { return sees(a, "c") && sees(b) && sees(c, "a") })
 		a.Stop()
 		if text := log.take(); strings.Count(text, "peer of another cluster") != 1 {
 			t.Errorf("not reported once:\n%s", text)
@@ -237,7 +218,7 @@ func TestJoin(t *testing.T) {
 		if err := b.Join(t.Context(), seedC, seedA); err != nil {
 			t.Errorf("one of two answers: %v", err)
 		}
-		within(t, time.Second, "they see each other", func() bool { return sees(a, "b") && sees(b, "a") })
+		polltest.Eventually(t, time.Second, "they see each other", func() bool { return sees(a, "b") && sees(b, "a") })
 		err := b.Join(t.Context(), seedC, "no-port")
 		if op := new(net.OpError); !errors.As(err, &op) || !strings.Contains(err.Error(), "no-port") {
 			t.Errorf("nobody answers: %v", err)
@@ -297,7 +278,7 @@ func TestSeedDown(t *testing.T) {
 			t.Errorf("not logged once:\n%s", text)
 		}
 		mustStart(t, n.host(seedB).config("b"))
-		within(t, 2*time.Second, "joined", func() bool { return sees(a, "b") })
+		polltest.Eventually(t, 2*time.Second, "joined", func() bool { return sees(a, "b") })
 		time.Sleep(2 * time.Second)
 		if text := log.take(); !strings.Contains(text, "seed answers") || strings.Contains(text, "WARN") {
 			t.Errorf("not logged:\n%s", text)
@@ -320,9 +301,9 @@ func TestHealthyIsQuiet(t *testing.T) {
 		cfg.Logger = slog.New(h)
 		a := mustStart(t, cfg)
 		b := mustStart(t, n.host(seedB).config("b", seedA, seedB, seedC))
-		within(t, 2*time.Second, "two of three are up", func() bool { return sees(a, "b") && sees(b, "a") })
+		polltest.Eventually(t, 2*time.Second, "two of three are up", func() bool { return sees(a, "b") && sees(b, "a") })
 		mustStart(t, n.host(seedC).config("c", seedA, seedB, seedC))
-		within(t, 2*time.Second, "all are up", func() bool { return sees(a, "b", "c") })
+		polltest.Eventually(t, 2*time.Second, "all are up", func() bool { return sees(a, "b", "c") })
 		time.Sleep(5 * time.Second)
 		dials.Store(0)
 		log.take()
@@ -417,9 +398,9 @@ func TestRealSockets(t *testing.T) {
 	a := start("a")
 	seed := a.cfg.Advertise.String()
 	b, c := start("b", seed), start("c", seed)
-	within(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
+	polltest.Eventually(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
 	c.Stop()
 	// The exact bound is tested in virtual time. On a busy machine, late replies slow down the probes.
-	took := within(t, 3*deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+	took := polltest.Eventually(t, 3*deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 	t.Logf("noticed after %v", took)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/polltest"
 )
 
 // vanish drops a connection without notifying the peer, like a power loss.
@@ -31,7 +33,7 @@ func TestClientsOfALostHost(t *testing.T) {
 	var waits []<-chan error
 	var servers []net.Conn
 	for _, vip := range []netip.Addr{vip4, vip6} {
-		within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
+		polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
 		for range 3 {
 			client, server := h.connect(t, both, vip)
 			waits, servers = append(waits, waiting(client)), append(servers, server)

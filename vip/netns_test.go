@@ -202,24 +202,6 @@ func renew(t *testing.T, m *Manager, role Role, lease time.Duration) (stop func(
 	return stop
 }
 
-// within waits for a condition and returns how long it took.
-func within(t *testing.T, limit time.Duration, what string, ok func() bool) time.Duration {
-	t.Helper()
-	began := time.Now()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		late := time.Since(began) > limit // read first, because the test may be delayed after the check
-		if ok() {
-			return time.Since(began)
-		}
-		if late {
-			t.Fatalf("not within %s: %s", limit, what)
-		}
-		<-tick.C
-	}
-}
-
 // applied waits until Run has applied the orders given so far.
 func applied(t *testing.T, m *Manager) {
 	t.Helper()

@@ -12,6 +12,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"ha/internal/polltest"
 )
 
 // connect returns both ends of a connection from the peer to an address of this host.
@@ -77,7 +79,7 @@ func TestConnectionsEndWithTheAddress(t *testing.T) {
 	for _, how := range []string{"dropped", "not renewed"} {
 		m.Hold(Primary, boottime()+lease/2)
 		for _, vip := range []netip.Addr{vip4, vip6} {
-			within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
+			polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
 		}
 		mine, err := net.Listen("tcp", net.JoinHostPort(vip4.String(), "0"))
 		must(t, err)
@@ -122,8 +124,8 @@ func TestLeaseRemainderIsUsed(t *testing.T) {
 	m := h.open(t, Config{})
 	at := boottime()
 	m.Hold(Primary, at+2990*time.Millisecond) // 2 s, and 1 s more
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
-	within(t, 4*time.Second, "gone", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
+	polltest.Eventually(t, 4*time.Second, "gone", func() bool { return len(find(t, h.here, vip4)) == 0 })
 	if after := boottime() - at; after < 2500*time.Millisecond || after > 2990*time.Millisecond {
 		t.Errorf("gone after %s of a lease of 2.99 s", after)
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/internal/wait"
 )
 
@@ -33,12 +34,12 @@ func TestHoldAndDrop(t *testing.T) {
 	}
 	m.Hold(Primary, boottime()+lease-10*time.Millisecond)
 	for _, vip := range []netip.Addr{vip4, vip6} {
-		within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
+		polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
 		e := find(t, h.here, vip)[0]
 		if ones, bits := e.Mask.Size(); e.ValidLft < 3 || e.ValidLft > 4 || e.PreferedLft != 0 || ones != bits {
 			t.Errorf("%s is on for %d s, preferred for %d s", e.IPNet, e.ValidLft, e.PreferedLft)
 		}
-		took := within(t, time.Second, "the peer knows", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
+		took := polltest.Eventually(t, time.Second, "the peer knows", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
 		t.Logf("%s: the peer knew after %s", vip, took)
 	}
 	applied(t, m) // the status is published after the announcement
@@ -49,7 +50,7 @@ func TestHoldAndDrop(t *testing.T) {
 	}
 	m.Drop(Primary)
 	for _, vip := range []netip.Addr{vip4, vip6} {
-		within(t, time.Second, "taken off", func() bool { return len(find(t, h.here, vip)) == 0 })
+		polltest.Eventually(t, time.Second, "taken off", func() bool { return len(find(t, h.here, vip)) == 0 })
 	}
 }
 
@@ -71,7 +72,7 @@ func TestRenewedAndOver(t *testing.T) {
 	h := twoHosts(t)
 	m := h.open(t, Config{})
 	stop := renew(t, m, Primary, 2*time.Second)
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 && len(find(t, h.here, vip6)) == 1 })
+	polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 && len(find(t, h.here, vip6)) == 1 })
 	for began := time.Now(); time.Since(began) < 3*time.Second; { // longer than a lease
 		if len(find(t, h.here, vip4)) != 1 || len(find(t, h.here, vip6)) != 1 {
 			t.Fatal("gone under a lease")
@@ -79,7 +80,7 @@ func TestRenewedAndOver(t *testing.T) {
 	}
 	stop()
 	m.Hold(Primary, boottime()+900*time.Millisecond) // a grant that came late
-	within(t, 900*time.Millisecond+handover, "gone with the lease", func() bool {
+	polltest.Eventually(t, 900*time.Millisecond+handover, "gone with the lease", func() bool {
 		return len(find(t, h.here, vip4)) == 0 && len(find(t, h.here, vip6)) == 0
 	})
 }
@@ -114,21 +115,21 @@ func TestReconcile(t *testing.T) {
 		t.Error("taken off before it was known whether this host has the role")
 	}
 	m.Drop(Primary)
-	within(t, time.Second, "left over, taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	polltest.Eventually(t, time.Second, "left over, taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
 
 	must(t, h.here.AddrReplace(l, entry(vip4, 60))) // while the role is elsewhere
-	within(t, 3*time.Second, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	polltest.Eventually(t, 3*time.Second, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
 
 	m.Hold(Primary, boottime()+time.Minute)
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip6)) == 1 })
+	polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip6)) == 1 })
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		must(t, h.here.AddrDel(l, entry(vip, 0)))
 	}
-	within(t, 3*time.Second, "put back", func() bool {
+	polltest.Eventually(t, 3*time.Second, "put back", func() bool {
 		return len(find(t, h.here, vip4)) == 1 && len(find(t, h.here, vip6)) == 1
 	})
 	add(t, h.here, cable, "10.9.0.100/24") // for ever: it would outlive the lease
-	within(t, 3*time.Second, "the one by hand taken off", func() bool {
+	polltest.Eventually(t, 3*time.Second, "the one by hand taken off", func() bool {
 		e := find(t, h.here, vip4)
 		return len(e) == 1 && isManaged(e[0], vip4)
 	})
@@ -136,11 +137,11 @@ func TestReconcile(t *testing.T) {
 	h.mislead(t, vip4)
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 0x42}
 	must(t, h.here.LinkSetHardwareAddr(l, mac))
-	within(t, 3*time.Second, "other agents are told", func() bool { // gossip asks from its own goroutine
+	polltest.Eventually(t, 3*time.Second, "other agents are told", func() bool { // gossip asks from its own goroutine
 		macs := m.MACs()
 		return len(macs) == 1 && macs[0].String() == mac.String()
 	})
-	within(t, 3*time.Second, "the peer knows the new link-layer address", func() bool { return h.cachedMAC(t, vip4) == mac.String() })
+	polltest.Eventually(t, 3*time.Second, "the peer knows the new link-layer address", func() bool { return h.cachedMAC(t, vip4) == mac.String() })
 }
 
 // A recreated link has a new index and no addresses.
@@ -149,13 +150,13 @@ func TestLinkRecreated(t *testing.T) {
 	h := twoHosts(t)
 	m := h.open(t, Config{Addresses: []Address{{Addr: vip4, Interface: cable, Role: Primary}}})
 	renew(t, m, Primary, lease)
-	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
+	polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
 	l, err := h.here.LinkByName(cable)
 	must(t, err)
 	must(t, h.here.LinkDel(l))
-	within(t, 3*time.Second, "said", func() bool { return m.Status()[0].Code == coded.CodeVIPInterface && !m.Status()[0].Held })
+	polltest.Eventually(t, 3*time.Second, "said", func() bool { return m.Status()[0].Code == coded.CodeVIPInterface && !m.Status()[0].Held })
 	must(t, h.here.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: cable}, PeerName: "peer1"}))
-	within(t, 3*time.Second, "put back", func() bool {
+	polltest.Eventually(t, 3*time.Second, "put back", func() bool {
 		return len(find(t, h.here, vip4)) == 1 && m.Status()[0].Held && m.Status()[0].Problem == ""
 	})
 }
@@ -178,14 +179,14 @@ func TestRoles(t *testing.T) {
 		return func() bool { return len(find(t, h.here, vip4)) == a && len(find(t, h.here, vip6)) == b }
 	}
 	m.Hold(Reader, boottime()+lease)
-	within(t, time.Second, "reader", has(0, 1))
+	polltest.Eventually(t, time.Second, "reader", has(0, 1))
 	m.Hold(Primary, boottime()+lease)
-	within(t, time.Second, "both", has(1, 1))
+	polltest.Eventually(t, time.Second, "both", has(1, 1))
 	m.Drop(Reader)
-	within(t, time.Second, "primary", has(1, 0))
+	polltest.Eventually(t, time.Second, "primary", has(1, 0))
 	m.Drop(Primary)
-	within(t, time.Second, "none", has(0, 0))
-	within(t, time.Second, "told", func() bool {
+	polltest.Eventually(t, time.Second, "none", has(0, 0))
+	polltest.Eventually(t, time.Second, "told", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return moved == "+reader +primary -reader -primary "
@@ -209,9 +210,9 @@ func TestAgentKilled(t *testing.T) {
 			both := func(n int) func() bool {
 				return func() bool { return len(find(t, h.here, vip4)) == n && len(find(t, h.here, vip6)) == n }
 			}
-			within(t, 10*time.Second, "put on", both(1))
+			polltest.Eventually(t, 10*time.Second, "put on", both(1))
 			must(t, cmd.Process.Signal(sig))
-			took := within(t, lease+handover, "gone with the lease", both(0))
+			took := polltest.Eventually(t, lease+handover, "gone with the lease", both(0))
 			t.Logf("gone %s after the signal", took.Round(time.Millisecond))
 			if took < time.Second {
 				t.Errorf("gone after %s: an agent may be away for less than its lease", took)
@@ -256,7 +257,7 @@ func TestDuplicate(t *testing.T) {
 			if c.member {
 				code = ""
 			}
-			within(t, 3*time.Second, "seen", all(func(s Status) bool { return s.Held != c.first && s.Code == code }))
+			polltest.Eventually(t, 3*time.Second, "seen", all(func(s Status) bool { return s.Held != c.first && s.Code == code }))
 			for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(5 * time.Millisecond) { // longer than an earlier holder may have it
 				if !all(func(s Status) bool { return s.Held != c.first && s.Code == code })() {
 					t.Fatalf("%+v", m.Status())
@@ -268,7 +269,7 @@ func TestDuplicate(t *testing.T) {
 			for _, vip := range []netip.Addr{vip4, vip6} {
 				must(t, h.there.AddrDel(nil, &find(t, h.there, vip)[0]))
 			}
-			within(t, 10*time.Second, "all is well", all(func(s Status) bool { return s.Held && s.Code == "" }))
+			polltest.Eventually(t, 10*time.Second, "all is well", all(func(s Status) bool { return s.Held && s.Code == "" }))
 			if claims, err := m.Probe(t.Context(), time.Minute); err != nil || len(claims) != 0 {
 				t.Errorf("asked who has them: %v, %v", claims, err)
 			}
@@ -285,7 +286,7 @@ func TestYield(t *testing.T) {
 	gone := func() bool { return len(find(t, h.here, vip4)) == 0 && len(find(t, h.here, vip6)) == 0 }
 	hold := func() {
 		m.Hold(Primary, boottime()+lease)
-		within(t, time.Second, "put on", held)
+		polltest.Eventually(t, time.Second, "put on", held)
 	}
 	m.Yield(Primary) // no effect when the role is not held
 	if !gone() {
@@ -309,7 +310,7 @@ func TestYield(t *testing.T) {
 			}
 		}
 	}
-	within(t, yieldTimeout, "gone where no successor comes", gone)
+	polltest.Eventually(t, yieldTimeout, "gone where no successor comes", gone)
 
 	hold()
 	m.Yield(Primary)
@@ -324,14 +325,14 @@ func TestYield(t *testing.T) {
 	var took time.Duration
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		must(t, h.listen(t, vip).send(announcement(oldMAC, vip)[0]))
-		took = within(t, 500*time.Millisecond, "gone when a member has it", func() bool { return len(find(t, h.here, vip)) == 0 })
+		took = polltest.Eventually(t, 500*time.Millisecond, "gone when a member has it", func() bool { return len(find(t, h.here, vip)) == 0 })
 	}
 	t.Logf("gone %s after the successor spoke", took)
 
 	hold()
 	m.Yield(Primary)
 	m.Drop(Primary) // as when the lease expires
-	within(t, yieldTimeout*3/4, "gone", gone)
+	polltest.Eventually(t, yieldTimeout*3/4, "gone", gone)
 }
 
 // The address is defended against a paused member's stale announcement.
@@ -342,14 +343,14 @@ func TestClaimIsAnswered(t *testing.T) {
 	renew(t, m, Primary, 2*time.Second)
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		s, heard := h.listen(t, vip), time.Now()
-		within(t, 8*time.Second, "calm", func() bool {
+		polltest.Eventually(t, 8*time.Second, "calm", func() bool {
 			if len(s.claimants(vip)) > 0 {
 				heard = time.Now()
 			}
 			return time.Since(heard) > 2*announceContested
 		})
 		must(t, s.send(announcement(oldMAC, vip)[0]))
-		took := within(t, 2*reconcileEvery, "announced", func() bool {
+		took := polltest.Eventually(t, 2*reconcileEvery, "announced", func() bool {
 			said := s.claimants(vip)
 			return len(said) > 0 && said[0].String() == h.mac(t)
 		})
@@ -385,7 +386,7 @@ func TestForgedClaim(t *testing.T) {
 		}
 	}
 	calm := time.Now()
-	within(t, 10*time.Second, "calm", func() bool {
+	polltest.Eventually(t, 10*time.Second, "calm", func() bool {
 		for vip, s := range ears {
 			if len(s.claimants(vip)) > 0 {
 				calm = time.Now()
@@ -415,7 +416,7 @@ func TestForgedClaim(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	}
-	within(t, 2*rarely, "once more, and the network knows", func() bool {
+	polltest.Eventually(t, 2*rarely, "once more, and the network knows", func() bool {
 		held()
 		return h.cachedMAC(t, vip4) == h.mac(t) || len(ears[vip4].claimants(vip4)) > 0
 	})
@@ -437,7 +438,7 @@ func TestForgedClaim(t *testing.T) {
 	}
 	m.Hold(Primary, boottime()+30*time.Second) // a new lease: the claimant is not the holder
 	for vip, s := range ears {
-		within(t, 2*reconcileEvery, "contradicted", func() bool { return len(s.claimants(vip)) > 0 })
+		polltest.Eventually(t, 2*reconcileEvery, "contradicted", func() bool { return len(s.claimants(vip)) > 0 })
 	}
 }
 

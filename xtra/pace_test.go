@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/polltest"
 )
 
 // dirty returns the number of bytes of a file that are not yet on the disk.
@@ -60,11 +63,10 @@ func TestACopyIsPushedToTheDisk(t *testing.T) {
 		put(t, dir, server("v2"))
 		name := filepath.Join(dir, "app", "big.ibd") // a new file: ext4 syncs a truncated one
 		must(t, os.WriteFile(name, make([]byte, 8<<20), 0o600))
-		for end := time.Now().Add(4 * time.Second); dirty(t, name) > 0; time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%d bytes of the copy are in memory only", dirty(t, name))
-			}
-		}
+		polltest.Succeeds(t, 4*time.Second, "the copy is on disk", polltest.Described(func() (bool, string) {
+			n := dirty(t, name)
+			return n <= 0, fmt.Sprintf("%d bytes are in memory only", n)
+		}))
 		return nil
 	})
 	must(t, err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ha/agent/node/nodetest"
+	"ha/internal/polltest"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -199,18 +200,21 @@ func (b *bench) lead(epoch uint64) {
 	b.mustOrder(raftfsm.Order{Token: tok(epoch, 10*epoch, 1), Op: raftfsm.OpPromote, K: 1})
 }
 
-// within polls cond every simulated millisecond and returns how long it took to hold. All other work
-// of that millisecond has finished by then.
+// within waits until ok holds and returns how long that took. It calls ok only when all other goroutines are blocked.
 func (b *bench) within(d time.Duration, what string, ok func() bool) time.Duration {
 	b.t.Helper()
-	began := time.Now()
-	for synctest.Wait(); !ok(); synctest.Wait() {
-		if time.Since(began) > d {
-			b.t.Fatalf("not within %s: %s (%s)", d, what, b.md.Effects())
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return time.Since(began)
+	return polltest.Succeeds(b.t, d, what, polltest.Described(func() (bool, string) { synctest.Wait(); return ok(), b.md.Effects() }))
+}
+
+// timeOf waits for the next effect of this name and returns exactly how long it took to happen.
+func (b *bench) timeOf(d time.Duration, effect string) time.Duration {
+	b.t.Helper()
+	began, at := time.Now(), make(chan time.Time, 1)
+	b.md.Set(func(f *nodetest.State) {
+		f.After[effect] = func(f *nodetest.State) { delete(f.After, effect); at <- time.Now() }
+	})
+	b.within(d, effect, func() bool { return len(at) > 0 })
+	return (<-at).Sub(began)
 }
 
 func (b *bench) open() bool { return b.md.Writable() }

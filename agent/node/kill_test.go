@@ -304,7 +304,7 @@ func TestDeadlockedReplicaIsKilled(t *testing.T) {
 		b.up()
 		time.Sleep(10 * time.Minute)
 		b.md.Set(func(f *nodetest.State) { f.Frozen = true })
-		if took := b.within(2*observer.DeadlockedAfter, "killed", func() bool { return b.md.Did("Kill") }); took < observer.DeadlockedAfter-time.Second {
+		if took := b.timeOf(2*observer.DeadlockedAfter, "Kill"); took < observer.DeadlockedAfter-time.Second {
 			t.Errorf("killed after %s", took)
 		}
 		time.Sleep(10 * time.Second)

@@ -26,8 +26,8 @@ func TestFenceAtTheEndOfTheLease(t *testing.T) {
 		}
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.md.Forget()
-		took := b.within(6*time.Second, "fenced", func() bool { return !b.open() })
-		if took < testLease-2*observer.Heartbeat || took > testLease+fence.Timeout {
+		took := b.timeOf(6*time.Second, "Fence")
+		if b.open() || took < testLease-2*observer.Heartbeat || took > testLease+fence.Timeout {
 			t.Errorf("fenced after %s", took)
 		}
 		b.within(time.Second, "clients cut", func() bool { return b.md.Did("KillClients") })

@@ -17,7 +17,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
-	"ha/internal/wait"
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -49,9 +49,7 @@ func TestEnginesOfAHost(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { a.detectEngines(ctx); close(done) }()
-	for deadline := time.Now().Add(20 * time.Second); engines() == nil && time.Now().Before(deadline); {
-		_ = wait.For(ctx, 10*time.Millisecond)
-	}
+	polltest.Eventually(t, 20*time.Second, "the engines are detected", func() bool { return engines() != nil })
 	cancel()
 	<-done
 	if no := a.NoCopy(); !strings.Contains(no, "innodb_undo_directory=/elsewhere") {

@@ -111,15 +111,10 @@ func (r *rig) holds() (gtid.Set, error) {
 // archived waits until the archive holds a set, no more and no less.
 func (r *rig) archived(want gtid.Set) {
 	r.t.Helper()
-	var got gtid.Set
-	var err error
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		// A file may be renamed while it is being compressed.
-		if got, err = r.holds(); err == nil && got.Equal(want) {
-			return
-		}
-	}
-	r.t.Fatalf("the archive holds %s, not %s; %v; %+v", got, want, err, r.a.Status())
+	polltest.Succeeds(r.t, 20*time.Second, "the archive holds "+want.String(), polltest.Described(func() (bool, string) {
+		got, err := r.holds() // fails if a file is renamed while it is being compressed
+		return err == nil && got.Equal(want), fmt.Sprintf("it holds %s; %v; %+v", got, err, r.a.Status())
+	}))
 }
 
 // problem waits until the archive reports a problem.

@@ -3,11 +3,13 @@ package tables
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/mysqltest"
 )
@@ -50,11 +52,11 @@ func (s *server) undo(schema, create, mistake string) Result {
 func (s *server) comparing(want bool) {
 	s.t.Helper()
 	query := mysqltest.ForVersion(s.Version(), "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SELECT SUM(%'")
-	for end := time.Now().Add(20 * time.Second); (s.mysql(query) != "") != want; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Errorf("a comparison is running: %v", !want)
-			return
-		}
+	_, err := polltest.Until(s.t.Context(), 20*time.Second, polltest.Described(func() (bool, string) {
+		return (s.mysql(query) != "") == want, fmt.Sprintf("a comparison is running: %v", !want)
+	}))
+	if err != nil {
+		s.t.Error(err)
 	}
 }
 

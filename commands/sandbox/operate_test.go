@@ -3,12 +3,14 @@ package sandbox_test
 import (
 	"database/sql"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"ha/commands/sandbox"
 	"ha/internal/api"
+	"ha/internal/polltest"
 )
 
 // wants runs ha and checks the exit code, and that stdout or stderr contains each text.
@@ -107,11 +109,10 @@ func TestOperate(t *testing.T) {
 	if _, st = r.status(""); len(st.Nodes) > 3 {
 		t.Errorf("%+v", st.Nodes)
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(200 * time.Millisecond) {
-		if _, st = r.status(""); len(st.Nodes) == 2 || time.Now().After(deadline) {
-			break
-		}
-	}
+	polltest.Succeeds(t, 30*time.Second, "two nodes are left", polltest.Described(func() (bool, string) {
+		_, st = r.status("")
+		return len(st.Nodes) == 2, fmt.Sprintf("%+v", st)
+	}))
 	if len(st.Nodes) != 2 || st.AcksWanted != 1 || st.Acks != 1 {
 		t.Errorf("%+v", st)
 	}

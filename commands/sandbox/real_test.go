@@ -21,6 +21,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -151,12 +152,10 @@ func (r *testSandbox) await(want int) api.Status {
 	r.t.Helper()
 	var code int
 	var st api.Status
-	for deadline := time.Now().Add(90 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if code, st = r.status(""); code == want {
-			return st
-		}
-	}
-	r.t.Fatalf("exit code of ha status is %d and does not become %d: %+v", code, want, st)
+	polltest.Succeeds(r.t, 90*time.Second, fmt.Sprintf("ha status exits with %d", want), polltest.Described(func() (bool, string) {
+		code, st = r.status("")
+		return code == want, fmt.Sprintf("exit code %d, %+v", code, st)
+	}))
 	return st
 }
 
@@ -164,15 +163,10 @@ func (r *testSandbox) await(want int) api.Status {
 // primary is shorter than the polling interval, so a test cannot wait for it.
 func (r *testSandbox) awaitSuccessor(old string) {
 	r.t.Helper()
-	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	polltest.Succeeds(r.t, 90*time.Second, "a node takes over from "+old, polltest.Described(func() (bool, string) {
 		code, st := r.status("")
-		if code == coded.ExitDegraded && st.Primary != old && st.Primary != "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("no node took over from %s: exit code %d, %+v", old, code, st)
-		}
-	}
+		return code == coded.ExitDegraded && st.Primary != old && st.Primary != "", fmt.Sprintf("exit code %d, %+v", code, st)
+	}))
 }
 
 // awaitHealthy polls until the cluster is as healthy as after up.
@@ -400,11 +394,7 @@ func TestInterrupt(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(60 * time.Second); r.processes() < 3; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no agents")
-		}
-	}
+	polltest.Eventually(t, time.Minute, "the agents run", func() bool { return r.processes() >= 3 })
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/polltest"
 	"ha/internal/porttest"
 	"ha/internal/wire"
 )
@@ -75,11 +76,11 @@ func (c *cluster) client(secret string) api.Client {
 // await waits until all agents are members and can reach each other. It authenticates with a secret.
 func (c *cluster) await(secret string) {
 	c.t.Helper()
-	client, err := c.client(secret), error(nil)
-	var st api.Status
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(100 * time.Millisecond) {
+	client := c.client(secret)
+	polltest.Succeeds(c.t, time.Minute, "three agents see each other", polltest.Described(func() (bool, string) {
+		var st api.Status
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
-		_, err = client.Get(ctx, api.PathStatus, &st)
+		_, err := client.Get(ctx, api.PathStatus, &st)
 		cancel()
 		up := 0
 		for _, n := range st.Nodes {
@@ -87,11 +88,8 @@ func (c *cluster) await(secret string) {
 				up++
 			}
 		}
-		if err == nil && up == 3 && st.Coordinator != "" {
-			return
-		}
-	}
-	c.t.Fatalf("not three agents that hear each other: %v %+v", err, st.Nodes)
+		return err == nil && up == 3 && st.Coordinator != "", fmt.Sprintf("%v %+v", err, st.Nodes)
+	}))
 }
 
 // secrets returns the contents of the secret files.

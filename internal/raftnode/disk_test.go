@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 )
 
 // smallDisk gives a node a file system of its own, 512 KB.
@@ -71,7 +72,7 @@ func big(i int) string { return fmt.Sprint(i) + strings.Repeat("x", 2000) }
 func (g *group) commit(n int) {
 	g.t.Helper()
 	for i := range n {
-		within(g.t, 10*time.Second, "a commit", func() bool {
+		polltest.Eventually(g.t, 10*time.Second, "a commit", func() bool {
 			for _, n := range g.nodes {
 				if n.IsLeader() {
 					_, _, err := n.Apply(ctxFor(g.t, 5*time.Second), []byte(big(i))) // a retry may apply it twice
@@ -92,9 +93,9 @@ func TestFullFollower(t *testing.T) {
 	g.commit(3)
 	empty := fill(t, dir)
 	c := g.nodes["c"]
-	within(t, 2*time.Second, "it is noticed while idle", func() bool { return c.DiskFull() != nil })
+	polltest.Eventually(t, 2*time.Second, "it is noticed while idle", func() bool { return c.DiskFull() != nil })
 	g.commit(60)
-	within(t, 2*time.Second, "it stores no more", c.store.disk.isStuck)
+	polltest.Eventually(t, 2*time.Second, "it stores no more", c.store.disk.isStuck)
 	if err := g.nodes["a"].TransferLeadership(ctxFor(t, time.Second), "c", "host-c"); err == nil {
 		t.Error("leadership was handed to a node that cannot store")
 	}
@@ -116,7 +117,7 @@ func TestFullFollower(t *testing.T) {
 	g.commit(3)
 
 	empty()
-	took := within(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() && c.DiskFull() == nil })
+	took := polltest.Eventually(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() && c.DiskFull() == nil })
 	t.Logf("caught up %v after there was room", took.Round(time.Millisecond))
 	if took > 1500*time.Millisecond {
 		t.Errorf("caught up only %v after there was room", took)
@@ -127,7 +128,7 @@ func TestFullFollower(t *testing.T) {
 	default:
 	}
 	log := ""
-	within(t, 5*time.Second, "it is told that there is room", func() bool { // after it is so
+	polltest.Eventually(t, 5*time.Second, "it is told that there is room", func() bool { // after it is so
 		log += g.log.take()
 		return strings.Count(log, coded.CodeRaftDisk) >= 2
 	})
@@ -156,7 +157,7 @@ func TestFullLeader(t *testing.T) {
 	}
 	empty()
 	leader := g.leader(5 * time.Second)
-	within(t, 5*time.Second, "it catches up", func() bool { return a.LastIndex() == g.nodes[leader].LastIndex() })
+	polltest.Eventually(t, 5*time.Second, "it catches up", func() bool { return a.LastIndex() == g.nodes[leader].LastIndex() })
 }
 
 // A single-node group also loses its leader, and recovers without a restart once there is free space.
@@ -192,12 +193,12 @@ func TestStartOnFullDisk(t *testing.T) {
 	empty := fill(t, dir)
 	g.commit(60)
 	c := g.start("c")
-	within(t, 3*time.Second, "it hears the leader and says that its disk is full", func() bool {
+	polltest.Eventually(t, 3*time.Second, "it hears the leader and says that its disk is full", func() bool {
 		id, _ := c.Leader()
 		return id != "" && g.nodes[id].IsLeader() && c.DiskFull() != nil
 	})
 	empty()
-	within(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() })
+	polltest.Eventually(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() })
 }
 
 // A file system that becomes read-only is fatal, even on an idle follower, without a panic.
@@ -236,7 +237,7 @@ func TestBrokenDisk(t *testing.T) {
 	for _, what := range []string{"entry", "term"} {
 		g.stop("c")
 		c := g.start("c")
-		within(t, 5*time.Second, "c hears a leader", func() bool { id, _ := c.Leader(); return id != "" })
+		polltest.Eventually(t, 5*time.Second, "c hears a leader", func() bool { id, _ := c.Leader(); return id != "" })
 		breakDisk(c)
 		if what == "term" {
 			g.stop(g.leader(5 * time.Second))
@@ -303,7 +304,7 @@ func TestTransportWithFullPeer(t *testing.T) {
 	g.bootstrap("a", "b")
 	empty := fill(t, dir)
 	a, b := g.nodes["a"], g.nodes["b"]
-	within(t, 2*time.Second, "b is full", func() bool { return b.DiskFull() != nil })
+	polltest.Eventually(t, 2*time.Second, "b is full", func() bool { return b.DiskFull() != nil })
 	var ended atomic.Bool
 	go func() {
 		for i := range 60 {
@@ -313,7 +314,7 @@ func TestTransportWithFullPeer(t *testing.T) {
 		}
 		ended.Store(true)
 	}()
-	within(t, 5*time.Second, "b is stuck", b.store.disk.isStuck)
+	polltest.Eventually(t, 5*time.Second, "b is stuck", b.store.disk.isStuck)
 	time.Sleep(2 * time.Second)
 	if ended.Load() {
 		t.Error("committed without b")
@@ -325,5 +326,5 @@ func TestTransportWithFullPeer(t *testing.T) {
 		t.Error("the leader does not know that b cannot store")
 	}
 	empty()
-	within(t, 5*time.Second, "all is committed", ended.Load)
+	polltest.Eventually(t, 5*time.Second, "all is committed", ended.Load)
 }

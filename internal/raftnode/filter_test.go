@@ -3,6 +3,8 @@ package raftnode
 import (
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 // reinstall starts a node with a new id and an empty directory at another node's address.
@@ -74,7 +76,7 @@ func TestWipedNodeDoesNotLead(t *testing.T) {
 		g.apply("a", "1")
 		b := g.reinstall("b", "b2")
 		g.apply("a", "2")
-		within(t, 10*time.Second, "b2 has what a sends to b", func() bool { return b.LastIndex() == g.nodes["a"].LastIndex() })
+		polltest.Eventually(t, 10*time.Second, "b2 has what a sends to b", func() bool { return b.LastIndex() == g.nodes["a"].LastIndex() })
 		if err := g.nodes["a"].TransferLeadership(ctxFor(t, 5*time.Second), "b", "host-b"); err == nil {
 			t.Error("leadership handed over")
 		}
@@ -143,7 +145,7 @@ func TestCallers(t *testing.T) {
 		g.apply("a", "1")
 		g.strict = true
 		b := g.reinstall("b", "b2")
-		within(t, time.Second, "somebody calls", func() bool { return len(b.Callers()) > 0 })
+		polltest.Eventually(t, time.Second, "somebody calls", func() bool { return len(b.Callers()) > 0 })
 		if addr := <-b.Callers(); addr != "host-a" {
 			t.Errorf("called by %s", addr)
 		}

@@ -19,6 +19,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
+
+	"ha/internal/polltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -286,24 +288,11 @@ func ctxFor(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// within waits up to d for ok and returns how long that took. It fails the test on timeout.
-func within(t *testing.T, d time.Duration, what string, ok func() bool) time.Duration {
-	t.Helper()
-	start := time.Now()
-	for !ok() {
-		if time.Since(start) > d {
-			t.Fatalf("not within %v: %s", d, what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-	return time.Since(start)
-}
-
 // leader waits for a leader that can commit and returns its id.
 func (g *group) leader(d time.Duration) string {
 	g.t.Helper()
 	var leader string
-	within(g.t, d, "a leader", func() bool {
+	polltest.Eventually(g.t, d, "a leader", func() bool {
 		for id, n := range g.nodes {
 			if n.IsLeader() && n.VerifyLeader(ctxFor(g.t, time.Second)) == nil {
 				leader = id
@@ -344,7 +333,7 @@ func (g *group) bootstrap(ids ...string) {
 func (g *group) agree(want ...string) {
 	g.t.Helper()
 	for id := range g.nodes {
-		within(g.t, 5*time.Second, fmt.Sprintf("%s has seen %v", id, want), func() bool {
+		polltest.Eventually(g.t, 5*time.Second, fmt.Sprintf("%s has seen %v", id, want), func() bool {
 			return slices.Equal(g.fsms[id].all(), want)
 		})
 	}

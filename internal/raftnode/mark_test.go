@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 // copyDir copies a node's directory, as a backup would while the node is down.
@@ -133,7 +135,7 @@ func TestOldStoreWouldLoseACommit(t *testing.T) {
 			g.stop("c")
 			g.copyDir("c", "c.old")
 			g.start("c")
-			within(t, 5*time.Second, "c follows", func() bool { id, _ := g.nodes["c"].Leader(); return id == "a" })
+			polltest.Eventually(t, 5*time.Second, "c follows", func() bool { id, _ := g.nodes["c"].Leader(); return id == "a" })
 			g.net.isolate("host-b")
 			g.apply("a", "committed")
 			time.Sleep(1100 * time.Millisecond)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 func TestFormingAGroup(t *testing.T) {
@@ -24,7 +26,7 @@ func TestFormingAGroup(t *testing.T) {
 		if err := a.Bootstrap(); err != nil {
 			t.Fatal(err)
 		}
-		took := within(t, 5*time.Second, "the founder leads", a.IsLeader)
+		took := polltest.Eventually(t, 5*time.Second, "the founder leads", a.IsLeader)
 		t.Logf("the founder leads after %v", took)
 		if !<-a.Leadership() {
 			t.Error("not told so")
@@ -118,7 +120,7 @@ func TestIsolatedLeader(t *testing.T) {
 		if err := a.VerifyLeader(ctxFor(t, time.Second)); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("VerifyLeader: %v", err)
 		}
-		within(t, 5*time.Second, "another leads", func() bool { return g.nodes["b"].IsLeader() || g.nodes["c"].IsLeader() })
+		polltest.Eventually(t, 5*time.Second, "another leads", func() bool { return g.nodes["b"].IsLeader() || g.nodes["c"].IsLeader() })
 		leader := "b"
 		if g.nodes["c"].IsLeader() {
 			leader = "c"
@@ -155,12 +157,12 @@ func TestTransferLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		g.bootstrap("a", "b", "c")
 		a, b, ctx := g.nodes["a"], g.nodes["b"], ctxFor(t, 5*time.Second)
-		within(t, time.Second, "b knows the group", func() bool { return b.LastIndex() == a.LastIndex() })
+		polltest.Eventually(t, time.Second, "b knows the group", func() bool { return b.LastIndex() == a.LastIndex() })
 		start := time.Now()
 		if err := a.TransferLeadership(ctx, "b", "host-b"); err != nil {
 			t.Fatal(err)
 		}
-		within(t, time.Second, "b leads", b.IsLeader)
+		polltest.Eventually(t, time.Second, "b leads", b.IsLeader)
 		t.Logf("b leads after %v", time.Since(start))
 		if err := b.TransferLeadership(ctx, "nobody", "host-x"); err == nil || errors.Is(err, ErrNotLeader) {
 			t.Errorf("to nobody: %v", err)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 // fatals collects the nodes' fatal errors.
@@ -74,7 +76,7 @@ func TestRecovery(t *testing.T) {
 		for _, id := range []string{"b", "c", "d"} {
 			g.stop(id)
 		}
-		within(t, 5*time.Second, "a leads no longer", func() bool { return !g.nodes["a"].IsLeader() })
+		polltest.Eventually(t, 5*time.Second, "a leads no longer", func() bool { return !g.nodes["a"].IsLeader() })
 		time.Sleep(time.Second) // it may send once more
 		g.net.isolate()
 		time.Sleep(5 * time.Second)
@@ -116,7 +118,7 @@ func TestRecovery(t *testing.T) {
 		if err := g.nodes["a"].AddNonvoter(ctx, "e", "host-e"); err != nil {
 			t.Fatal(err)
 		}
-		within(t, 10*time.Second, "e has a vote", func() bool { return g.nodes["a"].Promote(ctxFor(t, 2*time.Second), "e", "host-e") == nil })
+		polltest.Eventually(t, 10*time.Second, "e has a vote", func() bool { return g.nodes["a"].Promote(ctxFor(t, 2*time.Second), "e", "host-e") == nil })
 		g.agree("1", "2", "3")
 		if first, err := g.nodes["e"].store.disk.FirstIndex(); err != nil || first < old+recoveryGap {
 			t.Errorf("e keeps entry %d of its old log: %v", first, err)
@@ -136,7 +138,7 @@ func TestRecovery(t *testing.T) {
 		for _, id := range []string{"b", "c", "d"} {
 			g.start(id)
 		}
-		within(t, 10*time.Second, "all of them have ended", func() bool {
+		polltest.Eventually(t, 10*time.Second, "all of them have ended", func() bool {
 			return errors.Is(ended.of("b"), ErrGivenUp) && errors.Is(ended.of("c"), ErrGivenUp) && errors.Is(ended.of("d"), ErrGivenUp)
 		})
 		time.Sleep(10 * time.Second)
@@ -249,7 +251,7 @@ func TestGiveUpRefused(t *testing.T) {
 		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, ErrGivenUp) || a.Generation().Number != 1 {
 			t.Errorf("given up itself: %v, %v", l, err)
 		}
-		within(t, time.Second, "it has ended", func() bool { return errors.Is(ended.of("a"), ErrGivenUp) })
+		polltest.Eventually(t, time.Second, "it has ended", func() bool { return errors.Is(ended.of("a"), ErrGivenUp) })
 	})
 }
 

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ha/internal/polltest"
 )
 
 func TestHungDisk(t *testing.T) {
@@ -74,7 +76,7 @@ func TestHungDiskOfLeader(t *testing.T) {
 		defer well() // otherwise the shutdown would hang
 		// 0.5 s to the next check, 2 s until the leader is muted, 0.6 to 1.2 s to an election, and
 		// as much again after a split vote.
-		took := within(t, 5*time.Second, "another leads", func() bool {
+		took := polltest.Eventually(t, 5*time.Second, "another leads", func() bool {
 			for id, n := range g.nodes {
 				if id != old && n.IsLeader() {
 					return true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"ha/internal/polltest"
 	"ha/internal/raftnode"
 	"ha/internal/wire"
 )
@@ -97,18 +98,6 @@ func (a *agent) stop(t *testing.T) {
 	}
 }
 
-func poll(t *testing.T, d time.Duration, what string, ok func() bool) time.Duration {
-	t.Helper()
-	start := time.Now()
-	for !ok() {
-		if time.Since(start) > d {
-			t.Fatalf("not within %v: %s", d, what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return time.Since(start)
-}
-
 func leaderOf(agents []*agent) (leader, follower *agent) {
 	for _, a := range agents {
 		if a.node.IsLeader() {
@@ -139,12 +128,12 @@ func TestOverTheWire(t *testing.T) {
 	if err := founder.Bootstrap(); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, 5*time.Second, "the founder leads", founder.IsLeader)
+	polltest.Eventually(t, 5*time.Second, "the founder leads", founder.IsLeader)
 	for _, a := range agents[1:] {
 		if err := founder.AddNonvoter(ctx, a.id, a.addr); err != nil {
 			t.Fatal(err)
 		}
-		poll(t, 5*time.Second, "caught up", func() bool { return a.node.LastIndex() == founder.LastIndex() })
+		polltest.Eventually(t, 5*time.Second, "caught up", func() bool { return a.node.LastIndex() == founder.LastIndex() })
 		if err := founder.Promote(ctx, a.id, a.addr); err != nil {
 			t.Fatal(err)
 		}
@@ -161,10 +150,10 @@ func TestOverTheWire(t *testing.T) {
 		}
 		t.Logf("applied in %v", time.Since(start).Round(10*time.Microsecond))
 		for i, a := range agents {
-			poll(t, 5*time.Second, "all agree", func() bool { return a.fsm.text() == want })
+			polltest.Eventually(t, 5*time.Second, "all agree", func() bool { return a.fsm.text() == want })
 			if a == leader && round < 3 {
 				a.stop(t)
-				took := poll(t, 5*time.Second, "a new leader", func() bool {
+				took := polltest.Eventually(t, 5*time.Second, "a new leader", func() bool {
 					for _, b := range agents {
 						if b != a && b.node.IsLeader() {
 							return true
@@ -180,7 +169,7 @@ func TestOverTheWire(t *testing.T) {
 			if err := leader.node.TransferLeadership(ctx, follower.id, follower.addr); err != nil {
 				t.Error(err)
 			}
-			poll(t, 5*time.Second, "the leader is who it should be", follower.node.IsLeader)
+			polltest.Eventually(t, 5*time.Second, "the leader is who it should be", follower.node.IsLeader)
 		}
 	}
 
@@ -191,7 +180,7 @@ func TestOverTheWire(t *testing.T) {
 			t.Errorf("%s after its restart: %q, want %q", names[i], got, want)
 		}
 	}
-	leader := poll(t, 5*time.Second, "a leader after the restart of all", func() bool { l, _ := leaderOf(agents); return l != nil })
+	leader := polltest.Eventually(t, 5*time.Second, "a leader after the restart of all", func() bool { l, _ := leaderOf(agents); return l != nil })
 	t.Logf("a leader %v after the restart of the last", leader.Round(time.Millisecond))
 }
 
@@ -204,7 +193,7 @@ func TestWrongSecretStaysOut(t *testing.T) {
 	if err := a.node.Bootstrap(); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, 5*time.Second, "the founder leads", a.node.IsLeader)
+	polltest.Eventually(t, 5*time.Second, "the founder leads", a.node.IsLeader)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if err := a.node.AddNonvoter(ctx, b.id, b.addr); err != nil {
@@ -228,14 +217,14 @@ func TestAnotherNodeAtItsAddress(t *testing.T) {
 	if err := a.node.Bootstrap(); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, 5*time.Second, "the founder leads", a.node.IsLeader)
+	polltest.Eventually(t, 5*time.Second, "the founder leads", a.node.IsLeader)
 	if err := errors.Join(a.node.AddNonvoter(ctx, b.id, b.addr), a.node.Promote(ctx, b.id, b.addr)); err != nil {
 		t.Fatal(err)
 	}
 	b.stop(t)
 	b2 := startAgent(t, dir, "b2", b.addr, "secret") // with an empty disk
 	defer b2.stop(t)
-	poll(t, 10*time.Second, "a leads no more", func() bool { return !a.node.IsLeader() })
+	polltest.Eventually(t, 10*time.Second, "a leads no more", func() bool { return !a.node.IsLeader() })
 	for range 300 { // several elections
 		time.Sleep(10 * time.Millisecond)
 		if a.node.IsLeader() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/gossip"
+	"ha/internal/polltest"
 	"ha/internal/wire"
 )
 
@@ -52,7 +53,7 @@ func TestGossipOverTheWire(t *testing.T) {
 	t.Parallel()
 	// Run last. memberlist does not end a probe that is under way: that waits up to 2 s for its answer.
 	t.Cleanup(func() {
-		wait(t, "the last probe ends", func() bool {
+		polltest.Eventually(t, 20*time.Second, "the last probe ends", func() bool {
 			stacks := make([]byte, 8<<20)
 			return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("hashicorp/memberlist."))
 		})
@@ -77,7 +78,7 @@ func TestGossipOverTheWire(t *testing.T) {
 			return true
 		}
 	}
-	wait(t, "three see each other", alive(2))
+	polltest.Eventually(t, 20*time.Second, "three see each other", alive(2))
 	stranger, _ := startGossip(t, "wrong", "d")
 	if err := stranger.Join(t.Context(), seed); !errors.Is(err, wire.ErrWrongSecret) {
 		t.Errorf("Join with another secret: %v", err)
@@ -87,16 +88,6 @@ func TestGossipOverTheWire(t *testing.T) {
 	}
 	all = all[:2]
 	start := time.Now()
-	wait(t, "c is dead", alive(1))
+	polltest.Eventually(t, 20*time.Second, "c is dead", alive(1))
 	t.Logf("noticed after %v", time.Since(start).Round(time.Millisecond))
-}
-
-// wait leaves time for a round of probes, a second each, and for the suspicion after it.
-func wait(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not in 20 s: %s", what)
-		}
-	}
 }

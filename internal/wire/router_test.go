@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 func mustCredential(t *testing.T, secret string) Credential {
@@ -93,7 +95,7 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 	if _, err := mustCredential(t, "old").Dial(ctxFor(t, 5*time.Second), s.Addr().String()); !errors.Is(err, ErrWrongCredential) {
 		t.Errorf("got %v", err)
 	}
-	poll(t, "the agent logs the cause", func() bool { return log.has(ErrWrongCredential) })
+	polltest.Eventually(t, 5*time.Second, "the agent logs the cause", func() bool { return log.has(ErrWrongCredential) })
 }
 
 func TestRouterDialsAnotherService(t *testing.T) {

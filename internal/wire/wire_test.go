@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"ha/internal/polltest"
 )
 
 // goldenKey is the prefix of the gossip key derived from the secret "golden".
@@ -91,15 +93,6 @@ func ctxFor(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func poll(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(5 * time.Second); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not in 5 s: %s", what)
-		}
-	}
 }
 
 func TestSameSecretGivesSameKeys(t *testing.T) {
@@ -211,7 +204,7 @@ func TestWrongSecretOnBothSides(t *testing.T) {
 	if _, err := client.Get("https://" + s.Addr().String()); !errors.Is(ClassifyDialError(err), ErrWrongSecret) {
 		t.Errorf("Get: %v", err)
 	}
-	poll(t, "the server logs ErrWrongSecret", func() bool { return log.has(ErrWrongSecret) })
+	polltest.Eventually(t, 5*time.Second, "the server logs ErrWrongSecret", func() bool { return log.has(ErrWrongSecret) })
 	if len(log.errs) != 1 {
 		t.Errorf("logged %d times: %v", len(log.errs), log.errs)
 	}
@@ -233,7 +226,7 @@ func TestServerRefusesOurCertificate(t *testing.T) {
 		}
 		c.Close()
 	}
-	poll(t, "the server logs it", func() bool { log.mu.Lock(); defer log.mu.Unlock(); return len(log.errs) > 0 })
+	polltest.Eventually(t, 5*time.Second, "the server logs it", func() bool { log.mu.Lock(); defer log.mu.Unlock(); return len(log.errs) > 0 })
 }
 
 func TestClassifyLeavesOthersAlone(t *testing.T) {
@@ -385,7 +378,7 @@ func TestShutdownLetsRequestsEnd(t *testing.T) {
 	<-begun
 	down := make(chan error, 1)
 	go func() { down <- s.Shutdown(ctxFor(t, 5*time.Second)) }()
-	poll(t, "the port is closed", func() bool {
+	polltest.Eventually(t, 5*time.Second, "the port is closed", func() bool {
 		c, err := net.Dial("tcp", s.Addr().String())
 		if err == nil {
 			c.Close()

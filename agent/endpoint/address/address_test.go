@@ -14,6 +14,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/polltest"
 )
 
 // fixture is a Mover whose commands are shell scripts in a temporary directory.
@@ -76,13 +77,9 @@ func (b *fixture) log() string {
 
 func (b *fixture) eventually(what string, ok func() bool) {
 	b.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for began := time.Now(); !ok(); <-tick.C {
-		if time.Since(began) > 20*time.Second {
-			b.Fatalf("not within 20 s: %s; log: %s; problems: %v", what, b.log(), b.Problems())
-		}
-	}
+	polltest.Succeeds(b.T, 20*time.Second, what, polltest.Described(func() (bool, string) {
+		return ok(), fmt.Sprintf("log: %s; problems: %v", b.log(), b.Problems())
+	}))
 }
 
 func (b *fixture) logged(want string) {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 // fixture runs a Runner whose hooks are shell scripts.
@@ -63,13 +65,7 @@ func (b *fixture) ended(n int) []Result {
 
 func (b *fixture) eventually(what string, ok func() bool) {
 	b.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for began := time.Now(); !ok(); <-tick.C {
-		if time.Since(began) > 10*time.Second {
-			b.Fatalf("not within 10 s: %s", what)
-		}
-	}
+	polltest.Eventually(b.T, 10*time.Second, what, ok)
 }
 
 const say = "echo $HA_EVENT $HA_EPOCH"

@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ha/internal/polltest"
 )
 
 // proxied is an agent with a fake mysqld that greets clients with its name.
@@ -56,9 +58,8 @@ func startProxied(t *testing.T, name, host string, n Node, secure *tls.Config) *
 // awaitServers waits until connections to an address reach exactly these servers.
 func awaitServers(t *testing.T, addr string, want ...string) {
 	t.Helper()
-	var got []string
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		got = nil
+	polltest.Succeeds(t, 20*time.Second, fmt.Sprintf("%s leads to %q", addr, want), polltest.Described(func() (bool, string) {
+		var got []string
 		for range 9 {
 			if c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", addr); err == nil {
 				_ = c.SetDeadline(time.Now().Add(time.Second))
@@ -67,11 +68,10 @@ func awaitServers(t *testing.T, addr string, want ...string) {
 				got = append(got, string(name))
 			}
 		}
-		if slices.Sort(got); slices.Equal(slices.Compact(got), want) {
-			return
-		}
-	}
-	t.Fatalf("%s leads to %q, want %q", addr, got, want)
+		slices.Sort(got)
+		got = slices.Compact(got)
+		return slices.Equal(got, want), fmt.Sprintf("it leads to %q", got)
+	}))
 }
 
 // Each configuration in docs/guides/routing.md follows the roles, also with a certificate and when

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/polltest"
 )
 
 var (
@@ -244,9 +245,7 @@ func TestStatusCache(t *testing.T) {
 			t.Errorf("%+v, %v after %s", st, err, time.Since(began))
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); asked.Load() < 2 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond) // the refresh runs in the background
-	}
+	polltest.Eventually(t, 10*time.Second, "the refresh in the background begins", func() bool { return asked.Load() >= 2 })
 	if n := asked.Load(); n != 2 {
 		t.Errorf("asked %d times", n)
 	}

@@ -142,7 +142,7 @@ func (s *Server) signal(name string) error {
 	if isClosed(s.agentKilled) {
 		return errAgentKilled
 	}
-	s.Set(func(s *State) { s.Log = append(s.Log, name); s.Die() })
+	s.Set(func(s *State) { s.Die(); s.record(name) })
 	return nil
 }
 

@@ -254,15 +254,20 @@ func (s *Server) change(ctx context.Context, name string, effect func() error) e
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s.Log = append(s.Log, name)
 	if effect != nil {
 		err = effect()
 	}
-	if after := s.After[name]; after != nil {
-		after(s.State)
-	}
+	s.record(name)
 	s.notify()
 	return err
+}
+
+// record logs an effect and runs its After function.
+func (s *State) record(name string) {
+	s.Log = append(s.Log, name)
+	if after := s.After[name]; after != nil {
+		after(s)
+	}
 }
 
 // hang blocks a statement until it is killed or the process exits.

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"ha/backup/s3"
+	"ha/internal/polltest"
 )
 
 const (
@@ -93,18 +94,13 @@ func awaitBucket(t testing.TB, addr string, ended chan error) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), upWithin)
 	defer cancel()
-	for {
-		err := client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})
-		if err == nil {
-			return
-		}
+	polltest.Succeeds(t, upWithin, "weed is up", func() error {
 		select {
-		case <-ctx.Done():
-			t.Fatalf("weed is not up within %s: %v", upWithin, err)
 		case err := <-ended:
 			ended <- err
 			t.Fatalf("weed exited: %v", err)
-		case <-time.After(200 * time.Millisecond):
+		default:
 		}
-	}
+		return client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})
+	})
 }
