@@ -120,7 +120,7 @@ func (f *failover) run() {
 		}
 		c, s := b.coordinator()
 		if c == nil {
-			return false, "nobody coordinates"
+			return false, "no coordinator"
 		}
 		after = s
 		rows := b.acked(began)

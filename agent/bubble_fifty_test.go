@@ -91,10 +91,10 @@ func TestFifty(t *testing.T) {
 func (b *bubble) allFollow() (bool, string) {
 	c, s := b.coordinator()
 	if c == nil {
-		return false, "nobody coordinates"
+		return false, "no coordinator"
 	}
 	if c != b.hosts[0] {
-		b.t.Fatalf("%s coordinates: the first host is a witness so that nobody takes that over", c.name)
+		b.t.Fatalf("%s coordinates: the first host is a witness so that it remains the coordinator", c.name)
 	}
 	data := len(b.hosts) - 1
 	return len(s.DataMembers()) == data && s.Phase == raftfsm.PhaseSettled && s.K == s.KPolicy() && len(s.Ackers) == data-1,

@@ -112,7 +112,7 @@ func (b *bubble) isHealthy() (bool, string) {
 	data := s.DataMembers()
 	switch {
 	case c == nil:
-		return false, "nobody coordinates"
+		return false, "no coordinator"
 	case s.Phase != raftfsm.PhaseSettled || s.Intent != nil || s.K != s.KPolicy() || len(s.Ackers) != len(data)-1:
 		return false, fmt.Sprintf("epoch %d, phase %s, primary %s, k %d, ackers %v, intent %v", s.Epoch, s.Phase, s.Name(s.Primary), s.K, s.Ackers, s.Intent)
 	case c.env.ID == s.Primary:

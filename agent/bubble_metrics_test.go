@@ -91,7 +91,7 @@ func TestBubbleMetrics(t *testing.T) {
 			if took := sample(text, `ha_outage_seconds_sum\{kind="failover"\}`); took > 0 {
 				t.Logf("%s timed %.3f s, clients %.3f s", h.name, took, gap)
 				if math.Abs(took-gap) > .3 { // reports come every 0.2 s
-					t.Errorf("%s says that nobody took writes for %.3f s; clients waited for %.3f s", h.name, took, gap)
+					t.Errorf("%s reports that no node took writes for %.3f s; clients waited for %.3f s", h.name, took, gap)
 				}
 			}
 		}

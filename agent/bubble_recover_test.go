@@ -40,7 +40,7 @@ func TestBubbleRecover(t *testing.T) {
 				lost := b.loseHosts(&before, c.primary, c.lost)
 				time.Sleep(10 * time.Second)
 				if b.anyWritable() {
-					t.Error("somebody takes writes without a majority")
+					t.Error("a node takes writes without a majority")
 				}
 				on := b.recoverOn(lost, c.loss)
 				b.within(20*time.Second, on.name+" coordinates", func() (bool, string) {
@@ -173,7 +173,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 func (b *bubble) isRecovered(lost []*bubbleHost, since time.Duration) (bool, string) {
 	co, s := b.coordinator()
 	if co == nil {
-		return false, "nobody coordinates"
+		return false, "no coordinator"
 	}
 	rows := b.acked(since)
 	seen := fmt.Sprintf("epoch %d %s, primary %s, k %d, ackers %v, %d members, %d rows since; %s", s.Epoch, s.Phase, s.Name(s.Primary), s.K, s.Ackers, len(s.Members), len(rows), co.doing())
@@ -227,7 +227,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		_, _ = l.Close(), packets.Close()
 		p.Kill()
 
-		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3", "nobody"}}); err != nil || r.Exit != coded.ExitUsage || r.Begun {
+		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3", "unknown"}}); err != nil || r.Exit != coded.ExitUsage || r.Begun {
 			t.Errorf("an unknown name: %+v, %v", r, err)
 		}
 		if busy := n1.conn.Raft.Promise("another"); busy != "" {
@@ -350,6 +350,6 @@ func (b *bubble) survivors(lost []*bubbleHost) (*bubbleHost, raftfsm.State) {
 			return h, s
 		}
 	}
-	b.t.Fatal("nobody coordinates the recovered cluster")
+	b.t.Fatal("the recovered cluster has no coordinator")
 	return nil, raftfsm.State{}
 }

@@ -45,7 +45,7 @@ func TestFilesAreMadePrivate(t *testing.T) {
 	}{
 		{"only its own", nil, "", 0o700},
 		{"mysqld's as well", map[string]os.FileMode{"mysql/": 0o750, "mysql/ibdata1": 0o640, "mysqld.sock": 0o777}, "mysql", 0o711},
-		{"somebody else's", map[string]os.FileMode{"notes": 0o644}, "", 0o755},
+		{"not the agent's", map[string]os.FileMode{"notes": 0o644}, "", 0o755},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -56,7 +56,7 @@ func onHostWithMysql(t *testing.T) bool {
 		return true
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("NOT TESTED: only root starts mysqld as somebody else")
+		t.Skip("NOT TESTED: only root starts mysqld as another user")
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v") //nolint:gosec // this very program
 	cmd.Env = append(os.Environ(), "HA_TEST_HOST=1")
@@ -150,7 +150,7 @@ func TestNewServerRestrictsRoot(t *testing.T) {
 	}
 	var denied *mysql.MySQLError
 	if err := rootAs(ctx, socket, 65534); !errors.As(err, &denied) || denied.Number != 1698 && denied.Number != 1045 {
-		t.Errorf("nobody is root of the server: %v", err)
+		t.Errorf("cannot log in to the server as root: %v", err)
 	}
 	var again config.Config
 	again.DataDir, again.MySQL = a.cfg.DataDir, config.MySQL{DataDir: a.cfg.MySQL.DataDir}

@@ -53,7 +53,7 @@ func TestStepDownOfACoordinator(t *testing.T) {
 		t.Error("asked in another's name")
 	}
 	if _, err := rpc.Call[api.StepDownReply](t.Context(), agents[1].env.HTTP, addrs[2], api.PathStepDown, api.StepDown{}); err == nil {
-		t.Error("an agent told another one to step down")
+		t.Error("an agent asked another one to step down")
 	}
 }
 

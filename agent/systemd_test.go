@@ -51,7 +51,7 @@ func TestInitNotifier(t *testing.T) {
 	}
 	report("READY=1")
 	if !strings.Contains(log.String(), "cannot notify the init system") {
-		t.Error("nobody is told that systemd waits in vain")
+		t.Error("the log does not report that systemd waits in vain")
 	}
 }
 

@@ -48,7 +48,7 @@ func TestDelete(t *testing.T) {
 		"never the newest":     {0, "1 2", "2"},
 		"broken do not count":  {1, "1 2 broken", "2 broken"},
 		"leftovers":            {5, "1 backup-77.partial 20260301T080507Z-c.partial", "1"},
-		"of somebody else":     {1, "1 x.partial backup-x.partial", "1 backup-x.partial x.partial"},
+		"of another program":   {1, "1 x.partial backup-x.partial", "1 backup-x.partial x.partial"},
 		"of two clusters":      {1, "1 2 x-1 x-2", "2 x-2"},
 		"the last of one":      {1, "1 2 3 x-0", "3 x-0"},
 	} {

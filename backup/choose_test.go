@@ -27,22 +27,22 @@ func TestChoose(t *testing.T) {
 		from, want string
 		change     change
 	}{
-		"least lag":           {Best, "n2", nil},
-		"by name":             {"n1", "n1", nil},
-		"witness by name":     {"w", "HA-NO-DONOR", nil},
-		"nobody of that name": {"n9", "no node", nil},
-		"both in a rebuild":   {Best, "n1", rebuild},
-		"busy, by name":       {"n2", "cannot be backed up now", rebuild},
-		"diverged":            {Best, "n3", diverge},
-		"diverged, by name":   {"n2", "HA-NO-DONOR", diverge},
-		"filtered follower":   {Best, "n1", says(coded.CodeFilter)},
-		"filtered, by name":   {"n2", "HA-NO-DONOR", says(coded.CodeFilter)},
-		"delayed":             {Best, "n1", says(coded.CodeDelay)},
-		"delayed, by name":    {"n2", "n2", says(coded.CodeDelay)},
-		"under maintenance":   {Best, "n3", func(s *raftfsm.State, _, _, _ *raftfsm.Report) { s.Members[1].Maintenance = "new disk" }},
-		"older agent":         {Best, "n3", func(_ *raftfsm.State, _, _, n3 *raftfsm.Report) { n3.Level = raftfsm.LevelCurrent }},
-		"does not replicate":  {Best, "n3", func(_ *raftfsm.State, _, n2, _ *raftfsm.Report) { n2.Replica.SQLRunning = false }},
-		"nobody": {Best, "HA-NO-DONOR", func(_ *raftfsm.State, n1, n2, n3 *raftfsm.Report) {
+		"least lag":          {Best, "n2", nil},
+		"by name":            {"n1", "n1", nil},
+		"witness by name":    {"w", "HA-NO-DONOR", nil},
+		"unknown name":       {"n9", "no node", nil},
+		"both in a rebuild":  {Best, "n1", rebuild},
+		"busy, by name":      {"n2", "cannot be backed up now", rebuild},
+		"diverged":           {Best, "n3", diverge},
+		"diverged, by name":  {"n2", "HA-NO-DONOR", diverge},
+		"filtered follower":  {Best, "n1", says(coded.CodeFilter)},
+		"filtered, by name":  {"n2", "HA-NO-DONOR", says(coded.CodeFilter)},
+		"delayed":            {Best, "n1", says(coded.CodeDelay)},
+		"delayed, by name":   {"n2", "n2", says(coded.CodeDelay)},
+		"under maintenance":  {Best, "n3", func(s *raftfsm.State, _, _, _ *raftfsm.Report) { s.Members[1].Maintenance = "new disk" }},
+		"older agent":        {Best, "n3", func(_ *raftfsm.State, _, _, n3 *raftfsm.Report) { n3.Level = raftfsm.LevelCurrent }},
+		"does not replicate": {Best, "n3", func(_ *raftfsm.State, _, n2, _ *raftfsm.Report) { n2.Replica.SQLRunning = false }},
+		"no donor": {Best, "HA-NO-DONOR", func(_ *raftfsm.State, n1, n2, n3 *raftfsm.Report) {
 			n1.Mysqld, n2.Mysqld, n3.Mysqld = raftfsm.MysqldDown, raftfsm.MysqldDown, raftfsm.MysqldDown
 		}},
 	} {

@@ -44,7 +44,7 @@ func encryptedArchive(t *testing.T, to crypt.Recipients) (dir string, after []gt
 	return dir, after
 }
 
-// A restore names a damaged or missing piece and restores nothing, unless it is told to stop before that piece.
+// A restore names a damaged or missing piece and restores nothing, unless it is asked to stop before that piece.
 func TestRestoreFromDamagedPieces(t *testing.T) {
 	private, public, err := crypt.NewIdentity()
 	must(t, err)

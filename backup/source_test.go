@@ -34,6 +34,6 @@ func (s stalled) Read([]byte) (int, error) {
 	case <-s:
 		return 0, context.Canceled
 	case <-time.After(30 * time.Second):
-		return 0, errors.New("nobody stopped it")
+		return 0, errors.New("it was not stopped")
 	}
 }

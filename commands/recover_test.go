@@ -44,7 +44,7 @@ func localAgent(t *testing.T, h http.Handler) string {
 // The agent's reply determines the output and exit code. The lost hosts are passed on unchanged.
 func TestRecover(t *testing.T) {
 	lost := []api.LostHost{{ID: "a1", Name: "n1", Address: "192.0.2.1:8801", MySQL: "192.0.2.1:3306"}, {ID: "a2", Name: "n2", Address: "192.0.2.2:8801"}}
-	plan := api.Recovery{Node: "n3", Survivors: []string{"n3"}, Lost: lost, Closes: true, Plan: []string{"n3 goes on alone"}, Loss: []string{"what nobody else has"}}
+	plan := api.Recovery{Node: "n3", Survivors: []string{"n3"}, Lost: lost, Closes: true, Plan: []string{"n3 goes on alone"}, Loss: []string{"what no other node has"}}
 	refused := plan
 	refused.Exit, refused.Code, refused.Text, refused.Next = coded.ExitRefused, "HA-QUORUM", "n1 coordinates", "see `ha status`"
 	lossy := plan
@@ -58,7 +58,7 @@ func TestRecover(t *testing.T) {
 		says   []string
 		begun  bool
 	}{
-		{"dry run", plan, "", []string{"--dry-run"}, 0, []string{"n2    192.0.2.2:8801  -", " 1. n3 goes on alone", "MAY BE LOST: what nobody else has", "Nothing was changed."}, false},
+		{"dry run", plan, "", []string{"--dry-run"}, 0, []string{"n2    192.0.2.2:8801  -", " 1. n3 goes on alone", "MAY BE LOST: what no other node has", "Nothing was changed."}, false},
 		{"refused", refused, "", []string{"--lost", "n1", "--lost", "n2", "--yes"}, coded.ExitRefused, []string{"n1 coordinates [HA-QUORUM]", "see `ha status`"}, false},
 		{"refused, for programs", refused, "", []string{"--dry-run", "-o", "json"}, coded.ExitRefused, []string{`"code": "HA-QUORUM"`}, false},
 		{"done", plan, api.HealthDegraded, []string{"--lost", "n1", "--lost", "n2", "--yes"}, 0, []string{"MAY BE LOST", "recovered: n3 is the primary of epoch 6"}, true},

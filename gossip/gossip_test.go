@@ -221,10 +221,10 @@ func TestJoin(t *testing.T) {
 		polltest.Eventually(t, time.Second, "they see each other", func() bool { return sees(a, "b") && sees(b, "a") })
 		err := b.Join(t.Context(), seedC, "no-port")
 		if op := new(net.OpError); !errors.As(err, &op) || !strings.Contains(err.Error(), "no-port") {
-			t.Errorf("nobody answers: %v", err)
+			t.Errorf("no seed answers: %v", err)
 		}
 		if b.Join(t.Context()) == nil {
-			t.Error("joined nobody")
+			t.Error("joined without a peer")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

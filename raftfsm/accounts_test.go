@@ -28,7 +28,7 @@ func TestLocksOfEarlierEpochsAreRemoved(t *testing.T) {
 		"a replica that hears nothing": {func(_ *State, v *View) {
 			v.Nodes[1].Report.Replica.IORunning = false
 		}, false},
-		"told, and not applied yet": {func(_ *State, v *View) { v.Nodes[0].Orders = unlocked(time.Hour) }, false},
+		"ordered, and not applied yet": {func(_ *State, v *View) { v.Nodes[0].Orders = unlocked(time.Hour) }, false},
 		"applied a moment ago": {func(_ *State, v *View) {
 			v.Nodes[0].Orders, v.Nodes[1].Report.Executed = unlocked(time.Second), executed
 		}, false},

@@ -25,11 +25,11 @@ func TestAgentWithoutMysqldStaysLockedOut(t *testing.T) {
 		change func(*State, *View)
 		want   []Op
 	}{
-		"its receiver ends with mysqld": {func(*State, *View) {}, []Op{OpAccounts}},
-		"the primary sees it attached":  {attached, []Op{OpLockOut, OpExclude}},
-		"an older agent":                {func(_ *State, v *View) { v.Nodes[2].Report.Level = 2 }, []Op{OpExclude}},
-		"an older one that was told":    {excluded(coded.CodeFailed), []Op{OpAccounts}},
-		"an older one that was busy":    {excluded(coded.CodeBusy), []Op{OpExclude}},
+		"its receiver ends with mysqld":   {func(*State, *View) {}, []Op{OpAccounts}},
+		"the primary sees it attached":    {attached, []Op{OpLockOut, OpExclude}},
+		"an older agent":                  {func(_ *State, v *View) { v.Nodes[2].Report.Level = 2 }, []Op{OpExclude}},
+		"an older one that got the order": {excluded(coded.CodeFailed), []Op{OpAccounts}},
+		"an older one that was busy":      {excluded(coded.CodeBusy), []Op{OpExclude}},
 	} {
 		s, v := raised(t)
 		s.Policy.AcksBy, s.Level = AcksByAgent, LevelCurrent

@@ -18,7 +18,7 @@ func TestThrottleHelps(t *testing.T) {
 		"the other one could take over":   {1, Member{}, all, false},
 		"the other one is never promoted": {1, Member{NoPromote: true}, all, true},
 		"a witness releases the commits":  {1, Member{Witness: true}, gtid.Set{}, false},
-		"commits wait for nobody":         {0, Member{}, some, false},
+		"commits wait for no replica":     {0, Member{}, some, false},
 	} {
 		c.other.ID = "c"
 		s := State{Primary: "a", K: c.k, Members: []Member{{ID: "a"}, {ID: "b"}, c.other}, Ackers: []Acker{{Node: "b"}, {Node: "c"}},

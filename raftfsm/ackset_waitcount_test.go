@@ -18,10 +18,10 @@ func TestStaleReportDoesNotLowerK(t *testing.T) {
 	}
 }
 
-// A commit that was in progress when the server was told to wait counts as unacknowledged (TestAckersFrozen
+// A commit that was in progress when the server was ordered to wait counts as unacknowledged (TestAckersFrozen
 // found this). The barrier of the raise covers it, so only a report from after the barrier shows a real
 // unacknowledged commit.
-func TestCommitFromBeforeTheBarrierIsNoFact(t *testing.T) {
+func TestCommitBeforeTheBarrierDoesNotLowerWaitCount(t *testing.T) {
 	s, v := raised(t)
 	p := &v.Nodes[0]
 	p.Seen, p.Orders[0].Age = 8, time.Second // newer than SetAcks
@@ -44,8 +44,8 @@ func TestCommitFromBeforeTheBarrierIsNoFact(t *testing.T) {
 
 // Under strict availability the server's wait count is never lowered, whatever was recorded. Otherwise the
 // recorded k = 0 is applied.
-func TestStrictServerIsNeverToldToWaitForFewer(t *testing.T) {
-	told := func(d Decision) (ks []int) {
+func TestStrictWaitCountIsNeverLowered(t *testing.T) {
+	ordered := func(d Decision) (ks []int) {
 		for _, o := range d.Do {
 			if o.Op == OpSetAcks {
 				ks = append(ks, o.K)
@@ -63,8 +63,8 @@ func TestStrictServerIsNeverToldToWaitForFewer(t *testing.T) {
 		v.Nodes[0].Report.SourceOn, v.Nodes[0].Report.WaitFor, v.Nodes[0].Report.Unacked = true, 1, 1
 		v.Nodes[0].Report.Attached, v.Nodes[1].Detached, v.Nodes[1].Age = nil, 8*time.Second, 9*time.Second
 		d := Decide(s, v)
-		if got := told(d); !slices.Equal(got, c.want) {
-			t.Errorf("%s: told to wait for %v, want %v", c.availability, got, c.want)
+		if got := ordered(d); !slices.Equal(got, c.want) {
+			t.Errorf("%s: ordered to wait for %v, want %v", c.availability, got, c.want)
 		}
 		removes := slices.ContainsFunc(d.Commit, func(c Command) bool { return c.Kind == CmdIntent && c.Intent != nil && c.Intent.Kind == IntentRemove })
 		if c.availability == Strict && (removes || !strings.Contains(d.Why, "writes wait: 0 of 1 ackers")) {

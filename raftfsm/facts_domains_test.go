@@ -85,7 +85,7 @@ func TestErrantDomainGTIDsAreCounted(t *testing.T) {
 	}
 }
 
-// A killed commit is recorded as asynchronous replication, but the primary is never told to stop waiting.
+// A killed commit is recorded as asynchronous replication, but the primary is never ordered to stop waiting.
 func TestKilledCommitKeepsThePrimaryWaiting(t *testing.T) {
 	p := mariaCluster(t, "   ")
 	p.v.Node("a").Report.Unacked = 1

@@ -14,7 +14,7 @@ func TestWhoPassesOnTheLastRows(t *testing.T) {
 	all, old := gtid.MustParse(uuidA+":1-9"), gtid.MustParse(uuidA+":1-8")
 	for name, tc := range map[string]struct {
 		change func(s *State, b *sealed, r *Report)
-		orders []NodeID // who is told to prepare
+		orders []NodeID // the nodes that are ordered to prepare
 	}{
 		"no_promote":       {func(*State, *sealed, *Report) {}, []NodeID{"c"}},
 		"leaving":          {func(_ *State, b *sealed, _ *Report) { b.m.NoPromote, b.m.Leaving = false, true }, []NodeID{"c"}},
@@ -49,7 +49,7 @@ func TestWhoPassesOnTheLastRows(t *testing.T) {
 		for _, o := range d.out.Do {
 			got = append(got, o.To)
 			if o.To == "c" && (o.Source == nil || o.Source.Node != "b" || !o.Await.Equal(all)) {
-				t.Errorf("%s: c is told %+v", name, o)
+				t.Errorf("%s: c gets the order %+v", name, o)
 			}
 		}
 		if !slices.Equal(got, tc.orders) {

@@ -115,15 +115,15 @@ func TestDiskTrigger(t *testing.T) {
 		change func(s *State, v *View)
 		want   bool
 	}{
-		"full":                   {"HA-DISK-FULL", func(*State, *View) {}, true},
-		"for a moment":           {"HA-DISK-FULL", func(s *State, v *View) { v.Nodes[0].Report.Problems[0].For = s.Policy.HungAfter - 1 }, false},
-		"the other's too":        {"HA-DISK-FULL", func(_ *State, v *View) { v.Nodes[1].Report.Problems = v.Nodes[0].Report.Problems }, false},
-		"nobody else":            {"HA-DISK-FULL", func(_ *State, v *View) { v.Nodes[1].Age = time.Hour }, false},
-		"cannot be closed":       {"HA-DISK-FULL", func(s *State, _ *View) { s.Ackers, s.K = nil, 0 }, false},
-		"waits":                  {"HA-DISK-WAIT", func(*State, *View) {}, true},
-		"waits for a moment":     {"HA-DISK-WAIT", func(s *State, v *View) { v.Nodes[0].Report.Problems[0].For = s.Policy.HungAfter - 1 }, false},
-		"waits, and nobody else": {"HA-DISK-WAIT", func(_ *State, v *View) { v.Nodes[1].Age = time.Hour }, true},
-		"waits, without ackers":  {"HA-DISK-WAIT", func(s *State, _ *View) { s.Ackers, s.K = nil, 0 }, true},
+		"full":                     {"HA-DISK-FULL", func(*State, *View) {}, true},
+		"for a moment":             {"HA-DISK-FULL", func(s *State, v *View) { v.Nodes[0].Report.Problems[0].For = s.Policy.HungAfter - 1 }, false},
+		"the other's too":          {"HA-DISK-FULL", func(_ *State, v *View) { v.Nodes[1].Report.Problems = v.Nodes[0].Report.Problems }, false},
+		"no other node":            {"HA-DISK-FULL", func(_ *State, v *View) { v.Nodes[1].Age = time.Hour }, false},
+		"cannot be closed":         {"HA-DISK-FULL", func(s *State, _ *View) { s.Ackers, s.K = nil, 0 }, false},
+		"waits":                    {"HA-DISK-WAIT", func(*State, *View) {}, true},
+		"waits for a moment":       {"HA-DISK-WAIT", func(s *State, v *View) { v.Nodes[0].Report.Problems[0].For = s.Policy.HungAfter - 1 }, false},
+		"waits, and no other node": {"HA-DISK-WAIT", func(_ *State, v *View) { v.Nodes[1].Age = time.Hour }, true},
+		"waits, without ackers":    {"HA-DISK-WAIT", func(s *State, _ *View) { s.Ackers, s.K = nil, 0 }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := raised(t)

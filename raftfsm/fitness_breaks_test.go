@@ -142,5 +142,5 @@ func TestPrimaryThatCrashesAfterAnImportIsStarted(t *testing.T) {
 			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: answer}}
 		}
 	}
-	t.Fatalf("nobody is promoted: %s", Decide(*s, p.v).Why)
+	t.Fatalf("no node is promoted: %s", Decide(*s, p.v).Why)
 }

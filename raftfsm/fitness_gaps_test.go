@@ -168,7 +168,7 @@ func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
 		}
 		p.v.PhaseAge += 100 * time.Millisecond
 	}
-	t.Fatalf("nobody is promoted: %s", Decide(p.m.State, p.v).Why)
+	t.Fatalf("no node is promoted: %s", Decide(p.m.State, p.v).Why)
 }
 
 // A failover needs a successor that has the last commits, so a replica that lacks rows must not be

@@ -115,7 +115,7 @@ func TestReportsAreRequestedOnTrouble(t *testing.T) {
 		"a busy primary misses an acker": {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = minAskInterval, 400*time.Millisecond }, []NodeID{"a"}},
 		"it has just said so":            {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = 0, 400*time.Millisecond }, nil},
 		"it has missed it for long":      {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = minAskInterval, time.Minute }, nil},
-		"one was never heard":            {func(_, _, c *NodeView) { c.Report, c.Age = nil, time.Second }, []NodeID{"a", "c"}},
+		"one has never reported":         {func(_, _, c *NodeView) { c.Report, c.Age = nil, time.Second }, []NodeID{"a", "c"}},
 	} {
 		v := View{Self: "c", Leading: time.Second, PhaseAge: time.Hour}
 		for _, id := range []NodeID{"a", "b", "c"} {

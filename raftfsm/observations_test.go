@@ -60,7 +60,7 @@ func TestObservationsDropOvertakenReports(t *testing.T) {
 
 // Only the primary's agent reports which ackers are attached. While it is silent no acker counts as detached,
 // so a new coordinator does not lock out one that is reconnecting when the agent returns.
-func TestNobodyIsDetachedWhileThePrimaryIsSilent(t *testing.T) {
+func TestNoReplicaIsDetachedWhileThePrimaryIsSilent(t *testing.T) {
 	var now time.Duration
 	b := NewObservations("b", now)
 	s := observedState()
@@ -194,7 +194,7 @@ func TestAgentRestartEndsOrders(t *testing.T) {
 	wantInFlight("another one", false)
 	b.Sent(follow)
 	b.Reported(&Report{Node: "c", Run: "2", Seq: 2})
-	wantInFlight("told to that", true)
+	wantInFlight("ordered to do that", true)
 }
 
 // A new coordinator did not see the current phase begin, so the phase counts as old as its leadership.
@@ -232,7 +232,7 @@ func TestAckerThatHearsNothingIsNotAttached(t *testing.T) {
 		b.Reported(&Report{Node: "a", Run: "r", Seq: 1, Mysqld: MysqldRunning, ServerUUID: "ua", Attached: []string{"ub"}, Waiting: 1, WaitingFor: c.waiting})
 		v := b.View(&s, nil)
 		if got := IsAttached(&s, &v, s.Ackers[0]); got != c.want {
-			t.Errorf("commits wait for %s, the acker heard nothing for %s: attached %v", c.waiting, c.silence, got)
+			t.Errorf("commits wait for %s, the acker received nothing for %s: attached %v", c.waiting, c.silence, got)
 		}
 	}
 }

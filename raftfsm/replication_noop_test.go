@@ -70,7 +70,7 @@ func TestNoOpTransactionsAreNotErrant(t *testing.T) {
 		c.change(&s, &v)
 		d := Decide(s, v)
 		if got := len(orders(d, OpExamine)) > 0; got != c.examine {
-			t.Errorf("%s: told to examine: %v", name, got)
+			t.Errorf("%s: ordered to examine: %v", name, got)
 		}
 		if got := len(orders(d, OpInjectEmpty)) > 0; got != c.fill {
 			t.Errorf("%s: the primary fills the gap: %v", name, got)
@@ -126,7 +126,7 @@ func TestSealBelowTheLevel(t *testing.T) {
 		s.Phase, s.Level, s.Floor = PhaseRevoke, level, gtid.MustParse(uuidA+":1-5")
 		seals := orders(Decide(s, v), OpSeal)
 		if len(seals) == 0 {
-			t.Fatal("nobody is sealed")
+			t.Fatal("no node is sealed")
 		}
 		for _, o := range seals {
 			if got := o.UUID != "" || !o.Keep.IsEmpty(); got != (level >= levelNoOps) {

@@ -24,7 +24,7 @@ func TestMemberFollowsWhateverTheOrderOfReports(t *testing.T) {
 			found = found || o.To == "b" && o.Op == OpFollow && o.Ack
 		}
 		if !found {
-			t.Errorf("b is not told to follow when the primary's report is number %d", seen)
+			t.Errorf("b is not ordered to follow when the primary's report is number %d", seen)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestPurgedLogsAreFetchedFromReplica(t *testing.T) {
 				}
 			}
 			if from != tc.from {
-				t.Errorf("it is told to follow %q, want %q: %+v", from, tc.from, d.out)
+				t.Errorf("it is ordered to follow %q, want %q: %+v", from, tc.from, d.out)
 			}
 		})
 	}

@@ -13,9 +13,9 @@ import (
 // switchover. One that is stopped or failing does.
 func TestSwitchoverToleratesReconnectingTarget(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(r *ReplicaReport)
-		told   *OrderView
-		want   string
+		change  func(r *ReplicaReport)
+		ordered *OrderView
+		want    string
 	}{
 		"receives":            {func(*ReplicaReport) {}, nil, ""},
 		"connects":            {func(r *ReplicaReport) { r.IORunning = false }, nil, ""},
@@ -32,9 +32,9 @@ func TestSwitchoverToleratesReconnectingTarget(t *testing.T) {
 		r := v.Nodes[1].Report.Replica
 		r.SourceHost, r.SourcePort = p.MySQLHost, p.MySQLPort
 		c.change(r)
-		if c.told != nil {
-			c.told.Order = Order{To: "b", Op: OpFollow}
-			v.Nodes[1].Orders = []OrderView{*c.told}
+		if c.ordered != nil {
+			c.ordered.Order = Order{To: "b", Op: OpFollow}
+			v.Nodes[1].Orders = []OrderView{*c.ordered}
 		}
 		if _, no := PlanSwitchover(&s, &v, "b"); no.Code != c.want {
 			t.Errorf("%s: %+v, want %q", name, no, c.want)
@@ -42,25 +42,25 @@ func TestSwitchoverToleratesReconnectingTarget(t *testing.T) {
 	}
 }
 
-// twoAckers returns a cluster with b and c in the ack set. told says whether c has been told to acknowledge.
-func twoAckers(t *testing.T, told bool) (State, View) {
+// twoAckers returns a cluster with b and c in the ack set. ordered says whether c has been ordered to acknowledge.
+func twoAckers(t *testing.T, ordered bool) (State, View) {
 	s, v := raised(t)
 	s.Ackers = append(s.Ackers, Acker{Node: "c", ServerUUID: uuidC})
 	c := *v.Nodes[1].Report
 	replica := *c.Replica
-	replica.Ack, replica.AckWanted = told, told
+	replica.Ack, replica.AckWanted = ordered, ordered
 	c.Node, c.ServerUUID, c.Replica = "c", uuidC, &replica
 	v.Nodes[2] = NodeView{ID: "c", Report: &c}
 	return s, v
 }
 
-// An acker that has just entered is told to acknowledge only after the switchover, so the only acker that
+// An acker that has just entered is ordered to acknowledge only after the switchover, so the only acker that
 // already does stays with the primary.
 func TestChainLeavesOneThatAcknowledges(t *testing.T) {
-	for told, want := range map[bool]int{true: 1, false: 0} {
-		s, v := twoAckers(t, told)
+	for ordered, want := range map[bool]int{true: 1, false: 0} {
+		s, v := twoAckers(t, ordered)
 		if r, no := PlanSwitchover(&s, &v, "c"); no.Code != "" || len(r.Chain) != want {
-			t.Errorf("the target acknowledges: %v; chain %v, %+v", told, r.Chain, no)
+			t.Errorf("the target acknowledges: %v; chain %v, %+v", ordered, r.Chain, no)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write NOTICE anew where it differs")
+var rewrite = flag.Bool("rewrite", false, "rewrite NOTICE if it differs")
 
 // licences tells them by what only they say.
 var licences = []struct{ text, name string }{

@@ -57,7 +57,7 @@ func TestClientsOfALostHost(t *testing.T) {
 	applied(t, m) // otherwise the next Hold could replace the order
 	select {
 	case err := <-waits[0]:
-		t.Fatalf("it has been told already: %v", err)
+		t.Fatalf("it was reset already: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 	m.Hold(Primary, boottime()+lease)

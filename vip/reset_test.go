@@ -59,7 +59,7 @@ func ended(t *testing.T, limit time.Duration, what string, wait <-chan error) {
 	select {
 	case err := <-wait:
 		if !errors.Is(err, unix.ECONNRESET) {
-			t.Errorf("%s: the client was told %v", what, err)
+			t.Errorf("%s: the client got %v", what, err)
 		}
 	case <-time.After(limit):
 		t.Errorf("%s: the client waits still", what)

@@ -137,7 +137,7 @@ func TestReconcile(t *testing.T) {
 	h.mislead(t, vip4)
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 0x42}
 	must(t, h.here.LinkSetHardwareAddr(l, mac))
-	polltest.Eventually(t, 3*time.Second, "other agents are told", func() bool { // gossip asks from its own goroutine
+	polltest.Eventually(t, 3*time.Second, "other agents are notified", func() bool { // gossip asks from its own goroutine
 		macs := m.MACs()
 		return len(macs) == 1 && macs[0].String() == mac.String()
 	})
@@ -186,7 +186,7 @@ func TestRoles(t *testing.T) {
 	polltest.Eventually(t, time.Second, "primary", has(1, 0))
 	m.Drop(Primary)
 	polltest.Eventually(t, time.Second, "none", has(0, 0))
-	polltest.Eventually(t, time.Second, "told", func() bool {
+	polltest.Eventually(t, time.Second, "notified", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return moved == "+reader +primary -reader -primary "
@@ -342,12 +342,12 @@ func TestClaimIsAnswered(t *testing.T) {
 	m := h.open(t, Config{Member: func(mac net.HardwareAddr) bool { return mac.String() == oldMAC.String() }})
 	renew(t, m, Primary, 2*time.Second)
 	for _, vip := range []netip.Addr{vip4, vip6} {
-		s, heard := h.listen(t, vip), time.Now()
+		s, lastSeen := h.listen(t, vip), time.Now()
 		polltest.Eventually(t, 8*time.Second, "calm", func() bool {
 			if len(s.claimants(vip)) > 0 {
-				heard = time.Now()
+				lastSeen = time.Now()
 			}
-			return time.Since(heard) > 2*announceContested
+			return time.Since(lastSeen) > 2*announceContested
 		})
 		must(t, s.send(announcement(oldMAC, vip)[0]))
 		took := polltest.Eventually(t, 2*reconcileEvery, "announced", func() bool {

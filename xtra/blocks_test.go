@@ -65,7 +65,7 @@ func TestBlocksEnd(t *testing.T) {
 		want error
 	}{
 		"canceled":           {canceled, nil, nothing, context.Canceled},
-		"nobody takes it":    {t.Context(), func([]byte) (int, error) { return 0, own }, nothing, own},
+		"the write fails":    {t.Context(), func([]byte) (int, error) { return 0, own }, nothing, own},
 		"a note says enough": {t.Context(), nil, func(string, []byte) error { return own }, own},
 	} {
 		if c.out == nil {

@@ -48,7 +48,7 @@ func TestSwapThatMovedNothingIsAbandoned(t *testing.T) {
 }
 
 // Files created meanwhile with conflicting names are put aside and reported.
-func TestConflictingFilesArePutAside(t *testing.T) {
+func TestConflictingFilesAreQuarantined(t *testing.T) {
 	for at, strays := range map[string][]string{
 		"move mysql.ibd": {"ibdata1"},
 		"move app":       {"ibdata1", "mysql.ibd"},

@@ -61,12 +61,12 @@ func TestStream(t *testing.T) {
 	if want.Total() != 400_004 || len(want.Files) != 3 || len(want.Dirs) != 2 {
 		t.Errorf("%+v", want)
 	}
-	var told []string
+	var notes []string
 	var took int64
-	note := func(kind string, text []byte) error { told = append(told, kind+string(text)); return nil }
+	note := func(kind string, text []byte) error { notes = append(notes, kind+string(text)); return nil }
 	got, end, err := Receive(t.Context(), bytes.NewReader(stream), t.TempDir(), note, func(n int64) { took += n })
-	if err != nil || string(end) != `"over"` || took != want.Total() || len(told) != 1 || told[0] != `progress"half"` {
-		t.Errorf("%v, end %s, %d bytes, notes %q", err, end, took, told)
+	if err != nil || string(end) != `"over"` || took != want.Total() || len(notes) != 1 || notes[0] != `progress"half"` {
+		t.Errorf("%v, end %s, %d bytes, notes %q", err, end, took, notes)
 	}
 	if err := SameTree(got, want); err != nil {
 		t.Error(err)

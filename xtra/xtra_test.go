@@ -118,7 +118,7 @@ func TestRecoverRefusesToGuess(t *testing.T) {
 	}
 	put(t, p.Old(), server("v1"))
 	if _, err := p.Recover(); !errors.Is(err, ErrDataGone) {
-		t.Errorf("data moved away by somebody: %v", err)
+		t.Errorf("data moved away by an operator: %v", err)
 	}
 	if content(p.Old()) != "v1" {
 		t.Error("the last copy was touched")

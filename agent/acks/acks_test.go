@@ -99,7 +99,7 @@ func (r *rig) by() string {
 	_, agent := r.own.Receives()
 	switch {
 	case !acking:
-		return "nobody"
+		return "neither"
 	case st.ReplicaAck && agent:
 		return "both"
 	case st.ReplicaAck:
@@ -216,7 +216,7 @@ func TestSourceHasPurged(t *testing.T) {
 	r.follow()
 	must(t, r.a.Insert(ctx, "in the log"))
 	must(t, r.Follow(ctx, r.a.Source(), false))
-	r.eventuallyBy("nobody")
+	r.eventuallyBy("neither")
 	must(t, r.a.Insert(ctx, "not in the log"))
 	mysqltest.CaughtUp(t, r.a, r.b)
 	r.a.Exec("FLUSH BINARY LOGS", "PURGE BINARY LOGS BEFORE NOW(6)")
@@ -241,7 +241,7 @@ func TestLostLog(t *testing.T) {
 	}
 	r.start()
 	if _, err := r.SealReplica(ctx); !errors.Is(err, errLost) {
-		t.Fatalf("its position was told: %v", err)
+		t.Fatalf("its position was reported: %v", err)
 	}
 	r.follow()
 	polltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.present() })
@@ -273,9 +273,9 @@ func TestWhoAcknowledges(t *testing.T) {
 	if _, err := r.SealReplica(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.eventuallyBy("nobody")
+	r.eventuallyBy("neither")
 	for range 5 {
-		if who := r.by(); who != "nobody" {
+		if who := r.by(); who != "neither" {
 			t.Errorf("after the seal %s acknowledges", who)
 		}
 		time.Sleep(100 * time.Millisecond)

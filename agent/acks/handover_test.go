@@ -21,7 +21,7 @@ func TestReceiverEnds(t *testing.T) {
 	r.follow()
 	r.eventuallyBy("agent")
 	r.dismissed.Store(true)
-	r.eventuallyBy("nobody")
+	r.eventuallyBy("neither")
 	r.dismissed.Store(false)
 
 	limit := func(n int) {

@@ -28,10 +28,10 @@ func TestAwaitArchived(t *testing.T) {
 		first, then archive.Status
 		want        time.Duration
 	}{
-		"it has them": {archive.Status{Has: all}, archive.Status{Has: all}, 0},
-		"soon":        {archive.Status{Has: some}, archive.Status{Has: all}, late},
-		"it stands":   {archive.Status{Has: some, Code: coded.CodeArchiveFailed}, archive.Status{Has: all}, 0},
-		"never":       {archive.Status{Has: some}, archive.Status{Has: some}, 3 * late},
+		"it has them":   {archive.Status{Has: all}, archive.Status{Has: all}, 0},
+		"soon":          {archive.Status{Has: some}, archive.Status{Has: all}, late},
+		"it is stopped": {archive.Status{Has: some, Code: coded.CodeArchiveFailed}, archive.Status{Has: all}, 0},
+		"never":         {archive.Status{Has: some}, archive.Status{Has: some}, 3 * late},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

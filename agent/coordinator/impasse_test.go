@@ -34,7 +34,7 @@ func TestFailoverPastAStuckApplier(t *testing.T) {
 		t.Errorf("without --allow-data-loss: %+v", no)
 	}
 	if d := raftfsm.Decide(s, v); len(d.Commit) > 0 {
-		t.Errorf("nobody has accepted a loss: %+v", d.Commit)
+		t.Errorf("no operator has accepted a loss: %+v", d.Commit)
 	}
 
 	r.AllowLoss, s.Request = true, &r

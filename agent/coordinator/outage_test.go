@@ -56,7 +56,7 @@ func TestOutage(t *testing.T) {
 		{name: "its agent died, and its mysqld served until it was replaced", reports: []report{{100, well}, {4950, hears(50)}}, took: 100},
 		{name: "its disk stalled", reports: []report{{5000, stalled}}, took: 3100},
 		{name: "switchover", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(4000)}, took: 100, switchover: true},
-		{name: "switchover, and the primary took writes until it was told", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(4000)}, handed: 5040, took: 60, switchover: true},
+		{name: "switchover, and the primary took writes until it got the order", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(4000)}, handed: 5040, took: 60, switchover: true},
 		{name: "it died before it was its turn", reports: []report{{4900, down}}, events: []raftfsm.Event{asked(4000)}, took: 200},
 		{name: "a switchover was given up before", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(2000), event(raftfsm.CmdRevoke, 2500, 3), givenUp(3000)}, took: 100},
 		{name: "another one began", reports: []report{{5050, down}}, other: true, took: 100},

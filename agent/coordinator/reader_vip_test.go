@@ -50,7 +50,7 @@ func TestReader(t *testing.T) {
 			v["n2"].Age, v["n3"].Report.Replica = 2*second, nil
 			v["n1"].Report.VIPs[0].Held = true
 		}, ""},
-		{"nobody is known", func(_ *raftfsm.State, v map[raftfsm.NodeID]*raftfsm.NodeView) {
+		{"no node is known", func(_ *raftfsm.State, v map[raftfsm.NodeID]*raftfsm.NodeView) {
 			v["n1"].Report, v["n2"].Report, v["n3"].Report = nil, nil, nil
 		}, ""},
 	} {

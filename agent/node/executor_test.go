@@ -224,16 +224,16 @@ func TestPromoteReportsBeforeAnswering(t *testing.T) {
 			t.Errorf("opened after %s", took)
 		}
 		reports, _ = b.co.all()
-		asked, told := 0, 0
+		asked, reported := 0, 0
 		for _, r := range reports[before:] {
 			if r.GrantOnly {
 				asked++
 			} else if r.Executed.Contains(late) {
-				told++
+				reported++
 			}
 		}
-		if asked != 1 || told == 0 {
-			t.Errorf("%d lease requests, %d reports: %+v", asked, told, reports[before:])
+		if asked != 1 || reported == 0 {
+			t.Errorf("%d lease requests, %d reports: %+v", asked, reported, reports[before:])
 		}
 	})
 }

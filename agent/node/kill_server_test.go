@@ -12,7 +12,7 @@ import (
 )
 
 // Whatever a client does, a primary is made read-only without a kill.
-func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
+func TestRealFenceKillsBlockingSessions(t *testing.T) {
 	c := newCell(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--event-scheduler=ON") })
 	a := c.nodes[0]
 	c.promoteNext(a, 0)

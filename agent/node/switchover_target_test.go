@@ -34,13 +34,13 @@ func TestReady(t *testing.T) {
 func TestReadyReducesLag(t *testing.T) {
 	const step, writes = 10 * time.Millisecond, 10
 	for name, tc := range map[string]struct {
-		behind, applies int // transactions, and so many in a step
-		left            uint64
-		within, told    time.Duration
+		behind, applies    int // transactions, and so many in a step
+		left               uint64
+		within, orderLimit time.Duration
 	}{
 		"it gains":       {2000, 2 * writes, 4 * writes, 3 * time.Second, 0},
 		"it keeps pace":  {500, writes, 500, 2 * time.Second, 0},
-		"it stands":      {500, 0, 1 << 20, readyWithin + step, time.Minute},
+		"it is stopped":  {500, 0, 1 << 20, readyWithin + step, time.Minute},
 		"it is not late": {0, writes, 0, step, 0},
 		"time is short":  {2000, 2 * writes, 2000, time.Second + step, time.Second},
 	} {
@@ -60,7 +60,7 @@ func TestReadyReducesLag(t *testing.T) {
 					}
 				}()
 				began := time.Now()
-				b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: upTo(10), Within: tc.told})
+				b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: upTo(10), Within: tc.orderLimit})
 				pos := b.md.CurrentPosition()
 				if left, took := pos.Received.Minus(pos.Executed).Count(), time.Since(began); left > tc.left || took > tc.within {
 					t.Errorf("ready after %s, with %d transactions to apply", took, left)

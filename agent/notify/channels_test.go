@@ -138,7 +138,7 @@ func TestCommand(t *testing.T) {
 		name, script, err string
 	}{
 		{"it does not read", "exit 0", ""},
-		{"it leaves somebody behind", "sleep 5 & exit 0", ""},
+		{"it leaves a child process behind", "sleep 5 & exit 0", ""},
 		{"it fails", "yes | head -c 100000; echo; echo no number; exit 3", "no number"},
 		{"it hangs", "echo waiting; sleep 100", "killed after the timeout (notify.timeout): waiting"},
 	} {

@@ -29,13 +29,13 @@ func TestBackoff(t *testing.T) {
 		tries int
 		over  time.Duration
 	}{
-		{"nobody answers", no, []time.Duration{1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300}, 21, time.Hour},
+		{"no answer", no, []time.Duration{1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300}, 21, time.Hour},
 		{"it wants to be left alone", answerError{error: no, after: 30 * time.Second}, []time.Duration{30, 30, 30, 30, 30, 32, 64}, 21, time.Hour},
 		{"it does not like the message", answerError{error: no, refused: true}, []time.Duration{1, 2}, 3, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b, now, last := outboxWith(2), begin, begin
-			k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: patience}
+			k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: claimTimeout}
 			var pauses []time.Duration
 			for tries := 0; ; now = now.Add(time.Second) {
 				what, l := k.Next(now, b, true)
@@ -122,7 +122,7 @@ func TestFailingChannel(t *testing.T) {
 // An unreadable Outbox is replaced, and the messages in the new one are sent.
 func TestReplacedOutbox(t *testing.T) {
 	b := outboxWith(5)
-	k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: patience}
+	k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: claimTimeout}
 	_, l := k.Next(begin, b, true)
 	k.Ended(begin, l, nil)
 	lost := ParseOutbox("{")

@@ -93,7 +93,7 @@ func TestChanges(t *testing.T) {
 	}
 	ask("id3")
 	c.becomes("id3", "switchover to n3", false)
-	expect("a switchover that nobody wants to know of", look(api.Warning))
+	expect("a switchover below the configured severity", look(api.Warning))
 	ask("id2")
 	c.becomes("id3", "switchover to n3", false)
 	expect("a switchover", look(api.Info), "switchover info n3: n3 is the primary again; writes were unavailable for 234 ms; switchover to n3")

@@ -130,8 +130,8 @@ func TestNotifierHandover(t *testing.T) {
 		o.set(time.Minute, func() { o.issues = nil })
 		o.expect("it is over", "b gone HA-LAG")
 
-		o.set(time.Minute, func() { o.issues, o.phone = down, errors.New("nobody answers") })
-		if got := b.Failures(); len(got) != 1 || got[0] != "notify.phone: nobody answers" || len(a.Failures()) > 0 {
+		o.set(time.Minute, func() { o.issues, o.phone = down, errors.New("no answer") })
+		if got := b.Failures(); len(got) != 1 || got[0] != "notify.phone: no answer" || len(a.Failures()) > 0 {
 			t.Errorf("%q, %q", got, a.Failures())
 		}
 		o.set(time.Minute, func() { o.active, o.phone = "a", nil })
@@ -158,7 +158,7 @@ func TestNotifierHandover(t *testing.T) {
 // The error of a dropped message expires, because there may be nothing to send for weeks.
 func TestErrorExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &fixture{t: t, active: "a", phone: errors.New("nobody answers"), issues: issuesOf("HA-LAG:n2:warning")}
+		o := &fixture{t: t, active: "a", phone: errors.New("no answer"), issues: issuesOf("HA-LAG:n2:warning")}
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		a := o.notifier("a", nil)
@@ -183,7 +183,7 @@ func TestErrorExpires(t *testing.T) {
 func TestNotifierWithoutCoordinator(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "book")
 	synctest.Test(t, func(t *testing.T) {
-		o := &fixture{t: t, active: "nobody"}
+		o := &fixture{t: t, active: "none"}
 		run := func(f func()) {
 			ctx, stop := context.WithCancel(t.Context())
 			var wg sync.WaitGroup

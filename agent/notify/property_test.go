@@ -38,14 +38,14 @@ type sender struct {
 }
 
 const (
-	tick     = 3 * time.Second
-	longSend = 12 * time.Second
-	patience = 15 * time.Second
+	tick         = 3 * time.Second
+	longSend     = 12 * time.Second
+	claimTimeout = 15 * time.Second
 )
 
 func (w *world) start(i int) {
 	id := fmt.Sprint("a", i)
-	w.agents[i] = &sender{id: id, watch: Watch{After: after, From: api.Warning}, delivery: Delivery{Channel: "way", Self: id, ClaimTimeout: patience}}
+	w.agents[i] = &sender{id: id, watch: Watch{After: after, From: api.Warning}, delivery: Delivery{Channel: "way", Self: id, ClaimTimeout: claimTimeout}}
 }
 
 func (w *world) change(a *sender, f func(*Outbox)) bool {
@@ -178,13 +178,13 @@ func TestEachIssueIsReportedOnce(t *testing.T) {
 }
 
 func (w *world) check() {
-	var story []string
+	var history []string
 	for _, l := range w.delivered {
-		story = append(story, fmt.Sprintf("%d %s %s %s", l.Number, l.Event, l.Code, l.Severity))
+		history = append(history, fmt.Sprintf("%d %s %s %s", l.Number, l.Event, l.Code, l.Severity))
 	}
 	fail := func(format string, args ...any) {
 		w.t.Helper()
-		w.t.Fatalf(format+"\n%s", append(args, strings.Join(story, "\n"))...)
+		w.t.Fatalf(format+"\n%s", append(args, strings.Join(history, "\n"))...)
 	}
 	for id, n := range w.count {
 		if n > 1 && !w.excuse[id] {

@@ -173,7 +173,7 @@ func (r *rig) replayed(c mysqlctl.Config, have gtid.Set, files []string) {
 		r.t.Errorf("replayed are %q, not %q", got, want)
 	}
 	if log, err := os.ReadFile(c.LogFile); err != nil || strings.Contains(string(log), "inconsistent") {
-		r.t.Errorf("the applier is told inconsistent things: %v\n%s", err, log)
+		r.t.Errorf("the applier gets inconsistent input: %v\n%s", err, log)
 	}
 }
 

@@ -197,7 +197,7 @@ func TestChecksumMismatch(t *testing.T) {
 func TestToolsThatHang(t *testing.T) {
 	for name, c := range map[string]struct {
 		how, want string
-		patience  time.Duration
+		timeout   time.Duration
 		cancelAt  func(at api.BackupProgress) bool
 	}{
 		"donor's, canceled":   {"hangs", context.Canceled.Error(), 0, func(at api.BackupProgress) bool { return at.Done > 0 }},
@@ -207,7 +207,7 @@ func TestToolsThatHang(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fakes(t, c.how)
 			d := fakeDonor(t, "9.7.4")
-			d.timeout = c.patience
+			d.timeout = c.timeout
 			addr, client := serve(t, d)
 			dir := filepath.Join(t.TempDir(), "data")
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

@@ -105,7 +105,7 @@ func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
 			}
 		})
 		if throttle > 0 && (!sawArgs.Load() || !sawCopied.Load()) {
-			t.Errorf("the tool was seen: %v; progress was told: %v", sawArgs.Load(), sawCopied.Load())
+			t.Errorf("the tool was seen: %v; progress was reported: %v", sawArgs.Load(), sawCopied.Load())
 		}
 		must(t, dst.Start(mysqltest.Ctx(t, time.Minute)))
 		if n := stop(); n == 0 {

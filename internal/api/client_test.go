@@ -60,7 +60,7 @@ func answers(name string) http.HandlerFunc {
 
 func TestClientGet(t *testing.T) {
 	good := agentAt(t, "one", answers("n1"))
-	stranger := agentAt(t, "two", answers("n9"))
+	foreign := agentAt(t, "two", answers("n9"))
 	refuses := agentAt(t, "one", func(w http.ResponseWriter, _ *http.Request) {
 		api.WriteError(w, coded.Refused("HA-ERRANT", "n2 is errant").WithHint("rebuild it"))
 	})
@@ -74,10 +74,10 @@ func TestClientGet(t *testing.T) {
 		{"the first answers", []string{good}, 0, nil},
 		{"the first is down", []string{closed, good}, 0, nil},
 		{"the first is frozen", []string{deaf, good}, 0, nil},
-		{"the first is another cluster's", []string{stranger, good}, 0, nil},
+		{"the first is another cluster's", []string{foreign, good}, 0, nil},
 		{"the first refuses, another answers", []string{refuses, good}, 0, nil},
 		{"all are down", []string{closed, deaf}, coded.ExitUnreachable, []string{closed + ": connection refused", deaf + ": no answer in time"}},
-		{"only another cluster answers", []string{closed, stranger}, coded.ExitRefused, []string{stranger + ": the agent has a different secret"}},
+		{"only another cluster answers", []string{closed, foreign}, coded.ExitRefused, []string{foreign + ": the agent has a different secret"}},
 		{"an agent refuses", []string{closed, refuses}, coded.ExitRefused, []string{"n2 is errant"}},
 		{"no address is known", nil, coded.ExitUnreachable, []string{"no agent address"}},
 	} {

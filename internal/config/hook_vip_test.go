@@ -26,7 +26,7 @@ func TestHookManagesVIP(t *testing.T) {
 		{"a script that is given it", Hook{"/bin/sh", "-c", script("ip addr add $1/32 dev eth0\n") + " $HA_VIP"}, true},
 		{"another language", Hook{script("#!/usr/bin/python3\nfor v in os.environ['HA_VIP'].split():\n subprocess.run(['ip', 'addr', 'add', v + '/32'])\n")}, true},
 
-		{"told to others", Hook{"/bin/sh", "-c", "curl -d \"ip=$HA_VIP\" http://dns/"}, false},
+		{"sent to another system", Hook{"/bin/sh", "-c", "curl -d \"ip=$HA_VIP\" http://dns/"}, false},
 		{"looked at", Hook{"/bin/sh", "-c", "ip addr show to $HA_VIP; ip route get $HA_VIP"}, false},
 		{"another address beside it", Hook{"/bin/sh", "-c", "ip addr add 192.0.2.1/32 dev lo; notify $HA_VIP"}, false},
 		{"an address of its own", Hook{"/bin/sh", "-c", "ip addr add $MINE dev lo"}, false},

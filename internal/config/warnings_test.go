@@ -17,7 +17,7 @@ func TestWarnings(t *testing.T) {
 		{"# a comment\n[mysql]\n  start_timeout = 5\n", []string{"line 3, column 3: mysql.start_timeout has no unit, and is read as 5s"}},
 		{"mysql.start_timeout = 600\n", []string{"line 1, column 1: mysql.start_timeout has no unit, and is read as 10m0s"}},
 		{"[hooks]\ntimeout = \"0\"\n", []string{"line 2, column 1: hooks.timeout is 0, and the default is used"}},
-		{"[mysql]\nuser = \"nobody-of-that-name\"\n", []string{"line 2, column 1: mysql.user names nobody-of-that-name, a user that does not exist on this host: mysqld would not start"}},
+		{"[mysql]\nuser = \"no-such-user\"\n", []string{"line 2, column 1: mysql.user names no-such-user, a user that does not exist on this host: mysqld would not start"}},
 		{"zone = \"\"\"\n[mysql]\nuser = 1\n\"\"\"\n[mysql]\ndata_dir = \"~/mysql\"\n",
 			[]string{"line 6, column 1: mysql.data_dir begins with ~, which only a shell expands: here it is a literal directory name"}},
 	} {

@@ -128,7 +128,7 @@ func TestFullFollower(t *testing.T) {
 	default:
 	}
 	log := ""
-	polltest.Eventually(t, 5*time.Second, "it is told that there is room", func() bool { // after it is so
+	polltest.Eventually(t, 5*time.Second, "free space is reported", func() bool { // after it is so
 		log += g.log.take()
 		return strings.Count(log, coded.CodeRaftDisk) >= 2
 	})

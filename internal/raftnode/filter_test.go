@@ -44,7 +44,7 @@ func TestWipedNodeDoesNotVote(t *testing.T) {
 			}
 		}
 		if b.HasState() {
-			t.Error("a stranger's term is in an empty store")
+			t.Error("an unknown node's term is in an empty store")
 		}
 		// The node with the full log returns, and the wiped host joins under its new id.
 		g.start("a")
@@ -145,7 +145,7 @@ func TestCallers(t *testing.T) {
 		g.apply("a", "1")
 		g.strict = true
 		b := g.reinstall("b", "b2")
-		polltest.Eventually(t, time.Second, "somebody calls", func() bool { return len(b.Callers()) > 0 })
+		polltest.Eventually(t, time.Second, "a peer calls", func() bool { return len(b.Callers()) > 0 })
 		if addr := <-b.Callers(); addr != "host-a" {
 			t.Errorf("called by %s", addr)
 		}

@@ -31,12 +31,12 @@ func TestHeartbeatLimiter(t *testing.T) {
 		took("one that is late", 0)
 
 		answered := s.bypass()
-		took("one while somebody asks", 0)
+		took("one while a caller asks", 0)
 		answered()
 		took("one after that", apart)
 
 		time.AfterFunc(apart/2, func() { defer s.bypass()() })
-		took("one that waits when somebody asks", apart/2)
+		took("one that waits when a caller asks", apart/2)
 
 		time.AfterFunc(apart/4, func() { close(stop) })
 		if s.wait("a", stop) {

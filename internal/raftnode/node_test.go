@@ -21,7 +21,7 @@ func TestFormingAGroup(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		if id, _ := a.Leader(); a.IsLeader() || id != "" {
-			t.Error("leads nobody's group")
+			t.Error("leads without a group")
 		}
 		if err := a.Bootstrap(); err != nil {
 			t.Fatal(err)
@@ -29,7 +29,7 @@ func TestFormingAGroup(t *testing.T) {
 		took := polltest.Eventually(t, 5*time.Second, "the founder leads", a.IsLeader)
 		t.Logf("the founder leads after %v", took)
 		if !<-a.Leadership() {
-			t.Error("not told so")
+			t.Error("the leadership is not reported")
 		}
 		if !a.HasState() || a.LastContact() != 0 || a.Term() == 0 {
 			t.Errorf("founder: state %v, last contact %v, term %d", a.HasState(), a.LastContact(), a.Term())
@@ -164,13 +164,13 @@ func TestTransferLeadership(t *testing.T) {
 		}
 		polltest.Eventually(t, time.Second, "b leads", b.IsLeader)
 		t.Logf("b leads after %v", time.Since(start))
-		if err := b.TransferLeadership(ctx, "nobody", "host-x"); err == nil || errors.Is(err, ErrNotLeader) {
-			t.Errorf("to nobody: %v", err)
+		if err := b.TransferLeadership(ctx, "unknown", "host-x"); err == nil || errors.Is(err, ErrNotLeader) {
+			t.Errorf("to an unknown node: %v", err)
 		}
 		if !b.IsLeader() {
-			t.Error("b stepped down for nobody")
+			t.Error("b stepped down for an unknown node")
 		}
-		// The change that nobody read is replaced by the latest.
+		// An unread change is replaced by the latest.
 		synctest.Wait() // Raft notifies a from its own goroutine
 		if <-a.Leadership() {
 			t.Error("a still hears that it leads")
@@ -195,11 +195,11 @@ func TestUnreadLeadershipDoesNotBlock(t *testing.T) {
 		time.Sleep(time.Second)
 		for id, n := range g.nodes {
 			if got := <-n.Leadership(); got != (id == leader) {
-				t.Errorf("%s last heard %v, leader is %s", id, got, leader)
+				t.Errorf("%s last saw %v, leader is %s", id, got, leader)
 			}
 			select {
 			case <-n.Leadership():
-				t.Errorf("%s heard more", id)
+				t.Errorf("%s saw more", id)
 			default:
 			}
 		}

@@ -89,11 +89,11 @@ func TestRecovery(t *testing.T) {
 		if errA != nil || errE != nil || !a.AheadOf(e) || e.AheadOf(a) || a.AheadOf(a) {
 			t.Fatalf("a has %+v, e %+v: %v %v", a, e, errA, errE)
 		}
-		if heard := g.nodes["e"].LastSeen(); heard.IsZero() || time.Since(heard) < 4*time.Second {
-			t.Errorf("e heard of the group %v ago", time.Since(heard))
+		if seen := g.nodes["e"].LastSeen(); seen.IsZero() || time.Since(seen) < 4*time.Second {
+			t.Errorf("e last saw the group %v ago", time.Since(seen))
 		}
-		if heard := g.nodes["a"].LastSeen(); heard.IsZero() || time.Since(heard) < 4*time.Second || time.Since(heard) > 7*time.Second {
-			t.Errorf("a led until %v ago", time.Since(heard))
+		if seen := g.nodes["a"].LastSeen(); seen.IsZero() || time.Since(seen) < 4*time.Second || time.Since(seen) > 7*time.Second {
+			t.Errorf("a led until %v ago", time.Since(seen))
 		}
 
 		g.nodes["e"].mismatches.joining.Store(false) // like the bootstrapping node, which never asked to join
@@ -102,7 +102,7 @@ func TestRecovery(t *testing.T) {
 			t.Fatalf("%s leads", id)
 		}
 		if now := g.nodes["a"].Generation(); now.After(l) || l.After(now) || !now.Excludes("b") || now.Excludes("e") {
-			t.Errorf("lineage %v, was to be %v", now, l)
+			t.Errorf("recovery generation %v, want %v", now, l)
 		}
 		g.apply("a", "3")
 		if last := g.nodes["a"].LastIndex(); last < old+recoveryGap {
@@ -307,7 +307,7 @@ func TestGeneration(t *testing.T) {
 		t.Errorf("%v became %v", two, l)
 	}
 	if l, ok := refusedBy(errors.New(refusal{two}.Error())); !ok || l.String() != two.String() {
-		t.Errorf("heard of %v, %v", l, ok)
+		t.Errorf("learned of %v, %v", l, ok)
 	}
 	if _, ok := refusedBy(fmt.Errorf("dial: %w", errNotMember)); ok {
 		t.Error("another error is taken for a refusal")

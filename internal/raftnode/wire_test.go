@@ -228,7 +228,7 @@ func TestAnotherNodeAtItsAddress(t *testing.T) {
 	for range 300 { // several elections
 		time.Sleep(10 * time.Millisecond)
 		if a.node.IsLeader() {
-			t.Fatal("elected by a stranger")
+			t.Fatal("elected by an unknown node")
 		}
 	}
 	if b2.node.HasState() {

@@ -31,8 +31,8 @@ type taken struct {
 // holds returns the first n transactions. The primary changes after each thousand.
 func holds(n int) gtid.Set {
 	var set gtid.Set
-	for reign := 0; n > 0; reign++ {
-		set = set.Union(gtid.MustParse(fmt.Sprintf("00000000-0000-0000-0000-%012d:1-%d", reign, min(n, 1000))))
+	for epoch := 0; n > 0; epoch++ {
+		set = set.Union(gtid.MustParse(fmt.Sprintf("00000000-0000-0000-0000-%012d:1-%d", epoch, min(n, 1000))))
 		n -= 1000
 	}
 	return set

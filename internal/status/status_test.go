@@ -168,7 +168,7 @@ func TestStatus(t *testing.T) {
 				in.Reports[id] = seen
 			}
 		}, api.HealthDegraded, []string{coded.CodeNoSuccessor}},
-		{"one applier stands, the other one could take over", func(in *Input) {
+		{"one applier is stopped, the other one could take over", func(in *Input) {
 			seen := in.Reports["a3"]
 			seen.Applying = raftfsm.Applying{Missing: 19000, Backlog: 19000, StalledFor: time.Minute}
 			in.Reports["a3"] = seen
@@ -188,7 +188,7 @@ func TestStatus(t *testing.T) {
 				in.Reports[id] = seen
 			}
 		}, api.HealthDegraded, []string{coded.CodeNoSuccessor, coded.CodeDelay, coded.CodeDelay}},
-		{"nobody is meant to take over", func(in *Input) {
+		{"no node is meant to take over", func(in *Input) {
 			in.State.Members[1].NoPromote, in.State.Members[2].NoPromote = true, true
 		}, api.HealthOK, nil},
 		{"no node holds the virtual IP", func(in *Input) {
@@ -223,7 +223,7 @@ func TestStatus(t *testing.T) {
 		{"one of two wanted acks", func(in *Input) {
 			in.State.Policy.Acks, in.Reports["a1"].Report.Attached = 2, []string{uuid2}
 		}, api.HealthDegraded, []string{coded.CodeAcksShort, coded.CodeNotAcking}},
-		{"a stranger acknowledges", func(in *Input) {
+		{"an unmanaged replica acknowledges", func(in *Input) {
 			r := in.Reports["a1"].Report
 			r.Attached = append(r.Attached, "5eebe0f2-0000-0000-0000-000000000009")
 		}, api.HealthDegraded, []string{coded.CodeStrayAcker}},
@@ -259,7 +259,7 @@ func TestStatus(t *testing.T) {
 			in.State.Gaps, in.State.Ackers = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapCompared}}, in.State.Ackers[1:]
 			in.Reports["a1"].Report.Attached = []string{uuid3}
 		}, api.HealthOK, []string{coded.CodeUnverified, coded.CodeNotAcking}},
-		{"an archive that stands", func(in *Input) {
+		{"an archive that is stopped", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
 		}, api.HealthOK, []string{"HA-ARCHIVE-GAP"}},
 		{"binary logs that are kept", func(in *Input) {
@@ -310,7 +310,7 @@ func TestStatusNodes(t *testing.T) {
 	if len(st.Nodes) != 4 {
 		t.Fatalf("%d nodes", len(st.Nodes))
 	}
-	primary, replica, lost, stranger := st.Nodes[0], st.Nodes[1], st.Nodes[2], st.Nodes[3]
+	primary, replica, lost, leaving := st.Nodes[0], st.Nodes[1], st.Nodes[2], st.Nodes[3]
 	if primary.Role != "primary" || primary.ReadOnly || primary.LagSeconds != nil || primary.MySQL != "10.0.0.1:3306" || primary.Raft != "voter" {
 		t.Errorf("primary: %+v", primary)
 	}
@@ -320,8 +320,8 @@ func TestStatusNodes(t *testing.T) {
 	if lost.Agent != "down" || lost.Mysqld != raftfsm.MysqldDown || lost.SeenMS != 60000 || lost.GTIDExecuted != uuid1+":1-10" {
 		t.Errorf("lost: %+v", lost)
 	}
-	if stranger.Role != "leaving" || stranger.Raft != "nonvoter" {
-		t.Errorf("stranger: %+v", stranger)
+	if leaving.Role != "leaving" || leaving.Raft != "nonvoter" {
+		t.Errorf("leaving: %+v", leaving)
 	}
 	if st.Coordinator != "n2" || st.Primary != "n1" || !slices.Equal(st.AckSet, []string{"n2", "n3"}) || st.AcksWanted != 1 {
 		t.Errorf("status: %+v", st)
@@ -348,8 +348,8 @@ func TestStatusNamesHostsToStart(t *testing.T) {
 		if i := st.Issues[0]; i.Code != coded.CodeNoPrimary || i.Next != tt.next {
 			t.Errorf("silent %v: %+v, want next %q", tt.silent, i, tt.next)
 		}
-		told := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeCannotClose && i.Next == tt.next })
-		if told != strings.HasPrefix(tt.next, "start") {
+		reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeCannotClose && i.Next == tt.next })
+		if reported != strings.HasPrefix(tt.next, "start") {
 			t.Errorf("silent %v: %+v", tt.silent, st.Issues)
 		}
 	}

@@ -104,7 +104,7 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 		blocked bool
 	}{
 		{"it applies", func(in *Input, _ *raftfsm.NodeView) { in.View.PhaseAge = time.Hour }, "wait", false},
-		{"its applier stands", func(in *Input, n *raftfsm.NodeView) { in.View.PhaseAge, n.StalledFor = time.Minute, time.Minute }, "see SHOW PROCESSLIST on n2", false},
+		{"its applier is stalled", func(in *Input, n *raftfsm.NodeView) { in.View.PhaseAge, n.StalledFor = time.Minute, time.Minute }, "see SHOW PROCESSLIST on n2", false},
 		{"nothing moves", func(in *Input, n *raftfsm.NodeView) { in.View.PhaseAge, n.Backlog = time.Minute, 0 }, "see the issues of the nodes", false},
 		{"its applier has an error", func(_ *Input, n *raftfsm.NodeView) {
 			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"

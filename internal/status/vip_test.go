@@ -26,7 +26,7 @@ func TestStatusVIPs(t *testing.T) {
 		issues          []string
 	}{
 		{"well", all, "n1", "n2", nil},
-		{"nobody", func(in *Input) { all(in); with(in, "a1", false, false); with(in, "a2", false, false) }, "", "", []string{coded.CodeVIPNobody, coded.CodeVIPNobody}},
+		{"no holder", func(in *Input) { all(in); with(in, "a1", false, false); with(in, "a2", false, false) }, "", "", []string{coded.CodeVIPNobody, coded.CodeVIPNobody}},
 		{"two say so", func(in *Input) { all(in); with(in, "a3", true, false) }, "n1", "n2", nil},
 		{"the reader is silent and another took over", func(in *Input) {
 			all(in)

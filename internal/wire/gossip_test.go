@@ -79,8 +79,8 @@ func TestGossipOverTheWire(t *testing.T) {
 		}
 	}
 	polltest.Eventually(t, 20*time.Second, "three see each other", alive(2))
-	stranger, _ := startGossip(t, "wrong", "d")
-	if err := stranger.Join(t.Context(), seed); !errors.Is(err, wire.ErrWrongSecret) {
+	foreign, _ := startGossip(t, "wrong", "d")
+	if err := foreign.Join(t.Context(), seed); !errors.Is(err, wire.ErrWrongSecret) {
 		t.Errorf("Join with another secret: %v", err)
 	}
 	if err := c.Stop(); err != nil {

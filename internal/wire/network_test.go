@@ -23,7 +23,7 @@ func TestListenWaitsForThePort(t *testing.T) {
 			}
 			began := time.Now()
 			if _, _, err := (hostNetwork{}).Listen(t.Context(), addr); err == nil {
-				t.Fatal("somebody else has the port")
+				t.Fatal("another process has the port")
 			}
 			if took := time.Since(began); took < portWait || took > 5*portWait {
 				t.Errorf("given up after %v, want %v", took, portWait)

@@ -22,7 +22,7 @@ type agentLog struct {
 func (m *Mysqld) agentWorks() bool { return m.w.agents[m.node].up && !m.w.agentOf(m.node).frozen }
 
 // agentChanged closes the connection. A dead agent has closed its own, and a new agent resumes acknowledging
-// where the previous one was told to.
+// where the previous one was ordered to.
 func (m *Mysqld) agentChanged() {
 	if m.agentLog != nil && !m.agentLog.byMysqld && m.up && m.io {
 		m.disconnect(500)
@@ -33,7 +33,7 @@ func (m *Mysqld) agentChanged() {
 // syncAgentLog syncs what was received to the agent's log, and acknowledges it. It also answers the
 // heartbeats of a source that has sent everything.
 func (m *Mysqld) syncAgentLog(d *dump) {
-	if m.agentLog == nil || !d.ack || d.told == d.next {
+	if m.agentLog == nil || !d.ack || d.agentAcked == d.next {
 		return
 	}
 	held, acks := m.ackDelay()
@@ -54,7 +54,7 @@ func (m *Mysqld) syncAgentLog(d *dump) {
 		}
 	}
 	m.agentLog.late = m.agentLog.late[max(0, len(m.agentLog.late)-3):]
-	d.told = d.next
+	d.agentAcked = d.next
 	m.acknowledge(d, m.linkTo, d.next, held)
 }
 

@@ -42,14 +42,14 @@ var profiles = []profile{
 	{"witness", []int{2, 2, 3}, 3000, 40, map[string]int{"mysqld": 2, "host": 3, "agent": 2, "cut": 3, "lead": 1, "freeze": 1, "step": 1, "switchover": 1}},
 	{"quiet", []int{2, 3, 4}, 0, 40, nil},
 	{"loss", []int{3, 4}, 3000, 40, map[string]int{"allow": 3, "tail": 3, "away": 2, "host": 1, "switchover": 1}},
-	{"copies", []int{3, 4, 4}, 2500, 40, map[string]int{"rebuild": 8, "stands": 2, "tail": 2, "allow": 2, "switchover": 1, "mysqld": 1, "agent": 1, "lead": 1, "step": 1, "reinit": 1, "freeze": 1}},
+	{"copies", []int{3, 4, 4}, 2500, 40, map[string]int{"rebuild": 8, "applierError": 2, "tail": 2, "allow": 2, "switchover": 1, "mysqld": 1, "agent": 1, "lead": 1, "step": 1, "reinit": 1, "freeze": 1}},
 	{"astray", []int{3}, 15000, 40, map[string]int{"astray": 6, "allow": 1, "tail": 1, "lead": 1}},
 	{"late", []int{3, 4}, 3000, 40, map[string]int{"again": 8, "sleeper": 2, "away": 4, "lead": 2, "trap": 2, "killP": 1, "drop": 1, "agent": 1}},
 	{"unlogged", []int{3, 4}, 2500, 30, map[string]int{"unlogged": 2, "away": 6, "killP": 2, "mysqld": 1, "lag": 1, "lead": 1}},
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
 	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
-	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "keeper": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
+	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "witnessDown": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
 	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
 	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
 	{"kills", []int{3, 4, 4}, 2500, 40, map[string]int{"blocked": 8, "maintain": 1, "lead": 1, "lag": 1, "step": 1}},
@@ -111,7 +111,7 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 		g.s.Spare = []raftfsm.NodeID{"e"}
 	}
 	g.s.Strict, g.s.Early = g.chance(20), g.chance(25) && !g.s.Steady
-	g.s.RebuildsBroken = p.mix["stands"] > 0
+	g.s.RebuildsBroken = p.mix["applierError"] > 0
 	g.s.For = g.span(8000, 35000)
 	if p.mix["relay"] > 0 { // the episode starts once the cluster is complete
 		g.s.For = g.span(28000, 40000)
@@ -210,7 +210,7 @@ func (g *generator) hit(who string) string {
 
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
-	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
+	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
 	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted"}
 
 var episodes = map[string]func(g *generator){
@@ -612,7 +612,7 @@ var episodes = map[string]func(g *generator){
 		}
 		g.t = back // no further faults until then
 	},
-	"stands": func(g *generator) { // an applier stops with an error, until that goes away or the node is rebuilt
+	"applierError": func(g *generator) { // an applier stops with an error, until that goes away or the node is rebuilt
 		who := g.of(g.replica(), string(g.node()))
 		g.at(g.t, "break %s", who)
 		if g.chance(30) {
@@ -726,7 +726,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+10000, "start P")
 		}
 	},
-	"keeper": func(g *generator) { // the witness is down or frozen
+	"witnessDown": func(g *generator) { // the witness is down or frozen
 		end := g.t + g.span(50, 9000)
 		if g.chance(20) {
 			g.at(g.t, "kill host %s", g.replica())

@@ -9,7 +9,7 @@ import (
 
 // mariadb is the flavorModel of MariaDB. This file models the server, and mariadb_agent.go the agent.
 //
-// All servers draw their GTID numbers from one sequence. A transaction's set stands for the transaction and
+// All servers draw their GTID numbers from one sequence. A transaction's set represents the transaction and
 // for all earlier ones with the same server_id.
 type mariadb struct {
 	m *Mysqld

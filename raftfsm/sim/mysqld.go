@@ -47,13 +47,13 @@ type waiter struct {
 
 // dump is a replica's connection as its source sees it.
 type dump struct {
-	conn    int
-	run     int // of the source
-	replica *Mysqld
-	uuid    string
-	ack     bool
-	next    int // position in the binlog
-	told    int // the position up to which the replica's agent has acknowledged, if the agent acknowledges
+	conn       int
+	run        int // of the source
+	replica    *Mysqld
+	uuid       string
+	ack        bool
+	next       int // position in the binlog
+	agentAcked int // the position up to which the replica's agent has acknowledged, if the agent acknowledges
 }
 
 // Mysqld is a model of one server with its data directory.

@@ -214,7 +214,7 @@ func (w *World) newUUID(id raftfsm.NodeID) string {
 	return u
 }
 
-// name chooses the text that stands for a node's new UUID in traces.
+// name chooses the text that represents a node's new UUID in traces.
 func (w *World) name(uuid string, id raftfsm.NodeID) {
 	name := string(id)
 	for n := 2; ; n++ {

@@ -129,7 +129,7 @@ func moveAllCases(t *testing.T, servers pair, protocol client.Option, crash bool
 	} else {
 		r.HoldWithoutDrain(mysqltest.Ctx(t, timeout))
 	}
-	for name, c := range stateCases { // a waiting client is told why it is closed
+	for name, c := range stateCases { // a waiting client learns why it is closed
 		result := make(chan string, 1)
 		results[name] = result
 		go func() { result <- runAll(conns[name], cmp.Or(c.read, "DO 0")+"|"+settings) }()

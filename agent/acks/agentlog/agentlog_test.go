@@ -196,7 +196,7 @@ func TestPositionUnderLoad(t *testing.T) {
 }
 
 // Transactions that are not part of the new epoch are quarantined and no longer served.
-func TestPutAside(t *testing.T) {
+func TestQuarantine(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -214,10 +214,10 @@ func TestPutAside(t *testing.T) {
 	own := a.MustStatus().ServerUUID
 	must(t, r.log.TruncateStale(floor, own, sure)) // the same epoch
 	if has, _ := r.log.Position(); !has.Equal(all) || asked != 0 {
-		t.Fatalf("the rows of this reign were put aside: %s, %d", has, asked)
+		t.Fatalf("the rows of this epoch were quarantined: %s, %d", has, asked)
 	}
 	if err := r.log.TruncateStale(floor, b.MustStatus().ServerUUID, func() error { return context.Canceled }); err == nil {
-		t.Error("put aside though nobody says that the reign lasts")
+		t.Error("quarantined without confirmation that the epoch continues")
 	}
 	must(t, r.log.TruncateStale(floor, b.MustStatus().ServerUUID, sure))
 	has, uuid := r.log.Position()

@@ -50,7 +50,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	must(t, r.log.Seal())
 	if err := r.log.Follow(t.Context(), source(a), true); !errors.Is(err, unix.ENOSPC) || !away() {
-		t.Fatalf("told to follow anew: %v", err)
+		t.Fatalf("a second order to follow: %v", err)
 	}
 	must(t, os.Remove(filler))
 	r.has(a.MustStatus().Executed)

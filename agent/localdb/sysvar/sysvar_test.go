@@ -46,7 +46,7 @@ func TestVariablesFollowRole(t *testing.T) {
 	if got := n.Value("SELECT @@innodb_buffer_pool_size"); got != "67108864" {
 		t.Errorf("innodb_buffer_pool_size is %s", got)
 	}
-	polltest.Eventually(t, 5*time.Second, "told of two", func() bool { return len(k.Problems()) == 2 })
+	polltest.Eventually(t, 5*time.Second, "two problems are reported", func() bool { return len(k.Problems()) == 2 })
 	for i, want := range []string{"innodb_read_only is not set to true: it cannot be changed while mysqld runs", "max_connections_ever is not set to 1: Error 1193"} {
 		if p := k.Problems()[i]; p.Code != coded.CodeVariable || !strings.HasPrefix(p.Text, want) {
 			t.Errorf("%+v, want %s", p, want)
@@ -56,7 +56,7 @@ func TestVariablesFollowRole(t *testing.T) {
 	has(primary)
 	k.Replica()
 	has(replica)
-	polltest.Eventually(t, 5*time.Second, "nothing is told any more", func() bool { return len(k.Problems()) == 0 })
+	polltest.Eventually(t, 5*time.Second, "no problem is reported any more", func() bool { return len(k.Problems()) == 0 })
 
 	n.Signal(syscall.SIGKILL)
 	<-n.Process.Exited()

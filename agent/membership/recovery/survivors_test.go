@@ -34,7 +34,7 @@ func TestSurveyCanCloseEpoch(t *testing.T) {
 		{"one of two ackers is left", 1, []api.Survivor{report("c", 5, 0)}, false, 0, "", "the last rows that n1 wrote"},
 		{"both ackers are left", 1, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, true, 0, "", ""},
 		{"one is enough", 2, []api.Survivor{report("b", 5, 0)}, true, 0, "", "at least 2 transactions that n1 had"},
-		{"nobody acknowledged", 0, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, false, 0, "", ""},
+		{"no replica acknowledged", 0, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, false, 0, "", ""},
 		{"the lost ones went on", 1, []api.Survivor{report("b", 5, 0), report("c", 7, 0)}, false, 7, "a", "began epoch 7"},
 		{"the lost ones went on without the primary", 1, []api.Survivor{report("a", 6, 5)}, false, 6, "b", "began epoch 6"},
 		{"a later primary is left", 1, []api.Survivor{report("b", 6, 6), report("c", 6, 0)}, true, 6, "b", "began epoch 6"},

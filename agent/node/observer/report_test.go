@@ -11,7 +11,7 @@ import (
 // for a while.
 func TestApplierErrorOutlastsAStart(t *testing.T) {
 	var o Observer
-	told := func(now time.Duration, running bool, err string) string {
+	reported := func(now time.Duration, running bool, err string) string {
 		c := &raftfsm.ReplicaReport{SQLRunning: running, SQLError: err}
 		o.holdApplierError(c, now)
 		return c.SQLError
@@ -30,13 +30,13 @@ func TestApplierErrorOutlastsAStart(t *testing.T) {
 		{time.Minute + 8*time.Second, true, "", ""},
 		{time.Minute + 9*time.Second, false, "", ""}, // stopped, and no error
 	} {
-		if got := told(c.at, c.running, c.err); got != c.want {
+		if got := reported(c.at, c.running, c.err); got != c.want {
 			t.Errorf("at %s: %q, want %q", c.at, got, c.want)
 		}
 	}
-	told(time.Hour, false, "gone away")
+	reported(time.Hour, false, "gone away")
 	o.holdApplierError(nil, time.Hour) // no channel any more
-	if got := told(time.Hour+time.Second, true, ""); got != "" {
+	if got := reported(time.Hour+time.Second, true, ""); got != "" {
 		t.Errorf("of an earlier channel: %q", got)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func TestUserOfMyCnf(t *testing.T) {
 	binary := mysqltest.Mysqld(t)
 	if os.Geteuid() != 0 {
-		t.Skip("NOT TESTED: only root starts mysqld as somebody else")
+		t.Skip("NOT TESTED: only root starts mysqld as another user")
 	}
 	for text, want := range map[string]string{"[mysqld]\nuser = nobody\n": "nobody", "[mysqld]\nport = 3306\n": "mysql"} {
 		c := config.Config{MySQL: config.MySQL{Mysqld: binary, User: "mysql", DefaultsFile: tempFile(t, text)}}

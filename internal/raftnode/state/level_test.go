@@ -15,15 +15,15 @@ import (
 // install and applies no further entries.
 func TestAgentOlderThanItsCluster(t *testing.T) {
 	later := raftfsm.State{Cluster: "x", Level: raftfsm.LevelCurrent + 1}
-	var told error
+	var reported error
 	f := New()
-	f.TooNew = func(err error) { told = err }
+	f.TooNew = func(err error) { reported = err }
 	snap, err := (&raftfsm.Machine{State: later}).Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Restore(io.NopCloser(bytes.NewReader(snap))); !errors.Is(err, ErrTooNew) || !errors.Is(told, ErrTooNew) {
-		t.Errorf("a snapshot: %v, %v", err, told)
+	if err := f.Restore(io.NopCloser(bytes.NewReader(snap))); !errors.Is(err, ErrTooNew) || !errors.Is(reported, ErrTooNew) {
+		t.Errorf("a snapshot: %v, %v", err, reported)
 	}
 
 	f = New()

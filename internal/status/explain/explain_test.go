@@ -97,7 +97,7 @@ func TestChange(t *testing.T) {
 			p.promoted("the disk of n2 is not well (HA-DISK-FULL)", "a", 1, "b", "c")
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "mysqld of n1 is gone", SeenBy: "the agent of n1", Settled: 10000, OutageMS: 143,
 			Ackers: []string{"n2", "n3"}, Need: 2}, "revoke promote settle"},
-		{"nobody is promoted yet", func(p *history) {
+		{"no node is promoted yet", func(p *history) {
 			p.do(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: 1, Why: "mysqld of n1 hangs"})
 		}, 2, Change{Epoch: 2, Before: "n1", Why: "mysqld of n1 hangs", Pending: true, SeenBy: "the agent of n1", Ackers: []string{"n2", "n3"}, Need: 2}, "revoke"},
 		{"only the history has it", func(p *history) {
@@ -249,14 +249,14 @@ func TestForecast(t *testing.T) {
 				{ID: "c", Name: "n3", Role: "replica", Raft: "voter", Agent: "up", Acker: true, TakeoverSeconds: &now},
 			}}
 			tt.change(&p.State, &st)
-			told, err := Explain(api.Self{State: p.State}, st, 0, time.UnixMilli(8000))
+			explained, err := Explain(api.Self{State: p.State}, st, 0, time.UnixMilli(8000))
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, o := range []struct {
 				what      string
 				got, want Outlook
-			}{{"mysqld", told.Now.Mysqld, tt.mysqld}, {"host", told.Now.Host, tt.host}} {
+			}{{"mysqld", explained.Now.Mysqld, tt.mysqld}, {"host", explained.Now.Host, tt.host}} {
 				if !strings.HasPrefix(o.got.Not, o.want.Not) && !strings.Contains(o.got.Not, o.want.Not) || o.want.Not == "" && o.got.Not != "" {
 					t.Errorf("%s dies: %+v", o.what, o.got)
 				}
