@@ -42,7 +42,7 @@ func onHostWithMysql(t *testing.T) bool {
 				t.Fatal(err)
 			}
 			file := filepath.Join(t.TempDir(), m[0])
-			if err := errors.Join(os.WriteFile(file, append(text, m[1]...), 0o600), os.Chmod(file, 0o644)); err != nil { //nolint:gosec // as it is everywhere
+			if err := errors.Join(os.WriteFile(file, append(text, m[1]...), 0o600), os.Chmod(file, 0o644)); err != nil {
 				t.Fatal(err)
 			}
 			if err := unix.Mount(file, "/etc/"+m[0], "", unix.MS_BIND, ""); err != nil {
@@ -58,7 +58,7 @@ func onHostWithMysql(t *testing.T) bool {
 	if os.Geteuid() != 0 {
 		t.Skip("NOT TESTED: only root starts mysqld as another user")
 	}
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v") //nolint:gosec // this very program
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), "HA_TEST_HOST=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Unshareflags: unix.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
@@ -74,7 +74,7 @@ func onHostWithMysql(t *testing.T) bool {
 // rootAs logs in as root@localhost over the socket, as a user of the host.
 func rootAs(ctx context.Context, socket string, uid int) (err error) {
 	hosttest.OnOwnThread(func() {
-		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(uid)); errno != 0 { //nolint:gosec // small and positive
+		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(uid)); errno != 0 {
 			err = errno
 			return
 		}
@@ -82,7 +82,7 @@ func rootAs(ctx context.Context, socket string, uid int) (err error) {
 		if fd, err = unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0); err != nil {
 			return
 		}
-		file := os.NewFile(uintptr(fd), socket) //nolint:gosec // a file descriptor
+		file := os.NewFile(uintptr(fd), socket)
 		defer file.Close()
 		if err = unix.Connect(fd, &unix.SockaddrUnix{Name: socket}); err != nil {
 			return
@@ -110,7 +110,7 @@ func TestNewServerRestrictsRoot(t *testing.T) {
 	}
 	openPath(t, binary)
 	dir := t.TempDir()
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { //nolint:gosec // as /var/lib is
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
@@ -165,7 +165,7 @@ func TestWhoRunsMysqld(t *testing.T) {
 		return
 	}
 	top := t.TempDir()
-	if err := errors.Join(os.Chmod(filepath.Dir(top), 0o755), os.Chmod(top, 0o755)); err != nil { //nolint:gosec // as /var/lib is
+	if err := errors.Join(os.Chmod(filepath.Dir(top), 0o755), os.Chmod(top, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {

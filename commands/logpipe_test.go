@@ -63,7 +63,7 @@ func TestLogSurvivesClosedPipe(t *testing.T) {
 	}
 	r.Close()
 	defer w.Close()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLogSurvivesClosedPipe$") //nolint:gosec // the test binary itself
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLogSurvivesClosedPipe$")
 	cmd.Env = append(os.Environ(), "HA_TEST_DEAF=1")
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, w

@@ -35,7 +35,7 @@ func localAgent(t *testing.T, h http.Handler) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := &http.Server{Handler: h} //nolint:gosec // test server
+	srv := &http.Server{Handler: h}
 	go srv.Serve(l)
 	t.Cleanup(func() { srv.Close() })
 	return filepath.Join(dir, "ha.toml")

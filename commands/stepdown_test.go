@@ -32,7 +32,7 @@ func TestStepDownWithInvalidConfig(t *testing.T) {
 	mux.HandleFunc("POST "+api.PathStepDown, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"done":"switched","primary":"n2"}`))
 	})
-	server := &http.Server{Handler: mux} //nolint:gosec // test server
+	server := &http.Server{Handler: mux}
 	go func() { _ = server.Serve(l) }()
 	defer server.Close()
 	var out, talk bytes.Buffer

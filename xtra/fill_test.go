@@ -98,7 +98,7 @@ func TestAwayCommand(t *testing.T) {
 				for _, name := range names {
 					put(t, p.DataDir, map[string]string{name: ""})
 				}
-				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.MoveAwayCommand()).CombinedOutput(); err != nil { //nolint:gosec // the command from the hint
+				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.MoveAwayCommand()).CombinedOutput(); err != nil {
 					t.Errorf("%s: %v: %s", p.MoveAwayCommand(), err, out)
 				}
 				if left, err := p.Contents(); len(left) > 0 || err != nil {

@@ -43,7 +43,7 @@ func newRig(t *testing.T) *rig {
 		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
 			TLS: func(context.Context, string, int) (*tls.Config, error) {
-				return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the test's own server
+				return &tls.Config{InsecureSkipVerify: true}, nil
 			}}}
 	r.start()
 	t.Cleanup(func() { r.stop() })

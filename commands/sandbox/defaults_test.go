@@ -21,7 +21,7 @@ func TestDefaultsFile(t *testing.T) {
 	if err := os.WriteFile(mine, []byte("[mysqld]\nmax_connections=7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(mine, 0o666); err != nil { //nolint:gosec // the test needs a world-writable file
+	if err := os.Chmod(mine, 0o666); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.resolveDefaultsFile(); coded.ExitCode(err) != coded.ExitUsage {

@@ -87,7 +87,7 @@ func TestAppArmorFixed(t *testing.T) {
 	}
 	parser := filepath.Join(bin, "apparmor_parser")
 	mustWrite(t, parser, "#!/bin/sh\nexit 1\n")
-	if err := os.Chmod(parser, 0o700); err != nil { //nolint:gosec // a program
+	if err := os.Chmod(parser, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))

@@ -34,7 +34,7 @@ func serve(t *testing.T, n *mysqltest.Node) Remote {
 	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return n.Server, func() {}, nil }, func() {}))
 	served.StartTLS()
 	t.Cleanup(served.Close)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	return Remote{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}
 }
 
