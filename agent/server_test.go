@@ -150,7 +150,7 @@ func TestNewServerRestrictsRoot(t *testing.T) {
 	}
 	var denied *mysql.MySQLError
 	if err := rootAs(ctx, socket, 65534); !errors.As(err, &denied) || denied.Number != 1698 && denied.Number != 1045 {
-		t.Errorf("cannot log in to the server as root: %v", err)
+		t.Errorf("an unprivileged user is not denied the root account: %v", err)
 	}
 	var again config.Config
 	again.DataDir, again.MySQL = a.cfg.DataDir, config.MySQL{DataDir: a.cfg.MySQL.DataDir}

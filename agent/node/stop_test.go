@@ -17,7 +17,7 @@ func TestKillAndKeepDown(t *testing.T) {
 		b.up()
 		b.lead(1)
 		if !b.n.MayBeWritable() {
-			t.Error("a running primary is not reported as the primary")
+			t.Error("a running primary is not reported as writable")
 		}
 		b.md.Forget()
 		if err := b.n.KillAndKeepDown(context.Background(), supervisor.KillShutdown, errTest); err != nil {
@@ -27,7 +27,7 @@ func TestKillAndKeepDown(t *testing.T) {
 			t.Errorf("did %s", got)
 		}
 		if b.n.MayBeWritable() {
-			t.Error("a dead server is reported as the primary")
+			t.Error("a dead server is reported as writable")
 		}
 		if a := b.order(raftfsm.Order{Token: tok(1, 30, 1), Op: raftfsm.OpStart}); a.OK {
 			t.Errorf("started: %+v", a)
