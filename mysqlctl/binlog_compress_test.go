@@ -11,15 +11,15 @@ import (
 func TestCompressLog(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "it cannot compress whole transactions")
 	free := mysqltest.Start(t, 1)[0]
-	told := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
+	configured := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
 		c.Options = append(c.Options, "--loose-binlog-transaction-compression=OFF")
 	})[0]
 	ctx := mysqltest.Ctx(t, enough)
 	is := func(n *mysqltest.Node) string {
 		return n.Value("SELECT COALESCE(MAX(VARIABLE_VALUE), 'none') FROM performance_schema.global_variables WHERE VARIABLE_NAME = 'binlog_transaction_compression'")
 	}
-	must(t, told.Monitor.CompressLog(ctx, true))
-	if got := is(told); got == "ON" {
+	must(t, configured.Monitor.CompressLog(ctx, true))
+	if got := is(configured); got == "ON" {
 		t.Error("what is configured is changed")
 	}
 	for _, c := range []struct {

@@ -18,7 +18,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// withCnf creates a server with this my.cnf. @LOGS@ stands for an existing directory.
+// withCnf creates a server with this my.cnf. @LOGS@ is replaced by an existing directory.
 func withCnf(t *testing.T, text string) (n *mysqltest.Node, logs string, rewrite func(text string)) {
 	t.Helper()
 	logs = t.TempDir()

@@ -98,7 +98,7 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	ctx, cancel := n.Process.Starting(long, limit)
 	defer cancel()
 	slowed := make(chan struct{})
-	go func() { // it works for a moment, stands still for a second, and so on
+	go func() { // it works for a moment, stalls for a second, and so on
 		defer close(slowed)
 		for n.Process.PID() == 0 && long.Err() == nil {
 			time.Sleep(time.Millisecond)

@@ -110,7 +110,7 @@ func TestAccountRefused(t *testing.T) {
 			t.Errorf("%s: %v", change, err)
 		}
 		for range 20 { // each finds no row
-			must(t, n.Accounts.LockAccount(ctx, "nobody", true))
+			must(t, n.Accounts.LockAccount(ctx, "missing", true))
 		}
 		n.MustStatus()
 	}

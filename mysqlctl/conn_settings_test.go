@@ -26,7 +26,7 @@ var hostile = []string{
 	"--plugin-load-add=validate_password.so", "--loose-validate-password-policy=STRONG", "--loose-validate-password-length=60",
 	"--loose-validate-password-special-char-count=9", "--loose-validate-password-check-user-name=ON",
 	"--password-history=5", "--password-reuse-interval=365", "--password-require-current=ON", "--default-password-lifetime=1",
-	"--max-user-connections=1", "--mandatory-roles=`nobody`@`%`,app", "--activate-all-roles-on-login=ON", "--authentication-policy=*,*",
+	"--max-user-connections=1", "--mandatory-roles=`missing`@`%`,app", "--activate-all-roles-on-login=ON", "--authentication-policy=*,*",
 	"--init-connect=INSERT INTO audit.logins VALUES (1)",
 }
 

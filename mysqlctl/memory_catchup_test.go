@@ -50,7 +50,7 @@ func TestPromotionEndsTheRefillFilter(t *testing.T) {
 	must(t, p.Insert(ctx, "not replicated yet"))
 	fill, err := p.Tables.MemoryRows(ctx, nil)
 	must(t, err)
-	fill.Why = "nobody answers"
+	fill.Why = "no answer"
 	r.Tables.RefillNext(&fill)
 	must(t, r.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))

@@ -157,13 +157,13 @@ func TestRefill(t *testing.T) {
 
 	// Without rows the tables are left out, and all else is applied.
 	must(t, r.Stop(ctx))
-	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
+	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "no answer"})
 	must(t, r.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	p.Exec("UPDATE app.m SET n = 0", "INSERT INTO app.t (v) VALUES ('last')")
 	mysqltest.CaughtUp(t, p, r)
 	st := r.MustStatus()
-	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != coded.CodeNotRefilled || r.Tables.UnfilledReason() != "nobody answers" {
+	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != coded.CodeNotRefilled || r.Tables.UnfilledReason() != "no answer" {
 		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.Tables.UnfilledReason())
 	}
 
@@ -215,7 +215,7 @@ func TestEmptiedTablesWithEncodedNames(t *testing.T) {
 	must(t, r.Stop(ctx))
 	own, err := r.Files.MemoryTables()
 	must(t, err)
-	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "nobody answers"})
+	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "no answer"})
 	must(t, r.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	for _, table := range tables {

@@ -23,7 +23,7 @@ func TestKeepErrorLog(t *testing.T) {
 	if got := n.Value("SELECT @@log_error_services"); got != "log_filter_internal; log_sink_json; log_sink_internal" {
 		t.Errorf("log_error_services is %s", got)
 	}
-	n.InsertWaiting("nobody has it")
+	n.InsertWaiting("no replica has it")
 	n.Signal(syscall.SIGTERM)
 	if by := n.Process.AwaitStop(ctx); by != "SIGTERM" {
 		t.Errorf("stopped by %q", by)

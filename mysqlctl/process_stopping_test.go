@@ -15,14 +15,14 @@ func TestAwaitStop(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "its shutdown releases no waiting commit, so nothing has to detect it")
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	told := make(chan string, 1)
+	stoppedBy := make(chan string, 1)
 	stopped := func(want string, stop func()) {
 		t.Helper()
-		go func() { told <- n.Process.AwaitStop(ctx) }()
+		go func() { stoppedBy <- n.Process.AwaitStop(ctx) }()
 		time.Sleep(100 * time.Millisecond) // AwaitStop is watching by now, or finds the earlier lines
 		stop()
 		select {
-		case by := <-told:
+		case by := <-stoppedBy:
 			if by != want || want != "" && !n.Process.Alive() {
 				t.Errorf("stopped by %q, want %q, alive %v", by, want, n.Process.Alive())
 			}
@@ -43,7 +43,7 @@ func TestAwaitStop(t *testing.T) {
 
 	must(t, n.Start(ctx))
 	mysqltest.Primary(t, 1, n)
-	answer := n.InsertWaiting("nobody has it")
+	answer := n.InsertWaiting("no replica has it")
 	stopped("SIGTERM", func() { n.Signal(syscall.SIGTERM) })
 	if err := <-answer; err != nil || !n.Process.ReleasedUnacked() {
 		t.Errorf("MySQL answered the commit that waited: %v, and that is seen: %v", err, n.Process.ReleasedUnacked())

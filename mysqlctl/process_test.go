@@ -218,18 +218,18 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	args = slices.DeleteFunc(args, func(a string) bool { return strings.HasPrefix(a, "--init-file=") })
 	for try := range 10 {
 		must(t, n.Kill(ctx))
-		stranger := exec.Command(args[0], args[1:]...)
-		stranger.Dir = "/"
-		stranger.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
-		must(t, stranger.Start())
-		first := stranger.Process.Pid
+		unmanaged := exec.Command(args[0], args[1:]...)
+		unmanaged.Dir = "/"
+		unmanaged.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
+		must(t, unmanaged.Start())
+		first := unmanaged.Process.Pid
 		err := n.Start(ctx)
 		if err == nil { // ours came first
 			if text, _ := os.ReadFile(n.Config.PidFile); strings.TrimSpace(string(text)) != strconv.Itoa(n.Process.PID()) {
 				t.Fatalf("the server that answers is process %s, not %d", text, n.Process.PID())
 			}
-			must(t, stranger.Process.Kill())
-			_ = stranger.Wait()
+			must(t, unmanaged.Process.Kill())
+			_ = unmanaged.Wait()
 			continue
 		}
 		mustBe(t, err, mysqlctl.ErrRunning)
@@ -244,7 +244,7 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 		in, _ := filepath.Glob("/proc/[0-9]*/cwd")
 		in = slices.DeleteFunc(in, func(cwd string) bool { dir, err := os.Readlink(cwd); return err != nil || dir != n.Config.DataDir })
 		must(t, n.Kill(ctx))
-		_ = stranger.Wait()
+		_ = unmanaged.Wait()
 		if !strings.Contains(strings.ToLower(n.Log()), "unable to lock") {
 			t.Logf("attempt %d: seen before ours was started", try)
 			continue

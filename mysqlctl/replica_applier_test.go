@@ -23,7 +23,7 @@ func TestApplierErrorComesFromTheWorker(t *testing.T) {
 			must(t, err)
 		}
 	}
-	stands := func(number int, words ...string) {
+	stopsWith := func(number int, words ...string) {
 		t.Helper()
 		e := r.Replica.WorkerError(ctx, r.AwaitApplierError())
 		if e.Number != number {
@@ -40,16 +40,16 @@ func TestApplierErrorComesFromTheWorker(t *testing.T) {
 	}
 	quietly("INSERT INTO app.t VALUES (1, 'in the way')")
 	must(t, p.Insert(ctx, "collides"))
-	stands(1062, "app.t", "PRIMARY")
+	stopsWith(1062, "app.t", "PRIMARY")
 
 	quietly("DELETE FROM app.t", "START REPLICA SQL_THREAD")
 	mysqltest.CaughtUp(t, p, r)
 	quietly("DELETE FROM app.t", "ALTER TABLE app.t MODIFY v INT")
 	must(t, p.Insert(ctx, "no number"))
-	stands(mysqltest.ByFlavor(t, 13146, 1677), mysqltest.ByFlavor(t, "Column v", "Column 1")+" of table 'app.t'", "int")
+	stopsWith(mysqltest.ByFlavor(t, 13146, 1677), mysqltest.ByFlavor(t, "Column v", "Column 1")+" of table 'app.t'", "int")
 
 	quietly("DROP TABLE app.t", "START REPLICA SQL_THREAD")
-	stands(1146, "app.t")
+	stopsWith(1146, "app.t")
 }
 
 // A former primary that is promoted again drains its relay log although its semi-sync source is still on.

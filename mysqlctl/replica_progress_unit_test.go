@@ -11,8 +11,8 @@ import (
 // A change of the receiver's position counts as progress now, unless the server reports its time.
 func TestProgressFromReceiverPosition(t *testing.T) {
 	for what, c := range map[string]struct {
-		heard flavor.Arrival
-		want  time.Duration
+		arrival flavor.Arrival
+		want    time.Duration
 	}{
 		"a transaction has ended":        {flavor.Arrival{Age: 700 * time.Millisecond, Complete: true}, 700 * time.Millisecond},
 		"pieces of a long one come":      {flavor.Arrival{Age: 700 * time.Millisecond}, 0},
@@ -24,7 +24,7 @@ func TestProgressFromReceiverPosition(t *testing.T) {
 			var r ReplicaStatus
 			p.update(&r, flavor.Progress{Position: "here", Arrival: flavor.Arrival{Age: -1}})
 			time.Sleep(2 * time.Second)
-			p.update(&r, flavor.Progress{Position: "there", Arrival: c.heard})
+			p.update(&r, flavor.Progress{Position: "there", Arrival: c.arrival})
 			if got := r.HeartbeatAge; got != c.want {
 				t.Errorf("%s: %s, want %s", what, got, c.want)
 			}

@@ -14,10 +14,10 @@ func TestEventDuringPollIsNotSilence(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "it does not show when an event arrived")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
-	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "heard"))
+	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "received"))
 	mysqltest.CaughtUp(t, p, r)
 	began := time.Now().Add(-time.Minute).Unix()
-	age := r.Value(fmt.Sprintf("SELECT /*+ SET_VAR(timestamp = %d) */ age FROM (SELECT %s FROM performance_schema.replication_connection_status) heard", began, r.ArrivalColumns()))
+	age := r.Value(fmt.Sprintf("SELECT /*+ SET_VAR(timestamp = %d) */ age FROM (SELECT %s FROM performance_schema.replication_connection_status) arrivals", began, r.ArrivalColumns()))
 	if us, err := strconv.Atoi(age); err != nil || us < 0 {
 		t.Errorf("age of the last event = %q µs, want at least 0", age)
 	}

@@ -96,7 +96,7 @@ func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	sameRows(t, p, r)
 }
 
-func TestDrainSaysThatTheApplierStands(t *testing.T) {
+func TestDrainReportsAStoppedApplier(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
@@ -430,7 +430,7 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	if st := p.MustStatus(); len(st.DumpThreads) != 0 {
 		t.Errorf("still attached: %+v", st.DumpThreads)
 	}
-	answer := p.InsertWaiting("nobody acknowledges")
+	answer := p.InsertWaiting("no replica acknowledges")
 	polltest.Eventually(t, enough, "the replica is refused", func() bool {
 		e := r.MustStatus().Replica.IOError
 		return e.Class() == flavor.AccountLocked
@@ -457,10 +457,10 @@ func TestALockedAccountKeepsAReplicaOut(t *testing.T) {
 	if users, err := p.Accounts.ReplicationAccounts(ctx); err != nil || len(users) != 1 {
 		t.Errorf("replication accounts %v, %v", users, err)
 	}
-	if err := p.Accounts.LockAccount(ctx, "nobody", false); err == nil {
+	if err := p.Accounts.LockAccount(ctx, "missing", false); err == nil {
 		t.Error("an account that is not there was unlocked")
 	}
-	must(t, p.Accounts.LockAccount(ctx, "nobody", true))
+	must(t, p.Accounts.LockAccount(ctx, "missing", true))
 	mysqltest.CaughtUp(t, p, r)
 
 	// A lock from when the replica was the primary: it cannot take it off itself.

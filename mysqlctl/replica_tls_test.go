@@ -125,7 +125,7 @@ func TestSourceIsVerified(t *testing.T) {
 	if c, err := r.Replica.Channel(ctx); err != nil || !c.VerificationFailed() {
 		t.Errorf("its channel: %+v, %v", c, err)
 	}
-	if kept := r.Replica.SavedTrust("donor"); kept.CA != wrong.CA || r.Replica.SavedTrust("nobody").CA != "" {
+	if kept := r.Replica.SavedTrust("donor"); kept.CA != wrong.CA || r.Replica.SavedTrust("missing").CA != "" {
 		t.Errorf("kept: %+v", kept)
 	}
 	must(t, r.Replica.SaveTrust(right)) // with the new certificates the receiver reconnects by itself

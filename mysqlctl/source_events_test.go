@@ -18,7 +18,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	p.Exec("CREATE USER `quo``ted@user`@localhost", "CREATE DATABASE `d``b`",
 		"CREATE DEFINER = `quo``ted@user`@localhost EVENT app.runs ON SCHEDULE EVERY 1 HOUR ON COMPLETION PRESERVE COMMENT 'as it was' DO INSERT INTO app.t (v) VALUES ('x')",
-		"CREATE DEFINER = nobody EVENT `d``b`.`an ``event` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO SELECT 1",
+		"CREATE DEFINER = missing EVENT `d``b`.`an ``event` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO SELECT 1",
 		"CREATE EVENT app.never ON SCHEDULE EVERY 1 HOUR DISABLE DO SELECT 1",
 		"CREATE EVENT app.stopped ON SCHEDULE EVERY 1 HOUR DO SELECT 1",
 		"ALTER EVENT app.stopped DISABLE")

@@ -235,7 +235,7 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 
 // A commit that was flushed before semi-sync was enabled, and ends afterwards, counts as unacknowledged.
 // None of those is left once a barrier has committed.
-func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
+func TestUnacknowledgedCommitsPrecedeTheBarrier(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
@@ -259,10 +259,10 @@ func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
 	for ; rounds < 20 && late == 0; rounds++ { // one late commit in some 40 rounds
 		must(t, p.Primary.ConfigureSource(ctx, 0))
 		must(t, p.Primary.ConfigureSource(ctx, 1))
-		told := noTx()
+		atStart := noTx()
 		must(t, p.Primary.Barrier(ctx, 1, uint64(rounds)))
 		through := noTx()
-		late += through - told
+		late += through - atStart
 		for range 5 {
 			must(t, p.Insert(ctx, fmt.Sprintf("r%d", rounds)))
 		}
@@ -270,7 +270,7 @@ func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
 			t.Fatalf("%d commits without acks after the barrier of round %d", n, rounds)
 		}
 	}
-	t.Logf("%d let go after the source was told to wait, in %d rounds", late, rounds)
+	t.Logf("%d let go after the source was configured to wait, in %d rounds", late, rounds)
 }
 
 // The statements of a dead agent must not take effect later.

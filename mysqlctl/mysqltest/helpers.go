@@ -121,7 +121,7 @@ func (n *Node) Signal(sig syscall.Signal) {
 func (n *Node) Freeze() {
 	n.t.Helper()
 	n.Signal(syscall.SIGSTOP)
-	polltest.Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.Process.PID()) })
+	polltest.Eventually(n.t, 10*time.Second, "mysqld is frozen", func() bool { return AllStopped(n.Process.PID()) })
 }
 
 // AllStopped reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
@@ -213,7 +213,7 @@ func CaughtUp(t testing.TB, from, to *Node) {
 func (n *Node) AwaitApplierError() mysqlctl.ReplicaError {
 	n.t.Helper()
 	var found mysqlctl.ReplicaError
-	polltest.Eventually(n.t, 30*time.Second, "applier stands on an error", func() bool {
+	polltest.Eventually(n.t, 30*time.Second, "the applier stops with an error", func() bool {
 		r := n.MustStatus().Replica
 		found = r.SQLError
 		return r.SQLState == "No" && found.Number != 0
