@@ -122,8 +122,7 @@ func TestLogFileTorn(t *testing.T) {
 }
 
 // A packed log reports its size and replays unchanged, and damage is detected.
-func TestLogFileCompressed(t *testing.T) {
-	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+func testLogFileCompressed(t *testing.T, p, _ *mysqltest.Node) {
 	must(t, p.Insert(t.Context(), "row"))
 	all := p.MustStatus().Executed
 	name := filepath.Join(t.TempDir(), "binlog.000001")
@@ -200,8 +199,7 @@ func TestLogFileDropsPartialTransaction(t *testing.T) {
 }
 
 // The copy ends with the last wanted transaction, whatever follows it.
-func TestCopyTransactions(t *testing.T) {
-	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+func testCopyTransactions(t *testing.T, p, _ *mysqltest.Node) {
 	have := p.MustStatus().Executed
 	p.Exec("INSERT INTO app.t (v) VALUES ('first')", "SET gtid_next = 'AUTOMATIC:tagged'", "CREATE TABLE app.second (id INT PRIMARY KEY)",
 		"SET gtid_next = 'AUTOMATIC'", "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")

@@ -62,8 +62,7 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 }
 
 // Clients that are idle in one moment and busy in the next are cut off too.
-func TestKillClientsThatAlternateIdleAndBusy(t *testing.T) {
-	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+func testKillClientsThatAlternateIdleAndBusy(t *testing.T, p, _ *mysqltest.Node) {
 	ctx := mysqltest.Ctx(t, time.Minute)
 	var clients sync.WaitGroup
 	var spared atomic.Int32

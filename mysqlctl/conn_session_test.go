@@ -41,9 +41,8 @@ var harmless = strings.Fields(`
 
 // Each session variable is either set by the agent's sessions or known to be harmless. Classify the new
 // ones when adding a version of MySQL.
-func TestSessionVariables(t *testing.T) {
+func testSessionVariables(t *testing.T, n, _ *mysqltest.Node) {
 	mysqltest.SkipOnMariaDB(t, "the list of harmless variables is MySQL's")
-	n := mysqltest.Start(t, 1)[0]
 	ctx := context.Background()
 	c, err := n.Root.Conn(ctx)
 	must(t, err)

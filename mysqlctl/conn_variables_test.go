@@ -25,21 +25,28 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 	must(t, err)
 	waits(t, p, "CREATE USER waits IDENTIFIED BY 'x'")
 	bounded := func() context.Context { return mysqltest.Ctx(t, unblocked) }
-	within(t, unblocked, "status", func() { _, err = p.Monitor.Status(bounded()); must(t, err) })
-	within(t, unblocked, "position", func() { _, err = p.Replica.Position(bounded()); must(t, err) })
-	within(t, unblocked, "blockers", func() {
+	// The agent takes a query of one second for a hang. The median is not affected by a single stall of the machine.
+	quick := func(what string, f func()) {
+		t.Helper()
+		if took := medianTime(5, f); took >= time.Second {
+			t.Errorf("%s takes %s", what, took)
+		}
+	}
+	quick("status", func() { _, err = p.Monitor.Status(bounded()); must(t, err) })
+	quick("position", func() { _, err = p.Replica.Position(bounded()); must(t, err) })
+	quick("blockers", func() {
 		bs, err := p.Primary.Blockers(bounded())
 		if err != nil || len(bs) != 1 || bs[0].What != flavor.BlockerCommit {
 			t.Errorf("blockers %v, %v", bs, err)
 		}
 	})
 	if !mysqltest.OnMariaDB(t) {
-		within(t, unblocked, "poison", func() { must(t, p.Primary.Poison(bounded())) })
+		quick("poison", func() { must(t, p.Primary.Poison(bounded())) })
 	}
-	within(t, unblocked, "configure", func() { must(t, p.Primary.ConfigureSource(bounded(), 1)) })
-	within(t, unblocked, "seal", func() { _, err = p.Replica.SealReplica(bounded()); must(t, err) })
-	within(t, unblocked, "kill clients", func() { must(t, p.Primary.KillClients(bounded())) })
-	within(t, unblocked, "fence", func() {
+	quick("configure", func() { must(t, p.Primary.ConfigureSource(bounded(), 1)) })
+	quick("seal", func() { _, err = p.Replica.SealReplica(bounded()); must(t, err) })
+	quick("kill clients", func() { must(t, p.Primary.KillClients(bounded())) })
+	quick("fence", func() {
 		err := p.Primary.Fence(mysqltest.Ctx(t, 300*time.Millisecond))
 		mustBe(t, err, mysqlctl.ErrNotFenced)
 		mustBe(t, err, context.DeadlineExceeded)

@@ -74,8 +74,7 @@ func TestCloneLocalOfAReplica(t *testing.T) {
 	wantSet(t, "after a second start", n.MustStatus().Executed, st.Executed)
 }
 
-func TestCloneLocalCanBeCancelled(t *testing.T) {
-	n := mysqltest.Start(t, 1)[0]
+func testCloneLocalCanBeCancelled(t *testing.T, n, _ *mysqltest.Node) {
 	long := mysqltest.Ctx(t, time.Minute)
 	mustBe(t, mysqlctl.New(n.Config, nil).Cloner.CloneLocal(long, "/nowhere", nil), mysqlctl.ErrUnsupported)
 	target := filepath.Join(t.TempDir(), "copy")

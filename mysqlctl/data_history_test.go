@@ -40,9 +40,8 @@ func TestUnloggedHistory(t *testing.T) {
 }
 
 // What a copy by CLONE lacks: rows of tables that InnoDB does not keep.
-func TestUncloned(t *testing.T) {
+func testUncloned(t *testing.T, n, _ *mysqltest.Node) {
 	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
-	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, n.Primary.OpenWrites(ctx))
 	n.Exec("CREATE TABLE app.m (id INT) ENGINE=MyISAM", "CREATE TABLE app.empty (id INT) ENGINE=MyISAM", "INSERT INTO app.m VALUES (1)",

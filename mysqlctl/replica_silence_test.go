@@ -10,10 +10,8 @@ import (
 )
 
 // An event that arrives after the status query began does not count as silence.
-func TestEventDuringPollIsNotSilence(t *testing.T) {
+func testEventDuringPollIsNotSilence(t *testing.T, p, r *mysqltest.Node) {
 	mysqltest.SkipOnMariaDB(t, "it does not show when an event arrived")
-	nodes := mysqltest.Start(t, 2)
-	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "received"))
 	mysqltest.CaughtUp(t, p, r)
 	began := time.Now().Add(-time.Minute).Unix()

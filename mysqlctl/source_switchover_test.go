@@ -15,19 +15,17 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-func TestWaitExecuted(t *testing.T) {
-	nodes := mysqltest.Start(t, 2)
-	p := mysqltest.Primary(t, 1, nodes...)
+func testWaitExecuted(t *testing.T, p, r *mysqltest.Node) {
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, p.Insert(ctx, "one"))
-	have, err := nodes[1].Replica.WaitExecuted(ctx, p.MustStatus().Executed)
+	have, err := r.Replica.WaitExecuted(ctx, p.MustStatus().Executed)
 	must(t, err)
 	if !have.Contains(p.MustStatus().Executed) {
 		t.Errorf("has %s", have)
 	}
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := nodes[1].Replica.WaitExecuted(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := r.Replica.WaitExecuted(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("for what never comes: %v", err)
 	}
 }
@@ -59,12 +57,11 @@ func TestWaitExecutedWaitsForTheCommit(t *testing.T) {
 	}
 }
 
-func TestWaitReceived(t *testing.T) {
-	nodes := mysqltest.Start(t, 2)
-	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+func testWaitReceived(t *testing.T, p, r *mysqltest.Node) {
 	ctx := mysqltest.Ctx(t, enough)
 	mysqltest.CaughtUp(t, p, r)
 	must(t, r.Replica.StopApplier(ctx))
+	defer r.Exec("START REPLICA SQL_THREAD")
 	must(t, p.Insert(ctx, "received"))
 	all := p.MustStatus().Executed
 	must(t, r.Replica.WaitReceived(ctx, all))
@@ -111,17 +108,15 @@ func TestReadersAreNotWaitingCommits(t *testing.T) {
 
 // Without a long file to look through, a replica attaches and acknowledges at once;
 // on a primary it is refused.
-func TestFlushBinlog(t *testing.T) {
-	nodes := mysqltest.Start(t, 2)
-	p := mysqltest.Primary(t, 1, nodes...)
+func testFlushBinlog(t *testing.T, p, r *mysqltest.Node) {
 	ctx := mysqltest.Ctx(t, enough)
-	before := nodes[1].Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'")
-	executed := nodes[1].MustStatus().Executed
-	must(t, nodes[1].Binlogs.FlushBinlog(ctx))
-	if after := nodes[1].Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'"); after == before {
+	before := r.Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'")
+	executed := r.MustStatus().Executed
+	must(t, r.Binlogs.FlushBinlog(ctx))
+	if after := r.Value("SELECT COUNT(*) FROM performance_schema.file_summary_by_instance WHERE FILE_NAME LIKE '%binlog.0%'"); after == before {
 		t.Errorf("%s binary logs, as before", after)
 	}
-	if now := nodes[1].MustStatus().Executed; !now.Equal(executed) {
+	if now := r.MustStatus().Executed; !now.Equal(executed) {
 		t.Errorf("it made transactions: %s became %s", executed, now)
 	}
 	if err := p.Binlogs.FlushBinlog(ctx); !errors.Is(err, mysqlctl.ErrWaitingCommits) {

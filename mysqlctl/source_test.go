@@ -305,8 +305,7 @@ func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 }
 
 // Connections that were lost are open again before they are needed.
-func TestLostConnectionsAreReopened(t *testing.T) {
-	n := mysqltest.Start(t, 1)[0]
+func testLostConnectionsAreReopened(t *testing.T, n, _ *mysqltest.Node) {
 	ours := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'"
 	count := func() int {
 		c, err := strconv.Atoi(n.Value(ours))

@@ -21,7 +21,7 @@ func Until(ctx context.Context, limit time.Duration, try func() error) (time.Dur
 		if err == nil {
 			return elapsed, nil
 		}
-		if elapsed >= limit {
+		if called.Sub(began) >= limit { // only an attempt that began after the limit is the last one
 			return elapsed, fmt.Errorf("not within %s: %w", limit, err)
 		}
 		select {

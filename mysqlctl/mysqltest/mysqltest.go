@@ -45,7 +45,7 @@ const ReplPassword = "repl"
 var agent = mysqlctl.Account{User: "ha_agent", Password: "agent's 'own\\ one", Extra: []string{"ALL ON app.*"}}
 
 // templateVersion must change whenever the template's content does.
-const templateVersion = "3"
+const templateVersion = "4"
 
 // startTime is how long a server may take for anything but work.
 const startTime = 60 * time.Second
@@ -59,6 +59,13 @@ type Node struct {
 	Root   *sql.DB // root over the socket
 	App    *sql.DB // an ordinary client over the socket
 	t      testing.TB
+}
+
+// For returns the same server for a subtest, so that its helpers fail that subtest.
+func (n *Node) For(t testing.TB) *Node {
+	same := *n
+	same.t = t
+	return &same
 }
 
 // Mysqld returns the binary in HA_MYSQLD, and skips the test without one.
@@ -175,6 +182,12 @@ func Config(t testing.TB, dir string) mysqlctl.Config {
 			"--innodb-buffer-pool-size=32M", "--loose-innodb-redo-log-capacity=16M", "--innodb-log-buffer-size=1M",
 			"--max-connections=200", "--back-log=1200", "--table-open-cache=200", "--table-definition-cache=400",
 			"--performance-schema-max-digest-length=128", "--innodb-buffer-pool-dump-at-shutdown=OFF",
+			// A third of a start's time goes into clearing memory, most of it for tables that ha never reads.
+			"--loose-innodb-doublewrite-pages=8", "--loose-performance-schema-error-size=0", "--performance-schema-digests-size=1000",
+			"--performance-schema-max-memory-classes=0", "--performance-schema-max-mutex-classes=0",
+			"--performance-schema-max-rwlock-classes=0", "--performance-schema-max-cond-classes=0",
+			"--performance-schema-events-statements-history-long-size=0", "--performance-schema-events-stages-history-long-size=0",
+			"--performance-schema-events-waits-history-long-size=0", "--performance-schema-events-transactions-history-long-size=0",
 		},
 	}
 }
@@ -290,7 +303,7 @@ func makeTemplate(t testing.TB, dir string) error {
 
 // copyDir copies a data directory without its server UUID.
 func copyDir(from, to string) error {
-	if out, err := exec.Command("cp", "-a", "--reflink=auto", from, to).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", "-a", "--sparse=always", from, to).CombinedOutput(); err != nil {
 		return fmt.Errorf("copy template: %w: %s", err, out)
 	}
 	names, err := filepath.Glob(filepath.Join(to, "binlog.*"))
