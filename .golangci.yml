@@ -8,6 +8,7 @@ linters:
   default: none
   enable:
     - depguard
+    - errcheck
     - errorlint
     - godot
     - govet
@@ -37,6 +38,21 @@ linters:
             - { pkg: context, desc: raftfsm does not wait }
             - { pkg: log, desc: raftfsm returns its reasons in a Decision }
             - { pkg: runtime, desc: raftfsm is deterministic }
+
+    # Closing a connection or a result set loses nothing, and a failed write to the terminal cannot be reported.
+    errcheck:
+      exclude-functions:
+        - fmt.Fprint
+        - fmt.Fprintf
+        - fmt.Fprintln
+        - (*database/sql.Conn).Close
+        - (*database/sql.DB).Close
+        - (*database/sql.Rows).Close
+        - (*database/sql.Stmt).Close
+        - (*crypto/tls.Conn).Close
+        - (io.ReadCloser).Close
+        - (net.Conn).Close
+        - (net.Listener).Close
 
     godot:
       scope: toplevel
@@ -73,6 +89,13 @@ linters:
     rules:
       - path: _test\.go
         linters: [sloglint]
+      # A deferred call only cleans up. Code that must not lose a write syncs or closes the file explicitly, and checks that.
+      - linters: [errcheck]
+        source: ^\s*defer (\S+\.Close|os\.Remove|os\.RemoveAll)\(
+      # Tests and the lab may ignore a failure to clean up.
+      - path: _test\.go|^lab/
+        linters: [errcheck]
+        text: (\.Close|os\.Remove|os\.RemoveAll)` is not checked
 
 formatters:
   enable: [gofmt, goimports]

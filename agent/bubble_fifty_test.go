@@ -50,7 +50,7 @@ const (
 // The coordinator is a witness, so that no fake server's CPU time is attributed to it.
 func TestFifty(t *testing.T) {
 	if *fiftyNodes == 0 {
-		t.Skip("make bench-fifty")
+		t.Skip("make bench NAME=fifty")
 	}
 	if *fiftyNodes < 4 || *fiftyNodes > 250 {
 		t.Fatalf("-nodes=%d: want 4 to 250", *fiftyNodes)

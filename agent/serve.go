@@ -54,7 +54,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	defer stopGossip()
 	s, err := a.conn.AwaitMembership(ctx)
 	if err != nil {
-		return nil //nolint:nilerr // the agent is being stopped
+		return nil // the agent is being stopped
 	}
 	c := a.nodeConfig()
 	c.Send = ready.observe(c.Send)

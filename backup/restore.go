@@ -421,7 +421,7 @@ func (r *Restore) mark(m xtra.Manifest) error {
 // writeMarker writes a marker file into the restored data.
 func (r *Restore) writeMarker(name, text string) error {
 	path := filepath.Join(r.data(), name)
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // not secret
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return err
 	}
 	return chownTo(path, r.Server.User, fsutil.Chown)

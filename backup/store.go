@@ -123,7 +123,7 @@ func (d Dir) Mark(_ context.Context, name string, t RestoreTest) error {
 		return err
 	}
 	part := filepath.Join(d.Path(name), RestoreTestFile+".part")
-	if err := os.WriteFile(part, append(text, '\n'), 0o640); err != nil { //nolint:gosec // not secret; same mode as the manifest
+	if err := os.WriteFile(part, append(text, '\n'), 0o640); err != nil {
 		return err
 	}
 	return os.Rename(part, filepath.Join(d.Path(name), RestoreTestFile))

@@ -19,7 +19,7 @@ func manCommand() *cli.Command {
 		Name: "man", Hidden: true, Usage: "write the manual pages into DIR", ArgsUsage: "DIR",
 		Action: func(c *cli.Context) error {
 			for name, text := range manPages(c.App) {
-				if err := os.WriteFile(filepath.Join(c.Args().First(), name), []byte(text), 0o644); err != nil { //nolint:gosec // manual pages are world-readable
+				if err := os.WriteFile(filepath.Join(c.Args().First(), name), []byte(text), 0o644); err != nil {
 					return coded.Failed("write a manual page: %w", err)
 				}
 			}

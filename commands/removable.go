@@ -22,7 +22,7 @@ func removableCommand() *cli.Command {
 func removable(c *cli.Context) error {
 	found, err := locate.Find(locate.Options{Config: os.Getenv("HA_CONFIG")})
 	if err != nil || len(found.Addrs) == 0 {
-		return nil //nolint:nilerr // no agent has run with this configuration
+		return nil // no agent has run with this configuration
 	}
 	found.Addrs = found.Addrs[:1] // ask only this host's agent, which is listed first
 	client, err := found.Client()
@@ -33,7 +33,7 @@ func removable(c *cli.Context) error {
 	defer cancel()
 	var self api.Self
 	if _, err := client.Get(ctx, api.PathSelf, &self); err != nil || self.State.Primary != self.Node {
-		return nil //nolint:nilerr // if the agent is stopped, uninstalling it changes nothing for clients
+		return nil // if the agent is stopped, uninstalling it changes nothing for clients
 	}
 	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host and cannot accept writes without its agent: removing ha now would block clients").
 		WithHint("first make another node the primary: ha switchover. If an outage is acceptable: systemctl stop ha")

@@ -91,7 +91,7 @@ func dangerous(r rune) bool {
 func cleaned[T any](doc T) T {
 	out := reflect.New(reflect.TypeFor[T]()).Elem()
 	cleanInto(out, reflect.ValueOf(&doc).Elem())
-	return out.Interface().(T) //nolint:errcheck,forcetypeassert // out was created with type T
+	return out.Interface().(T) // out was created with type T
 }
 
 func cleanInto(to, from reflect.Value) {

@@ -93,7 +93,7 @@ func TestThreeFindEachOther(t *testing.T) {
 func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
-		c.Stop()
+		_ = c.Stop()
 		took := polltest.Eventually(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 		t.Logf("noticed after %v", took)
 		for _, p := range a.Peers() {
@@ -110,7 +110,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 func TestQuickRestartIsNoConflict(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
-		c.Stop() // back at another address before the failure is detected: peers see a conflict
+		_ = c.Stop() // back at another address before the failure is detected: peers see a conflict
 		c = mustStart(t, n.host("10.0.0.9:8801").config("c", seedA))
 		took := polltest.Eventually(t, 10*time.Second, "c is seen at its new address", func() bool {
 			for _, g := range []*Gossip{a, b} {
@@ -189,7 +189,7 @@ func TestForeignCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		polltest.Eventually(t, 2*time.Second, "c is foreign to b", func() bool { return sees(a, "c") && sees(b) && sees(c, "a") })
-		a.Stop()
+		_ = a.Stop()
 		if text := log.take(); strings.Count(text, "peer of another cluster") != 1 {
 			t.Errorf("not reported once:\n%s", text)
 		}
@@ -308,7 +308,7 @@ func TestHealthyIsQuiet(t *testing.T) {
 		dials.Store(0)
 		log.take()
 		time.Sleep(3 * time.Minute)
-		a.Stop()
+		_ = a.Stop()
 		if text := log.take(); text != "" {
 			t.Errorf("logged:\n%s", text)
 		}
@@ -332,7 +332,7 @@ func TestStartRejectsInvalidConfig(t *testing.T) {
 		cfg := good
 		spoil(&cfg)
 		if g, err := Start(cfg); err == nil {
-			g.Stop()
+			_ = g.Stop()
 			t.Errorf("%s: started", name)
 		}
 	}
@@ -399,7 +399,7 @@ func TestRealSockets(t *testing.T) {
 	seed := a.cfg.Advertise.String()
 	b, c := start("b", seed), start("c", seed)
 	polltest.Eventually(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
-	c.Stop()
+	_ = c.Stop()
 	// The exact bound is tested in virtual time. On a busy machine, late replies slow down the probes.
 	took := polltest.Eventually(t, 3*deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 	t.Logf("noticed after %v", took)

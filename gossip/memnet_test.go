@@ -191,6 +191,6 @@ func mustStart(t *testing.T, cfg Config) *Gossip {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { g.Stop() })
+	t.Cleanup(func() { _ = g.Stop() })
 	return g
 }

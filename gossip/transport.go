@@ -33,7 +33,7 @@ func startTransport(ctx context.Context, cfg Config) *transport {
 		done:    make(chan struct{}),
 		failed:  map[string]error{},
 	}
-	cfg.Packets.SetReadDeadline(time.Time{}) // clear the deadline that an earlier Stop has set
+	_ = cfg.Packets.SetReadDeadline(time.Time{}) // clear the deadline that an earlier Stop has set
 	t.wg.Go(t.readPackets)
 	t.wg.Go(t.acceptStreams)
 	return t
@@ -108,7 +108,7 @@ func (t *transport) Shutdown() error {
 	}
 	close(t.done)
 	t.cfg.Streams.Close()
-	t.cfg.Packets.SetReadDeadline(time.Now())
+	_ = t.cfg.Packets.SetReadDeadline(time.Now())
 	t.wg.Wait()
 	return nil
 }

@@ -25,7 +25,7 @@ var Groups = []string{"Process", "Network", "Disk and machine", "Replication", "
 const (
 	docHead = `# Faults
 
-` + "`make lab-all`" + ` generates this page; manual changes are overwritten. Each fault is injected into a
+` + "`make suite NAME=lab-all`" + ` generates this page; manual changes are overwritten. Each fault is injected into a
 cluster of three hosts with real servers in network namespaces (lab/). Meanwhile, writers insert up
 to 100 rows per second each: one on each host, one remote writer for each host, and two through the
 virtual IP. After each fault, the test checks that:

@@ -30,7 +30,7 @@ const (
 // combined in turn with packet loss, high latency and stalls of the primary's disk.
 func TestStress(t *testing.T) {
 	if *stress == 0 {
-		t.Skip("not asked for: make stress MINUTES=20")
+		t.Skip("not asked for: make suite NAME=stress MINUTES=20")
 	}
 	s := newScene(t)
 	before, err := s.AwaitHealthy(t.Context(), time.Minute)

@@ -20,7 +20,7 @@ func newZoneScene(t *testing.T, zones string, policy ...string) *scene {
 	t.Helper()
 	needLab(t)
 	if !*all {
-		t.Skip("make zones runs it")
+		t.Skip("make suite NAME=zones runs it")
 	}
 	endShared()
 	l, err := lab.Up(t.Context(), lab.Options{Hosts: len(zones), Zones: strings.Split(zones, ""), Policy: policy,

@@ -2,7 +2,7 @@ package mysqlctl
 
 import (
 	"context"
-	"crypto/sha1" //nolint:gosec // servers before 8.0 store passwords as SHA-1 hashes
+	"crypto/sha1"
 	"crypto/tls"
 	"encoding/hex"
 	"errors"
@@ -130,8 +130,8 @@ func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
 	if plugin := fl.AuthPlugin(); plugin != flavor.NativePassword {
 		return flavor.Login{User: user, Hash: auth.NewHashPassword(password, plugin)}
 	}
-	first := sha1.Sum([]byte(password)) //nolint:gosec // required by mysql_native_password
-	second := sha1.Sum(first[:])        //nolint:gosec // required by mysql_native_password
+	first := sha1.Sum([]byte(password))
+	second := sha1.Sum(first[:])
 	return flavor.Login{User: user, Hash: "*" + strings.ToUpper(hex.EncodeToString(second[:]))}
 }
 

@@ -26,7 +26,7 @@ func SetCopiedGTIDs(dir string, set gtid.Set) error {
 	if set.IsEmpty() {
 		return nil
 	}
-	return os.WriteFile(filepath.Join(dir, copiedFile), []byte(set.String()+"\n"), 0o644) //nolint:gosec // not secret
+	return os.WriteFile(filepath.Join(dir, copiedFile), []byte(set.String()+"\n"), 0o644)
 }
 
 // copiedGTIDs returns the set in copiedFile, which is empty if there is no such file.

@@ -73,7 +73,7 @@ func (s *Files) prepareIdentity(fl flavor.Flavor) error {
 }
 
 func (s *Files) drawIdentity() error {
-	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID)) //nolint:gosec // the ID is not a secret
+	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID))
 	name := filepath.Join(s.cfg.DataDir, identityFile)
 	if err := datadir.WriteDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n")); err != nil {
 		return fmt.Errorf("record the server_id: %w", err)

@@ -41,7 +41,7 @@ const closeWait = 1 // seconds
 // ConnectForeign logs in to src, a server that ha does not manage.
 func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c := conn.NewConfig("tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password)
-	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server's own replicas do not verify its certificate either
+	c.TLS = &tls.Config{InsecureSkipVerify: true}
 	c.AllowFallbackToPlaintext = src.NoTLS
 	c.InterpolateParams, c.MultiStatements = true, true // a flavor may read its GTIDs with several statements
 	connector, err := conn.NewConnector(c, false)

@@ -70,7 +70,7 @@ func (s *refillState) writeRefill(n refillRecord) error {
 		return err
 	}
 	path := filepath.Join(s.cfg.DataDir, refillFile)
-	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // mysqld's user may read the file, which contains no secret
+	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path))
 }
 
 func (s *refillState) forgetRefill() error {

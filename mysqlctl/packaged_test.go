@@ -17,7 +17,7 @@ func TestPackagedPaths(t *testing.T) {
 	} {
 		mysqld := filepath.Join(t.TempDir(), "mysqld")
 		script := "#!/bin/sh\ncase $1 in --print-defaults) printf 'started with:\\n%s \\n' '" + tt.printed + "' ;; *) echo '" + tt.help + "' ;; esac\n"
-		if err := os.WriteFile(mysqld, []byte(script), 0o700); err != nil { //nolint:gosec // a program
+		if err := os.WriteFile(mysqld, []byte(script), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		socket, pid, log, err := mysqlctl.PackagedPaths(t.Context(), mysqlctl.Config{Mysqld: mysqld, DataDir: tt.dataDir, User: "mysql"})

@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"strings"
 
@@ -35,7 +36,7 @@ func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
 	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements + s.files.refillScript(fl, fill))
-	return file, err
+	return file, errors.Join(err, f.Close())
 }
 
 // configuredInitFile returns the statements of the user's init_file. They run as they would without

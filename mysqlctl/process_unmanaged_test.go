@@ -21,7 +21,7 @@ func TestUnmanagedMysqld(t *testing.T) {
 	cmd := exec.Command(c.Mysqld, "--no-defaults", "--user=root", "--datadir="+c.DataDir, "--socket="+c.Socket+"2", "--pid-file="+c.PidFile, "--skip-networking", "--mysqlx=OFF", "--innodb-buffer-pool-size=32M")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(t, cmd.Start())
-	go cmd.Wait()
+	go func() { _ = cmd.Wait() }()
 	polltest.Eventually(t, enough*3, "it is found", func() bool {
 		found, _ := n.Adopt(ctx)
 		return found
@@ -54,7 +54,7 @@ func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 			"--skip-networking", "--innodb-buffer-pool-size=32M", "--log-bin=binlog", "--server-id=1", "--tmpdir="+t.TempDir())
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		must(t, cmd.Start())
-		go cmd.Wait()
+		go func() { _ = cmd.Wait() }()
 		polltest.Eventually(t, enough*3, "it is adopted", func() bool {
 			found, err := n.Adopt(ctx)
 			return found && err == nil

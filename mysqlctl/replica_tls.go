@@ -36,7 +36,7 @@ func (s *Replica) Certificates(ctx context.Context) (Certificates, error) {
 	}
 	var c Certificates
 	cfg := conn.NewConfig("unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password)
-	cfg.TLS = &tls.Config{InsecureSkipVerify: true, //nolint:gosec // only reads the certificate, over the local socket
+	cfg.TLS = &tls.Config{InsecureSkipVerify: true,
 		VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
 			c.Chain = encodePEM(raw...)
 			return nil
@@ -129,18 +129,18 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 func TLSConfig(trust Trust, host string) (*tls.Config, error) {
 	switch {
 	case trust.Plain:
-		return nil, nil //nolint:nilnil // no TLS
+		return nil, nil // no TLS
 	case trust.CA == "":
-		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the policy allows it
+		return &tls.Config{InsecureSkipVerify: true}, nil
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(trust.CA)) {
 		return nil, errors.New("the source's certificates cannot be read")
 	}
 	if trust.Named {
-		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the default minimum
+		return &tls.Config{RootCAs: roots, ServerName: host}, nil
 	}
-	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error {
 		intermediates := x509.NewCertPool()
 		for _, ca := range c.PeerCertificates[1:] {
 			intermediates.AddCert(ca)

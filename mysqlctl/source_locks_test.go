@@ -93,7 +93,7 @@ func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 		c := p.Session(mysqltest.AppUser, mysqltest.AppPassword)
 		clients.Go(func() {
 			for wait.Sleep(ctx, 2*time.Millisecond) {
-				c.ExecContext(ctx, "SELECT SLEEP(0.002) FROM app.t")
+				_, _ = c.ExecContext(ctx, "SELECT SLEEP(0.002) FROM app.t")
 			}
 		})
 	}

@@ -30,7 +30,7 @@ const (
 	fullRetry = time.Minute
 )
 
-// syncTakes is an extra delay per sync. `make bench-writes` sets it at link time to simulate a slow disk.
+// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
 var syncTakes string
 
 // diskProbe allows one probe at a time, so that hung probes do not pile up.
@@ -105,7 +105,7 @@ func (s *Monitor) checkDiskWait(ctx context.Context) error {
 	held, what := stalls.Longest, "commits have been"
 	switch {
 	case err != nil:
-		return nil //nolint:nilerr // a server that cannot be queried counts as healthy
+		return nil // a server that cannot be queried counts as healthy
 	case stalls.Commits > 0 && stalls.AwaitingAck == 0 && held >= heldUpFor:
 	case stalls.SilentReceivers > 0:
 		held, what = fullRetry, "the replication I/O thread is"
@@ -113,7 +113,7 @@ func (s *Monitor) checkDiskWait(ctx context.Context) error {
 		return nil
 	}
 	if full, err := fl.DiskWasFull(ctx, s.conn.read, held+heldUpSlack); err != nil || !full {
-		return nil //nolint:nilerr // a server whose error log cannot be queried counts as healthy
+		return nil // a server whose error log cannot be queried counts as healthy
 	}
 	return fmt.Errorf("%w: %s held up", ErrDiskWait, what)
 }

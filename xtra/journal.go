@@ -181,7 +181,7 @@ func (mv mover) checkMarker() error {
 	text, err := os.ReadFile(mv.markerFile())
 	dir := strings.TrimSuffix(string(text), "\n")
 	if err != nil || dir == "" {
-		return nil //nolint:nilerr // without a complete marker file, no move has begun
+		return nil // without a complete marker file, no move has begun
 	}
 	advice := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {

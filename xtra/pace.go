@@ -64,11 +64,11 @@ func flushRepeatedly(ctx context.Context, dir string) {
 		began := time.Now()
 		_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 			if err != nil || !e.Type().IsRegular() {
-				return nil //nolint:nilerr // skipping a file is harmless, because all files are synced at the end
+				return nil // skipping a file is harmless, because all files are synced at the end
 			}
 			if f, err := os.Open(name); err == nil {
 				platform.Writeback(f, 0, 0, false)
-				f.Close()
+				_ = f.Close()
 			}
 			return ctx.Err()
 		})

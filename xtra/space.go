@@ -50,7 +50,7 @@ func diskUsage(dir string, counts func(name string) bool) int64 {
 			return fs.SkipDir // the .ha directory holds clones and old data, not the current data
 		}
 		if err != nil || !e.Type().IsRegular() || !counts(e.Name()) {
-			return nil //nolint:nilerr // skip files that were deleted or cannot be read
+			return nil // skip files that were deleted or cannot be read
 		}
 		if info, err := e.Info(); err == nil {
 			n += sys(info).Blocks * 512

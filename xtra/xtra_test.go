@@ -86,7 +86,7 @@ func TestSwap(t *testing.T) {
 func TestVerify(t *testing.T) {
 	for name, tc := range map[string]func(dir string){
 		"no system tablespace": func(dir string) { os.Remove(filepath.Join(dir, "ibdata1")) },
-		"empty dictionary":     func(dir string) { os.Truncate(filepath.Join(dir, "mysql.ibd"), 0) },
+		"empty dictionary":     func(dir string) { must(t, os.Truncate(filepath.Join(dir, "mysql.ibd"), 0)) },
 		"in progress":          func(dir string) { put(t, dir, map[string]string{"#clone/#status_in_progress": "1"}) },
 	} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data")}

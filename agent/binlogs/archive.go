@@ -88,6 +88,7 @@ func (svc *Archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
 		}}
 }
 
+// Run archives the binary logs and tracks the recovery point.
 func (svc *Archiver) Run(ctx context.Context) error {
 	if svc.point != nil {
 		done := make(chan struct{})
@@ -101,6 +102,7 @@ func (svc *Archiver) Run(ctx context.Context) error {
 	return nil
 }
 
+// Measure adds the archive's metrics.
 func (svc *Archiver) Measure(in *metrics.Input) {
 	in.Archive, in.ArchiveFails = true, svc.archive.Status().Code != ""
 }
@@ -195,6 +197,7 @@ func (svc *Archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}
 	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed
 }
 
+// Problems reports why the archive or its bucket is behind.
 func (svc *Archiver) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	if s := svc.archive.Status(); s.Code != "" {

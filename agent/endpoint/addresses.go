@@ -17,6 +17,7 @@ type Addresses struct {
 	mover *address.Mover
 }
 
+// Problems reports the addresses that could not be moved.
 func (svc *Addresses) Problems() []raftfsm.Problem { return svc.mover.Problems() }
 
 // RunWithMysqld runs the commands.

@@ -28,7 +28,7 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 		node raftfsm.NodeID
 		addr netip.Addr
 	}
-	sent, port := map[known]vip.Clients{}, uint16(svc.Config.MySQL.Port) //nolint:gosec // a port fits in 16 bits
+	sent, port := map[known]vip.Clients{}, uint16(svc.Config.MySQL.Port)
 	for wait.Idle(ctx, connectedEvery) == nil {
 		for _, v := range svc.vip.Status() {
 			if !v.Held {

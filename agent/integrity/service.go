@@ -43,7 +43,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
 		Distrust: func(why string) error {
-			return os.WriteFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile), []byte(why), 0o644) //nolint:gosec // no secret
+			return os.WriteFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile), []byte(why), 0o644)
 		}})
 	return svc
 }

@@ -124,7 +124,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		}
 	case doubted || len(result.Differences) > 0:
 		svc.Log.Warn("cannot verify this node's data against the primary", "why", reason)
-		err = os.WriteFile(path, []byte(reason), 0o644) //nolint:gosec // no secret
+		err = os.WriteFile(path, []byte(reason), 0o644)
 	default:
 		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", reason)
 	}

@@ -132,6 +132,6 @@ func CloseConnections(env *component.Env) {
 	if err != nil && c.Host != "*" || c.Port == 0 { // another process may use the same port on another address
 		return
 	}
-	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port)) //nolint:gosec // a port fits in 16 bits
+	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port))
 	env.Log.Debug("closed the connections to the dead mysqld", "connections", ended, "err", err)
 }

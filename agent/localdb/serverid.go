@@ -48,7 +48,7 @@ type checkedServer struct {
 func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 	id, kept, err := server.ReadID()
 	if err != nil || id == 0 {
-		return nil //nolint:nilerr // starting mysqld reports the error
+		return nil // starting mysqld reports the error
 	}
 	if !kept {
 		ids.Wanted.Store(id)

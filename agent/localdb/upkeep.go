@@ -119,7 +119,7 @@ func (svc *upkeep) writeClusterFile() {
 	if !svc.MysqldRuns() {
 		return
 	}
-	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil { //nolint:gosec // not a secret; operators may read it
+	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
 		svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
 		return
 	}

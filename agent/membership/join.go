@@ -175,7 +175,7 @@ func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.Jo
 	}
 	r, err := rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
 	if err != nil {
-		return api.JoinReply{Err: "cannot forward the request to the coordinator: " + err.Error()}, nil //nolint:nilerr // the reply carries the error
+		return api.JoinReply{Err: "cannot forward the request to the coordinator: " + err.Error()}, nil // the reply carries the error
 	}
 	return r, nil
 }
@@ -197,7 +197,7 @@ func (svc *Service) resume(ctx context.Context) error {
 			return nil
 		}
 		if err := wait.For(ctx, seedInterval); err != nil {
-			return nil //nolint:nilerr // the agent is being stopped
+			return nil // the agent is being stopped
 		}
 	}
 	return nil
@@ -270,5 +270,5 @@ func (svc *Service) markUnverified() error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644) //nolint:gosec // no secret
+	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644)
 }

@@ -42,17 +42,20 @@ type Service struct {
 	externalData atomic.Pointer[string]
 }
 
+// Run detects the installed tools, and cleans up after interrupted backups.
 func (svc *Service) Run(ctx context.Context) error {
 	component.RunBounded(ctx, svc.donor.Tidy, func(context.Context) { svc.copier.Tidy() }, svc.detectEngines)
 	return nil
 }
 
+// Routes serves backups and copies.
 func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.Handle("POST "+api.PathBackup, svc.donor)
 	backup.SnapshotRoutes(mux, svc.donor)
 	mux.Handle("POST "+api.PathCopy, svc.copier)
 }
 
+// Measure adds the metrics of backups.
 func (svc *Service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() }
 
 // Unavailable rejects a request for a backup or a copy, on a witness or while the agent is starting.

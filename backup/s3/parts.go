@@ -5,7 +5,7 @@ package s3
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 uses MD5 as its transfer checksum
+	"crypto/md5"
 	"encoding/base64"
 	"io"
 	"time"
@@ -45,7 +45,7 @@ func (s *Store) putParts(ctx context.Context, key string, r io.Reader, size int6
 		if _, err := io.ReadFull(r, data); err != nil {
 			return err
 		}
-		sum := md5.Sum(data) //nolint:gosec // S3 uses MD5 as its transfer checksum
+		sum := md5.Sum(data)
 		part, err := core.PutObjectPart(ctx, s.bucket, key, id, i+1, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true})
 		if err != nil {

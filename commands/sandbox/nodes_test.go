@@ -72,14 +72,15 @@ func fakeCluster(t *testing.T, edit func(*api.Status)) (s *Sandbox, join func())
 	}
 	t.Cleanup(func() { srv.Close() })
 	var joined atomic.Bool
-	go srv.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		st := api.Status{Health: api.HealthOK, Primary: "n1", Coordinator: "n1", Nodes: members[:2]}
 		if joined.Load() {
 			st.Nodes = members
 		}
 		edit(&st)
 		api.WriteJSON(w, st)
-	}))
+	})
+	go func() { _ = srv.Serve(handler) }()
 	if err := os.WriteFile(s.ClientConfig(), fmt.Appendf(nil, "join = [%q]\n", srv.Addr()), 0o600); err != nil {
 		t.Fatal(err)
 	}

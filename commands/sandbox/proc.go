@@ -122,7 +122,7 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 // handle wraps a pidfd, which allows waiting for the exit of a process that is not our child.
 type handle struct{ fd int }
 
-func (h *handle) close() { unix.Close(h.fd) }
+func (h *handle) close() { _ = unix.Close(h.fd) }
 
 // wait reports whether the process exited before ctx was done.
 func (h *handle) wait(ctx context.Context) bool {

@@ -149,10 +149,10 @@ func (s *Sandbox) lock() (release func(), err error) {
 		return nil, err
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
+		_ = f.Close()
 		return nil, coded.Busy("another command is changing the sandbox in %s", s.Dir).WithHint("Wait until it is done.")
 	}
-	return func() { f.Close() }, nil
+	return func() { _ = f.Close() }, nil
 }
 
 // Node finds a node by its name.

@@ -32,7 +32,7 @@ func agentAt(t *testing.T, secret string, h http.HandlerFunc) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go srv.Serve(h)
+	go func() { _ = srv.Serve(h) }()
 	t.Cleanup(func() { srv.Close() })
 	return srv.Addr().String()
 }

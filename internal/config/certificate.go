@@ -23,7 +23,7 @@ func (cc *certCache) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	if err != nil || cc.last != nil && info.ModTime().Equal(cc.modified) {
-		return cc.last, nil //nolint:nilerr // a missing file is being replaced
+		return cc.last, nil // a missing file is being replaced
 	}
 	c, err := tls.LoadX509KeyPair(cc.certFile, cc.keyFile)
 	if err == nil {

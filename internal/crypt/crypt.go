@@ -44,7 +44,7 @@ func (r Recipients) Encrypt(w io.Writer) (io.WriteCloser, error) {
 		if strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY") {
 			return nil, errors.New(`a private key was given instead of a public key, which begins with "age1"`)
 		}
-		parsed, err := age.ParseRecipients(strings.NewReader(key))
+		parsed, err := age.ParseRecipients(strings.NewReader(key)) //nolint:staticcheck // existing configurations have X25519 keys
 		if err != nil || len(parsed) != 1 || strings.ContainsAny(key, " \t\r\n") {
 			return nil, fmt.Errorf(`%q is not an age public key, like "age1ql3z..."`, key)
 		}
@@ -59,7 +59,7 @@ func (nopCloser) Close() error { return nil }
 
 // NewIdentity returns a new private key and its public key.
 func NewIdentity() (private, public string, err error) {
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateX25519Identity() //nolint:staticcheck // age 1.1, which Debian 12 has, must be able to decrypt a backup
 	if err != nil {
 		return "", "", err
 	}

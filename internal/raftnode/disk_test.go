@@ -286,7 +286,7 @@ func breakDisk(n *Node) {
 	for _, e := range fds {
 		if to, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && to == path {
 			var fd int
-			fmt.Sscan(e.Name(), &fd)
+			_, _ = fmt.Sscan(e.Name(), &fd)
 			ro, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 			if err != nil {
 				panic(err)

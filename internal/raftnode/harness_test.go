@@ -67,7 +67,7 @@ type frozen []byte
 
 func (f frozen) Persist(sink raft.SnapshotSink) error {
 	if _, err := sink.Write(f); err != nil {
-		sink.Cancel()
+		_ = sink.Cancel()
 		return err
 	}
 	return sink.Close()

@@ -48,7 +48,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n, err := open(cfg, st)
 	if err != nil {
-		st.close()
+		_ = st.close()
 		return nil, err
 	}
 	return n, nil
@@ -98,7 +98,7 @@ func open(cfg Config, st *store) (*Node, error) {
 	rc := cfg.raftConfig()
 	rc.NotifyCh = n.notify
 	if n.raft, err = raft.NewRaft(rc, fsm, st.log, st.disk, st.snaps, n.peers); err != nil {
-		n.peers.Close()
+		_ = n.peers.Close()
 		return nil, fmt.Errorf("start Raft: %w", err)
 	}
 	if n.raft.LastIndex() > 0 { // the node has been in a group

@@ -41,7 +41,7 @@ func TestSnapshotsArePrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer st.close()
+	defer func() { _ = st.close() }()
 	sink, err := st.snaps.Create(raft.SnapshotVersionMax, 3, 1, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)

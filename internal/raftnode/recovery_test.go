@@ -210,7 +210,7 @@ func (g *group) partialRecovery(id string, cut bool) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	defer st.close()
+	defer func() { _ = st.close() }()
 	line, err := openGenerationStore(cfg.Dir, id)
 	if err != nil {
 		g.t.Fatal(err)

@@ -66,11 +66,11 @@ func openStore(cfg Config) (*store, error) {
 	}
 	st := &store{disk: &disk{BoltStore: bolt, dir: cfg.Dir, log: cfg.Logger, fatal: func(error) {}}}
 	if err := checkEntries(st.disk); err != nil {
-		bolt.Close()
+		_ = bolt.Close()
 		return nil, damaged(path, err)
 	}
 	if err := st.init(cfg); err != nil {
-		bolt.Close()
+		_ = bolt.Close()
 		return nil, openError(cfg.Dir, err)
 	}
 	return st, nil

@@ -108,7 +108,7 @@ func (s *scratchFile) probe() error {
 func (s *scratchFile) close() {
 	if s.mu.TryLock() {
 		defer s.mu.Unlock()
-		s.f.Close()
+		_ = s.f.Close()
 	}
 }
 

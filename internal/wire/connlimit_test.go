@@ -47,7 +47,7 @@ func ended(t *testing.T, c net.Conn, limit time.Duration) bool {
 // another host's connections are not closed.
 func TestFloodDoesNotBlockMembers(t *testing.T) {
 	id := mustIdentity(t, "s", "a")
-	s, _ := mustServer(t, id, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "in") }))
+	s, _ := mustServer(t, id, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "in") }))
 	other := silent(t, s, "127.0.0.3", 1)
 	crowd := silent(t, s, "127.0.0.2", maxHandshakes+50)
 	if !ended(t, crowd[0], handshakeTimeout-time.Second) {

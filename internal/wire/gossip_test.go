@@ -44,7 +44,7 @@ func startGossip(t *testing.T, secret, name string, seeds ...string) (*gossip.Go
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { g.Stop() })
+	t.Cleanup(func() { _ = g.Stop() })
 	return g, addr
 }
 

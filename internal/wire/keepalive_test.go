@@ -36,7 +36,7 @@ func newRelay(t *testing.T, to string) *relay {
 				return
 			}
 			if !r.frozen.Load() {
-				dst.Write(buf[:n])
+				_, _ = dst.Write(buf[:n])
 			}
 		}
 	}

@@ -22,7 +22,7 @@ import (
 // ErrWrongCredential means that a router's credential was not derived from a secret that the agent accepts.
 var ErrWrongCredential = errors.New("the router's credential does not match the cluster's secret")
 
-const credentialPrefix = "ha-router-1." //nolint:gosec // names the format
+const credentialPrefix = "ha-router-1."
 
 // RouterCredential returns the text of a router's credential: its private key, and the agents' public key.
 func (k Keys) RouterCredential() string {
@@ -99,7 +99,7 @@ func (p pinnedKeys) config() *tls.Config {
 		NextProtos:             []string{ProtoRouter},
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, //nolint:gosec // VerifyConnection compares the key
+		InsecureSkipVerify:     true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if !p.accepts(cs) {
 				return ErrWrongCredential
@@ -131,7 +131,7 @@ func (i *Identity) routerPin(name string) pinnedKeys {
 // routerTLS returns the TLS configuration for a client that offers [ProtoRouter], and nil for any other.
 func (i *Identity) routerTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if !slices.Contains(hello.SupportedProtos, ProtoRouter) {
-		return nil, nil //nolint:nilnil // keeps the listener's configuration
+		return nil, nil // keeps the listener's configuration
 	}
 	return i.routerPin(hello.ServerName).config(), nil
 }

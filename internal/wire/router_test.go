@@ -43,7 +43,7 @@ func TestCredentialOpensOnlyTheRouterProtocol(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(5 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = conn.Read(make([]byte, 1))
 		return certificateRefused(err)
 	}
@@ -87,7 +87,7 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 	}
 	s.CloseUntrusted()
 	for secret, limit := range map[string]time.Duration{"old": 5 * time.Second, "new": 50 * time.Millisecond} {
-		conns[secret].SetDeadline(time.Now().Add(limit))
+		_ = conns[secret].SetDeadline(time.Now().Add(limit))
 		if _, err := conns[secret].Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) != (secret == "new") {
 			t.Errorf("the %s connection: %v", secret, err)
 		}

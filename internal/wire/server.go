@@ -94,7 +94,7 @@ func (s *Server) listener(proto string) net.Listener {
 	}
 	a := newAcceptor(s.tcp.Addr(), true)
 	if s.ctx.Err() != nil {
-		a.Close()
+		_ = a.Close()
 	}
 	s.subs[proto] = a
 	return a
@@ -132,15 +132,15 @@ func (s *Server) Serve(h http.Handler) error {
 func (s *Server) Close() error {
 	s.stop()
 	s.tcp.Close()
-	s.udp.Close()
+	_ = s.udp.Close()
 	s.mu.Lock()
 	srv := s.http
 	for _, a := range s.subs {
-		a.Close()
+		_ = a.Close()
 	}
 	s.mu.Unlock()
 	s.wg.Wait()
-	s.api.Close()
+	_ = s.api.Close()
 	if srv != nil {
 		return srv.Close()
 	}
@@ -199,8 +199,8 @@ func (s *Server) reject(raw net.Conn, err error) {
 	}
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) && plain.Conn != nil {
-		plain.Conn.SetWriteDeadline(time.Now().Add(time.Second))
-		io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port accepts only TLS connections with a certificate of this cluster.\n")
+		_ = plain.Conn.SetWriteDeadline(time.Now().Add(time.Second))
+		_, _ = io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nThis port accepts only TLS connections with a certificate of this cluster.\n")
 	}
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	if errors.Is(err, ErrWrongCredential) {

@@ -140,12 +140,12 @@ func echo(t *testing.T, l net.Listener) {
 		t.Errorf("read: %v", err)
 		return
 	}
-	c.Write(b)
+	_, _ = c.Write(b)
 }
 
 func TestThreeProtocolsOnOnePort(t *testing.T) {
 	s, _ := mustServer(t, mustIdentity(t, "x", "node1"), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.Proto+" "+PeerName(r.TLS))
+		_, _ = io.WriteString(w, r.Proto+" "+PeerName(r.TLS))
 	}))
 	id := mustIdentity(t, "x", "node2")
 	var wg sync.WaitGroup
@@ -158,7 +158,7 @@ func TestThreeProtocolsOnOnePort(t *testing.T) {
 		}
 		defer c.Close()
 		got := make([]byte, 4)
-		io.WriteString(c, "ping")
+		_, _ = io.WriteString(c, "ping")
 		if _, err := io.ReadFull(c, got); err != nil || string(got) != "ping" {
 			t.Errorf("%s: %q, %v", proto, got, err)
 		}
@@ -181,7 +181,7 @@ func TestThreeProtocolsOnOnePort(t *testing.T) {
 }
 
 func TestOneClientSeveralHosts(t *testing.T) {
-	hello := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "ok") })
+	hello := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "ok") })
 	client := HTTPClient(mustIdentity(t, "x", "client"))
 	defer client.CloseIdleConnections()
 	for range 2 {
@@ -220,7 +220,7 @@ func TestServerRefusesOurCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetReadDeadline(time.Now().Add(5 * time.Second))
+		_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(ClassifyDialError(err), ErrWrongSecret) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -259,7 +259,7 @@ func TestRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("without a listener: %v", err)
 	}
@@ -272,8 +272,8 @@ func TestGarbageDoesNotHang(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		io.WriteString(c, say)
-		c.SetReadDeadline(time.Now().Add(handshakeTimeout + 2*time.Second))
+		_, _ = io.WriteString(c, say)
+		_ = c.SetReadDeadline(time.Now().Add(handshakeTimeout + 2*time.Second))
 		if b, err := io.ReadAll(c); errors.Is(err, context.DeadlineExceeded) || isTimeout(err) {
 			t.Errorf("%q: %q, %v", say, b, err)
 		}
@@ -306,7 +306,7 @@ func TestHandshakeTimeout(t *testing.T) {
 	} else {
 		c.Close()
 	}
-	c.SetReadDeadline(time.Now().Add(handshakeTimeout + 2*time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(handshakeTimeout + 2*time.Second))
 	if _, err := c.Read(make([]byte, 1)); isTimeout(err) {
 		t.Error("still connected")
 	}
@@ -347,7 +347,7 @@ func TestClosedListenerClosesItsConnections(t *testing.T) {
 			t.Fatal("not accepted")
 		}
 		l.Close()
-		c.SetReadDeadline(time.Now().Add(5 * time.Second))
+		_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
 		if _, err := c.Read(make([]byte, 1)); err == nil || isTimeout(err) {
 			t.Errorf("still connected: %v", err)
 		}
@@ -360,7 +360,7 @@ func TestShutdownLetsRequestsEnd(t *testing.T) {
 	s, _ := mustServer(t, mustIdentity(t, "x", "a"), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		close(begun)
 		<-end
-		io.WriteString(w, "done")
+		_, _ = io.WriteString(w, "done")
 	}))
 	client := HTTPClient(mustIdentity(t, "x", "b"))
 	defer client.CloseIdleConnections()

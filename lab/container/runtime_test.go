@@ -1,4 +1,4 @@
-// Package container runs the commands and files of docs/guides/containers.md in Podman: make container-test.
+// Package container runs the commands and files of docs/guides/containers.md in Podman: make suite NAME=container-test.
 // Start with TestGuide in guide_test.go.
 package container
 
@@ -70,7 +70,7 @@ type shell struct {
 func newShell(t *testing.T) shell {
 	t.Helper()
 	if *server == "" {
-		t.Skip("run make container-test")
+		t.Skip("run make suite NAME=container-test")
 	}
 	s := shell{t, t.TempDir()}
 	source, err := filepath.Abs("../../deploy/container")

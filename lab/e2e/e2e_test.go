@@ -49,7 +49,7 @@ func newE2E(t *testing.T, base string) *e2e {
 	return loaded(t, up(t, "", base))
 }
 
-// up starts three data nodes, or the layout in HA_LAYOUT, which make faults sets.
+// up starts three data nodes, or the layout in HA_LAYOUT, which make suite NAME=faults sets.
 func up(t *testing.T, binary, base string) *stage.Stage {
 	t.Helper()
 	o := sandbox.Options{Base: base, Witnesses: -1}

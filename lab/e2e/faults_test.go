@@ -37,7 +37,7 @@ var faultSteps = []string{
 	"stored seal host", "done seal host", "stored promote host", "done promote host", "stored follow host", "stored barrier host", "done barrier host",
 }
 
-// make faults runs every test in these files that uses a cluster.
+// make suite NAME=faults runs every test in these files that uses a cluster.
 func TestMakeFaultsPlaysThemAll(t *testing.T) {
 	makefile, err := os.ReadFile("../suites.mk")
 	if err != nil {
@@ -59,7 +59,7 @@ func TestMakeFaultsPlaysThemAll(t *testing.T) {
 		}
 		for _, one := range has {
 			if !played.Match(one[1]) {
-				t.Errorf("make faults does not play %s of %s", one[1], file)
+				t.Errorf("make suite NAME=faults does not play %s of %s", one[1], file)
 			}
 		}
 	}
@@ -722,7 +722,7 @@ func (e *e2e) settings(st api.Status) {
 	}
 }
 
-// quickFaults selects the default sample, with faults of each kind. make faults runs all of them.
+// quickFaults selects the default sample, with faults of each kind. make suite NAME=faults runs all of them.
 const quickFaults = "^mysqld of the primary frozen|until another took over|one after 1 s|others purged|errant|account dropped|threads stopped by hand|switched off by hand|ack is dropped|commits wait"
 
 // replicasOnly matches the faults that require replicas to be the only ackers.

@@ -17,7 +17,7 @@ import (
 )
 
 // Empty hosts join under load by just starting their agents with a join list. Each is cloned from
-// a replica, replicates, acknowledges, and votes if the number of voters stays odd. `make join
+// a replica, replicates, acknowledges, and votes if the number of voters stays odd. `make suite NAME=join
 // SIZE=5` (HA_JOIN_GB) uses that many GB, adds a single host first, and prints the times.
 func TestEmptyHostsJoin(t *testing.T) {
 	gb, _ := strconv.ParseFloat(os.Getenv("HA_JOIN_GB"), 64)

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// pairs skips a test of two features at once, unless make pairs runs it. docs/design/pairs.md lists these tests.
+// pairs skips a test of two features at once, unless make suite NAME=pairs runs it. docs/design/pairs.md lists these tests.
 func pairs(t *testing.T) {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_PAIRS") == "" || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("run make pairs")
+		t.Skip("run make suite NAME=pairs")
 	}
 }

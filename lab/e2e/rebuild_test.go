@@ -24,7 +24,7 @@ import (
 )
 
 // These tests rebuild real servers under load and inject faults during the rebuild.
-// `make copies-all` (HA_COPIES=all) tries each fault at 10, 50 and 90 %.
+// `make suite NAME=copies-all` (HA_COPIES=all) tries each fault at 10, 50 and 90 %.
 
 const (
 	// fillMB is the amount of filler data that a clone transfers at slowRate.
@@ -379,7 +379,7 @@ func (c copies) fault(f copyFault, percent int64, engine string) {
 // With five nodes, two of the four ackers can be spared.
 func TestCopyTwoAskForOneDonor(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
-		t.Skip("part of make copies-all")
+		t.Skip("part of make suite NAME=copies-all")
 	}
 	c := copies{newE2E(t, "127.0.113.0")}
 	c.added()

@@ -30,7 +30,7 @@ type rollingCluster struct{ *e2e }
 func needsRolling(t *testing.T) {
 	t.Helper()
 	if os.Getenv("HA_ROLLING") == "" || testing.Short() {
-		t.Skip("it takes minutes: run make rolling")
+		t.Skip("it takes minutes: run make suite NAME=rolling")
 	}
 }
 

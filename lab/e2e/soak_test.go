@@ -54,7 +54,7 @@ type soak struct {
 // session behind a router gets an error, and no acknowledged row is lost.
 func TestSoak(t *testing.T) {
 	if *soakFor == 0 {
-		t.Skip("run make soak")
+		t.Skip("run make suite NAME=soak")
 	}
 	s := newSoak(t)
 	var stops []func()

@@ -1,5 +1,5 @@
 // Package install_test runs the commands of the installation pages, as a new user would,
-// on three fresh hosts with Debian's package of MySQL or MariaDB. Start with TestReadme; make install-test runs it.
+// on three fresh hosts with Debian's package of MySQL or MariaDB. Start with TestReadme; make suite NAME=install-test runs it.
 package install_test
 
 import (
@@ -48,7 +48,7 @@ var root = flag.String("root", "", "a root `directory` with mysql-server or mari
 
 func build(t *testing.T) string {
 	if *root == "" {
-		t.Skip("needs a root directory with mysql-server: make install-test")
+		t.Skip("needs a root directory with mysql-server: make suite NAME=install-test")
 	}
 	ha := filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), ha, "ha"); err != nil {

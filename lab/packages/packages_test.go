@@ -1,5 +1,5 @@
 // Package packages_test installs, upgrades and removes the packages on hosts with systemd,
-// while clients write to the servers. Start with TestPackages; make packages-test runs it.
+// while clients write to the servers. Start with TestPackages; make suite NAME=packages-test runs it.
 package packages_test
 
 import (
@@ -30,7 +30,7 @@ func mysqld(t *testing.T) string {
 	t.Helper()
 	path := os.Getenv("HA_MYSQLD")
 	if *root == "" || path == "" || os.Geteuid() != 0 {
-		t.Skip("needs root, a root directory and a mysqld: make packages-test")
+		t.Skip("needs root, a root directory and a mysqld: make suite NAME=packages-test")
 	}
 	return path
 }
@@ -50,7 +50,7 @@ func build(t *testing.T, dir, version string) string {
 // The same tree gives the same files, wherever it lies and whatever the umask is.
 func TestReproducible(t *testing.T) {
 	if *root == "" {
-		t.Skip("builds everything twice: make packages-test")
+		t.Skip("builds everything twice: make suite NAME=packages-test")
 	}
 	copied := t.TempDir()
 	// The binary records its commit, so the copy needs the repository too.

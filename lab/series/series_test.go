@@ -287,7 +287,7 @@ func (c *cluster) mixed() string {
 // follow.
 func TestUpgradeMySQL(t *testing.T) {
 	if !*all {
-		t.Skip("it takes minutes: make upgrade-mysql plays it")
+		t.Skip("it takes minutes: make suite NAME=upgrade-mysql plays it")
 	}
 	from, to := mysqld(t, "8.0"), mysqld(t, "8.4")
 	c := up(t, from, "127.0.76.0", sandbox.Options{Nodes: 3})

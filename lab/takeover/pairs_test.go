@@ -15,7 +15,7 @@ import (
 // Backups, an archive, maintenance, a router and the loss of a host meet a cluster that follows an external source.
 func TestPairTakeover(t *testing.T) {
 	if os.Getenv("HA_PAIRS") == "" {
-		t.Skip("run make pairs")
+		t.Skip("run make suite NAME=pairs")
 	}
 	l := newLab(t)
 	l.servers()

@@ -188,7 +188,7 @@ func (r Report) Table(w io.Writer) {
 			fmt.Fprintf(t, "%s\t%d\t%d ms\t%d ms\n", journey(j), r.passed[j], stage.Percentile(gaps, 50).Milliseconds(), slices.Max(gaps).Milliseconds())
 		}
 	}
-	t.Flush()
+	_ = t.Flush() // it writes to the terminal
 	for _, f := range r.Faults {
 		fmt.Fprintln(w, "FAULT in", f)
 	}

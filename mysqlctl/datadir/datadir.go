@@ -37,10 +37,10 @@ func MakePublicDir(dir string) error {
 	if err := MakePublicDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // mysqld's user needs access
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	return os.Chmod(dir, 0o755) //nolint:gosec // mysqld's user needs access
+	return os.Chmod(dir, 0o755)
 }
 
 // UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID

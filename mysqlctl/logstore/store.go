@@ -205,7 +205,7 @@ func (s *Store) compressFile(number int) error {
 	return err
 }
 
-// syncTakes is an extra delay per sync. `make bench-writes` sets it at link time to simulate a slow disk.
+// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
 var syncTakes string
 
 // Sync makes all writes durable.

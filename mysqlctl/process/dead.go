@@ -55,7 +55,7 @@ func (p *Process) awaitDeath(nth int) {
 			return
 		default:
 			awaitPidfd(thread)
-			thread.Close()
+			_ = thread.Close()
 		}
 		for end := time.Now().Add(deadWithin); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			if isDead(p.PID) {

@@ -40,7 +40,7 @@ func TestDeadBeforeExit(t *testing.T) {
 	}
 	early := 0
 	for try := 0; try < 5 && early == 0; try++ { // a busy machine may check too late
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDeadBeforeExit$") //nolint:gosec // this very program
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDeadBeforeExit$")
 		cmd.Env = append(os.Environ(), "HA_TEST_BIG=1")
 		out, err := cmd.StdoutPipe()
 		if err != nil {

@@ -49,7 +49,7 @@ func Watch(pid int, child *exec.Cmd) (*Process, error) {
 		return nil, fmt.Errorf("pidfd of %d: %w", pid, err)
 	}
 	if now, _, err := procStat(pid); err != nil || now != start {
-		p.fd.Close()
+		_ = p.fd.Close()
 		return nil, os.ErrProcessDone
 	}
 	go p.wait()
@@ -62,7 +62,7 @@ func openPidfd(pid, flags int) (*os.File, error) {
 	fd, err := platform.PidfdOpen(pid, flags)
 	switch {
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
-		return nil, nil //nolint:nilnil // the caller polls instead
+		return nil, nil // the caller polls instead
 	case err != nil:
 		return nil, err
 	}

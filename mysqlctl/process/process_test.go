@@ -78,7 +78,7 @@ func TestExitIsDetectedOnOldKernels(t *testing.T) {
 		"forbidden":     "a" + strconv.Itoa(int(unix.EPERM)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExitIsDetectedOnOldKernels$") //nolint:gosec // this very program
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExitIsDetectedOnOldKernels$")
 			cmd.Env = append(os.Environ(), "HA_TEST_PIDFD="+how)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, out)

@@ -245,7 +245,7 @@ func (c *Conn) write(data []byte) {
 		}
 		n := copy(c.out[c.buffered:], data)
 		if data, c.buffered = data[n:], c.buffered+n; c.buffered == bufferSize {
-			c.Flush()
+			_ = c.Flush()
 		}
 	}
 }

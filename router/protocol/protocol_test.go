@@ -30,7 +30,7 @@ func frames(packets ...string) []byte {
 	for _, p := range packets {
 		c.WritePacket([]byte(p))
 	}
-	c.Flush()
+	_ = c.Flush()
 	return sink.out.Bytes()
 }
 
@@ -76,7 +76,7 @@ func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("\xff\x15\x04#28000denied"))
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		ParseAuthSwitch(packet)
-		ParseChangeUser(packet, login)
+		_, _ = ParseChangeUser(packet, login)
 		if g, err := ParseGreeting(packet); err == nil {
 			if again, err := ParseGreeting(g.Packet()); err != nil || !reflect.DeepEqual(g, again) {
 				t.Fatalf("%+v became %+v, %v", g, again, err)
@@ -109,17 +109,17 @@ func FuzzReply(f *testing.F) {
 			var r Reply
 			return errors.Join(r.Relay(command, server, client, 1), r.EachChange(func(Tracker, []byte, []byte) {}))
 		}
-		relay(nil)
+		_ = relay(nil)
 		filtered := reading(nil)
 		filtered.Capabilities = mysql.CLIENT_SESSION_TRACK
-		relay(filtered)
+		_ = relay(filtered)
 		sink := &memoryConn{in: bytes.NewReader(frames("data", ""))}
 		client := NewConn(sink)
 		client.Capabilities, client.AllReports = mysql.CLIENT_SESSION_TRACK, true
 		if relay(client) != nil || command == mysql.COM_STMT_PREPARE {
 			return
 		}
-		client.Flush()
+		_ = client.Flush()
 		sent, received := reading(answer), reading(sink.out.Bytes())
 		for got, err := received.ReadPacket(maxFrame); err == nil; got, err = received.ReadPacket(maxFrame) {
 			if want, _ := sent.ReadPacket(maxFrame); !bytes.Equal(got, want) {

@@ -78,21 +78,21 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 
 // timed runs an exchange of the router's own with a deadline.
 func (b *backend) timed(exchange func() error) error {
-	b.socket.SetDeadline(time.Now().Add(loginTimeout))
-	defer b.socket.SetDeadline(time.Time{})
+	_ = b.socket.SetDeadline(time.Now().Add(loginTimeout))
+	defer func() { _ = b.socket.SetDeadline(time.Time{}) }()
 	return exchange()
 }
 
 // setUp runs a step on a connection that no session uses yet. It closes the connection if the step fails or the server
 // leaves the routes.
 func (b *backend) setUp(step func() error) error {
-	stop := context.AfterFunc(b.listed, func() { b.socket.Close() })
+	stop := context.AfterFunc(b.listed, func() { _ = b.socket.Close() })
 	err := b.timed(step)
 	if !stop() {
 		err = net.ErrClosed
 	}
 	if err != nil {
-		b.socket.Close()
+		_ = b.socket.Close()
 	}
 	return err
 }
@@ -145,9 +145,9 @@ func (p *Proxy) connect(v *view, t target, a *account, schema string) (b *backen
 func (b *backend) quit() {
 	if !b.socket.gone.Load() {
 		b.conn.WriteCommand([]byte{mysql.COM_QUIT})
-		b.timed(b.conn.Flush)
+		_ = b.timed(b.conn.Flush)
 	}
-	b.socket.Close()
+	_ = b.socket.Close()
 }
 
 // fromEarlierTerm reports whether the server was the primary before the last promotion.

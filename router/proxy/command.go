@@ -51,7 +51,7 @@ func (s *session) forward(packet []byte, statementID uint32) error {
 	s.relaying.Store(b)
 	defer s.relaying.Store(nil)
 	b.conn.WriteCommand(packet)
-	b.conn.Flush() // if this fails, the server may have said why before it disconnected
+	_ = b.conn.Flush() // if this fails, the server may have said why before it disconnected
 	err := s.reply.Relay(packet[0], b.conn, s.client, statementID)
 	if err != nil && !s.socket.gone.Load() {
 		return fmt.Errorf("%w: %w", inFlight, err)
@@ -148,7 +148,7 @@ func (s *session) otherCommand(packet []byte) error {
 	}
 	switch packet[0] {
 	case mysql.COM_RESET_CONNECTION:
-		s.client.Flush()
+		_ = s.client.Flush()
 		s.state = s.state.AfterReset()
 		s.startTracking()
 	case mysql.COM_SET_OPTION:

@@ -54,7 +54,7 @@ func testKill(t *testing.T, servers pair) {
 	for id := 0; fmt.Sprintf("%10d", id) <= fmt.Sprintf("%10s", selected); { // so that the killer cannot get the same ID
 		c := connect(t, servers.address(1))
 		id = int(c.GetConnectionID())
-		c.Quit()
+		_ = c.Quit()
 	}
 	equal(t, "closed", r.switchOver(t), "")
 	interrupt(victim, 1, greeted)
@@ -72,10 +72,10 @@ func testKill(t *testing.T, servers pair) {
 		if uint32(id) == direct.GetConnectionID() {
 			break
 		} else if uint32(id) < direct.GetConnectionID() {
-			other.Quit()
+			_ = other.Quit()
 			other = connect(t, r.read)
 		} else {
-			direct.Quit()
+			_ = direct.Quit()
 			direct = connect(t, servers.address(1))
 		}
 	}

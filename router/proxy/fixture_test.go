@@ -124,7 +124,7 @@ func startRouter(t *testing.T, servers pair, edit ...func(*proxy.Config)) *route
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)
 		t.Cleanup(func() { l.Close() })
-		go p.Serve(l, port)
+		go func() { _ = p.Serve(l, port) }()
 		return l.Addr().String()
 	}
 	r := &router{Proxy: p, servers: servers, write: listen(proxy.Write), read: listen(proxy.Read)}
@@ -175,8 +175,8 @@ func newProtocol(c *client.Conn) error { return c.SetCapability(mysql.CLIENT_SES
 func logIn(t *testing.T, address, user, password string, options ...client.Option) (*client.Conn, error) {
 	c, err := client.Connect(address, user, password, "a", append(options, func(c *client.Conn) error {
 		c.ReadTimeout = timeout
-		c.SetCapability(mysql.CLIENT_MULTI_STATEMENTS)
-		c.SetCapability(mysql.CLIENT_MULTI_RESULTS)
+		_ = c.SetCapability(mysql.CLIENT_MULTI_STATEMENTS)
+		_ = c.SetCapability(mysql.CLIENT_MULTI_RESULTS)
 		c.UnsetCapability(mysql.CLIENT_QUERY_ATTRIBUTES)
 		return c.SetCollation("utf8mb4_general_ci")
 	})...)

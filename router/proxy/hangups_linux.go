@@ -32,7 +32,7 @@ func watchHangups() (*hangups, error) {
 		h.raw, err = h.epoll.SyscallConn()
 	}
 	if err != nil {
-		h.epoll.Close()
+		_ = h.epoll.Close()
 		return nil, err
 	}
 	go h.run()
@@ -42,7 +42,7 @@ func watchHangups() (*hangups, error) {
 func (h *hangups) run() {
 	defer close(h.stopped)
 	var events [128]unix.EpollEvent
-	h.raw.Read(func(fd uintptr) (done bool) {
+	_ = h.raw.Read(func(fd uintptr) (done bool) {
 		for {
 			n, err := unix.EpollWait(int(fd), events[:], 0)
 			if n <= 0 && !errors.Is(err, unix.EINTR) {
@@ -75,8 +75,8 @@ func (h *hangups) watch(conn syscall.RawConn, callback func()) (stop func(), err
 	h.callbacks[key] = callback
 	h.mu.Unlock()
 	err = os.ErrClosed
-	h.raw.Control(func(epoll uintptr) {
-		conn.Control(func(fd uintptr) {
+	_ = h.raw.Control(func(epoll uintptr) {
+		_ = conn.Control(func(fd uintptr) {
 			err = unix.EpollCtl(int(epoll), unix.EPOLL_CTL_ADD, int(fd), &unix.EpollEvent{Events: unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: key})
 		})
 	})
@@ -87,6 +87,6 @@ func (h *hangups) watch(conn syscall.RawConn, callback func()) (stop func(), err
 }
 
 func (h *hangups) close() {
-	h.epoll.Close()
+	_ = h.epoll.Close()
 	<-h.stopped
 }

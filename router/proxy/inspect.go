@@ -89,7 +89,7 @@ func inParallel(ctx context.Context, sessions []*session, f func(*session)) {
 				return nil
 			})
 		}
-		group.Wait()
+		_ = group.Wait()
 	}()
 	select {
 	case <-done:
@@ -120,9 +120,9 @@ func (s *session) inspect(survey *state.Survey) {
 	b := s.backend.Load()
 	err := s.guarded(func() error { return b.timed(func() error { return s.state.Inspect(b.conn, survey) }) })
 	if _, lost := errors.AsType[state.Reason](err); lost {
-		s.countFailure(err)
+		_ = s.countFailure(err)
 		s.disconnect()
 	} else if err != nil {
-		b.socket.Close()
+		_ = b.socket.Close()
 	}
 }

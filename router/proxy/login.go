@@ -26,7 +26,7 @@ func (s *session) logIn() error {
 	if err != nil {
 		return err
 	}
-	s.socket.SetDeadline(time.Now().Add(loginTimeout - time.Second)) // give up before the server does
+	_ = s.socket.SetDeadline(time.Now().Add(loginTimeout - time.Second)) // give up before the server does
 	login, err := s.greet(b.greeting, dialect)
 	if err != nil {
 		b.abandon()
@@ -41,10 +41,10 @@ func (s *session) logIn() error {
 		}
 		return err
 	})
-	s.socket.SetDeadline(time.Time{})
+	_ = s.socket.SetDeadline(time.Time{})
 	a := &account{login, exchange.Credential()}
 	if err != nil && refusal(err) == nil && !s.socket.gone.Load() && a.credential.Repeatable() { // the server has failed
-		b.socket.Close()
+		_ = b.socket.Close()
 		err = s.firstBackend(func(v *view, t target) (b *backend, err error) {
 			b, ok, err = s.proxy.connect(v, t, a, login.Schema)
 			return b, err
@@ -118,7 +118,7 @@ func (s *session) greet(g protocol.Greeting, dialect *flavor.ClientSession) (log
 // max_connect_errors unfinished handshakes, which a port check would otherwise cause for all of the router's clients.
 func (b *backend) abandon() {
 	const utf8mb4 = 45
-	b.timed(func() error {
+	_ = b.timed(func() error {
 		login := protocol.Login{Capabilities: protocol.LoginCapabilities, Collation: utf8mb4, User: "ha_router_client_left"}
 		_, err := auth.NoPassword().LogIn(b.conn, login, b.greeting.Nonce)
 		return err
@@ -162,7 +162,7 @@ func (s *session) startTracking() {
 	case refusal(err) != nil: // for example, because the password has expired
 		s.state.Pin(state.Untracked)
 	case err != nil:
-		b.socket.Close()
+		_ = b.socket.Close()
 	}
 }
 
@@ -177,8 +177,8 @@ func (s *session) changeUser(packet []byte) error {
 	if err != nil {
 		return err
 	}
-	s.socket.SetDeadline(time.Now().Add(loginTimeout))
-	defer s.socket.SetDeadline(time.Time{})
+	_ = s.socket.SetDeadline(time.Now().Add(loginTimeout))
+	defer func() { _ = s.socket.SetDeadline(time.Time{}) }()
 	exchange := s.proxy.vault.Begin(s.client, login, nil)
 	var ok []byte
 	err = b.timed(func() (err error) {

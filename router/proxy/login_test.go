@@ -132,7 +132,7 @@ func cautiousLogIn(t *testing.T, address string) (*protocol.Conn, error) {
 	raw, err := net.Dial("tcp", address)
 	must(t, err)
 	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(timeout))
+	_ = raw.SetDeadline(time.Now().Add(timeout))
 	c := protocol.NewConn(raw)
 	packet, err := c.ReadPacket(1 << 10)
 	must(t, err)

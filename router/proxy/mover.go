@@ -83,14 +83,14 @@ func (s *session) rescue() {
 		}
 		err := s.guarded(func() error { return s.relocate(v) })
 		if _, retry := errors.AsType[notYet](err); err != nil && !retry {
-			s.countFailure(err)
+			_ = s.countFailure(err)
 			s.disconnect()
 		}
 	})
 	if !idle && b.replaced(v) {
-		b.socket.Close()                                                   // if the host is gone, nothing else ends the wait for its answer
+		_ = b.socket.Close()                                               // if the host is gone, nothing else ends the wait for its answer
 		if s.relaying.Load() == b && s.idleFor() > lingerTime && wasGone { // it waits for a client that does not read
-			s.countFailure(inFlight)
+			_ = s.countFailure(inFlight)
 			s.abort()
 		}
 	}

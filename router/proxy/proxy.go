@@ -83,8 +83,8 @@ func (p *Proxy) accept(conn net.Conn, port Port) {
 	if !p.sessions.add(s, p.config.MaxConnections) {
 		p.counters.refused.Add(1)
 		// A new socket's buffer is empty, so this does not block.
-		s.client.SendError(protocol.Errorf(mysql.ER_CON_COUNT_ERROR, "too many connections: the limit is %d (--max-connections)", p.config.MaxConnections))
-		s.socket.Close()
+		_ = s.client.SendError(protocol.Errorf(mysql.ER_CON_COUNT_ERROR, "too many connections: the limit is %d (--max-connections)", p.config.MaxConnections))
+		_ = s.socket.Close()
 		return
 	}
 	p.counters.accepted.Add(1)

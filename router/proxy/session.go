@@ -123,8 +123,8 @@ func (s *session) work(step func() error) (ok bool) {
 		message = protocol.Errorf(mysql.ER_ABORTING_CONNECTION, "the session was closed because it could not be moved (%v); this statement was not run", err)
 	}
 	if message != nil {
-		s.socket.SetWriteDeadline(time.Now().Add(lingerTime))
-		s.client.SendError(message)
+		_ = s.socket.SetWriteDeadline(time.Now().Add(lingerTime))
+		_ = s.client.SendError(message)
 	}
 	s.abort()
 	s.proxy.sessions.remove(s)
@@ -173,7 +173,7 @@ func (s *session) disconnect() {
 // abort closes both connections. It needs no lock.
 func (s *session) abort() {
 	s.ended.Store(true)
-	s.socket.Close()
+	_ = s.socket.Close()
 	s.closeBackend()
 	if spare := s.standby.Swap(nil); spare != nil {
 		spare.backend.quit()
@@ -182,6 +182,6 @@ func (s *session) abort() {
 
 func (s *session) closeBackend() {
 	if b := s.backend.Load(); b != nil {
-		b.socket.Close()
+		_ = b.socket.Close()
 	}
 }

@@ -65,7 +65,7 @@ func (s *socket) Write(p []byte) (written int, err error) {
 
 // limitSilence makes the connection fail if the other host acknowledges nothing for the given time. 0 is the system's default.
 func (s *socket) limitSilence(limit time.Duration) {
-	s.raw.Control(func(fd uintptr) {
-		unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
+	_ = s.raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 	})
 }

@@ -139,7 +139,7 @@ func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
 type reader struct {
 	server.EmptyHandler
 	l   *Log
-	ctx context.Context //nolint:containedctx // the library's handler has none
+	ctx context.Context
 	raw net.Conn
 	c   *server.Conn
 }
@@ -155,7 +155,7 @@ func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
 	}
 	upper := strings.ToUpper(query)
 	if strings.HasPrefix(upper, "SET ") {
-		return nil, nil //nolint:nilnil // OK
+		return nil, nil
 	}
 	for _, a := range answers {
 		if strings.Contains(upper, a.in) {

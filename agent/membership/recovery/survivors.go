@@ -384,7 +384,7 @@ func (r *survey) loss(doc *api.Recovery) []string {
 	}
 	for _, l := range doc.Lost {
 		if n := l.Missing.Count(); n > 0 {
-			loss = append(loss, fmt.Sprintf("at least %s that %s had and no other host has: %s", status.Plural(int(min(n, 1<<31)), "transaction", "transactions"), l.Name, l.Missing)) //nolint:gosec // bounded
+			loss = append(loss, fmt.Sprintf("at least %s that %s had and no other host has: %s", status.Plural(int(min(n, 1<<31)), "transaction", "transactions"), l.Name, l.Missing))
 		}
 	}
 	return loss

@@ -23,7 +23,7 @@ func CheckMounted(path string) error {
 	path = ResolveLinks(path)
 	now, err := MountPoints()
 	if err != nil {
-		return nil //nolint:nilerr // without /proc the mounts are unknown
+		return nil // without /proc the mounts are unknown
 	}
 	for dir := path; ; dir = filepath.Dir(dir) {
 		if dir == "/" || slices.Contains(now, dir) { // path is on this mounted file system, so mount points further up do not matter

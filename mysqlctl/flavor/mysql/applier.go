@@ -31,7 +31,7 @@ func (d applierPart) ApplierStatus(ctx context.Context, q flavor.Querier) (flavo
 			a.Running++
 		}
 		if n := flavor.Number(c["Last_SQL_Errno"]); n != 0 {
-			a.Error = flavor.ReplicaError{int(n), c["Last_SQL_Error"]}
+			a.Error = flavor.ReplicaError{Number: int(n), Text: c["Last_SQL_Error"]}
 		}
 	}
 	a.Executed, err = gtid.Parse(sets["now"][0]["executed"])

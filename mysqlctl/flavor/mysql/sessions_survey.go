@@ -77,7 +77,7 @@ func clientThreads(ctx context.Context, q flavor.Querier, sessions []uint32) (ma
 		if !flavor.IsOn(r[2]) {
 			return nil, errors.New("performance_schema does not instrument session " + r[1] + ": see its table setup_actors")
 		}
-		ids[r[0]] = uint32(flavor.Number(r[1])) //nolint:gosec // connection IDs have 32 bits
+		ids[r[0]] = uint32(flavor.Number(r[1]))
 	}
 	return ids, err
 }
