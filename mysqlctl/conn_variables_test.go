@@ -46,7 +46,8 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 	quick("configure", func() { must(t, p.Primary.ConfigureSource(bounded(), 1)) })
 	quick("seal", func() { _, err = p.Replica.SealReplica(bounded()); must(t, err) })
 	quick("kill clients", func() { must(t, p.Primary.KillClients(bounded())) })
-	quick("fence", func() {
+	// Only once, because a fence that fails costs a connection, and no login succeeds while the statement waits.
+	within(t, unblocked, "fence", func() {
 		err := p.Primary.Fence(mysqltest.Ctx(t, 300*time.Millisecond))
 		mustBe(t, err, mysqlctl.ErrNotFenced)
 		mustBe(t, err, context.DeadlineExceeded)
@@ -54,6 +55,6 @@ func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 	if st := p.MustStatus(); st.SuperReadOnly || st.Waiting != 1 {
 		t.Errorf("after a fence that failed: super_read_only %v, %d wait", st.SuperReadOnly, st.Waiting)
 	}
-	within(t, unblocked, "let it go", func() { must(t, p.Primary.ConfigureSource(ctx, 0)) })
+	within(t, unblocked, "release", func() { must(t, p.Primary.ConfigureSource(ctx, 0)) })
 	polltest.Eventually(t, enough, "none waits", func() bool { return p.MustStatus().Waiting == 0 })
 }

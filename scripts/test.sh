@@ -250,7 +250,7 @@ stage_real() {
 	echo "== NOT TESTED: the real xtrabackup; the tests use a substitute"
 	first=$(packages_of first)
 	# The servers listen on free ports, and the tests spend more than half of their time waiting for them.
-	{ echo "$first" && real_packages | except $first; } | real_jobs | run_on_servers 4
+	{ echo "$first" && real_packages | except $first; } | real_jobs | run_on_servers 5
 }
 
 stage_slow() { jobs_of slow | run_on_servers 1; }

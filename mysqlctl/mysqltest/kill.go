@@ -18,11 +18,13 @@ func KillSessions(ctx context.Context, db *sql.DB, query string) error {
 	defer rows.Close()
 	var ids []int64
 	for rows.Next() {
-		var id int64
+		var id sql.NullInt64 // NULL for a session that is just ending
 		if err := rows.Scan(&id); err != nil {
 			return err
 		}
-		ids = append(ids, id)
+		if id.Valid {
+			ids = append(ids, id.Int64)
+		}
 	}
 	errs := []error{rows.Err()}
 	for _, id := range ids {

@@ -15,7 +15,7 @@ func TestKillSessionsSkipsEndedSession(t *testing.T) {
 	defer DiscardSession(session)
 	var id string
 	must(t, session.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&id))
-	must(t, KillSessions(ctx, n.Root, "SELECT 1000000 UNION ALL SELECT "+id))
+	must(t, KillSessions(ctx, n.Root, "SELECT 1000000 UNION ALL SELECT NULL UNION ALL SELECT "+id))
 	polltest.Eventually(t, 20*time.Second, "the session ends", func() bool {
 		return n.Value("SELECT COUNT(*) FROM information_schema.processlist WHERE ID = "+id) == "0"
 	})

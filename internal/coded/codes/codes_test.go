@@ -65,6 +65,9 @@ func TestAllCodesAreExplained(t *testing.T) {
 	used := map[string]bool{}
 	for _, dir := range []string{"agent", "backup", "commands", "gossip", "internal", "mysqlctl", "raftfsm", "vip", "xtra"} {
 		err := filepath.WalkDir(filepath.Join("../../..", dir), func(path string, _ fs.DirEntry, err error) error {
+			if path == filepath.Join("../../..", "internal/coded") { // it defines and explains the codes
+				return fs.SkipDir
+			}
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
