@@ -29,6 +29,11 @@ func TestAbandonedStatement(t *testing.T) {
 	polltest.Eventually(t, 10*time.Second, "the worker waits", func() bool {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'") == "1"
 	})
+	if !mysqltest.OnMariaDB(t) { // until then, MySQL stops the applier by interrupting the worker
+		polltest.Eventually(t, 10*time.Second, "the coordinator has passed on the whole transaction", func() bool {
+			return r.Value("SELECT PROCESSING_TRANSACTION FROM performance_schema.replication_applier_status_by_coordinator") == ""
+		})
+	}
 	mustBe(t, r.Replica.DiscardReceived(mysqltest.Ctx(t, time.Second)), mysqlctl.ErrAbandoned)
 
 	next := mysqlctl.New(r.Config, nil)
