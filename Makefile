@@ -51,7 +51,7 @@ quick: ## run the tests that need no server (2 minutes)
 	@scripts/test.sh --background virtual_quick short
 
 test: deps-tests ## run the linters and the tests, on real servers too (10 minutes)
-	@scripts/test.sh --background virtual,check unit real smoke
+	@scripts/test.sh --background virtual,check smoke unit real
 
 test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (2 hours or more)
 	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab older mariadb e2e rolling worlds chaos benchmarks; \

@@ -10,7 +10,7 @@ test-mysql: deps deps-mysql ## run the tests on real servers with MySQL 8.4, or 
 
 test-mariadb: ## run all tests on real servers with MariaDB 10.11, or MARIADB=11.8
 	@$(MAKE) --no-print-directory deps-tests FLAVOR=mariadb
-	@HA_MYSQLD=$(mariadbd) scripts/test.sh real lab e2e worlds chaos
+	@HA_MYSQLD=$(mariadbd) scripts/test.sh real copy_tool lab e2e worlds chaos
 
 upgrade-mysql: deps ## upgrade a cluster from MySQL 8.0 to 8.4 under load (after make deps-older)
 	go test ./lab/series -count=1 -v -timeout 20m -run TestUpgradeMySQL -args -all

@@ -21,6 +21,7 @@
 # Stages with real servers:
 #   real           every package outside lab/ that has such tests, each test in a process of its own
 #   slow           the tests that real leaves out
+#   copy_tool      copies with the real mariadb-backup (mariadb includes this)
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
 #   older          the router and read locks on MySQL 8.0 and 8.4, and takeover on 8.0
@@ -172,7 +173,7 @@ real_jobs() {
 	while read -r package; do
 		dir=$HA_TEST_MEMORY
 		if grep -qxF "$package" <<<"$on_disk"; then dir=$TMPDIR; fi
-		echo "TMPDIR=$dir $package each !$bubbles$(skipping "$package" slow)"
+		echo "TMPDIR=$dir $package each !$bubbles$(skipping "$package" slow copy_tool)"
 	done
 }
 
@@ -235,18 +236,15 @@ stage_race_all() { packages_of race race_more | run_short 2 -race; }
 
 bubble_jobs() { packages_matching "^func $bubbles" | with "$bubbles" "$@"; }
 
-stage_virtual_quick() { { packages_of simulator | with -sim.runs=100 && bubble_jobs -test.short; } | run_jobs 1; }
-stage_virtual() { { packages_of simulator && bubble_jobs -test.short; } | run_jobs 1; }
-stage_virtual_all() { { packages_of simulator && bubble_jobs; } | run_jobs 1; }
-stage_bubble_race() { bubble_jobs -test.short | run_jobs 1 -race; }
-stage_virtual_race() { { packages_of simulator && bubble_jobs; } | run_jobs 1 -race; }
+stage_virtual_quick() { { packages_of simulator | with -sim.runs=100 && bubble_jobs -test.short; } | run_jobs 2; }
+stage_virtual() { { packages_of simulator && bubble_jobs -test.short; } | run_jobs 2; }
+stage_virtual_all() { { packages_of simulator && bubble_jobs; } | run_jobs 2; }
+stage_bubble_race() { bubble_jobs -test.short | run_jobs 2 -race; }
+stage_virtual_race() { { packages_of simulator && bubble_jobs; } | run_jobs 2 -race; }
 
 stage_real() {
 	local first
 	if ((EUID)); then echo "== NOT TESTED without root: virtual IPs, and faults of hosts and networks"; fi
-	if [[ ! -x $HA_DEPS_DIR/mariadb/bin/mariadb-backup ]]; then
-		echo "== NOT TESTED: rebuilds with a real mariadb-backup; make deps-mariadb installs it"
-	fi
 	echo "== NOT TESTED: the real xtrabackup; the tests use a substitute"
 	first=$(packages_of first)
 	# The servers listen on free ports, and the tests spend more than half of their time waiting for them.
@@ -254,6 +252,7 @@ stage_real() {
 }
 
 stage_slow() { jobs_of slow | run_on_servers 1; }
+stage_copy_tool() { jobs_of copy_tool | run_on_servers 1; }
 stage_smoke() { jobs_of smoke | run_on_servers 1; }
 stage_faults() { jobs_of faults | run_on_servers 1; }
 stage_rolling() { jobs_of rolling | HA_ROLLING=1 run_on_servers 1; }
@@ -291,7 +290,7 @@ stage_older() {
 
 stage_mariadb() {
 	local status=0
-	jobs_of mariadb | run_if_installed mariadb/bin/mariadbd deps-mariadb || status=1
+	{ jobs_of mariadb && jobs_of copy_tool; } | run_if_installed mariadb/bin/mariadbd deps-mariadb || status=1
 	jobs_of mariadb_118 | run_if_installed mariadb-11.8/bin/mariadbd 'deps-mariadb MARIADB=11.8' && return $status
 }
 
