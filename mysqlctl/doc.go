@@ -4,7 +4,7 @@
 // [Replica] and [Binlogs], and then at the files of your subject:
 //
 //	account*     replication accounts, and a new cluster's first accounts
-//	binlog_*     the server's binary logs: location, purge, replay and truncation
+//	binlog_*     the server's binary logs: location, PURGE BINARY LOGS, replay and truncation
 //	conn*        running and killing statements, and disconnecting clients
 //	copy_*       CLONE, and the GTIDs of a copy
 //	data_*       what ha keeps with the data: server identity, log locations, the ha schema and relay log files
@@ -13,7 +13,8 @@
 //	options_*    option files, and the options of the next start
 //	process*     initializing, starting and stopping mysqld; its command line and init file
 //	replica_*    the replication channel: receiver, applier, relay log, filters and skipped transactions
-//	source*      the primary: read-only mode, semi-sync, the barrier and scheduled events
+//	source*      the primary: read-only mode, semi-sync, the barrier and scheduled events; killing sessions
+//	             that hold locks
 //	status*      the server's status, and checks for unsafe settings and disk problems
 //
 // SQL and behaviour that depend on the server's flavor or version are in package flavor and its implementations,

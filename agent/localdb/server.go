@@ -1,9 +1,10 @@
 // Package localdb manages the aspects of this host's mysqld that do not depend on replication: how it is started, its
-// server_id, its settings and the marker files in its data directory. That includes the socket, the ownership of files
-// and root's login. It also answers `ha doctor` for this node. Start at server.go.
+// server_id, its settings and the marker files in its data directory. That includes the socket, the ownership of files,
+// and the choice of how root logs in to a new server: by socket, or else without a password. It also answers
+// `ha doctor` for this node. Start at server.go.
 //
 // agent/node/supervisor decides when mysqld starts, internal/config/host chooses its paths and user, and mysqlctl
-// builds its command line.
+// builds its command line and runs the initialization.
 package localdb
 
 import (

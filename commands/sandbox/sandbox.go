@@ -2,8 +2,8 @@
 // agents, real mysqlds and real configuration files in one directory, each node
 // on a loopback address of its own.
 //
-// It implements `ha sandbox`. Start at up.go; nodes.go adds, starts and kills nodes, and down.go stops and purges the
-// sandbox. The simulated hosts of the tests are in package lab.
+// It implements `ha sandbox`. Start at up.go; nodes.go adds, starts and kills nodes, and down.go stops the sandbox and
+// purges its files, also those of an interrupted start. The simulated hosts of the tests are in package lab.
 package sandbox
 
 import (
