@@ -119,6 +119,10 @@ func (l *Log) OnAuthFailure(c *server.Conn, err error) {
 func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
 	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
 		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
+	// Replicas are tested with the EOF packets of the older protocol, which earlier releases spoke too.
+	if err := conf.UnsetCapability(mysql.CLIENT_DEPRECATE_EOF); err != nil {
+		return err
+	}
 	r := &reader{l: l, ctx: ctx, raw: raw}
 	_ = raw.SetDeadline(time.Now().Add(loginTimeout))
 	c, err := conf.NewCustomizedConn(raw, l, r)
