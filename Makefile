@@ -136,8 +136,8 @@ deps-mariadb:
 deps-ci: deps-tests deps-older deps-mariadb
 	@scripts/deps.sh mariadb 11.8
 
-# Installs the programs that the benchmarks compare with, and their clients.
+# Installs the programs that the benchmarks compare with, and their clients. That may need root.
 deps-benchmarks: deps
-	@scripts/deps.sh clients && scripts/deps.sh bench-backup
+	@scripts/deps.sh clients && scripts/deps.sh bench-backup || echo "the benchmarks that lack a program will not be tested"
 
 include lab/suites.mk lab/bench/benchmarks.mk

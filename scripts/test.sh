@@ -246,6 +246,7 @@ stage_real() {
 	local first
 	if ((EUID)); then echo "== NOT TESTED without root: virtual IPs, and faults of hosts and networks"; fi
 	echo "== NOT TESTED: the real xtrabackup; the tests use a substitute"
+	echo "== NOT TESTED in this stage: the real mariadb-backup; .ci/run and scripts/test.sh copy_tool test it"
 	first=$(packages_of first)
 	# The servers listen on free ports, and the tests spend more than half of their time waiting for them.
 	{ echo "$first" && real_packages | except $first; } | real_jobs | run_on_servers 5

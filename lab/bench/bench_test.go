@@ -36,6 +36,13 @@ var briefly = map[string][]string{
 	"writes":     {"-rounds 1 -for 200ms"},
 }
 
+// needs lists the programs that make deps-benchmarks installs only for root.
+var needs = map[string][]string{
+	"backup":  {"restic", "sysbench"},
+	"clients": {"node", "php", "javac"},
+	"router":  {"sysbench"},
+}
+
 func TestEveryBenchmarkIsListed(t *testing.T) {
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {
@@ -58,6 +65,11 @@ func TestBenchmarksRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			if missing := lab.Missing(); name == "outage" && missing != "" {
 				t.Skip("NOT TESTED: no lab can be made here: " + missing)
+			}
+			for _, program := range needs[name] {
+				if _, err := exec.LookPath(program); err != nil {
+					t.Skip("NOT TESTED: ", err)
+				}
 			}
 			program := filepath.Join(t.TempDir(), name)
 			if err := stage.Build(t.Context(), program, "ha/lab/bench/"+name); err != nil {
