@@ -13,6 +13,9 @@ type ClientSession struct {
 	Isolation string
 	// Aliases maps the second name of a system variable to its first.
 	Aliases map[string]string
+	// Switches holds the boolean variables that the trackers may report under the name autocommit. Each has an expression
+	// for its value in a new session.
+	Switches map[string]string
 	// ListUserVariables selects the names of the session's user variables. It is empty if only an administrator can.
 	ListUserVariables string
 	// KeepsWarnings is true if warnings remain until a statement uses a table, and not just until the next statement.

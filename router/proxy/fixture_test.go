@@ -34,7 +34,7 @@ func TestOnServers(t *testing.T) {
 		name string
 		run  func(*testing.T, pair)
 	}{
-		{"State", testState}, {"PreparedStatements", testPreparedStatements}, {"RandomSessions", testRandomSessions},
+		{"State", testState}, {"Switches", testSwitches}, {"PreparedStatements", testPreparedStatements}, {"RandomSessions", testRandomSessions},
 		{"Packets", testPackets}, {"Kill", testKill}, {"Logins", testLogins}, {"Switchover", testSwitchover},
 		{"Limits", testLimits}, {"ReadPort", testReadPort},
 		{"Crash", testCrash}, // kills a server

@@ -30,65 +30,67 @@ type stateCase struct {
 }
 
 var stateCases = map[string]stateCase{
-	"inherited defaults":     {setup: "SELECT 1"},
-	"ordinary work":          {setup: "BEGIN|INSERT INTO t (v) VALUES (LOWER('x@y'))|SELECT COUNT(*) FROM t|COMMIT|SELECT v FROM name|!SELECT nothing"},
-	"schema":                 {setup: "USE b"},
-	"schema, not ASCII":      {setup: "USE `ä`"},
-	"variables":              {setup: "SET sql_mode = CONCAT(@@sql_mode, ',ANSI_QUOTES'), long_query_time = 1.5|SET lc_time_names = 'de_DE', foreign_key_checks = 0"},
-	"empty variable":         {setup: "SET sql_mode = ''"},
-	"select limit":           {setup: "SET sql_select_limit = 0"},
-	"isolation":              {setup: "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY"},
-	"no autocommit":          {setup: "SET autocommit = 0|SELECT v FROM name|COMMIT"},
-	"names":                  {setup: "SET NAMES latin1"},
-	"names with a warning":   {setup: "SET NAMES utf8|SELECT v FROM name", read: "SHOW WARNINGS"},
-	"names and collation":    {setup: "SET NAMES utf8mb4 COLLATE 'utf8mb4_bin'"},
-	"collation, then names":  {setup: "SET collation_connection = latin1_bin|SET NAMES latin1"},
-	"names, then collation":  {setup: "SET NAMES latin1, collation_connection = ascii_bin"},
-	"both in one statement":  {setup: "SET collation_connection = ascii_bin, NAMES latin1"},
-	"character set":          {setup: "USE b|SET CHARACTER SET ascii", crash: state.NotClean},
-	"unconverted results":    {setup: "SET character_set_results = NULL"},
-	"trackers of a driver":   {setup: "SET time_zone = '+01:00', session_track_system_variables = CONCAT('time_zone', ',autocommit'), @@session_track_schema = 0|USE b|SET sql_mode = ''"},
-	"role":                   {setup: "SET ROLE reader|USE c", read: "SELECT v FROM name", crash: state.NotClean},
-	"numbers":                {setup: "SET @a = -1, @b = 18446744073709551615, @c = 1.50, @d = 0.1e0 + 0.2e0, @e = CAST(7 AS DECIMAL), @f = -0e0", read: "SELECT @a, @b, @c, @d, @e, @a/3, @c/7, @d/3, @e/3, @f", crash: state.NotClean},
-	"strings":                {setup: "SET @a = _latin1 X'e4' COLLATE latin1_bin, @`b``` = X'00ff', @c = '', @d = NULL", read: "SELECT HEX(@a), COLLATION(@a), HEX(@`b```), CHARSET(@`b```), @c, @d", crash: state.NotClean},
-	"untracked variables":    {setup: "SELECT @a := 1|SELECT 2 INTO @b|SET @c = 3, time_zone = '+02:00'", read: "SELECT @a, @b, @c", crash: state.NotClean},
-	"huge variable":          {setup: "SET @a = REPEAT('x', 2000000)", always: state.UserVariables, crash: state.NotClean},
-	"insert ID":              {setup: "DO LAST_INSERT_ID(41)|REPLACE INTO t VALUES (-5, '')", read: "SELECT LAST_INSERT_ID()", crash: state.ValueLost},
-	"insert ID replaced":     {setup: "INSERT INTO t (v) VALUES ('')", read: "DO LAST_INSERT_ID(1000000)|SELECT LAST_INSERT_ID()"},
-	"warnings":               {setup: "SELECT 1 + 'x'", read: "SHOW WARNINGS", always: state.ValueLost},
-	"found rows":             {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "SELECT FOUND_ROWS()", always: state.ValueLost},
-	"row count":              {setup: "INSERT INTO t (v) VALUES ('')", read: "SELECT ROW_COUNT()", always: state.ValueLost},
-	"counts replaced":        {setup: "SELECT 1 + 'x'", read: "SELECT v FROM name|SELECT FOUND_ROWS(), ROW_COUNT()|SHOW WARNINGS"},
-	"transaction":            {setup: "BEGIN", always: state.OpenTransaction},
-	"failed first statement": {setup: "SET autocommit = 0|!INSERT INTO t VALUES ('x', 1/0)", always: state.OpenTransaction},
-	"next transaction":       {setup: "SET TRANSACTION READ ONLY", always: state.OpenTransaction},
-	"last transaction":       {setup: "SET TRANSACTION READ ONLY|BEGIN|COMMIT"},
-	"table lock":             {setup: "LOCK TABLES b.name READ", always: state.TableLock},
-	"table unlocked":         {setup: "LOCK TABLES b.name READ|UNLOCK TABLES"},
-	"named lock":             {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)", always: state.NamedLock},
-	"named lock released":    {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)|DO RELEASE_LOCK(HEX(CONNECTION_ID()))", crash: state.NotClean},
-	"other lock released":    {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)|DO RELEASE_LOCK('other')", always: state.NamedLock, crash: state.NotClean},
-	"temporary table":        {setup: "CREATE TEMPORARY TABLE x (v INT)|DROP TABLE IF EXISTS b.x", always: state.TemporaryTable},
-	"temporary table gone":   {setup: "CREATE TEMPORARY TABLE x (v INT)|DROP TABLE a.x", crash: state.NotClean},
-	"temporary table moved":  {setup: "CREATE TEMPORARY TABLE x (v INT)|ALTER TABLE x RENAME y|DROP TABLE IF EXISTS x", always: state.TemporaryTable},
-	"PREPARE":                {setup: "PREPARE s FROM 'SELECT 1'", always: state.SQLPrepare},
-	"DEALLOCATE":             {setup: "PREPARE s FROM 'SELECT 1'|DEALLOCATE PREPARE S", crash: state.NotClean},
-	"handler":                {setup: "HANDLER name OPEN", always: state.ServerBound},
-	"timestamp":              {setup: "SET timestamp = 1000", always: state.ServerBound},
-	"next insert ID":         {setup: "SET insert_id = 1000", always: state.ServerBound},
-	"procedure":              {setup: "CALL two()|CALL zone()|CALL variable()", read: "SELECT @hidden", crash: state.NotClean},
-	"procedure fails":        {setup: "!CALL zone_then_fail()", crash: state.NotClean},
-	"procedure begins":       {setup: "!CALL begin_then_fail()", always: state.OpenTransaction, crash: state.NotClean},
-	"procedure's table":      {setup: "CALL temp()", always: state.TemporaryTable, crash: state.NotClean},
-	"procedure's PREPARE":    {setup: "CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
-	"procedure untracks":     {setup: "CALL untrack()", always: state.Untracked, crash: state.NotClean},
-	"failed DEALLOCATE":      {setup: "!DEALLOCATE PREPARE s|CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
-	"procedure's found rows": {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "CALL two()", always: state.ValueLost},
-	"trigger's insert ID":    {setup: "INSERT INTO t (v) VALUES ('')", read: "INSERT INTO audited VALUES (3)|SELECT @parent > 0"},
-	"trigger, then error":    {setup: "!INSERT INTO audited VALUES (4), ((SELECT 1 UNION SELECT 2))|SET lc_time_names = 'de_DE'", read: "SELECT @audited", crash: state.NotClean},
-	"function's lock":        {setup: "SELECT take()", always: state.NamedLock, crash: state.NotClean},
-	"view's lock":            {setup: "SELECT @unset, v FROM taking", always: state.NamedLock, crash: state.NotClean},
-	"trigger's variable":     {setup: "INSERT INTO audited VALUES (3)", read: "SELECT @audited", crash: state.NotClean},
+	"inherited defaults":      {setup: "SELECT 1"},
+	"ordinary work":           {setup: "BEGIN|INSERT INTO t (v) VALUES (LOWER('x@y'))|SELECT COUNT(*) FROM t|COMMIT|SELECT v FROM name|!SELECT nothing"},
+	"schema":                  {setup: "USE b"},
+	"schema, not ASCII":       {setup: "USE `ä`"},
+	"variables":               {setup: "SET sql_mode = CONCAT(@@sql_mode, ',ANSI_QUOTES'), long_query_time = 1.5|SET lc_time_names = 'de_DE', foreign_key_checks = 0"},
+	"switch, then autocommit": {setup: "SET unique_checks = OFF, sql_safe_updates = 1|SET autocommit = 0", read: "SELECT @@unique_checks, @@sql_safe_updates|SET autocommit = 1"},
+	"computed switch":         {setup: "SET @off = 0|SET foreign_key_checks = @off, sql_notes = 1 - 1", read: "SELECT @@sql_notes", crash: state.NotClean},
+	"empty variable":          {setup: "SET sql_mode = ''"},
+	"select limit":            {setup: "SET sql_select_limit = 0"},
+	"isolation":               {setup: "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY"},
+	"no autocommit":           {setup: "SET autocommit = 0|SELECT v FROM name|COMMIT"},
+	"names":                   {setup: "SET NAMES latin1"},
+	"names with a warning":    {setup: "SET NAMES utf8|SELECT v FROM name", read: "SHOW WARNINGS"},
+	"names and collation":     {setup: "SET NAMES utf8mb4 COLLATE 'utf8mb4_bin'"},
+	"collation, then names":   {setup: "SET collation_connection = latin1_bin|SET NAMES latin1"},
+	"names, then collation":   {setup: "SET NAMES latin1, collation_connection = ascii_bin"},
+	"both in one statement":   {setup: "SET collation_connection = ascii_bin, NAMES latin1"},
+	"character set":           {setup: "USE b|SET CHARACTER SET ascii", crash: state.NotClean},
+	"unconverted results":     {setup: "SET character_set_results = NULL"},
+	"trackers of a driver":    {setup: "SET time_zone = '+01:00', session_track_system_variables = CONCAT('time_zone', ',autocommit'), @@session_track_schema = 0|USE b|SET sql_mode = ''"},
+	"role":                    {setup: "SET ROLE reader|USE c", read: "SELECT v FROM name", crash: state.NotClean},
+	"numbers":                 {setup: "SET @a = -1, @b = 18446744073709551615, @c = 1.50, @d = 0.1e0 + 0.2e0, @e = CAST(7 AS DECIMAL), @f = -0e0", read: "SELECT @a, @b, @c, @d, @e, @a/3, @c/7, @d/3, @e/3, @f", crash: state.NotClean},
+	"strings":                 {setup: "SET @a = _latin1 X'e4' COLLATE latin1_bin, @`b``` = X'00ff', @c = '', @d = NULL", read: "SELECT HEX(@a), COLLATION(@a), HEX(@`b```), CHARSET(@`b```), @c, @d", crash: state.NotClean},
+	"untracked variables":     {setup: "SELECT @a := 1|SELECT 2 INTO @b|SET @c = 3, time_zone = '+02:00'", read: "SELECT @a, @b, @c", crash: state.NotClean},
+	"huge variable":           {setup: "SET @a = REPEAT('x', 2000000)", always: state.UserVariables, crash: state.NotClean},
+	"insert ID":               {setup: "DO LAST_INSERT_ID(41)|REPLACE INTO t VALUES (-5, '')", read: "SELECT LAST_INSERT_ID()", crash: state.ValueLost},
+	"insert ID replaced":      {setup: "INSERT INTO t (v) VALUES ('')", read: "DO LAST_INSERT_ID(1000000)|SELECT LAST_INSERT_ID()"},
+	"warnings":                {setup: "SELECT 1 + 'x'", read: "SHOW WARNINGS", always: state.ValueLost},
+	"found rows":              {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "SELECT FOUND_ROWS()", always: state.ValueLost},
+	"row count":               {setup: "INSERT INTO t (v) VALUES ('')", read: "SELECT ROW_COUNT()", always: state.ValueLost},
+	"counts replaced":         {setup: "SELECT 1 + 'x'", read: "SELECT v FROM name|SELECT FOUND_ROWS(), ROW_COUNT()|SHOW WARNINGS"},
+	"transaction":             {setup: "BEGIN", always: state.OpenTransaction},
+	"failed first statement":  {setup: "SET autocommit = 0|!INSERT INTO t VALUES ('x', 1/0)", always: state.OpenTransaction},
+	"next transaction":        {setup: "SET TRANSACTION READ ONLY", always: state.OpenTransaction},
+	"last transaction":        {setup: "SET TRANSACTION READ ONLY|BEGIN|COMMIT"},
+	"table lock":              {setup: "LOCK TABLES b.name READ", always: state.TableLock},
+	"table unlocked":          {setup: "LOCK TABLES b.name READ|UNLOCK TABLES"},
+	"named lock":              {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)", always: state.NamedLock},
+	"named lock released":     {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)|DO RELEASE_LOCK(HEX(CONNECTION_ID()))", crash: state.NotClean},
+	"other lock released":     {setup: "DO GET_LOCK(HEX(CONNECTION_ID()), 0)|DO RELEASE_LOCK('other')", always: state.NamedLock, crash: state.NotClean},
+	"temporary table":         {setup: "CREATE TEMPORARY TABLE x (v INT)|DROP TABLE IF EXISTS b.x", always: state.TemporaryTable},
+	"temporary table gone":    {setup: "CREATE TEMPORARY TABLE x (v INT)|DROP TABLE a.x", crash: state.NotClean},
+	"temporary table moved":   {setup: "CREATE TEMPORARY TABLE x (v INT)|ALTER TABLE x RENAME y|DROP TABLE IF EXISTS x", always: state.TemporaryTable},
+	"PREPARE":                 {setup: "PREPARE s FROM 'SELECT 1'", always: state.SQLPrepare},
+	"DEALLOCATE":              {setup: "PREPARE s FROM 'SELECT 1'|DEALLOCATE PREPARE S", crash: state.NotClean},
+	"handler":                 {setup: "HANDLER name OPEN", always: state.ServerBound},
+	"timestamp":               {setup: "SET timestamp = 1000", always: state.ServerBound},
+	"next insert ID":          {setup: "SET insert_id = 1000", always: state.ServerBound},
+	"procedure":               {setup: "CALL two()|CALL zone()|CALL variable()", read: "SELECT @hidden", crash: state.NotClean},
+	"procedure fails":         {setup: "!CALL zone_then_fail()", crash: state.NotClean},
+	"procedure begins":        {setup: "!CALL begin_then_fail()", always: state.OpenTransaction, crash: state.NotClean},
+	"procedure's table":       {setup: "CALL temp()", always: state.TemporaryTable, crash: state.NotClean},
+	"procedure's PREPARE":     {setup: "CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
+	"procedure untracks":      {setup: "CALL untrack()", always: state.Untracked, crash: state.NotClean},
+	"failed DEALLOCATE":       {setup: "!DEALLOCATE PREPARE s|CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
+	"procedure's found rows":  {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "CALL two()", always: state.ValueLost},
+	"trigger's insert ID":     {setup: "INSERT INTO t (v) VALUES ('')", read: "INSERT INTO audited VALUES (3)|SELECT @parent > 0"},
+	"trigger, then error":     {setup: "!INSERT INTO audited VALUES (4), ((SELECT 1 UNION SELECT 2))|SET lc_time_names = 'de_DE'", read: "SELECT @audited", crash: state.NotClean},
+	"function's lock":         {setup: "SELECT take()", always: state.NamedLock, crash: state.NotClean},
+	"view's lock":             {setup: "SELECT @unset, v FROM taking", always: state.NamedLock, crash: state.NotClean},
+	"trigger's variable":      {setup: "INSERT INTO audited VALUES (3)", read: "SELECT @audited", crash: state.NotClean},
 }
 
 func runAll(c *client.Conn, commands string) (out string) {
@@ -115,6 +117,37 @@ func testState(t *testing.T, servers pair) {
 	for name, protocol := range map[string]client.Option{"old protocol": oldProtocol, "new protocol": newProtocol} {
 		t.Run(name+", switchover", func(t *testing.T) { moveAllCases(t, servers, protocol, false) })
 		t.Run(name+", failover", func(t *testing.T) { moveAllCases(t, servers, protocol, true) })
+	}
+}
+
+// Every boolean variable of the server survives two moves, unless the session is closed.
+func testSwitches(t *testing.T, servers pair) {
+	r := startRouter(t, servers)
+	conns, want := map[string]*client.Conn{}, map[string]string{}
+	read := func(name string) string { return "SELECT @@SESSION." + name + ", @@autocommit" }
+	for line := range strings.Lines(servers[0].Rows("SHOW SESSION VARIABLES WHERE Value IN ('ON', 'OFF')")) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		set := "SET SESSION " + name + " = " + map[string]string{"ON": "OFF", "OFF": "ON"}[value]
+		direct := connect(t, servers.address(0), newProtocol)
+		if !strings.HasPrefix(run(direct, set), "ERROR") && !strings.HasPrefix(name, "session_track_") {
+			want[name], conns[name] = run(direct, read(name)), connect(t, r.write, newProtocol)
+			run(conns[name], set)
+		}
+		direct.Close()
+	}
+	for range 2 {
+		r.HoldWithoutInspection()
+		r.failOver(t)
+		for name, c := range conns {
+			if got := run(c, read(name)); c.Ping() != nil {
+				delete(conns, name)
+			} else {
+				equal(t, name, got, want[name])
+			}
+		}
+	}
+	if conns["foreign_key_checks"] == nil || len(conns) < len(want)*3/4 {
+		t.Errorf("only %d of %d sessions were moved", len(conns), len(want))
 	}
 }
 

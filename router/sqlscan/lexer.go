@@ -13,6 +13,8 @@ type Mode struct {
 	DoubleByte bool
 	// Sequences is true if the server has sequences and their functions.
 	Sequences bool
+	// Switches has an entry for each boolean variable whose assignments [Scan] must list.
+	Switches map[string]string
 }
 
 type tokenKind byte

@@ -60,6 +60,9 @@ type Object struct {
 	Schema, Name string
 }
 
+// Switch is an assignment to a session variable in [Mode.Switches]. Value is ON or OFF, or "" if it is not a constant.
+type Switch struct{ Name, Value string }
+
 // Effects describes the text of one command.
 type Effects struct {
 	Flags
@@ -68,6 +71,7 @@ type Effects struct {
 	Creates, Drops []Object
 	// Collation is the collation that SET NAMES asks for.
 	Collation string
+	Switches  []Switch
 	// Trackers are the assignments that change the session trackers.
 	Trackers []Span
 	// Kill is the connection ID in a KILL statement, and KillAt is its position.
@@ -210,6 +214,7 @@ func (s *scanner) assignment(l *lexer, global *bool) bool {
 	if name.is("NAMES", "character_set_connection", "collation_connection") {
 		s.Collation = ""
 	}
+	value := *l
 	t := l.next()
 	for depth := 0; !t.is(";", "") && (depth > 0 || !t.is(",")); t = l.next() {
 		switch span.End = t.End; {
@@ -222,6 +227,11 @@ func (s *scanner) assignment(l *lexer, global *bool) bool {
 		}
 	}
 	name.kind = word
+	if session && len(s.mode.Switches) > 0 {
+		if lower := strings.ToLower(string(name.text)); s.mode.Switches[lower] != "" {
+			s.Switches = append(s.Switches, Switch{lower, booleanValue(value)})
+		}
+	}
 	unusual := name.is("session_track_state_change", "session_track_transaction_info")
 	if session && (unusual || name.is("session_track_system_variables", "session_track_schema")) {
 		s.flagIf(unusual, WantsAllReports)
@@ -232,6 +242,21 @@ func (s *scanner) assignment(l *lexer, global *bool) bool {
 		}
 	}
 	return t.is(",")
+}
+
+// booleanValue returns ON or OFF if the rest of an assignment is such a constant, and "" otherwise.
+func booleanValue(l lexer) string {
+	if !l.accept("=") {
+		return ""
+	}
+	switch value := l.next(); {
+	case !l.next().is(",", ";", ""):
+	case value.is("1", "ON", "TRUE"):
+		return "ON"
+	case value.is("0", "OFF", "FALSE"):
+		return "OFF"
+	}
+	return ""
 }
 
 func (s *scanner) create(l *lexer) {

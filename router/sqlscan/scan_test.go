@@ -2,6 +2,7 @@ package sqlscan
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -60,7 +61,7 @@ func FuzzScan(f *testing.F) {
 		f.Add([]byte(sql), false)
 	}
 	f.Fuzz(func(t *testing.T, sql []byte, other bool) {
-		e, last := Scan(sql, Mode{other, other, other, other}), 0
+		e, last := Scan(sql, Mode{NoBackslashEscapes: other, ANSIQuotes: other, DoubleByte: other, Sequences: other}), 0
 		if e.Kill != 0 {
 			e.Trackers = append(e.Trackers, e.KillAt)
 		}
@@ -71,4 +72,19 @@ func FuzzScan(f *testing.F) {
 			last = at.End
 		}
 	})
+}
+
+func TestSwitches(t *testing.T) {
+	mode := Mode{Switches: map[string]string{"unique_checks": "1", "sql_notes": "1"}}
+	for sql, want := range map[string][]Switch{
+		"SET unique_checks = 0, x = 1, @@SESSION.SQL_NOTES = on;": {{"unique_checks", "OFF"}, {"sql_notes", "ON"}},
+		"SET `unique_checks` = TRUE":                              {{"unique_checks", "ON"}},
+		"SET unique_checks = 1 - 1, sql_notes = DEFAULT":          {{"unique_checks", ""}, {"sql_notes", ""}},
+		"SET GLOBAL unique_checks = 0, @sql_notes = 0":            nil,
+		"UPDATE t SET unique_checks = 0":                          nil,
+	} {
+		if got := Scan([]byte(sql), mode).Switches; !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", sql, got, want)
+		}
+	}
 }

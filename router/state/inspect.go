@@ -48,6 +48,11 @@ func (s *Session) inspect(server *protocol.Conn, survey *Survey) (err error) {
 	if err := s.readSettings(server); err != nil {
 		return err
 	}
+	if s.unclean {
+		if err := s.readSwitches(server); err != nil {
+			return err
+		}
+	}
 	if !s.NeedsSurvey() && s.Unfinished() == "" {
 		if survey, err = s.surveySelf(server); err != nil {
 			return err

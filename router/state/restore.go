@@ -37,8 +37,15 @@ func (s *Session) assignments() string {
 			b.WriteString(",@@SESSION." + name + "=@@SESSION." + name)
 		}
 	}
+	// autocommit comes first, because the trackers may report all switches under the name of the first one.
+	first := s.variables.get("autocommit")
+	if first.name != "" {
+		b.WriteString("," + first.assignment())
+	}
 	for _, v := range s.variables.list {
-		b.WriteString("," + v.assignment())
+		if v != first {
+			b.WriteString("," + v.assignment())
+		}
 	}
 	return b.String()
 }
@@ -96,6 +103,9 @@ func (s *Session) compare(restored *Session) error {
 		return fmt.Errorf("%w: the schema or the transaction differs", NotRestored)
 	}
 	for _, want := range s.variables.list {
+		if s.dialect.Switches[want.name] != "" { // it may not be reported, and cannot be adjusted
+			continue
+		}
 		got := restored.variables.get(want.name, counterpart(want.name))
 		// A collation has several names, and is never adjusted.
 		if got.name == "" || got.value != want.value && !isCollation(got.name) {

@@ -108,7 +108,7 @@ func (s *Session) Status() uint16 {
 // Scan describes a statement as this session would run it.
 func (s *Session) Scan(sql []byte) sqlscan.Effects {
 	mode := s.variables.mode
-	mode.Sequences = s.dialect.Sequences
+	mode.Sequences, mode.Switches = s.dialect.Sequences, s.dialect.Switches
 	return sqlscan.Scan(sql, mode)
 }
 
@@ -170,6 +170,7 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) {
 	case e.Has(sqlscan.ChangesTrackers) || len(e.Trackers) > 0:
 		s.Pin(Untracked)
 	}
+	s.recordSwitches(e, r)
 	s.recordObjects(e, r.Err == nil)
 	s.leftovers.record(e, r, s.dialect.KeepsWarnings)
 }
