@@ -33,7 +33,7 @@ var briefly = map[string][]string{
 	"router":     {"-rounds 1 -sessions 50 -moves 1"},
 	"size":       {"-clients 50 -tables 50"},
 	"switchover": {"-rounds 2 -bare 1 -writers 8"},
-	"writes":     {"-rounds 1 -for 200ms"},
+	"writes":     {"-rounds 1 -for 1s"},
 }
 
 // needs lists the programs that make deps-benchmarks installs only for root.

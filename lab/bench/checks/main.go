@@ -92,7 +92,7 @@ func run(ctx context.Context) error {
 	ratio := (took[2] - took[0]) / took[1]
 	fmt.Printf("the agent uses %.2f times the CPU of the baseline\n", ratio)
 	if ratio > maxRatio {
-		return fmt.Errorf("over %.1f times", maxRatio)
+		return stage.Missed("the agent uses more than %.1f times the CPU of the baseline", maxRatio)
 	}
 	return nil
 }
@@ -125,20 +125,18 @@ func listening(ctx context.Context, st *stage.Stage) (primary, addr string, err 
 	if _, err := st.Start(ctx, primary); err != nil {
 		return "", "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	for {
-		if c, err := open(ctx, addr); err == nil {
-			code, err := c.check()
-			c.Close()
-			if err == nil && code == "200" {
-				return primary, addr, nil
-			}
+	return primary, addr, stage.Await(ctx, 30*time.Second, func(ctx context.Context) error {
+		c, err := open(ctx, addr)
+		if err != nil {
+			return err
 		}
-		if err := wait.For(ctx, 100*time.Millisecond); err != nil {
-			return "", "", fmt.Errorf("%s does not report that it is the primary: %w", addr, err)
+		defer c.Close()
+		code, err := c.check()
+		if err == nil && code != "200" {
+			err = fmt.Errorf("%s does not report that it is the primary: status %s", addr, code)
 		}
-	}
+		return err
+	})
 }
 
 // measure returns a process's CPU usage, the checks sent and the rows written.
@@ -164,7 +162,7 @@ func measure(ctx context.Context, pid int, period time.Duration, l *load.Load, a
 }
 
 // ask sends rate checks per second until ctx is done. A late or non-200 response is an error.
-func ask(ctx context.Context, addr string, rate int, anew bool) (int64, error) {
+func ask(ctx context.Context, addr string, rate int, reconnect bool) (int64, error) {
 	var group errgroup.Group
 	var n atomic.Int64
 	for range clients {
@@ -180,7 +178,7 @@ func ask(ctx context.Context, addr string, rate int, anew bool) (int64, error) {
 				if early := time.Until(due); early > time.Millisecond && wait.For(ctx, early) != nil {
 					return nil
 				}
-				if anew && sent > 0 {
+				if reconnect && sent > 0 {
 					c.Close()
 					if c, err = open(context.WithoutCancel(ctx), addr); err != nil {
 						return err

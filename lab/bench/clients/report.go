@@ -51,7 +51,7 @@ func report(cs clients, name string, events []event) error {
 	return errors.Join(errs...)
 }
 
-// checkRows compares the primary's rows with what the clients were told.
+// checkRows compares the primary's rows with the answers that the clients got.
 func checkRows(ctx context.Context, st *stage.Stage, cs clients) error {
 	stored := map[int64]int{}
 	err := st.OnPrimary(ctx, func(ctx context.Context, db *sql.DB) error {

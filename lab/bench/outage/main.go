@@ -211,8 +211,8 @@ func rested(ctx context.Context, l *lab.Lab, w *load.Load, primary string) error
 		if st, err := l.Status(ctx); err != nil || st.Primary != primary {
 			from = time.Now()
 		}
-		if reign := time.Since(from); reign <= rest {
-			return fmt.Errorf("%s has been the primary for %s only", primary, reign)
+		if stable := time.Since(from); stable <= rest {
+			return fmt.Errorf("%s has been the primary for %s only", primary, stable)
 		}
 		return allWrite(l, w, from)
 	})

@@ -64,12 +64,12 @@ func (c *Cluster) start(ctx context.Context, base, zkServer string) error {
 	if err := c.Servers[0].Exec(ctx, "CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
 		return err
 	}
-	keeper, err := c.startZooKeeper(ctx, base, zkServer)
+	zooKeeper, err := c.startZooKeeper(ctx, base, zkServer)
 	if err != nil {
 		return err
 	}
 	for _, s := range c.Servers {
-		if err := c.configure(s, keeper); err != nil {
+		if err := c.configure(s, zooKeeper); err != nil {
 			return err
 		}
 	}
