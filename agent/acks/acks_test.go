@@ -234,6 +234,9 @@ func TestLostLog(t *testing.T) {
 	polltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
 	r.stop()
 	must(t, r.b.Replica.SetReplicaAck(ctx, false))
+	// While mysqld receives, the agent refills its log within two polls, and may then be sealed.
+	_, err := r.b.Replica.SealReplica(ctx)
+	must(t, err)
 	files, err := filepath.Glob(filepath.Join(r.cfg.Log.Dir, "binlog.*"))
 	must(t, err)
 	for _, name := range files {
