@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// attached returns the ackers that are connected to the primary, or were until less than acks_short ago.
+// attached returns the ackers that acknowledge, or did until less than acks_short ago.
 func (d *facts) attached() []Acker {
 	var out []Acker
 	for _, a := range d.s.Ackers {
@@ -17,32 +17,30 @@ func (d *facts) attached() []Acker {
 	return out
 }
 
-// IsAttached reports whether the latest reports show an acker alive and attached to the primary. The primary
-// keeps listing a replica whose host has died. So while commits are waiting, an acker does not count if its
-// agent has stopped reporting, or if it receives nothing (its disk is full, or the network is down).
-func IsAttached(s *State, v *View, a Acker) bool {
+// Acknowledges reports whether a member acknowledges commits now: it is in the ack set, the primary lists it as a
+// semi-sync replica, and its own report agrees. The primary keeps listing a replica whose host has died. So while
+// commits are waiting, a member does not count if its agent has stopped reporting, or if it receives nothing (its disk
+// is full, or the network is down).
+func Acknowledges(s *State, v *View, id NodeID) bool {
+	a, acker := s.Acker(id)
 	p := v.Node(s.Primary).Report
-	if p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
+	if !acker || p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
 		return false
 	}
-	n, short := v.Node(a.Node), p.WaitingFor >= s.Policy.AcksShort
+	n, short := v.Node(id), p.WaitingFor >= s.Policy.AcksShort
 	if n.Live(s) {
 		r := n.Report.Replica
 		// If mysqld is hung, the report contains an outdated replication status.
-		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.SourceUUID == s.PrimaryUUID &&
+		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.Ack && r.SourceUUID == s.PrimaryUUID &&
 			(!short || r.Silence < s.Policy.DeadAfter)
 	}
 	return !short
 }
 
-// acknowledging returns the attached ackers, without those whose mysqld has just stopped and new ones that have not
-// turned semi-sync on yet. Use it instead of attached before taking an acker away from the primary: during a removal or
-// a switchover, new ackers are not ordered to turn semi-sync on, so they cannot fill in.
+// acknowledging returns the ackers that acknowledge now. Use it instead of attached before taking an acker away from
+// the primary: during a removal or a switchover, new ackers are not ordered to turn semi-sync on, so they cannot fill in.
 func (d *facts) acknowledging() []Acker {
-	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
-		n := d.v.Node(a.Node)
-		return d.fresh(n) && (n.Report.Mysqld != MysqldRunning || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
-	})
+	return slices.DeleteFunc(slices.Clone(d.s.Ackers), func(a Acker) bool { return !Acknowledges(d.s, d.v, a.Node) })
 }
 
 // healthyAckers returns the attached ackers, except those that will have to leave the ack set for a rebuild.

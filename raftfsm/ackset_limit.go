@@ -34,17 +34,6 @@ func Spare(s *State, v *View, id NodeID) bool {
 	return s.NoPlaceFor(id) && Fitness(s, v, id, UseAck).Code == ""
 }
 
-// ReadySpares counts the spares that replicate from the primary, and so can replace an acker that has to leave.
-func ReadySpares(s *State, v *View) (n int) {
-	d := newJudge(s, v)
-	for _, m := range s.LogMembers() {
-		if node := v.Node(m.ID); d.running(node) && Spare(s, v, m.ID) && d.replicatesFromPrimary(node) {
-			n++
-		}
-	}
-	return n
-}
-
 // drawback ranks the members that compete for a place in a limited ack set. Lower is better.
 type drawback int
 

@@ -20,7 +20,7 @@ func (d ackPlanner) wantedWaitCount(p *NodeView) int {
 func (d ackPlanner) raiseK() bool {
 	attached := 0
 	for _, a := range d.s.Ackers {
-		if IsAttached(d.s, d.v, a) && d.v.Node(a.Node).Detached == 0 && d.isReceiving(a.Node) {
+		if Acknowledges(d.s, d.v, a.Node) && d.v.Node(a.Node).Detached == 0 && d.isReceiving(a.Node) {
 			attached++
 		}
 	}

@@ -61,7 +61,7 @@ func (d ackPlanner) zoneDisplaces(p *NodeView, id NodeID) bool {
 	local, remote := d.usableAckers(p, id)
 	return len(local) >= d.s.KPolicy()-1 && slices.ContainsFunc(remote, func(a Acker) bool {
 		n := d.v.Node(a.Node)
-		return d.running(n) && IsAttached(d.s, d.v, a) && d.isReceiving(a.Node)
+		return d.running(n) && Acknowledges(d.s, d.v, a.Node) && d.isReceiving(a.Node)
 	})
 }
 

@@ -48,7 +48,7 @@ func (p *decisionLoop) obey() {
 		if acks := s.IsAcker(n.ID); n.ID != s.Primary && n.Age == 0 {
 			n.Report.SuperReadOnly = true
 			n.Report.Replica = &ReplicaReport{SourceHost: string(s.Primary), SourceUUID: s.PrimaryUUID, IORunning: true, IOWanted: true, SQLRunning: true, Ack: acks, AckWanted: acks}
-			if acks {
+			if acks && n.Detached == 0 {
 				primary.Attached = append(primary.Attached, n.Report.ServerUUID)
 			}
 		}

@@ -2,8 +2,6 @@ package raftfsm
 
 import (
 	"slices"
-
-	"ha/internal/coded"
 )
 
 // A node under maintenance belongs to the operator: until the maintenance ends, its mysqld is not started,
@@ -49,30 +47,6 @@ func (s mutation) setMaintenance(c Command) string {
 	}
 	s.updateMember(c.Node, func(m *Member) { m.Maintenance, m.MaintainedUntil = c.Why, c.Until })
 	return ""
-}
-
-// RefuseMaintenance returns why a node cannot be put under maintenance, or the zero Refusal.
-func RefuseMaintenance(s *State, m Member) Refusal {
-	others := 0
-	for _, o := range s.DataMembers() {
-		if o.ID != m.ID && !o.Maintained() && !o.Leaving {
-			others++
-		}
-	}
-	switch {
-	case m.Witness:
-		return Refusal{Code: coded.CodeNoData, Text: m.Name + " is a witness and has no mysqld"}
-	case others == 0:
-		return Refusal{Code: coded.CodeNeeded, Text: m.Name + " is the last node with a mysqld that is not under maintenance"}
-	case m.ID == s.Primary:
-		return Refusal{Code: coded.CodeIsPrimary, Text: m.Name + " is the primary"}
-	case s.Rebuilding(m.ID) || s.RebuildRequested(m.ID):
-		return Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
-	case s.Policy.Availability == Strict && s.KPolicy() > 0 && acksWith(s, func(o Member) bool { return o.Maintained() || o.ID == m.ID }) == 0:
-		return Refusal{Code: coded.CodeNeeded, Text: "no replica would acknowledge commits without " + m.Name +
-			", and availability is strict; to accept that, run `ha config set availability=available`"}
-	}
-	return Refusal{}
 }
 
 // AsyncForMaintenance reports whether the policy asks for no acknowledgement only because of maintenance.

@@ -52,14 +52,15 @@ func TestMaintainedAckerCounts(t *testing.T) {
 }
 
 func TestStrictPolicyKeepsItsLastAcker(t *testing.T) {
-	s := mariaCluster(t, "   ").m.State
+	p := mariaCluster(t, "   ")
+	p.converge()
+	s := p.m.State
 	s.Policy.Availability = Strict
-	b, _ := s.Member("b")
-	if no := RefuseMaintenance(&s, b); no.Code != "" {
+	if no := CanDoWithout(&s, &p.v, "b", ForMaintenance); no.Code != "" {
 		t.Errorf("with another replica: %s", no.Text)
 	}
 	s.updateMember("c", func(m *Member) { m.Follower = true })
-	if no := RefuseMaintenance(&s, b); no.Code != coded.CodeNeeded {
+	if no := CanDoWithout(&s, &p.v, "b", ForMaintenance); no.Code != coded.CodeNeeded || no.WaitFor != "" {
 		t.Errorf("with only a follower: %+v", no)
 	}
 }

@@ -184,7 +184,7 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 	obs.Alive(obs.self)
 	obs.history.setPrimary(s.Primary, s.PrimaryUUID)
 	obs.deadAfter = s.Policy.DeadAfter
-	v := View{Self: obs.self, Leading: obs.clock, PhaseAge: obs.clock - obs.phaseSince, RequestAge: obs.clock - obs.requestSince}
+	v := View{Self: obs.self, Servers: servers, Leading: obs.clock, PhaseAge: obs.clock - obs.phaseSince, RequestAge: obs.clock - obs.requestSince}
 	v.Nodes = make([]NodeView, 0, len(s.Members))
 	for _, m := range s.Members {
 		if n := obs.node(m.ID); n.failed != m.RebuildsFailed {
@@ -201,7 +201,7 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 		if !reported || !slices.Contains(obs.ackers, a) {
 			n.attachedAt = obs.clock // the primary has not reported yet, or the acker has just entered
 		}
-		if IsAttached(s, &v, a) {
+		if Acknowledges(s, &v, a.Node) {
 			n.attachedAt = obs.clock
 		}
 		v.Node(a.Node).Detached = obs.clock - n.attachedAt

@@ -18,7 +18,7 @@ func observedState() State {
 
 func replicaReport(id NodeID, seq uint64) *Report {
 	return &Report{Node: id, Run: "r", Seq: seq, Mysqld: MysqldRunning, ServerUUID: "u" + string(id),
-		Replica: &ReplicaReport{IORunning: true, SQLRunning: true, SourceUUID: "ua"}}
+		Replica: &ReplicaReport{IORunning: true, SQLRunning: true, Ack: true, SourceUUID: "ua"}}
 }
 
 // A coordinator that was paused must not mistake its own pause for the silence of other nodes.
@@ -231,7 +231,7 @@ func TestAckerThatHearsNothingIsNotAttached(t *testing.T) {
 		b.Reported(r)
 		b.Reported(&Report{Node: "a", Run: "r", Seq: 1, Mysqld: MysqldRunning, ServerUUID: "ua", Attached: []string{"ub"}, Waiting: 1, WaitingFor: c.waiting})
 		v := b.View(&s, nil)
-		if got := IsAttached(&s, &v, s.Ackers[0]); got != c.want {
+		if got := Acknowledges(&s, &v, s.Ackers[0].Node); got != c.want {
 			t.Errorf("commits wait for %s, the acker received nothing for %s: attached %v", c.waiting, c.silence, got)
 		}
 	}

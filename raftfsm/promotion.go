@@ -97,7 +97,7 @@ func (d *decider) chainSuffices() bool {
 	}
 	unsealed := 0
 	for _, a := range d.s.Ackers {
-		if o := d.v.Node(a.Node).lastOrder(OpSeal); IsAttached(d.s, d.v, a) && (o == nil || o.Order.Token.Epoch+1 < d.s.Epoch) {
+		if o := d.v.Node(a.Node).lastOrder(OpSeal); Acknowledges(d.s, d.v, a.Node) && (o == nil || o.Order.Token.Epoch+1 < d.s.Epoch) {
 			unsealed++
 		}
 	}

@@ -129,8 +129,9 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):
 		return refuse(coded.CodeDonorBusy, "is the source of a running rebuild or backup: wait until that has finished")
-	case d.s.IsAcker(req.Recipient) && d.attachedExcept(m.ID)+ReadySpares(d.s, d.v) < d.s.K:
-		return refuse(coded.CodeNeeded, "is needed: without it, too few replicas would acknowledge commits")
+	}
+	if refusal := CanDoWithout(d.s, d.v, m.ID, ForRebuild); refusal.Code != "" {
+		return refusal
 	}
 	if refusal := checkDatadir(m, n.Report, req.Engine); refusal.Code != "" {
 		return refusal

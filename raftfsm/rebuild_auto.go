@@ -2,7 +2,6 @@ package raftfsm
 
 import (
 	"fmt"
-	"slices"
 
 	"ha/internal/coded"
 )
@@ -142,8 +141,7 @@ func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	if id == s.Primary || m.Witness || !d.running(p) {
 		return "", false
 	}
-	detached := func(a Acker) bool { return !slices.Contains(p.Report.Attached, a.ServerUUID) }
-	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(slices.DeleteFunc(slices.Clone(s.Ackers), detached)) < s.K {
+	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(d.acknowledging()) < s.K {
 		return "commits wait for an acknowledgement", true
 	}
 	if s.Rebuilding(id) || !s.Outdated(id) || v.Node(id).Report == nil {

@@ -46,6 +46,8 @@ type Refusal struct {
 	Text string `json:"text"`
 	// Predicate is Text without the member's name at its start, such as "is a witness". It comes from [Fitness].
 	Predicate string `json:"-"`
+	// WaitFor names a member that is about to acknowledge commits, which ends the refusal. It comes from [CanDoWithout].
+	WaitFor string `json:"-"`
 }
 
 func (s mutation) setRequest(index uint64, c Command) string {

@@ -51,6 +51,9 @@ func twoAckers(t *testing.T, ordered bool) (State, View) {
 	replica.Ack, replica.AckWanted = ordered, ordered
 	c.Node, c.ServerUUID, c.Replica = "c", uuidC, &replica
 	v.Nodes[2] = NodeView{ID: "c", Report: &c}
+	if a := v.Nodes[0].Report; ordered {
+		a.Attached = append(a.Attached, uuidC)
+	}
 	return s, v
 }
 

@@ -15,7 +15,8 @@ type View struct {
 	PhaseAge time.Duration
 	// RequestAge is the time since this coordinator first saw the pending switchover or failover request.
 	RequestAge time.Duration
-	Nodes      []NodeView // sorted by ID
+	Nodes      []NodeView   // sorted by ID
+	Servers    []RaftServer // the Raft configuration
 	// Routers is how far the routers are with the pending switchover.
 	Routers RouterProgress
 	// Subject is the member that the last [Decision] was about. It is used only to show the status.
@@ -49,6 +50,8 @@ type NodeView struct {
 	RunFor time.Duration
 	// CheckpointAge is how long ago a checkpoint of the node was committed.
 	CheckpointAge time.Duration
+	// StopAnnounced is true if the node's agent has told other agents that it is about to stop its mysqld.
+	StopAnnounced bool
 	// Voter is true if the node is a Raft voter.
 	Voter bool
 	// Orders holds, for each kind of order (Op), the latest one that this coordinator sent to the node.

@@ -46,7 +46,7 @@ func (v view) next(elapsed time.Duration) step {
 		return stepStop
 	case s.Phase != raftfsm.PhaseSettled, s.Request != nil:
 		return stepWait
-	case s.Primary != v.self && !v.Stopping[s.Primary] && v.MayStop(v.self).Warning != "":
+	case s.Primary != v.self && !v.Stopping[s.Primary] && v.MayStop(v.self).Code != "":
 		return stepWait
 	}
 	return stepStop

@@ -11,7 +11,7 @@ import (
 // Maintain starts or ends maintenance of a node, during which an operator controls its mysqld.
 func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.Begun, error) {
 	var b api.Begun
-	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, error) {
+	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, error) {
 		b = api.Begun{Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		m, err := FindNode(s, in.Node)
 		if err != nil {
@@ -25,7 +25,8 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 			}
 			return &cmd, nil
 		}
-		if no := raftfsm.RefuseMaintenance(s, m); no.Code != "" {
+		// A maintenance that has to wait is recorded, and begins when the node has left the ack set.
+		if no := raftfsm.CanDoWithout(s, v, m.ID, raftfsm.ForMaintenance); no.Code != "" && no.WaitFor == "" {
 			if no.Code == coded.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke {
 				return nil, beingReplaced(m)
 			}

@@ -90,7 +90,7 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	case coded.CodeCannotClose:
 		return v.Leading <= s.Policy.DeadAfter
 	case coded.CodeNeeded:
-		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace || expectsAcker(s, v)
+		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace || no.WaitFor != ""
 	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // these are normal right after a promotion
 		coded.CodeSilent: // the former primary answers no poll while its applier starts
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace
@@ -98,16 +98,6 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 		return s.Phase == raftfsm.PhasePromote
 	}
 	return false
-}
-
-// expectsAcker reports whether a member is fit to acknowledge commits but does not do so yet.
-func expectsAcker(s *raftfsm.State, v *raftfsm.View) bool {
-	return slices.ContainsFunc(s.LogMembers(), func(m raftfsm.Member) bool {
-		if a, ok := s.Acker(m.ID); ok && raftfsm.IsAttached(s, v, a) {
-			return false
-		}
-		return !s.NoPlaceFor(m.ID) && raftfsm.Fitness(s, v, m.ID, raftfsm.UseAck).Code == ""
-	})
 }
 
 // refusalError is the reason why a request is refused. [Coordinator.record] retries the request if it is temporary.

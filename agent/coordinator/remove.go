@@ -2,9 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -38,7 +36,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 			b.Index, b.Text = s.LastEvent(), m.Name+" is already being removed"
 			return nil, nil
 		}
-		if err := c.checkRemovable(s, v, m, silent && !in.Gone); err != nil {
+		if err := checkRemovable(s, v, m, silent && !in.Gone); err != nil {
 			return nil, err
 		}
 		b.Warnings = status.RemovalWarnings(s, v, m)
@@ -58,55 +56,20 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 }
 
 // checkRemovable returns an error if the node cannot be removed.
-func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) error {
-	needed := func(format string, args ...any) error {
-		return refusalError{Code: coded.CodeNeeded, Text: fmt.Sprintf(format, args...)}
-	}
-	switch {
-	case len(s.DataMembers()) == 1 && !m.Witness:
-		return needed("%s is the last node with a mysqld", m.Name)
-	case m.ID == s.Primary && s.Phase == raftfsm.PhaseRevoke:
+func checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) error {
+	switch no := raftfsm.CanDoWithout(s, v, m.ID, raftfsm.ForRemoval); {
+	case no.Code == coded.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke:
 		return beingReplaced(m)
-	case m.ID == s.Primary:
-		return coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
+	case no.Code == coded.CodeIsPrimary:
+		return coded.Refused(coded.CodeIsPrimary, "%s", no.Text).
 			WithHint("make another node the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
 		return refusalError{Code: coded.CodeSilent, Text: m.Name + " has not reported to the coordinator yet"}
 	case silent && m.HoldsLog():
 		return coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
 			WithHint("start the node's agent and try again; if its host is permanently gone: ha remove %s --gone", m.Name)
-	}
-	// Raft can remove a member only if a majority of the remaining voters is reachable.
-	var voters, up []string
-	for _, r := range c.Servers() {
-		if _, member := s.Member(r.ID); !member {
-			return refusalError{Code: coded.CodeInProgress, Text: "another node is being removed from the Raft group"}
-		}
-		if !r.Voter || r.ID == m.ID {
-			continue
-		}
-		voters = append(voters, s.Name(r.ID))
-		if n := v.Node(r.ID); r.ID == c.Self || n.Live(s) {
-			up = append(up, s.Name(r.ID))
-		}
-	}
-	if 2*len(up) <= len(voters) {
-		slices.Sort(voters)
-		return needed("without %s only %d of the remaining %d voting agents (%s) would answer: the cluster would lose its quorum; start the unreachable agents, or remove them first",
-			m.Name, len(up), len(voters), strings.Join(voters, ", "))
-	}
-	after := s.Clone()
-	for i := range after.Members {
-		after.Members[i].Leaving = after.Members[i].Leaving || after.Members[i].ID == m.ID
-	}
-	attached := 0
-	for _, a := range s.Ackers {
-		if a.Node != m.ID && raftfsm.IsAttached(s, v, a) {
-			attached++
-		}
-	}
-	if s.IsAcker(m.ID) && attached+raftfsm.ReadySpares(s, v) < min(s.K, after.KPolicy()) {
-		return needed("commits need acknowledgements from %s: no other replica can acknowledge now", m.Name)
+	case no.Code != "":
+		return refusalError(no)
 	}
 	return nil
 }

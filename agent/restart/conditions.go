@@ -1,15 +1,13 @@
-// Package restart stops, starts and restarts this node's mysqld. It decides when mysqld can be stopped without leaving
-// too few replicas to acknowledge commits, and when a restarted node is fully back in service. It serves `ha mysqld`
+// Package restart stops, starts and restarts this node's mysqld. It waits until raftfsm finds that the cluster can do
+// without the node, and decides when a restarted node is fully back in service. It serves `ha mysqld`
 // (start at service.go) and the step-down before a host shuts down (stepdown.go).
 //
 // Package rolling restarts all servers in turn. Restarts after a crash are in agent/node/supervisor.
 package restart
 
 import (
-	"fmt"
 	"slices"
 
-	"ha/internal/coded"
 	"ha/raftfsm"
 )
 
@@ -25,7 +23,7 @@ type Cluster struct {
 func (c Cluster) view() *raftfsm.View {
 	var v raftfsm.View
 	for _, m := range c.State.Members {
-		v.Nodes = append(v.Nodes, raftfsm.NodeView{ID: m.ID, Report: c.Reports[m.ID]})
+		v.Nodes = append(v.Nodes, raftfsm.NodeView{ID: m.ID, Report: c.Reports[m.ID], StopAnnounced: c.Stopping[m.ID]})
 	}
 	return &v
 }
@@ -33,11 +31,6 @@ func (c Cluster) view() *raftfsm.View {
 // Fitness applies [raftfsm.Fitness] to the reports.
 func (c Cluster) Fitness(id raftfsm.NodeID, use raftfsm.Use) raftfsm.Refusal {
 	return raftfsm.Fitness(&c.State, c.view(), id, use)
-}
-
-// spare reports whether a member replicates, and would enter the ack set if an acker stopped.
-func (c Cluster) spare(id raftfsm.NodeID) bool {
-	return c.replicates(id) && raftfsm.Spare(&c.State, c.view(), id)
 }
 
 // primary returns the primary's report if it accepts writes, or nil.
@@ -48,16 +41,8 @@ func (c Cluster) primary() *raftfsm.Report {
 	return nil
 }
 
-// acknowledges reports whether a member currently acknowledges commits. The primary's report must show it as
-// connected, and the member's own report, if there is one, must agree.
 func (c Cluster) acknowledges(id raftfsm.NodeID) bool {
-	a, acker := c.State.Acker(id)
-	p, own := c.primary(), c.Reports[id]
-	if !acker || p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
-		return false
-	}
-	m, _ := c.State.Member(id)
-	return own == nil || m.Witness || own.Mysqld == raftfsm.MysqldRunning && own.Replica != nil && own.Replica.IORunning && own.Replica.Ack
+	return c.primary() != nil && raftfsm.Acknowledges(&c.State, c.view(), id)
 }
 
 func (c Cluster) ackers() (n int) {
@@ -74,66 +59,9 @@ func (c Cluster) replicates(id raftfsm.NodeID) bool {
 	return r != nil && r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
 }
 
-// returning reports whether a member that is not acknowledging commits is expected to resume without an operator's help.
-func (c Cluster) returning(id raftfsm.NodeID) bool {
-	r := c.Reports[id]
-	if r == nil || raftfsm.HasProblem(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
-		return false
-	}
-	no := c.Fitness(id, raftfsm.UseAck)
-	return no.Code == "" || no.Code == coded.CodeSilent && r.Mysqld != raftfsm.MysqldHung
-}
-
-// Verdict reports whether a mysqld can be stopped now. The zero value means that it can.
-type Verdict struct {
-	// WaitFor names a member that should resume acknowledging commits before this mysqld is stopped.
-	WaitFor string
-	// Warning is set if stopping mysqld now would leave too few replicas to acknowledge commits.
-	Warning string
-}
-
-// MayStop decides whether a member's mysqld can be stopped now. For the primary, it assumes that one of the
-// acknowledging replicas takes over first.
-func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
-	s := &c.State
-	wanted, primary := s.KPolicy(), id == s.Primary
-	// A member of the ack set is needed even if it has not connected to the primary yet, as after a switchover.
-	acker := s.IsAcker(id) || c.spare(id)
-	if own := c.Reports[id]; c.primary() == nil || wanted == 0 || !primary && (!acker || own != nil && own.Mysqld != raftfsm.MysqldRunning) {
-		return Verdict{}
-	}
-	var v Verdict
-	left := 0
-	for _, m := range s.Members {
-		switch {
-		case m.ID == id:
-		case c.Stopping[m.ID]: // ignore the member's report, because a mysqld that is shutting down may appear hung
-			v.WaitFor = m.Name
-			if m.ID == s.Primary {
-				left-- // one acknowledging replica will become the primary
-			}
-		case c.Reports[m.ID] == nil && c.acknowledges(m.ID): // the primary goes on listing a host that is lost
-			v.WaitFor = m.Name
-		case c.Protects(m.ID):
-			left++
-		case c.returning(m.ID):
-			v.WaitFor = m.Name
-		}
-	}
-	if primary {
-		left--
-	}
-	switch {
-	case left >= wanted:
-		return Verdict{}
-	case s.Policy.Availability == raftfsm.Strict:
-		v.Warning = fmt.Sprintf("too few replicas acknowledge commits while %s is down: writes wait until it is back", s.Name(id))
-	case left <= 0:
-		v.Warning = fmt.Sprintf("no replica acknowledges commits while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", s.Name(id))
-	default:
-		v.Warning = fmt.Sprintf("only %d of the %d required replicas acknowledge commits while %s is down", left, wanted, s.Name(id))
-	}
-	return v
+// MayStop asks [raftfsm.CanDoWithout] whether a member's mysqld can be stopped now.
+func (c Cluster) MayStop(id raftfsm.NodeID) raftfsm.Refusal {
+	return raftfsm.CanDoWithout(&c.State, c.view(), id, raftfsm.ForStop)
 }
 
 // Duties records the tasks that a member had before a restart, such as replicating and acknowledging commits.
@@ -195,7 +123,7 @@ func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
 		return ""
 	}
 	d := Duties{id: id, serves: true, k: c.State.KPolicy()}
-	if d.k > 0 && c.returning(id) {
+	if d.k > 0 && raftfsm.Returning(&c.State, c.view(), id) {
 		d.ackers = len(c.State.Members)
 	}
 	return c.Missing(d)

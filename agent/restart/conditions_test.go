@@ -19,7 +19,7 @@ func healthy(ids ...raftfsm.NodeID) Cluster {
 		r := &raftfsm.Report{Node: id, Mysqld: raftfsm.MysqldRunning, ServerUUID: uuid, SuperReadOnly: i > 0}
 		c.Reports[id] = r
 		if i > 0 {
-			r.Replica = &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Ack: true}
+			r.Replica = &raftfsm.ReplicaReport{SourceUUID: string(ids[0]), IORunning: true, SQLRunning: true, Ack: true}
 			c.State.Ackers = append(c.State.Ackers, raftfsm.Acker{Node: id, ServerUUID: uuid})
 			c.Reports[ids[0]].Attached = append(c.Reports[ids[0]].Attached, uuid)
 		}
@@ -64,7 +64,7 @@ func TestMayStop(t *testing.T) {
 	} {
 		c := healthy("a", "b", "c")
 		tt.change(&c)
-		if v := c.MayStop(tt.stop); v.WaitFor != tt.waitFor || (v.Warning != "") != tt.warns {
+		if v := c.MayStop(tt.stop); v.WaitFor != tt.waitFor || (v.Code != "") != tt.warns {
 			t.Errorf("%s: got %+v", tt.name, v)
 		}
 	}

@@ -52,7 +52,7 @@ func (c Cluster) Obstacle(id raftfsm.NodeID) string {
 		return m.Name + " is being backed up"
 	case c.State.Intent != nil:
 		return "the ack set is being changed"
-	case c.MayStop(id).Warning != "":
+	case c.MayStop(id).Code != "":
 		return "too few replicas would acknowledge commits without " + m.Name
 	}
 	return ""
@@ -84,7 +84,7 @@ func (c Cluster) NotBack(r api.Rolling) string {
 }
 
 // Protects reports whether a member acknowledges commits, or is a spare that would when it is needed.
-func (c Cluster) Protects(id raftfsm.NodeID) bool { return c.acknowledges(id) || c.spare(id) }
+func (c Cluster) Protects(id raftfsm.NodeID) bool { return raftfsm.Protects(&c.State, c.view(), id) }
 
 // OutOfService returns why a member is neither the primary nor a working replica, or "". With acknowledge, a replica
 // must also satisfy [Cluster.Protects].

@@ -4,7 +4,6 @@ package restart
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"ha/internal/wait"
@@ -29,16 +28,6 @@ func (svc *Service) BeginShutdown(ctx context.Context) (end func()) {
 	return end
 }
 
-// awaitsSpare reports whether commits would wait without a member, and another one is about to acknowledge them.
 func (c Cluster) awaitsSpare(id raftfsm.NodeID) bool {
-	s := &c.State
-	staying := 0
-	for _, a := range s.Ackers {
-		if a.Node != id && !c.Stopping[a.Node] && c.acknowledges(a.Node) {
-			staying++
-		}
-	}
-	return c.acknowledges(id) && staying < s.K && !c.Stopping[s.Primary] && slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool {
-		return !c.Stopping[m.ID] && !c.acknowledges(m.ID) && (c.spare(m.ID) || s.IsAcker(m.ID) && c.returning(m.ID))
-	})
+	return raftfsm.AwaitsSpare(&c.State, c.view(), id)
 }

@@ -91,11 +91,11 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 		v, late := c.MayStop(svc.ID), time.Now().After(end)
 		if v.WaitFor != "" {
 			awaited, awaitedAt = v.WaitFor, time.Now()
-		} else if unsure := v.Warning != "" || c.Reports[c.State.Primary] == nil; unsure && time.Since(awaitedAt) < ackerGrace {
+		} else if unsure := v.Code != "" || c.Reports[c.State.Primary] == nil; unsure && time.Since(awaitedAt) < ackerGrace {
 			v.WaitFor = awaited
 		}
 		if v.WaitFor == "" || late && do == api.MysqldStop {
-			svc.warn(v.Warning)
+			svc.warn(v.Text)
 			return c, nil
 		}
 		if late {

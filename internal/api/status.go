@@ -114,6 +114,8 @@ type NodeStatus struct {
 	Zone         string              `json:"zone,omitempty"`
 	// Spare is true for a healthy replica that does not acknowledge only because the ack set has no place for it.
 	Spare bool `json:"spare,omitempty"`
+	// Needed says what would happen to commits if the node were stopped now. It is empty if the cluster can do without it.
+	Needed string `json:"needed,omitempty"`
 	// DonorOf names the node that is being rebuilt from this one.
 	DonorOf string `json:"donor_of,omitempty"`
 	// RebuildPercent is the progress of this node's rebuild, if that is known.

@@ -169,10 +169,9 @@ func (b *statusBuilder) isServing() bool {
 	return seen.Age <= b.deadAfter && r.LeaseEpoch == s.Epoch
 }
 
-// attached reports whether the node is in the ack set and connected to the primary as an acker.
+// attached reports whether the node acknowledges the commits of a primary that reports.
 func (b *statusBuilder) attached(id raftfsm.NodeID) bool {
-	a, ok := b.State.Acker(id)
-	return ok && b.report != nil && slices.Contains(b.report.Attached, a.ServerUUID)
+	return b.report != nil && raftfsm.Acknowledges(&b.State, b.View, id)
 }
 
 // mysqldSeenByOthers reports whether other nodes still see the member's mysqld: the primary sends to it, or a
@@ -233,6 +232,7 @@ func (b *statusBuilder) addNode(m raftfsm.Member) {
 	case b.up(m.ID):
 		n.Agent = "up"
 		n.Spare = b.external == nil && Replicates(seen.Report.Replica) && raftfsm.Spare(&b.State, b.View, m.ID)
+		n.Needed = raftfsm.CanDoWithout(&b.State, b.View, m.ID, raftfsm.ForStop).Text
 		b.fromReport(&n, m, seen.Report)
 	case seen.Report != nil && !m.Witness:
 		// The agent is unreachable. Show its last report, but show mysqld as running only if other nodes confirm that.

@@ -57,6 +57,7 @@ type Agent struct {
 	retained       []*oldData // older data, retained while the new data lack some of them
 	oldHasUnlogged bool       // the data being replaced may have rows without a GTID
 	held           bool
+	stopsUntil     int64  // until when the agent announces a stop of mysqld
 	unackedEpoch   uint64 // the epoch in which mysqld returned OK for unacknowledged commits
 	left           bool   // mysqld was shut down as a replica, and has not connected since
 }

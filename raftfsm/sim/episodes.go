@@ -89,6 +89,9 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	if profile == zoneLossProfile || profile == "" && seed%53 == 0 {
 		return zoneLoss(seed, flavor), zoneLossProfile
 	}
+	if profile == absenceProfile || profile == "" && seed%59 == 0 {
+		return absences(seed, flavor), absenceProfile
+	}
 	h := fnv.New64a()
 	h.Write([]byte(p.name))
 	g := &generator{rng: rand.New(rand.NewPCG(seed, h.Sum64())), s: &Schedule{Seed: seed, Flavor: flavor, Acks: -1}}

@@ -36,6 +36,10 @@ var mutants = []mutant{
 	{name: "zones ignored", profile: zoneLossProfile, changes: []change{{"zones.go", "!s.Policy.SpreadZones ||", "true ||"}}},
 	{name: "zones ignored in a promotion", profile: zoneLossProfile, changes: []change{
 		{"failover_ackers.go", "d.withinZoneLimit(c.m.ID, ackers, chained)", "ackers"}}},
+	// Whether the cluster can do without a member.
+	{name: "an announced stop is ignored", profile: absenceProfile, changes: []change{{"absence.go", "n.StopAnnounced || ", ""}}},
+	{name: "a returning member counts as an acker", profile: absenceProfile, changes: []change{
+		{"absence.go", "case Protects(d.s, d.v, m.ID):", "case Returning(d.s, d.v, m.ID):"}}},
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
 		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},

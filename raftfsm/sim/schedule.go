@@ -335,6 +335,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		})
 	case "shutdown": // the mysqld of NODE, cleanly
 		host(id(1), func() { w.stopMysqld(id(1)) })
+	case "absent": // NODE stop|maintenance|rebuild, if the cluster can do without it
+		host(id(1), func() { w.takeOut(id(1), arg(2)) })
 	case "start": // NODE's agent
 		host(id(1), func() { w.StartAgent(id(1)) })
 	case "freeze", "thaw": // mysqld|agent|host NODE

@@ -636,8 +636,8 @@ func (w *World) Leave(id raftfsm.NodeID) {
 // Maintain begins or ends the maintenance of a node, unless that is refused.
 func (w *World) Maintain(id raftfsm.NodeID, on bool) {
 	s := &w.machine.State
-	m, ok := s.Member(id)
-	if !ok || on && raftfsm.RefuseMaintenance(s, m).Code != "" {
+	_, ok := s.Member(id)
+	if no := w.canDoWithout(id, raftfsm.ForMaintenance); !ok || on && no.Code != "" && no.WaitFor == "" {
 		return
 	}
 	c := raftfsm.Command{Kind: raftfsm.CmdMaintain, On: s.Version, Node: id}

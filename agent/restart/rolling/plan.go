@@ -147,8 +147,8 @@ func checkNode(c restart.Cluster, m raftfsm.Member, starts map[raftfsm.NodeID]ap
 	switch v := c.MayStop(m.ID); {
 	case v.WaitFor != "":
 		return coded.Busy("%s does not acknowledge commits yet", v.WaitFor).WithHint("Try again when `ha status` shows no issue for it.")
-	case v.Warning != "":
-		return coded.Refused(coded.CodeRollingRefused, "%s", v.Warning).
+	case v.Code != "":
+		return coded.Refused(coded.CodeRollingRefused, "%s", v.Text).
 			WithHint("Add a replica or a witness that acknowledges. To accept the risk, run `ha mysqld restart NODE` for one node at a time.")
 	case m.ID == c.State.Primary:
 		return checkSuccessor(c, starts)
