@@ -80,6 +80,10 @@ soak: deps ## check that SOAK=1h of switchovers, backups and routed sessions lea
 stress: deps ## check that MINUTES=30 of overload cause no failover (root)
 	go test ./lab -count=1 -v -timeout 3h -run '^TestStress$$' -args -stress $(MINUTES)m
 
+STARVE ?= 10m
+starvation: deps ## starve all servers, and then all hosts, of CPU time for STARVE=10m each (root)
+	go test ./lab -count=1 -v -timeout 3h -run '^TestStarvation$$' -args -starve $(STARVE)
+
 packages-test: deps ## install, upgrade and remove the packages under load (root; downloads 150 MB)
 	@lab/packages/root.sh $(abspath $(HA_DEPS_DIR))/packages/root
 	go test ./lab/packages -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/packages/root

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -112,6 +113,11 @@ func (s *Process) Exited() <-chan struct{} {
 func (s *Process) CoreDumping() bool {
 	pid := s.PID()
 	return pid != 0 && process.CoreDumping(pid)
+}
+
+// Starved watches mysqld for d, and reports whether it was short of CPU time or memory.
+func (s *Process) Starved(ctx context.Context, d time.Duration) bool {
+	return process.Starved(ctx, s.PID(), d)
 }
 
 // Kill sends SIGKILL to mysqld, if it runs, and waits until it is gone. This is the only way to end a

@@ -71,8 +71,9 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 		return false
 	}
 	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
-	// there are too few. (An async primary can outrun its replicas' appliers forever.)
-	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.neededDespiteLag(p, m.ID) {
+	// there are too few. (An async primary can outrun its replicas' appliers forever.) The same goes for an
+	// overloaded host, which might soon have to leave again.
+	if (c.Lag > d.s.Policy.MaxAckerLag/2 || r.Overloaded()) && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.neededDespiteLag(p, m.ID) {
 		return false
 	}
 	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Beyond(r.Position()).Count() <= maxEntryBacklog

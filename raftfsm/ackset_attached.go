@@ -27,12 +27,12 @@ func Acknowledges(s *State, v *View, id NodeID) bool {
 	if !acker || p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
 		return false
 	}
-	n, short := v.Node(id), p.WaitingFor >= s.Policy.AcksShort
+	n, short := v.Node(id), v.paced(p.WaitingFor) >= s.Policy.AcksShort
 	if n.Live(s) {
 		r := n.Report.Replica
 		// If mysqld is hung, the report contains an outdated replication status.
 		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.Ack && r.SourceUUID == s.PrimaryUUID &&
-			(!short || r.Silence < s.Policy.DeadAfter)
+			(!short || v.paced(r.Silence) < s.Policy.DeadAfter)
 	}
 	return !short
 }
@@ -69,5 +69,5 @@ func (d *facts) countRemaining(ackers []Acker, leaves NodeID) int {
 // connected but receives nothing, and would block commits.
 func (d ackPlanner) isReceiving(id NodeID) bool {
 	n := d.v.Node(id)
-	return n.Report == nil || n.Report.Replica == nil || n.Report.Replica.Silence < d.s.Policy.DeadAfter
+	return n.Report == nil || n.Report.Replica == nil || d.v.paced(n.Report.Replica.Silence) < d.s.Policy.DeadAfter
 }

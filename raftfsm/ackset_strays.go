@@ -52,7 +52,7 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 			return
 		}
 	}
-	if o := p.lastOrder(OpBarrier); d.s.K == 0 || okAnswer(o) != nil && p.Seen < o.Seen {
+	if o := p.lastOrder(OpBarrier); d.s.K == 0 || okAnswer(o) != nil && (p.Seen < o.Seen || p.Report.Stale) {
 		return // the primary's report may still list replicas that have since been disconnected
 	}
 	strays := d.s.Strays(p.Report)
@@ -75,7 +75,7 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 // never certain for a hung mysqld, which may acknowledge when it resumes.
 func (d *facts) cannotAcknowledge(id NodeID) bool {
 	n := d.v.Node(id)
-	return d.fresh(n) && n.Report.Mysqld != MysqldHung && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
+	return d.fresh(n) && n.Report.Mysqld != MysqldHung && !n.Report.Stale && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
 }
 
 // mayAckWithoutMysqld reports whether a node's agent may be acknowledging commits while its mysqld is down,

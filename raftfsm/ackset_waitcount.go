@@ -20,7 +20,7 @@ func (d ackPlanner) wantedWaitCount(p *NodeView) int {
 func (d ackPlanner) raiseK() bool {
 	attached := 0
 	for _, a := range d.s.Ackers {
-		if Acknowledges(d.s, d.v, a.Node) && d.v.Node(a.Node).Detached == 0 && d.isReceiving(a.Node) {
+		if Acknowledges(d.s, d.v, a.Node) && d.v.Node(a.Node).Detached == 0 && d.isReceiving(a.Node) && !d.catchingUp(a.Node) {
 			attached++
 		}
 	}
@@ -33,6 +33,21 @@ func (d ackPlanner) raiseK() bool {
 	}
 	d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRaise, K: d.s.K + 1}})
 	return true
+}
+
+const (
+	// maxRaiseBacklog is how many transactions an acker may have yet to receive when commits begin to wait for it.
+	maxRaiseBacklog = 50
+	// catchUpTimeout is how long an acker gets to reach that. One that is slower than the primary never would.
+	catchUpTimeout = 30 * time.Second
+)
+
+// catchingUp reports whether commits should not wait for a new acker yet, because they would stop until it has
+// received its backlog. If they wait for no replica at all, that pause is the lesser harm.
+func (d ackPlanner) catchingUp(id NodeID) bool {
+	n := d.v.Node(id)
+	return d.s.K > 0 && n.Report != nil && n.AttachedFor < catchUpTimeout &&
+		d.v.Node(d.s.Primary).Report.Executed.Beyond(n.Report.Position()).Count() > maxRaiseBacklog
 }
 
 // lowerK decreases the number of required acknowledgements if too few ackers are available and the policy
@@ -59,6 +74,32 @@ func (d ackPlanner) lowerK() bool {
 	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,
 		Why: "only " + countText(have) + " of the ackers attached"})
 	return true
+}
+
+// awaitsConnection reports whether an acker is just starting to acknowledge, or a spare is connecting to a new primary.
+// With spares, commits often depend on a single such member, so it gets more time than acks_short. So do the
+// ackers after a switchover, which was planned and should not make commits asynchronous.
+func (d ackPlanner) awaitsConnection() bool {
+	limit := d.s.Policy.AckStalled / 2
+	planned := d.s.Phase == PhasePromote && DecodeCause(d.s.Cause, d.s.Why) == CauseSwitchover
+	if planned {
+		limit = d.s.Policy.AckStalled
+	}
+	if !planned && !KeepsSpares(d.s) || d.v.paced(d.v.Node(d.s.Primary).Report.WaitingFor) >= d.s.Policy.AckStalled*3/2 {
+		return false
+	}
+	return slices.ContainsFunc(d.s.Members, func(m Member) bool {
+		n := d.v.Node(m.ID)
+		o := n.lastOrder(OpFollow)
+		ordered := o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
+		if !d.s.IsAcker(m.ID) {
+			return ordered && d.v.PhaseAge < limit && Spare(d.s, d.v, m.ID)
+		}
+		if planned {
+			return d.fresh(n) && n.Report.Mysqld != MysqldDown && !d.hangs(n) && !Acknowledges(d.s, d.v, m.ID) && d.v.PhaseAge < limit
+		}
+		return d.running(n) && n.Detached < limit && (ordered || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
+	})
 }
 
 func (d ackPlanner) explainBlockedWrites(have, k int) {
@@ -125,7 +166,7 @@ func (d ackPlanner) recordActualK(p *NodeView) bool {
 		if o == nil || op == OpBarrier && okAnswer(o) == nil {
 			continue
 		}
-		if o.InFlight || o.Answer != nil && (p.Seen < o.Seen || o.Age < 2*retryStep) {
+		if o.InFlight || o.Answer != nil && !p.reportedSince(o) {
 			d.recheck(retryStep)
 			return false
 		}
@@ -144,7 +185,7 @@ const lostAckAfter = time.Second
 
 // repairLostAck makes an idle primary commit a row, whose acknowledgement releases an earlier waiting commit.
 func (d ackPlanner) repairLostAck(p *NodeView) {
-	if d.s.K > 0 && p.Report.Waiting > 0 && p.Report.WaitingFor >= lostAckAfter && len(d.attached()) >= d.s.K {
+	if d.s.K > 0 && p.Report.Waiting > 0 && d.v.paced(p.Report.WaitingFor) >= lostAckAfter && len(d.attached()) >= d.s.K {
 		d.explain("a commit on %s is waiting although enough ackers are attached", d.name(d.s.Primary))
 		d.ensure(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})
 	}

@@ -65,24 +65,6 @@ func (d ackPlanner) zoneDisplaces(p *NodeView, id NodeID) bool {
 	})
 }
 
-// awaitsConnection reports whether an acker is just starting to acknowledge, or a spare is connecting to a new primary.
-// With spares, commits often depend on a single such member, so it gets more time than acks_short.
-func (d ackPlanner) awaitsConnection() bool {
-	limit := d.s.Policy.AckStalled / 2
-	if !KeepsSpares(d.s) || d.v.Node(d.s.Primary).Report.WaitingFor >= d.s.Policy.AckStalled+limit {
-		return false
-	}
-	return slices.ContainsFunc(d.s.Members, func(m Member) bool {
-		n := d.v.Node(m.ID)
-		o := n.lastOrder(OpFollow)
-		ordered := o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
-		if !d.s.IsAcker(m.ID) {
-			return ordered && d.v.PhaseAge < limit && Spare(d.s, d.v, m.ID)
-		}
-		return d.running(n) && n.Detached < limit && (ordered || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
-	})
-}
-
 // mayChain reports whether a member may start to acknowledge to the next primary before its promotion. A local one may
 // have no place in that ack set.
 func mayChain(s *State, target, id NodeID) bool {

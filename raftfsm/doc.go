@@ -18,6 +18,7 @@
 //	report, order, view      what agents report, and what they are ordered to do
 //	observations*, facts*    what the coordinator derives from reports: liveness, lag and errant transactions
 //	fitness*                 whether a member's data are fit to acknowledge, be promoted, be copied or be archived
+//	overload                 how much more time slow hosts get
 //	absence                  whether the cluster can do without a member now
 //	failover*, promotion     detecting a failed primary, sealing, ranking candidates and opening the new primary,
 //	                         or else starting the failed one again

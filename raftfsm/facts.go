@@ -35,7 +35,7 @@ func (d *facts) running(n *NodeView) bool { return d.fresh(n) && n.Report.Mysqld
 
 // hangs reports whether a node's mysqld has been unresponsive for too long.
 func (d *facts) hangs(n *NodeView) bool {
-	return n.Report.Mysqld == MysqldHung && n.Report.HungFor >= d.s.Policy.HungAfter
+	return n.Report.Mysqld == MysqldHung && n.Report.HungFor >= d.hungAfter(n.ID)
 }
 
 // target returns the member that was requested as the next primary.

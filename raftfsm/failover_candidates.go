@@ -188,7 +188,7 @@ func (d failoverPlanner) beingReplaced(x sealed) bool {
 // diskUnhealthy reports whether x has had a disk problem for so long that it would cause a failover on a primary.
 func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
-	return found && problem.For >= d.s.Policy.HungAfter
+	return found && problem.For >= d.hungAfter(x.m.ID)
 }
 
 // promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be

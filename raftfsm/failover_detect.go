@@ -30,7 +30,7 @@ func (d failoverPlanner) detectFailure(p *NodeView) (why reason, dead bool) {
 			return mysqldDied(name, false, reportsUnacked(r)), true
 		case d.hangs(p):
 			return mysqldHangs(name, false), false
-		case r.Mysqld == MysqldRunning && r.SuperReadOnly && r.Token.Epoch == d.s.Epoch && d.v.PhaseAge > d.s.Policy.DeadAfter:
+		case r.Mysqld == MysqldRunning && r.SuperReadOnly && !r.Stale && r.Token.Epoch == d.s.Epoch && d.v.PhaseAge > d.s.Policy.DeadAfter:
 			return fenced(name), true
 		}
 		return d.diskFailure(r), false
@@ -67,7 +67,7 @@ func diskProblem(r *Report) (Problem, bool) {
 func (d failoverPlanner) diskFailure(r *Report) reason {
 	problem, found := diskProblem(r)
 	restartHelps := problem.Code == coded.CodeDiskWait
-	if !found || problem.For < d.s.Policy.HungAfter || !restartHelps && !d.closable() {
+	if !found || problem.For < d.hungAfter(d.s.Primary) || !restartHelps && !d.closable() {
 		return reason{}
 	}
 	if restartHelps || d.hasHealthySuccessor() {
@@ -145,7 +145,7 @@ func (d *facts) primarySilence() (shortest time.Duration, heard bool) {
 			shortest, heard = r.Silence, true
 		}
 	}
-	return shortest, heard
+	return d.v.paced(shortest), heard
 }
 
 // closable reports whether enough ackers are alive for a failover without the old primary's help.

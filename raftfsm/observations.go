@@ -10,10 +10,11 @@ import (
 // the orders sent to it with their answers. Its clock skips the coordinator's own pauses, so that they are
 // not mistaken for the silence of other nodes. It is not safe for concurrent use.
 type Observations struct {
-	self  NodeID
-	clock time.Duration // active time since this coordinator was elected
-	last  time.Duration // the time that was passed to the last Tick
-	seen  uint64        // counts reports and answers
+	self   NodeID
+	active time.Duration // real time since this coordinator was elected, without its pauses
+	clock  time.Duration // the same, slowed down during an overload
+	last   time.Duration // the time that was passed to the last Tick
+	seen   uint64        // counts reports and answers
 
 	nodes        map[NodeID]*observedNode
 	phase        phaseKey
@@ -23,6 +24,7 @@ type Observations struct {
 	ackers       []Acker       // the ack set when View was last called
 	history      executedHistory
 	deadAfter    time.Duration // Policy.DeadAfter when View was last called
+	slowdown     int           // commonSlowdown when View was last called
 }
 
 type phaseKey struct {
@@ -33,10 +35,12 @@ type phaseKey struct {
 type observedNode struct {
 	report      *Report
 	at          time.Duration // when the report came
+	clockBehind time.Duration // how far the clock was behind real time then
 	seen        uint64
 	applying    ApplyMeter
 	orders      map[Op]*sentOrder
 	attachedAt  time.Duration // when the node was last seen connected to the primary
+	detachedAt  time.Duration // when it was last seen disconnected
 	applyingAt  time.Duration // when the node's applier was last seen without an error
 	checkAt     time.Duration // when the node's checkpoint was last committed
 	checked     bool
@@ -73,7 +77,8 @@ func NewObservations(self NodeID, now time.Duration) *Observations {
 // Tick advances the clock. Call it before each of the other methods, and at least every 100 ms.
 func (obs *Observations) Tick(now time.Duration) {
 	if step := now - obs.last; step > 0 {
-		obs.clock += min(step, maxStep)
+		obs.active += min(step, stretch(maxStep, obs.slowdown))
+		obs.clock += min(shrink(step, obs.slowdown), maxStep)
 	}
 	obs.last = now
 }
@@ -107,7 +112,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	}
 	obs.recordPauses(n, before, r)
 	obs.seen++
-	n.report, n.at, n.seen = r, obs.clock, obs.seen
+	n.report, n.at, n.seen, n.clockBehind = r, obs.clock, obs.seen, obs.active-obs.clock
 	if r.Mysqld != MysqldRunning || r.Replica == nil || r.Replica.SQLError == "" {
 		n.applyingAt = obs.clock
 	}
@@ -124,7 +129,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 // Sent records an outgoing order. It carries over the failure count of the previous order with the same Op.
 func (obs *Observations) Sent(o Order) {
 	n := obs.node(o.To)
-	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + OrderTimeout(o.Op)}
+	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + shrink(obs.OrderTimeout(o), obs.slowdown)}
 	if old := n.orders[o.Op]; old != nil && old.order.Token.Epoch == o.Token.Epoch {
 		s.failed = old.failed
 	}
@@ -179,12 +184,12 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 		request = s.Request.Index
 	}
 	if request != obs.request {
-		obs.request, obs.requestSince = request, obs.clock
+		obs.request, obs.requestSince = request, obs.active
 	}
 	obs.Alive(obs.self)
 	obs.history.setPrimary(s.Primary, s.PrimaryUUID)
-	obs.deadAfter = s.Policy.DeadAfter
-	v := View{Self: obs.self, Servers: servers, Leading: obs.clock, PhaseAge: obs.clock - obs.phaseSince, RequestAge: obs.clock - obs.requestSince}
+	obs.deadAfter, obs.slowdown = s.Policy.DeadAfter, obs.commonSlowdown(s)
+	v := View{Self: obs.self, Servers: servers, Slowdown: obs.slowdown, Leading: obs.clock, PhaseAge: obs.clock - obs.phaseSince, RequestAge: obs.active - obs.requestSince}
 	v.Nodes = make([]NodeView, 0, len(s.Members))
 	for _, m := range s.Members {
 		if n := obs.node(m.ID); n.failed != m.RebuildsFailed {
@@ -203,8 +208,11 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 		}
 		if Acknowledges(s, &v, a.Node) {
 			n.attachedAt = obs.clock
+		} else {
+			n.detachedAt = obs.clock
 		}
-		v.Node(a.Node).Detached = obs.clock - n.attachedAt
+		nv := v.Node(a.Node)
+		nv.Detached, nv.AttachedFor = obs.clock-n.attachedAt, obs.clock-n.detachedAt
 	}
 	obs.ackers = slices.Clone(s.Ackers)
 	return v
@@ -217,6 +225,7 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 		nv.Age, nv.ReportAge = obs.clock-n.lastSeen(), obs.clock-n.at
 		nv.ApplierErrorFor, nv.RunFor = n.at-n.applyingAt, obs.clock-n.runAt
 	}
+	nv.RealAge = nv.Age + obs.active - obs.clock - n.clockBehind
 	nv.Pause, nv.SourcePause = n.pauses.longest(obs.clock), n.source.longest(obs.clock)
 	nv.FailedAge, nv.FreeThen = obs.clock-n.failedAt, n.freeThen
 	if n.refusedAt > 0 {

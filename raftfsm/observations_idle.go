@@ -48,7 +48,7 @@ func (obs *Observations) IdleInterval(s *State, id NodeID) time.Duration {
 
 // ChangedSince reports whether a report differs from the last one, or describes a condition that changes with time.
 func (r *Report) ChangedSince(last *Report) bool {
-	if r.HungFor > 0 || r.Waiting > 0 || r.Rebuild.inProgress() || slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.For > 0 }) {
+	if r.HungFor > 0 || r.Slowdown > 0 || r.Stale || r.Waiting > 0 || r.Rebuild.inProgress() || slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.For > 0 }) {
 		return true
 	}
 	if c := r.Replica; c != nil && (!c.IORunning || !c.SQLRunning || c.Silence > maxSourceSilence || !r.Executed.Contains(r.Received)) {

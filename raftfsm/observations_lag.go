@@ -146,12 +146,12 @@ func (obs *Observations) measureLag(n *observedNode, r *Report) *Report {
 	}
 	if r.Node == obs.history.primary {
 		if r.ServerUUID == obs.history.uuid {
-			obs.history.add(obs.clock, r.Executed)
+			obs.history.add(obs.active, r.Executed)
 		}
 		n.applying = ApplyMeter{}
 		return r
 	}
-	n.applying.Update(obs.clock, r.Executed.Count(), r.Backlog(), r.Replica != nil && r.Replica.SQLRunning)
+	n.applying.Update(obs.active, r.Executed.Count(), r.Backlog(), r.Replica != nil && r.Replica.SQLRunning)
 	n.applying.Missing = 0
 	if last := len(obs.history.samples); last > 0 {
 		n.applying.Missing = obs.history.samples[last-1].set.Beyond(r.Executed).Count()
@@ -159,7 +159,7 @@ func (obs *Observations) measureLag(n *observedNode, r *Report) *Report {
 	if r.Replica == nil || len(obs.history.samples) == 0 {
 		return r
 	}
-	lag, known := obs.history.lag(obs.clock, r.Executed)
+	lag, known := obs.history.lag(obs.active, r.Executed)
 	if !known {
 		lag = max(lag, r.Replica.Lag)
 	}

@@ -68,7 +68,7 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 		case last.Answer != nil && last.Answer.OK && !again:
 			return last
 		case last.Answer != nil && last.Answer.OK:
-			if n.Seen < last.Seen || last.Age < 2*retryStep {
+			if !n.reportedSince(last) {
 				d.recheck(retryStep)
 				return last
 			}

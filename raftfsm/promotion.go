@@ -49,7 +49,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 	name := d.name(d.s.Primary)
 	o := p.lastOrder(OpPromote)
 	mine := o != nil && o.Order.Token.Epoch == d.s.Epoch
-	opened := mine && okAnswer(o) != nil && p.Seen > o.Seen && o.Age >= 2*retryStep
+	opened := mine && okAnswer(o) != nil && p.reportedSince(o)
 	switch {
 	case p.Age > d.s.Policy.DeadAfter && d.v.PhaseAge > d.s.Policy.DeadAfter:
 		return lostInPromotion(name)

@@ -42,7 +42,7 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 	switch {
 	case !found || !d.canServe(p, n, m, o):
 		return false
-	case n.Report.refusedBySource() || !c.IORunning && c.Silence > peerTimeoutFactor*d.s.Policy.DeadAfter:
+	case n.Report.refusedBySource() || !c.IORunning && d.v.paced(c.Silence) > peerTimeoutFactor*d.s.Policy.DeadAfter:
 		d.rebuilds.rebuildDiverged(m, "it needs transactions that the primary has purged, and "+o.Name+" cannot send them")
 		return true
 	}

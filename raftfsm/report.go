@@ -36,6 +36,10 @@ type Report struct {
 	StartError *StartError `json:"start_error,omitempty"`
 	// HungFor is how long mysqld has been unresponsive or starting.
 	HungFor time.Duration `json:"hung_for,omitempty"`
+	// Slowdown is how many times longer than usual the host has recently needed for simple work, or 0 if it is not slow.
+	Slowdown int `json:"slowdown,omitempty"`
+	// Stale is true if mysqld has answered no poll that began after the agent's last order ended.
+	Stale bool `json:"stale,omitempty"`
 	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
 
@@ -204,6 +208,8 @@ type Grant struct {
 	Reader time.Duration `json:"reader,omitempty"`
 	// IdleInterval is the interval until the next report if nothing changes, or 0 for the usual interval.
 	IdleInterval time.Duration `json:"rest,omitempty"`
+	// Slowdown is the factor by which the node should extend its timeouts at least. It does not apply to the leases.
+	Slowdown int `json:"slowdown,omitempty"`
 }
 
 // RecoveryPoint is the newest moment that could be restored from one place if all hosts were lost.

@@ -70,6 +70,7 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 	acknowledges := func(m Member) bool { return d.s.IsAcker(m.ID) || Spare(d.s, d.v, m.ID) }
 	return slices.MinFunc(fit, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
+			trueFirst(!d.v.Node(a.ID).Report.Overloaded(), !d.v.Node(b.ID).Report.Overloaded()),
 			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)),
 			cmp.Compare(d.s.Policy.PrimaryZones.Rank(a.Zone), d.s.Policy.PrimaryZones.Rank(b.Zone)), cmp.Compare(b.Priority, a.Priority),
 			trueFirst(d.keepsUp(a.ID), d.keepsUp(b.ID)), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
@@ -113,6 +114,11 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 		d.commit(Command{Kind: CmdRequest, Why: why})
 		return true
 	}
+	if id := d.overloaded(); id != "" {
+		d.explainFor(id, "is overloaded, so the switchover waits")
+		d.recheck(retryStep)
+		return true
+	}
 	await := p.Report.Executed
 	if last := d.v.Node(to.ID).currentOrder(OpReady, d.s); last != nil {
 		await = last.Order.Await // keep the order unchanged, so that the target does not chase a growing set
@@ -137,6 +143,13 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	return true
 }
 
+// overloaded returns the primary or the target if it is too slow for a switchover, or "". The primary's lease is not
+// renewed while it becomes read-only, and the target's first commits would wait for its ackers.
+func (d switchoverPlanner) overloaded() NodeID {
+	id, _ := find([]NodeID{d.s.Primary, d.target()}, func(id NodeID) bool { return d.v.Node(id).Report.Overloaded() })
+	return id
+}
+
 // abortReason returns why a switchover must be aborted before the epoch is closed, or "".
 func (d switchoverPlanner) abortReason(p *NodeView) string {
 	r := d.s.Request
@@ -156,6 +169,8 @@ func (d switchoverPlanner) abortReason(p *NodeView) string {
 		}
 	}
 	switch {
+	case d.timedOut(r) && d.overloaded() != "":
+		return "the host of " + d.name(d.overloaded()) + " is overloaded: reduce its load, or force the change with `ha failover`"
 	case d.timedOut(r) && !d.checkedFor(r) && okAnswer(d.v.Node(r.Target).currentOrder(OpReady, d.s)) != nil:
 		return "preparation did not finish within " + r.Timeout.String() + ": the tables of " + d.name(r.Target) + " could not be compared with the primary's"
 	case d.timedOut(r):

@@ -6,14 +6,16 @@ import (
 )
 
 // View is what a coordinator has observed of the nodes. Durations are measured on the coordinator's own clock, and
-// exclude any time in which its process was suspended.
+// exclude any time in which its process was suspended. That clock is slower than real time by the factor Slowdown.
 type View struct {
 	Self NodeID
+	// Slowdown is how many times longer than usual most hosts need, or 0 if they are not slow (overload.go).
+	Slowdown int
 	// Leading is how long this coordinator has been the Raft leader.
 	Leading time.Duration
 	// PhaseAge is the time since this coordinator first saw the epoch's current phase.
 	PhaseAge time.Duration
-	// RequestAge is the time since this coordinator first saw the pending switchover or failover request.
+	// RequestAge is the real time since this coordinator first saw the pending switchover or failover request.
 	RequestAge time.Duration
 	Nodes      []NodeView   // sorted by ID
 	Servers    []RaftServer // the Raft configuration
@@ -29,6 +31,7 @@ type NodeView struct {
 	Report    *Report       // the latest report; nil if this coordinator has received none
 	Age       time.Duration // the time since the node was last seen or, if it never was, since this coordinator's election
 	ReportAge time.Duration // the time since the latest report arrived
+	RealAge   time.Duration // Age in real time, for display
 	// Seen is the report's sequence number among all reports and answers received. Comparing two such numbers
 	// shows which message arrived later.
 	Seen uint64
@@ -38,6 +41,8 @@ type NodeView struct {
 	// Detached is how long the node has not been attached to the primary as an acker, or 0 while it is
 	// attached.
 	Detached time.Duration
+	// AttachedFor is how long the node has been acknowledging without a break.
+	AttachedFor time.Duration
 	// ApplierErrorFor is how long the node's applier has been stopped by an error.
 	ApplierErrorFor time.Duration
 	// FailedAge is how long this coordinator has known that the node's last rebuild failed. FreeThen is the
@@ -61,6 +66,11 @@ type NodeView struct {
 
 // Live reports whether the node has reported, and was last seen no longer than dead_after ago.
 func (n *NodeView) Live(s *State) bool { return n.Report != nil && n.Age <= s.Policy.DeadAfter }
+
+// reportedSince reports whether the node's latest report shows mysqld as it was after an answered order.
+func (n *NodeView) reportedSince(o *OrderView) bool {
+	return n.Seen >= o.Seen && o.Age >= 2*retryStep && (n.Report == nil || !n.Report.Stale)
+}
 
 // OrderView is an order and its outcome.
 type OrderView struct {

@@ -77,7 +77,7 @@ func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Stat
 		Reports: map[raftfsm.NodeID]status.Seen{}}
 	for _, n := range v.Nodes {
 		if n.Report != nil {
-			in.Reports[n.ID] = status.Seen{Report: n.Report, Age: n.Age, Applying: n.Applying}
+			in.Reports[n.ID] = status.Seen{Report: n.Report, Age: n.RealAge, Applying: n.Applying}
 		}
 	}
 	return cn.buildStatus(in)

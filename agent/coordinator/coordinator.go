@@ -361,6 +361,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		return
 	}
 	c.seen.Sent(o)
+	timeout := c.seen.OrderTimeout(o)
 	if o.Op == raftfsm.OpSeal && o.Gentle {
 		c.tracker.sealSent = c.Now()
 	}
@@ -368,7 +369,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	c.Log.Debug("sending an order", "op", o.Op, "to", o.To, "token", o.Token.String())
 	c.reached("sending " + string(o.Op))
 	c.orderWG.Go(func() {
-		octx, cancel := context.WithTimeout(ctx, raftfsm.OrderTimeout(o.Op))
+		octx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		began := c.Now()
 		a, err := c.Order(octx, o)
@@ -440,7 +441,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.mu.Lock()
 	c.tracker.reported(&s, r, c.Now())
 	if c.seen != nil {
-		g.IdleInterval = c.seen.IdleInterval(&s, r.Node)
+		g.IdleInterval, g.Slowdown = c.seen.IdleInterval(&s, r.Node), c.seen.Slowdown()
 	}
 	c.mu.Unlock()
 	if g.Lease == 0 {
@@ -467,9 +468,9 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.renewed = began
 	c.mu.Unlock()
 	s = c.FSM.State()
-	idle := g.IdleInterval
+	idle, slowdown := g.IdleInterval, g.Slowdown
 	g = raftfsm.GrantFor(&s, r.Node)
-	g.IdleInterval = idle
+	g.IdleInterval, g.Slowdown = idle, slowdown
 	return g, nil
 }
 

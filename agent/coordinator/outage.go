@@ -202,7 +202,7 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 		now := c.Now()
 		c.tracker.setPrimary(s.Primary, now)
 		if p := v.Node(s.Primary); p.Report != nil {
-			c.tracker.markAlive(now.Add(-p.Age)) // Age also counts Raft heartbeats, which are more frequent than reports
+			c.tracker.markAlive(now.Add(-p.RealAge)) // the age also counts Raft heartbeats, which are more frequent than reports
 		}
 		c.tracker.closing(&s, now)
 	case cmd.Kind == raftfsm.CmdSettle && c.Changed != nil:

@@ -128,6 +128,7 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	case run == nil:
 		return coded.Refused(coded.CodeBusy, "the agent is starting or stopping")
 	}
+	limit = e.slow.Stretch(limit)
 	if mayStart[o.Op] {
 		limit += e.cfg.StartTimeout
 	}

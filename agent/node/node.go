@@ -17,6 +17,7 @@ import (
 	"ha/agent/node/mysqld"
 	"ha/agent/node/observer"
 	"ha/agent/node/rebuild"
+	"ha/agent/node/slowdown"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -121,6 +122,7 @@ type parts struct {
 	md     *mysqld.Server
 	tokens *lease.Tokens
 	lease  *lease.Lease
+	slow   *slowdown.Meter
 
 	sup     *supervisor.Supervisor
 	fence   *fence.Fence
@@ -148,7 +150,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld},
+		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld, slow: slowdown.New(cfg.Clock)},
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
 			cfg.Log.Warn("renamed an existing file, because its name is needed to replace the data directory", "was", was, "is", is)
 		}},
@@ -192,7 +194,7 @@ func (n *Node) wire() {
 		Server: observer.Server{Process: md.Process, Connections: md.Connections, Options: md.Options, Monitor: md.Monitor,
 			Accounts: md.Accounts, Replica: md.Replica, Events: md.Events, Tables: md.Tables},
 		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
-		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
+		InMaintenance: n.inMaintenance, Slowdown: n.slow, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
 	}
 	if cfg.WitnessLog != nil {
@@ -278,7 +280,7 @@ func (n *Node) Report() raftfsm.Report { return n.obs.LastReport() }
 // newReport returns a report with everything that does not come from polling mysqld.
 func (n *Node) newReport() raftfsm.Report {
 	r := raftfsm.Report{Node: n.cfg.ID, Run: n.id, AgentVersion: n.cfg.Version, Mysqld: raftfsm.MysqldNone,
-		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report()}
+		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report(), Slowdown: n.slow.Own()}
 	if n.cfg.FillReport != nil {
 		n.cfg.FillReport(&r)
 	}

@@ -101,7 +101,7 @@ func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
 	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.PrimaryEpoch != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "this node is not the primary of epoch %d", o.Token.Epoch)
 	}
-	st, err := e.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	st, err := e.fence.StatusWithin(ctx, e.slow.Stretch(nodeutil.QueryTimeout))
 	if err != nil {
 		return err
 	}

@@ -129,7 +129,7 @@ func (e *executor) killBlockers(ctx context.Context, after time.Duration) (stop 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for pause := after; wait.Sleep(ctx, pause); pause = blockersEvery {
+		for pause := e.slow.Stretch(after); wait.Sleep(ctx, pause); pause = blockersEvery {
 			e.log.Warn("a change of primary is waiting for this replica: killing client sessions that may be blocking replication")
 			e.fence.DisconnectClients(ctx)
 		}
@@ -371,7 +371,7 @@ func (e *executor) checkAckerData(o raftfsm.Order) error {
 // stays down, because a later order must decide whether its unacknowledged commits are kept.
 func (e *executor) depose(ctx context.Context) error {
 	gen := e.fence.Armed()
-	if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
+	if err := e.fence.MakeReadOnly(ctx, e.slow.Stretch(readOnlyTimeout)); err != nil {
 		// Do not kill a server that merely refuses the agent's connection and is known to be read-only.
 		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
 			return err

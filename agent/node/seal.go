@@ -68,7 +68,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		}
 	}
 	if !o.Await.IsEmpty() {
-		limited, cancel := context.WithTimeout(ctx, awaitTimeout)
+		limited, cancel := context.WithTimeout(ctx, e.slow.Stretch(awaitTimeout))
 		_, err := e.md.Replica.WaitExecuted(limited, o.Await)
 		cancel()
 		if err != nil && ctx.Err() != nil {
@@ -97,7 +97,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 			return true, fmt.Errorf("mysqld does not answer: %w", err)
 		case errors.Is(err, fence.ErrRollingBack) && e.cfg.Alone():
 			return false, err
-		case e.cfg.Clock.Boottime()-began >= sealKillAfter:
+		case e.cfg.Clock.Boottime()-began >= e.slow.Stretch(sealKillAfter):
 			return true, err
 		case !wait.Sleep(ctx, sealRetry):
 			return false, err
@@ -113,7 +113,7 @@ func (e *executor) sealDelay() time.Duration { return e.obs.LastReport().Flavor.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
-		limited, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
+		limited, cancel := context.WithTimeout(ctx, e.slow.Stretch(sealTimeout)+e.sealDelay())
 		defer cancel()
 		pos, err = e.md.Replica.SealReplica(limited)
 		return err
@@ -178,7 +178,7 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	gen := e.fence.Armed()
 	reason := supervisor.KillNotFenced
 	kill, err := e.retrySeal(ctx, o, func() error {
-		if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
+		if err := e.fence.MakeReadOnly(ctx, e.slow.Stretch(readOnlyTimeout)); err != nil {
 			return err
 		}
 		reason = supervisor.KillNotSealed
@@ -210,14 +210,15 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		return coded.Refused(coded.CodeBlocked, "this switchover has already been abandoned")
 	}
 	gen := e.fence.Armed()
-	err := e.fenceWithin(ctx, switchoverReadOnlyTimeout)
+	limit := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout) // the lease is not renewed meanwhile
+	err := e.fenceWithin(ctx, limit)
 	blocking := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
 		blocking = e.blockers(ctx)
 		if o.EndBlockers {
 			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
 			e.fence.DisconnectClients(ctx)
-			if err = e.fenceWithin(ctx, switchoverReadOnlyTimeout); err != nil {
+			if err = e.fenceWithin(ctx, limit); err != nil {
 				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
 		}
@@ -228,13 +229,13 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 			return nil
 		}
 	}
-	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealKillAfter)
+	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.slow.Stretch(sealKillAfter))
 	defer cancel()
 	if resumeErr := e.resumeWrites(reopen); resumeErr != nil {
 		return errors.Join(err, resumeErr)
 	}
 	e.declined = o.Token
-	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", switchoverReadOnlyTimeout, cmp.Or(blocking, err.Error()))
+	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit, cmp.Or(blocking, err.Error()))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
@@ -245,7 +246,7 @@ func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 
 // resumeWrites makes the primary writable again after an abandoned switchover, if it still holds its lease.
 func (e *executor) resumeWrites(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+	limited, cancel := context.WithTimeout(ctx, e.slow.Stretch(nodeutil.QueryTimeout))
 	defer cancel()
 	st, err := e.md.Monitor.Status(limited) // a timed-out SET GLOBAL super_read_only may still have taken effect
 	if err != nil || !st.SuperReadOnly && !st.ReadOnly {
@@ -286,7 +287,7 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 
 // sealFenced reads the position of a read-only server, and seals its replication channel if it has one.
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
-	ctx, cancel := context.WithTimeout(ctx, sealTimeout+e.sealDelay())
+	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(sealTimeout)+e.sealDelay())
 	defer cancel()
 	pos, err := e.md.Replica.SealReplica(ctx)
 	if err != nil {

@@ -85,14 +85,15 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, awaitTimeout)
+	limit := e.slow.Stretch(awaitTimeout)
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	_, err := e.md.Replica.WaitExecuted(limited, last)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return coded.Refused(coded.CodeBehind, "the switchover target has not applied the old primary's last transactions within %s: %v", awaitTimeout, err)
+		return coded.Refused(coded.CodeBehind, "the switchover target has not applied the old primary's last transactions within %s: %v", limit, err)
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ const (
 	CodeDelay            = "HA-DELAY"
 	CodeDenied           = "HA-DENIED"
 	CodeDiskFull         = "HA-DISK-FULL"
+	CodeOverloaded       = "HA-OVERLOADED"
 	CodeDiskStall        = "HA-DISK-STALL"
 	CodeDiskWait         = "HA-DISK-WAIT"
 	CodeDomains          = "HA-DOMAINS"

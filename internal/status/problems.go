@@ -62,6 +62,10 @@ func ProblemSeverity(code string) api.Severity {
 
 // problemIssues adds the problems that a node's agent reports.
 func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
+	if r.Overloaded() {
+		b.degraded = b.degraded || m.ID == b.State.Primary // its reports may be seconds old
+		b.issue(api.Warning, coded.CodeOverloaded, m.Name, "", "the host of %s is overloaded, and gets %d times the usual time to answer", m.Name, r.Slowdown)
+	}
 	for _, p := range r.Problems {
 		kind := problemKinds[p.Code]
 		if p.Code == "" && p.Text == "" || m.Follower && kind.allowedOnFollower { // older agents report empty problems

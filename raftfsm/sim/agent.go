@@ -57,6 +57,7 @@ type Agent struct {
 	retained       []*oldData // older data, retained while the new data lack some of them
 	oldHasUnlogged bool       // the data being replaced may have rows without a GTID
 	held           bool
+	load           load
 	stopsUntil     int64  // until when the agent announces a stop of mysqld
 	unackedEpoch   uint64 // the epoch in which mysqld returned OK for unacknowledged commits
 	left           bool   // mysqld was shut down as a replica, and has not connected since
@@ -257,6 +258,7 @@ func (a *Agent) makeReport() *raftfsm.Report {
 			a.watcher.fill(r)
 			a.compareWithReplicas(r.Integrity)
 		}
+		a.slowPoll(r)
 	}
 	return r
 }
@@ -334,7 +336,7 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 	}
 	t := &task{a: a, order: o, ans: ans, reply: reply, until: a.w.now + 10000}
 	a.cur = t
-	t.later(func() { t.carryOut() })
+	t.later(t.carryOutSlowly)
 }
 
 // later runs f after a short delay, unless the agent has died or a newer order has arrived.
@@ -355,6 +357,7 @@ func (t *task) finish() {
 		return
 	}
 	t.dead = true
+	t.a.load.orderEnded = t.a.w.now
 	if o := t.order; o.Op == raftfsm.OpSeal && t.ans.OK && o.UUID != "" {
 		t.ans.NoOps = t.a.md.examine(raftfsm.Errant(t.ans.Executed, t.ans.Received, o.Keep, o.UUID))
 	}

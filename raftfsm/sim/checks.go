@@ -210,6 +210,8 @@ func (w *World) Unhealthy() string {
 		return fmt.Sprintf("phase is %q: %s", s.Phase, w.lastWhy)
 	case p == nil || !p.usable() || p.sro || len(p.waiters) > 0:
 		return "the primary is not open or commits wait"
+	case w.leader.observations.Slowdown() > 0:
+		return "the hosts are slow"
 	case s.Intent != nil || s.Request != nil:
 		return "an intent or a request is under way"
 	case s.K != s.KPolicy():

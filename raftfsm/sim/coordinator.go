@@ -129,7 +129,7 @@ func (w *World) send(c *coordinator, o raftfsm.Order) {
 		w.tracef("  order %s", orderText(o))
 	}
 	deliver := func() { w.deliver(c, o) }
-	w.after(raftfsm.OrderTimeout(o.Op).Milliseconds(), func() { // time out a lost answer
+	w.after(c.observations.OrderTimeout(o).Milliseconds(), func() { // time out a lost answer
 		if !c.gone(w) {
 			c.tick(w).Answered(o, raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeUnreachable, Err: "no answer"})
 		}

@@ -89,6 +89,9 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	if profile == zoneLossProfile || profile == "" && seed%53 == 0 {
 		return zoneLoss(seed, flavor), zoneLossProfile
 	}
+	if profile == overloadProfile || profile == "" && seed%61 == 0 {
+		return overload(seed, flavor), overloadProfile
+	}
 	if profile == absenceProfile || profile == "" && seed%59 == 0 {
 		return absences(seed, flavor), absenceProfile
 	}

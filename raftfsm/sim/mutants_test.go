@@ -40,6 +40,9 @@ var mutants = []mutant{
 	{name: "an announced stop is ignored", profile: absenceProfile, changes: []change{{"absence.go", "n.StopAnnounced || ", ""}}},
 	{name: "a returning member counts as an acker", profile: absenceProfile, changes: []change{
 		{"absence.go", "case Protects(d.s, d.v, m.ID):", "case Returning(d.s, d.v, m.ID):"}}},
+	// Overload.
+	{name: "a slow server counts as hung", agents: "slow-is-hung", profile: overloadProfile},
+	{name: "the coordinator ignores an overload", profile: overloadProfile, changes: []change{{"overload.go", "if len(factors) < majority {", "if true {"}}},
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
 		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},

@@ -335,6 +335,10 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		})
 	case "shutdown": // the mysqld of NODE, cleanly
 		host(id(1), func() { w.stopMysqld(id(1)) })
+	case "starve": // NODE DELAY MS: its mysqld needs up to DELAY for each poll and order, for that long
+		host(id(1), func() { w.starve(id(1), number(2), number(3)) })
+	case "onlyslow": // no other fault follows
+		w.onlySlow = true
 	case "absent": // NODE stop|maintenance|rebuild, if the cluster can do without it
 		host(id(1), func() { w.takeOut(id(1), arg(2)) })
 	case "start": // NODE's agent

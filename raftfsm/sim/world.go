@@ -77,8 +77,9 @@ type World struct {
 	big            bool // there is so much data that an empty member is cloned
 	older          bool // the founder had rows before its binary log began
 
-	steady  bool // the only faults are handovers and throttling
-	watched bool // agents watch for imports and resets
+	steady   bool // the only faults are handovers and throttling
+	onlySlow bool // the only fault is an overload
+	watched  bool // agents watch for imports and resets
 
 	zones  Zones
 	spread bool // every acknowledged row must be in two zones
@@ -463,6 +464,7 @@ func (w *World) append(c raftfsm.Command) raftfsm.Result {
 		w.tracef("%s", w.describe(c, r))
 	}
 	w.checkApplied(&before, c, r)
+	w.checkOverload(&before)
 	if r.Dropped == "" {
 		it := c.Node
 		switch c.Kind {

@@ -65,7 +65,8 @@ type Process interface {
 	StartedByAgent() bool  // whether this agent or an earlier agent process started mysqld
 	// Starting returns a context for starting mysqld. Its timeout d is extended while the server makes progress.
 	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	WasStopped() (by string) // who shut down the previous process
+	Starved(ctx context.Context, d time.Duration) bool // whether mysqld is short of CPU time or memory during the next d
+	WasStopped() (by string)                           // who shut down the previous process
 }
 
 // Files reads and changes the data directory, even while mysqld is down.

@@ -197,6 +197,13 @@ func (s *Server) CoreDumping() bool {
 	return s.DumpingCore
 }
 
+// Starved waits for d and returns ShortOfCPU.
+func (s *Server) Starved(ctx context.Context, d time.Duration) bool {
+	slept := wait.Sleep(ctx, d)
+	defer s.lock()()
+	return slept && s.ShortOfCPU
+}
+
 // StartedByAgent returns false during UnmanagedRun.
 func (s *Server) StartedByAgent() bool {
 	defer s.lock()()

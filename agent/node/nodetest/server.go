@@ -54,6 +54,7 @@ type State struct {
 	UnmanagedRun int  // the run that the agent did not start
 	DiedSilently bool // only CheckDead detects the death
 	DumpingCore  bool
+	ShortOfCPU   bool // what Starved reports
 
 	ReadOnly       bool // super_read_only
 	SemiSync       bool

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
@@ -53,7 +52,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 		login := o.checks.loginError(pid)
 		var problems []raftfsm.Problem
 		if o.sup.IsUp() && !o.cfg.InMaintenance() {
-			limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+			limited, cancel := context.WithTimeout(ctx, o.queryTimeout())
 			problems = checkServer(limited, o.md)
 			if now := o.clock.Boottime(); now-tried >= loginEvery || login != nil {
 				tried = now
@@ -106,7 +105,7 @@ func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskHealthy := o.disk == nil
 	o.mu.Unlock()
-	if silent := o.silentFor(); silent >= DeadlockedAfter && diskHealthy && o.md.Connections.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
+	if silent := o.silentFor(); silent >= o.cfg.Slowdown.Stretch(DeadlockedAfter) && diskHealthy && o.md.Connections.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
 		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))); err != nil {
 			o.log.Error("cannot kill mysqld", "err", err)
 		}

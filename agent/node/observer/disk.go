@@ -36,7 +36,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 			continue
 		}
 		probed = o.clock.Boottime()
-		limited, cancel := context.WithTimeout(ctx, ProbeEvery)
+		limited, cancel := context.WithTimeout(ctx, o.cfg.Slowdown.Stretch(ProbeEvery))
 		err := o.md.Monitor.ProbeDisk(limited)
 		cancel()
 		problem := diskProblem(err)

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"ha/agent/node/fence"
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/mysqld"
+	"ha/agent/node/slowdown"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -60,6 +60,7 @@ type Config struct {
 	Tokens     *lease.Tokens
 	Supervisor *supervisor.Supervisor
 	Fence      *fence.Fence
+	Slowdown   *slowdown.Meter
 	Clock      lease.Clock
 	Log        *slog.Logger
 	DataDir    string // the agent's data directory, not mysqld's
@@ -121,6 +122,8 @@ type Observer struct {
 	progress       receiving
 	received       receivedSoFar
 	run            uint64 // incremented whenever the mysqld process or its data changes
+	changes        uint64 // counts the calls of Refresh
+	changesSeen    uint64 // changes when the last successful poll began
 	seq            uint64
 	last           raftfsm.Report
 	due            time.Duration // when the next report is due
@@ -164,11 +167,13 @@ func (o *Observer) ResetUnacked(now time.Duration) {
 	o.accounts, o.cluster = nil, ""
 }
 
-// Refresh makes the next poll reread the values that rarely change, such as accounts and the cluster ID.
+// Refresh is called after the agent has changed mysqld. Reports count as stale until the next poll, which also rereads
+// the values that rarely change, such as accounts and the cluster ID.
 func (o *Observer) Refresh() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.stale = true
+	o.changes++
 }
 
 // PostponeRefresh keeps polls from rereading the accounts and the cluster ID before the given time.
@@ -213,12 +218,12 @@ func (o *Observer) poll(ctx context.Context) {
 		return
 	}
 	o.mu.Lock()
-	run := o.run
+	run, changes := o.run, o.changes
 	o.mu.Unlock()
 	began, disarms, epoch := o.clock.Boottime(), o.fence.DisarmCount(), o.tokens.Now().Token.Epoch
-	st, err := o.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	st, err := o.readStatus(ctx)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
-		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+		limited, cancel := context.WithTimeout(ctx, o.queryTimeout())
 		c.SQLError = o.md.Replica.WorkerError(limited, c.SQLError)
 		cancel()
 	}
@@ -233,7 +238,7 @@ func (o *Observer) poll(ctx context.Context) {
 	now := o.clock.Boottime()
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
-		o.seen, o.status, o.at, o.awaited = true, st, now, false
+		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
 		o.received.add(epoch, st)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
 			o.acked, o.ackedAt = st.Source.YesTx, now
@@ -281,7 +286,7 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 // silence returns how long mysqld has failed to answer a poll, or 0 if that is too short to count as a hang.
 // Time during which no poll was waiting for an answer is not counted.
 func (o *Observer) silence(now, upSince time.Duration) time.Duration {
-	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > nodeutil.QueryTimeout {
+	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > o.queryTimeout() {
 		return silent
 	}
 	return 0
@@ -290,7 +295,7 @@ func (o *Observer) silence(now, upSince time.Duration) time.Duration {
 // Hangs reports whether the mysqld process is running but does not answer queries.
 func (o *Observer) Hangs() bool {
 	if state, _ := o.sup.State(); state == raftfsm.MysqldHung {
-		return o.sup.RefusedFromStart() == nil
+		return o.sup.RefusedFromStart() == nil && o.cfg.Slowdown.Own() == 0 // an overloaded host may just need longer to connect
 	}
 	return o.silentFor() > 0
 }
@@ -308,7 +313,7 @@ const lockedEvery = time.Second
 
 // pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
-	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, o.queryTimeout())
 	defer cancel()
 	cluster, clusterErr := o.md.Tables.ClusterID(ctx)
 	locked, lockedErr := o.md.Accounts.LockedAccounts(ctx)

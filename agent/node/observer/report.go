@@ -80,9 +80,12 @@ func (o *Observer) RunReports(ctx context.Context) error {
 			return ctx.Err()
 		}
 		o.push(ctx)
-		tick.Reset(o.pause())
+		pause := o.pause()
+		due := time.Now().Add(pause)
+		tick.Reset(pause)
 		select {
 		case <-tick.C:
+			o.cfg.Slowdown.Delayed(time.Since(due))
 		case <-o.trigger:
 		case <-ctx.Done():
 		}
@@ -128,6 +131,7 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 		return g, err
 	}
 	o.fence.ApplyGrant(g, at)
+	o.cfg.Slowdown.SetCluster(g.Slowdown)
 	return g, nil
 }
 
@@ -216,10 +220,11 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	}
 	if o.seen {
 		fill(&r, &o.status)
+		r.Stale = r.Mysqld == raftfsm.MysqldRunning && o.refused == nil && o.changesSeen != o.changes
 		if o.status.NoClone && r.Mysqld == raftfsm.MysqldRunning {
 			r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: "its clone plugin is not active"})
 		}
-		r.WaitingFor = min(r.WaitingFor, now-max(o.ackedAt, o.resumed))
+		r.WaitingFor = min(r.WaitingFor, max(o.at-max(o.ackedAt, o.resumed), 0)) // nothing is known since the last poll
 		if unacked := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && unacked > 0 && r.SourceOn {
 			r.Unacked = uint64(unacked)
 		}

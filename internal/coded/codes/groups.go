@@ -91,6 +91,7 @@ var Groups = []Group{
 	{"Disks", []Code{
 		{coded.CodeDiskFull, "The file system of the MySQL data directory is full.", "Free up space on the file system of `mysql.data_dir` on NODE."},
 		{coded.CodeReadOnlyFS, "The file system of the MySQL data directory is read-only.", "Check the kernel log (`dmesg`), repair the file system and mount it again."},
+		{coded.CodeOverloaded, "The host needs a second or more for simple work. `ha` gives it more time, so a real failure is noticed later.", "Find what uses the host's CPU time or memory, and check the limits of its container or service."},
 		{coded.CodeDiskStall, "The disk of the MySQL data directory does not respond.", "Check the kernel log and the load of the disk."},
 		{coded.CodeDiskWait, "The disk was full and has free space again, but mysqld is still waiting.", "Nothing: mysqld retries within a minute. If it is the primary, it is replaced in the meantime."},
 		{coded.CodeRaftDisk, "The agent's `data_dir` has no free space. Its vote does not count until that is fixed.", "Free up space there, or repair the file system. The agent resumes automatically."},

@@ -1,0 +1,106 @@
+// Package slowdown measures how overloaded this host is, so that a node gives a slow mysqld more time instead of taking
+// it for hung. Start at [Meter].
+//
+// Package observer takes the samples. raftfsm/overload.go decides what the cluster does about slow hosts.
+package slowdown
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"ha/agent/node/lease"
+	"ha/raftfsm"
+)
+
+const (
+	// unit is the delay that the ordinary timeouts allow for. A poll of mysqld usually takes 2 ms.
+	unit = 100 * time.Millisecond
+	// window is how long a slowdown is remembered at least. It is forgotten after two windows.
+	window = 10 * time.Second
+	// A delay counts once it has occurred in repeats of the last samples. A single one may have been a freeze.
+	samples, repeats = 20, 3
+)
+
+// Meter turns delays into a factor for timeouts. It is safe for concurrent use.
+type Meter struct {
+	clock lease.Clock
+
+	mu        sync.Mutex
+	delays    [samples]time.Duration
+	next      int
+	own       peak
+	cluster   int
+	clusterAt time.Duration
+}
+
+// New returns a meter that has seen no delay.
+func New(clock lease.Clock) *Meter { return &Meter{clock: clock} }
+
+// Delayed records how long something took that is normally instant.
+func (m *Meter) Delayed(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.delays[m.next], m.next = d, (m.next+1)%samples
+	sorted := m.delays
+	slices.Sort(sorted[:])
+	m.own.add(m.clock.Boottime(), min(d, sorted[samples-repeats]))
+}
+
+// Starved records a delay that the kernel attributes to a shortage of CPU time or memory. It counts at once.
+func (m *Meter) Starved(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.own.add(m.clock.Boottime(), d)
+}
+
+// SetCluster records the slowdown that the coordinator allows for.
+func (m *Meter) SetCluster(factor int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cluster, m.clusterAt = factor, m.clock.Boottime()
+}
+
+// Own returns how many times longer than usual this host needs, or 0 if it is not slow. It leaves out the cluster's
+// slowdown, which would otherwise sustain itself through the reports.
+func (m *Meter) Own() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if factor := int(m.own.longest(m.clock.Boottime()) / unit); factor > 1 {
+		return min(factor, raftfsm.MaxSlowdown)
+	}
+	return 0
+}
+
+// Stretch extends a timeout by the slowdown of this host or of the cluster, whichever is greater.
+func (m *Meter) Stretch(timeout time.Duration) time.Duration {
+	factor := max(m.Own(), 1)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.clock.Boottime()-m.clusterAt < 2*window {
+		factor = max(factor, m.cluster)
+	}
+	return timeout * time.Duration(factor)
+}
+
+// peak remembers the longest delay of the current and the previous window.
+type peak struct {
+	index             int64 // of the current window
+	current, previous time.Duration
+}
+
+func (p *peak) add(now, d time.Duration) {
+	switch index := int64(now / window); index - p.index {
+	case 0:
+	case 1:
+		*p = peak{index: index, previous: p.current}
+	default:
+		*p = peak{index: index}
+	}
+	p.current = max(p.current, d)
+}
+
+func (p *peak) longest(now time.Duration) time.Duration {
+	p.add(now, 0)
+	return max(p.current, p.previous)
+}

@@ -1,0 +1,39 @@
+package slowdown
+
+import (
+	"testing"
+	"time"
+
+	"ha/raftfsm"
+)
+
+type clock struct{ now time.Duration }
+
+func (c *clock) Boottime() time.Duration { return c.now }
+
+func TestMeter(t *testing.T) {
+	c := &clock{time.Hour}
+	m := New(c)
+	want := func(when string, own int, second time.Duration) {
+		t.Helper()
+		if m.Own() != own || m.Stretch(time.Second) != second {
+			t.Errorf("%s: slowdown %d, and a second becomes %s", when, m.Own(), m.Stretch(time.Second))
+		}
+	}
+	m.Delayed(time.Minute)
+	want("after one freeze", 0, time.Second)
+	m.Delayed(500 * time.Millisecond)
+	m.Delayed(700 * time.Millisecond)
+	want("after repeated delays", 5, 5*time.Second)
+	c.now += window
+	m.Delayed(time.Millisecond)
+	want("just after the overload", 5, 5*time.Second)
+	c.now += window
+	want("long after the overload", 0, time.Second)
+	m.SetCluster(3)
+	want("in a slow cluster", 0, 3*time.Second)
+	m.Starved(time.Hour)
+	want("starved", raftfsm.MaxSlowdown, raftfsm.MaxSlowdown*time.Second)
+	c.now += 2 * window
+	want("without a coordinator", 0, time.Second)
+}

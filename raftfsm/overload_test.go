@@ -1,0 +1,85 @@
+package raftfsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+func TestOnlyASlowMajorityDelaysAFailover(t *testing.T) {
+	for slowdowns, replaced := range map[[3]int]bool{{0, 0, 0}: true, {20, 0, 0}: true, {0, 20, 0}: true, {10, 20, 0}: false, {5, 5, 5}: false} {
+		p := twoAcknowledge(t)
+		s, obs := &p.m.State, NewObservations("b", 0)
+		a := p.v.Node("a").Report
+		a.Mysqld, a.HungFor = MysqldHung, s.Policy.HungAfter
+		for i, n := range p.v.Nodes {
+			n.Report.Slowdown = slowdowns[i]
+			obs.Reported(n.Report)
+		}
+		d := Decide(*s, obs.View(s, nil))
+		if got := len(d.Commit) == 1 && d.Commit[0].Kind == CmdRevoke; got != replaced {
+			t.Errorf("slowdowns %v: replaced: %t", slowdowns, got)
+		}
+		for now := time.Duration(0); now <= 3*time.Second; now += 100 * time.Millisecond {
+			obs.Tick(now)
+		}
+		v := obs.View(s, nil)
+		if c := v.Node("c"); c.Live(s) == replaced || c.RealAge != 3*time.Second {
+			t.Errorf("slowdowns %v: after 3 s, the age is %s, and really %s", slowdowns, c.Age, c.RealAge)
+		}
+	}
+}
+
+// A slow poll can show the server as it was before its promotion.
+func TestStaleReportStartsNoFailover(t *testing.T) {
+	for _, stale := range []bool{false, true} {
+		p := twoAcknowledge(t)
+		a := p.v.Node("a").Report
+		a.SuperReadOnly, a.Stale = true, stale
+		if d := Decide(p.m.State, p.v); stale == (len(d.Commit) == 1 && d.Commit[0].Kind == CmdRevoke) {
+			t.Errorf("stale %t: %+v", stale, d.Commit)
+		}
+	}
+}
+
+func TestSwitchoverWaitsForAnOverloadedTarget(t *testing.T) {
+	p := twoAcknowledge(t)
+	p.v.Node("b").Report.Slowdown = MaxSlowdown
+	if r, _ := PlanSwitchover(&p.m.State, &p.v, ""); r.Target != "c" {
+		t.Errorf("the target is %q", r.Target)
+	}
+	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Minute}})
+	if d := Decide(p.m.State, p.v); len(d.Commit)+len(d.Do) > 0 {
+		t.Errorf("it does not wait: %+v", d)
+	}
+	p.v.RequestAge = time.Hour
+	if d := Decide(p.m.State, p.v); len(d.Commit) != 1 || !strings.Contains(d.Commit[0].Why, "overloaded") {
+		t.Errorf("it is not given up: %+v", d)
+	}
+}
+
+func TestSwitchoverWaitsForItsAckers(t *testing.T) {
+	for after, lowers := range map[time.Duration]bool{8 * time.Second: false, 11 * time.Second: true} {
+		p := twoAcknowledge(t)
+		s := &p.m.State
+		s.Phase, s.Cause, p.v.PhaseAge = PhasePromote, CauseSwitchover, after
+		p.v.Node("a").Report.Attached, p.v.Node("b").Detached, p.v.Node("c").Detached = nil, after, after
+		if got := newDecider(s, &p.v).acks.lowerK(); got != lowers {
+			t.Errorf("after %s, commits stop waiting: %t", after, got)
+		}
+	}
+}
+
+func TestSecondAcknowledgementWaitsForTheBacklog(t *testing.T) {
+	for attachedFor, raises := range map[time.Duration]bool{time.Second: false, catchUpTimeout: true} {
+		p := twoAcknowledge(t)
+		p.m.State.Policy.Acks = 2
+		c := p.v.Node("c")
+		c.Report.Executed, c.AttachedFor = gtid.MustParse("0-9-100,0-1-4100"), attachedFor
+		if got := newDecider(&p.m.State, &p.v).acks.raiseK(); got != raises {
+			t.Errorf("attached for %s: raised: %t", attachedFor, got)
+		}
+	}
+}
