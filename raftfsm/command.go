@@ -37,6 +37,7 @@ const (
 	CmdSharedRecord   Kind = "page"           // write a record that agents share (shared_records.go)
 	CmdBreak          Kind = "break"          // the primary has data that replication cannot propagate (fitness_breaks.go)
 	CmdGaps           Kind = "gaps"           // record which members lack data that are in no binary log (fitness_gaps.go)
+	CmdFinal          Kind = "final"          // record the final position of a primary that was stopped cleanly, in Floor
 	CmdLevel          Kind = "level"          // all agents support a new feature level
 )
 

@@ -184,6 +184,8 @@ func (s *State) eventText(before *State, c Command) string {
 		return "switchover given up, " + s.Name(s.Primary) + " goes on" + because
 	case CmdRebuild, CmdRebuildEnd, CmdRebuildRequest, CmdCancel:
 		return s.rebuildEventText(c, because)
+	case CmdFinal:
+		return s.Name(s.Primary) + " has stopped cleanly, and its final position is recorded"
 	case CmdBreak:
 		return s.breakEventText(before, c)
 	case CmdNote:

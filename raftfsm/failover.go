@@ -182,7 +182,7 @@ func (d failoverPlanner) skipDeadPrimary() bool {
 func (d failoverPlanner) closed(f []sealed) bool { return closedBy(d.s, ids(f)) }
 
 func closedBy(s *State, f []NodeID) bool {
-	if s.cutsOver() { // the external source stopped taking writes before the cutover was recorded
+	if s.cutsOver() || s.Final != nil { // writes had stopped before the cutover or the final position was recorded
 		return len(f) > 0
 	}
 	if s.Primary == "" {

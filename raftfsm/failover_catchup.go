@@ -33,6 +33,9 @@ func (d failoverPlanner) required(f []sealed) requirement {
 			out = append(out, d.s.Floor.Union(x.a.Position()))
 		}
 	}
+	if d.s.Final != nil && len(out) == 0 { // it stands for the primary's answer (R12)
+		return requirement{byAckers.Union(*d.s.Final)}
+	}
 	if d.committedUnacked() {
 		return out // the ackers may not have every committed row
 	}

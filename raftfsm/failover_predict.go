@@ -144,7 +144,7 @@ func isStarting(r *Report) bool { return r.Mysqld == MysqldStarting && r.MysqldE
 // fullyClosed is like closed, but also requires the old primary's final position if the ackers may lack commits
 // that were confirmed to clients.
 func (d failoverPlanner) fullyClosed(f []sealed) bool {
-	return d.closed(f) && (!d.committedUnacked() || slices.Contains(ids(f), d.s.Primary))
+	return d.closed(f) && (!d.committedUnacked() || d.s.Final != nil || slices.Contains(ids(f), d.s.Primary))
 }
 
 // deadEnd reports whether no sealed member can be promoted without losing acknowledged transactions.

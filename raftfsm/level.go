@@ -24,7 +24,7 @@ import (
 const (
 	levelFirst = 1
 	// LevelCurrent is the highest level that this release supports.
-	LevelCurrent = 3
+	LevelCurrent = 4
 	// levelNoOps is the first level at which no-op transactions are recognized (replication_noop.go).
 	levelNoOps = 2
 	// levelExternal is the first level at which a cluster can replicate from an external source.
@@ -50,7 +50,7 @@ const levelStablePeriod = 10 * time.Second
 
 // kindLevels gives the feature level of each kind of command that was added after the first release. CmdLevel is
 // not listed, because it has to be committed before the level that it enables.
-var kindLevels = map[Kind]int{CmdExternal: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdSharedRecord: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
+var kindLevels = map[Kind]int{CmdExternal: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdSharedRecord: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks, CmdFinal: levelFinal}
 
 // At reports whether the cluster has enabled the given feature level.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }

@@ -86,6 +86,8 @@ func (s mutation) apply(index uint64, c Command) string {
 		authorizes = false
 	case CmdRevoke:
 		why = s.revoke(index, c)
+	case CmdFinal:
+		why, authorizes = s.setFinal(c), false
 	case CmdPromote:
 		why = s.promote(index, c)
 	case CmdSettle:
@@ -268,7 +270,7 @@ func (s mutation) promote(index uint64, c Command) string {
 		s.LossAt = c.At
 	}
 	s.Phase, s.PhaseIndex = PhasePromote, index
-	s.Request = nil
+	s.Request, s.Final = nil, nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {
 		s.recordResult(RebuildResult{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
 	}

@@ -120,6 +120,8 @@ type Report struct {
 
 	// LeaseEpoch is the epoch of the lease that the node holds, or 0.
 	LeaseEpoch uint64 `json:"lease_epoch,omitempty"`
+	// Final is set once a primary has stopped writing for good, because its agent is about to exit.
+	Final *FinalPosition `json:"final,omitempty"`
 	// GrantOnly marks a report that only requests a lease. Its information about mysqld may be stale.
 	GrantOnly bool `json:"grant_only,omitempty"`
 	// Rebuild is the progress of the node's rebuild.

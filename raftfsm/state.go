@@ -166,6 +166,8 @@ type State struct {
 	Why     string   `json:"why,omitempty"` // why the phase was opened
 	Cause   Cause    `json:"cause,omitempty" level:"2"`
 	Request *Request `json:"request,omitempty"`
+	// Final is the primary's final position if it was stopped cleanly, and otherwise nil. It is set only in PhaseRevoke.
+	Final *gtid.Set `json:"final,omitempty" level:"4"`
 	// Targets lists the members that ackers were ordered to replicate from in preparation for a switchover.
 	// Some ackers may still be connected to them.
 	Targets []NodeID `json:"targets,omitempty"` // sorted

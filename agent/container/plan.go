@@ -83,3 +83,9 @@ func (v view) primaryLeaving() bool {
 	p := v.State.Primary
 	return p != v.self && v.Stopping[p] && v.runs(p) && !v.Reports[p].SuperReadOnly
 }
+
+// awaitsFinal reports whether the primary has reported a final position that is not recorded yet.
+func (v view) awaitsFinal() bool {
+	r := v.Reports[v.State.Primary]
+	return r != nil && r.Final != nil && v.State.AwaitsFinal(r.Final.Epoch)
+}

@@ -72,11 +72,22 @@ func (s Stopper) Stop(ctx context.Context) error {
 		log.Error("cannot stop mysqld", "err", err)
 		return fmt.Errorf("%w: %w", shutdown.ErrNotStopped, err)
 	}
+	if v.Stopping[v.State.Primary] {
+		s.awaitFinalPosition(ctx)
+	}
 	if v.majorityStays() { // last, because the new primary's agent may pass the leadership to this one meanwhile
 		s.Raft.LeaveLeadership(ctx)
 	}
 	log.Info("stopped", "took", time.Since(began).Round(time.Millisecond))
 	return nil
+}
+
+// awaitFinalPosition keeps this agent in the Raft group until the final position of a stopped primary is recorded.
+func (s Stopper) awaitFinalPosition(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	for s.survey(ctx).awaitsFinal() && wait.Sleep(ctx, surveyInterval) {
+	}
 }
 
 func (s Stopper) survey(ctx context.Context) view {

@@ -489,7 +489,7 @@ func (c *Coordinator) readerLease(ctx context.Context, r *raftfsm.Report) time.D
 // notable reports whether report r differs so much from the node's previous report that a decision is due at once.
 func notable(old, r *raftfsm.Report) bool {
 	if old == nil || old.Mysqld != r.Mysqld || old.Token != r.Token || old.SuperReadOnly != r.SuperReadOnly ||
-		(old.Replica == nil) != (r.Replica == nil) || len(old.Attached) != len(r.Attached) || old.Stopping != r.Stopping {
+		(old.Replica == nil) != (r.Replica == nil) || len(old.Attached) != len(r.Attached) || old.Stopping != r.Stopping || r.Final != nil {
 		return true
 	}
 	if (old.Rebuild == nil) != (r.Rebuild == nil) || r.Rebuild != nil && r.Rebuild.Done != old.Rebuild.Done {

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"time"
 
+	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
+	"ha/raftfsm"
 )
 
 const (
@@ -40,6 +42,7 @@ func (n *Node) StopForExit(ctx context.Context, ready func()) error {
 		}
 		n.fence.Disarm(gen)
 		n.closedForExit.Store(true)
+		n.reportFinalPosition(ctx)
 		n.obs.Refresh()
 		n.Trigger()
 	}
@@ -49,6 +52,25 @@ func (n *Node) StopForExit(ctx context.Context, ready func()) error {
 	}
 	n.log.Info("stopping mysqld")
 	return n.stopLocked(ctx, "")
+}
+
+// reportFinalPosition gives up the lease of a primary that is read-only, and adds its position to the reports. The
+// other hosts can then go on without this one. A server to which administrators can still write has no final position.
+func (n *Node) reportFinalPosition(ctx context.Context) {
+	stored := n.tokens.Now()
+	if stored.Role != lease.RolePrimary || n.obs.AdminsWrite() || n.cfg.Alone() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, exitReadOnlyTimeout)
+	defer cancel()
+	pos, err := n.md.Replica.Position(ctx)
+	if err != nil {
+		n.log.Warn("cannot read the primary's final position: a failover may need this host", "err", err)
+		return
+	}
+	n.fence.EndLease()
+	n.final.Store(&raftfsm.FinalPosition{Epoch: stored.PrimaryEpoch, Executed: pos.Executed})
+	n.obs.ReportNow(ctx)
 }
 
 // interruptOrders takes the order lock, and cancels the orders that hold it for too long.

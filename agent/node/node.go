@@ -113,6 +113,7 @@ type Node struct {
 	exec  *executor
 	// closedForExit is true once StopForExit has made a primary read-only with no commit waiting.
 	closedForExit atomic.Bool
+	final         atomic.Pointer[raftfsm.FinalPosition] // the position at which it did so
 }
 
 // parts holds what a Node shares with its executor.
@@ -280,7 +281,7 @@ func (n *Node) Report() raftfsm.Report { return n.obs.LastReport() }
 // newReport returns a report with everything that does not come from polling mysqld.
 func (n *Node) newReport() raftfsm.Report {
 	r := raftfsm.Report{Node: n.cfg.ID, Run: n.id, AgentVersion: n.cfg.Version, Mysqld: raftfsm.MysqldNone,
-		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report(), Slowdown: n.slow.Own()}
+		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report(), Slowdown: n.slow.Own(), Final: n.final.Load()}
 	if n.cfg.FillReport != nil {
 		n.cfg.FillReport(&r)
 	}

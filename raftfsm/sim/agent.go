@@ -58,9 +58,10 @@ type Agent struct {
 	oldHasUnlogged bool       // the data being replaced may have rows without a GTID
 	held           bool
 	load           load
-	stopsUntil     int64  // until when the agent announces a stop of mysqld
-	unackedEpoch   uint64 // the epoch in which mysqld returned OK for unacknowledged commits
-	left           bool   // mysqld was shut down as a replica, and has not connected since
+	final          *raftfsm.FinalPosition // set while the agent of a stopped primary exits
+	stopsUntil     int64                  // until when the agent announces a stop of mysqld
+	unackedEpoch   uint64                 // the epoch in which mysqld returned OK for unacknowledged commits
+	left           bool                   // mysqld was shut down as a replica, and has not connected since
 }
 
 // task is an order that is being carried out.
@@ -84,7 +85,7 @@ func (a *Agent) leaseHeld() uint64 {
 // writable without a lease.
 func (a *Agent) start() {
 	a.up, a.cur, a.armed, a.fencing, a.rebuild, a.held = true, nil, false, false, nil, false
-	a.image = nil
+	a.image, a.final = nil, nil
 	a.ordered, a.served = false, a.leaseHeld() != 0
 	a.run++
 	a.declined = raftfsm.Token{}
@@ -236,7 +237,7 @@ func (a *Agent) fence() {
 func (a *Agent) makeReport() *raftfsm.Report {
 	a.seq++
 	r := &raftfsm.Report{Node: a.id, Run: fmt.Sprint(a.run), Seq: a.seq, Token: a.token, Level: raftfsm.LevelCurrent, Mysqld: raftfsm.MysqldNone,
-		LeaseEpoch: a.leaseHeld(), LastIndex: a.w.index, Examined: &gtid.Set{}}
+		LeaseEpoch: a.leaseHeld(), LastIndex: a.w.index, Examined: &gtid.Set{}, Final: a.final}
 	if a.rebuild != nil {
 		c := *a.rebuild
 		r.Rebuild = &c
@@ -314,6 +315,9 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 		return
 	}
 	switch c := o.Token.Compare(a.token); {
+	case a.final != nil:
+		refuse(coded.CodeBusy, "the agent is stopping")
+		return
 	case c < 0, c == 0 && !reflect.DeepEqual(o, *a.last):
 		if !a.w.Mutant("epoch-only-token") || o.Token.Epoch < a.token.Epoch {
 			refuse(coded.CodeStaleToken, "stale")

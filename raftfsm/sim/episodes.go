@@ -48,7 +48,7 @@ var profiles = []profile{
 	{"unlogged", []int{3, 4}, 2500, 30, map[string]int{"unlogged": 2, "away": 6, "killP": 2, "mysqld": 1, "lag": 1, "lead": 1}},
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
-	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
+	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "exit": 4, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
 	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "witnessDown": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
 	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
 	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
@@ -216,7 +216,7 @@ func (g *generator) hit(who string) string {
 
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
-	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
+	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own", "shutdown", "exit", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
 	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted"}
 
 var episodes = map[string]func(g *generator){
@@ -228,6 +228,7 @@ var episodes = map[string]func(g *generator){
 	"handover":    (*generator).handOver,
 	"dismissed":   (*generator).dismissed,
 	"throttle":    (*generator).throttle,
+	"exit":        (*generator).exit,
 	"bypass":      (*generator).bypass,
 	"blocked":     (*generator).blocked,
 	"restarted":   (*generator).restarted,

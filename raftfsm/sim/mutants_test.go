@@ -43,6 +43,10 @@ var mutants = []mutant{
 	// Overload.
 	{name: "a slow server counts as hung", agents: "slow-is-hung", profile: overloadProfile},
 	{name: "the coordinator ignores an overload", profile: overloadProfile, changes: []change{{"overload.go", "if len(factors) < majority {", "if true {"}}},
+	// R12, final position.
+	{name: "a final position while writable", agents: "final-while-writable", profile: "stopped"},
+	{name: "a final position is not required", profile: "stopped", changes: []change{{"failover_catchup.go", "byAckers.Union(*d.s.Final)", "byAckers"}}},
+	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "s.Request, s.Final = nil, nil", "s.Request = nil"}}},
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
 		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},

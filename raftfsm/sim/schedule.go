@@ -339,6 +339,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		host(id(1), func() { w.starve(id(1), number(2), number(3)) })
 	case "onlyslow": // no other fault follows
 		w.onlySlow = true
+	case "exit": // the container of the primary NODE stops
+		host(id(1), func() { w.exitPrimary(id(1)) })
 	case "absent": // NODE stop|maintenance|rebuild, if the cluster can do without it
 		host(id(1), func() { w.takeOut(id(1), arg(2)) })
 	case "start": // NODE's agent

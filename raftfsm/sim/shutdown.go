@@ -67,3 +67,37 @@ func (a *Agent) stopProblems() []raftfsm.Problem {
 	}
 	return nil
 }
+
+// exitPrimary models the stop of a MySQL primary's container: its agent makes it read-only, reports its final
+// position and exits with it. A primary that cannot become read-only at once is killed.
+func (w *World) exitPrimary(id raftfsm.NodeID) {
+	a, m := w.agents[id], w.mysqld(id)
+	if w.flavor != MySQL || !a.up || a.role != rolePrimary || a.cur != nil || w.agentOf(id).frozen || !m.usable() || m.commitsWait() || m.blocked() {
+		return
+	}
+	executed, _ := m.flavor.position()
+	a.final = &raftfsm.FinalPosition{Epoch: a.epoch, Executed: executed}
+	if !w.Mutant("final-while-writable") {
+		m.sro, a.armed, a.leaseEnd = true, false, 0
+	}
+	run := a.run
+	a.notify(func() { a.report(nil) })
+	w.after(w.jitter(5, 600), func() {
+		if a.run == run {
+			w.KillHost(id)
+		}
+		w.after(w.jitter(50, 6000), func() { w.StartAgent(id) })
+	})
+}
+
+// exit stops the primary's container, perhaps while a replica is cut off from the coordinator or lags.
+func (g *generator) exit() {
+	who := g.replica()
+	g.at(g.t, "%s", g.of("lag "+who, "cut L "+who, "lead "+g.any()))
+	g.at(g.t+g.span(0, 500), "exit P")
+	g.t += g.span(1000, 5000)
+	g.at(g.t, "heal")
+	for _, id := range g.s.Nodes {
+		g.at(g.t, "catchup %s", id)
+	}
+}
