@@ -18,9 +18,9 @@ func TestPairUpgradeFromFirstReleaseKeepsBackups(t *testing.T) {
 	upgradeWithBackups(t, firstRelease, "127.0.170.0")
 }
 
-func TestPairUpgradeFromLastReleaseKeepsBackups(t *testing.T) {
+func TestPairUpgradeFromSecondReleaseKeepsBackups(t *testing.T) {
 	pairs(t)
-	upgradeWithBackups(t, lastRelease, "127.0.245.0")
+	upgradeWithBackups(t, secondRelease, "127.0.245.0")
 }
 
 // upgradeWithBackups upgrades a cluster under load, after the earlier release has written a backup and an archive.

@@ -20,8 +20,9 @@ import (
 
 // The releases whose agents can run in one cluster with this version.
 const (
-	firstRelease = "d7daf90"
-	lastRelease  = "05f16fe"
+	firstRelease  = "d7daf90"
+	secondRelease = "05f16fe"
+	lastRelease   = "2eed7a99"
 )
 
 // buildRelease builds ha as it was at a commit.
@@ -42,12 +43,16 @@ func buildRelease(t *testing.T, commit string) string {
 
 func TestUpgrade(t *testing.T) { testUpgrade(t, firstRelease) }
 
+func TestUpgradeFromSecondRelease(t *testing.T) { testUpgrade(t, secondRelease) }
+
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
 // opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
-	mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
+	if release != lastRelease {
+		mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
+	}
 	old, today := buildRelease(t, release), filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)
