@@ -85,7 +85,7 @@ func (d ackPlanner) awaitsConnection() bool {
 	if planned {
 		limit = d.s.Policy.AckStalled
 	}
-	if !planned && !KeepsSpares(d.s) || d.v.paced(d.v.Node(d.s.Primary).Report.WaitingFor) >= d.s.Policy.AckStalled*3/2 {
+	if !planned && !KeepsSpares(d.s) || d.v.Node(d.s.Primary).Report.WaitingFor >= d.s.Policy.AckStalled*3/2 {
 		return false
 	}
 	return slices.ContainsFunc(d.s.Members, func(m Member) bool {
@@ -110,13 +110,13 @@ func (d ackPlanner) explainBlockedWrites(have, k int) {
 // required acknowledgements be decreased. When a primary dies, its ackers disconnect too, and decreasing the
 // number to 0 at that moment would make a failover impossible.
 func (d *facts) holdsLease(p *NodeView) bool {
-	return d.running(p) && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge <= d.s.Policy.AcksShort/2
+	return d.running(p) && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge+d.v.paced(p.Report.PollingFor) <= d.s.Policy.AcksShort/2
 }
 
 // stalled reports whether commits have waited longer than ack_stalled although enough ackers are attached.
 // Time that an acker spends receiving a large transaction does not count, because the acker can acknowledge
 // only after it has received the whole transaction.
-func (d ackPlanner) stalled() bool {
+func (d *facts) stalled() bool {
 	p := d.v.Node(d.s.Primary).Report
 	if p == nil || p.Waiting == 0 {
 		return false

@@ -83,3 +83,24 @@ func TestSecondAcknowledgementWaitsForTheBacklog(t *testing.T) {
 		}
 	}
 }
+
+// The ackers also disconnect when a slow primary freezes. A failover needs k to stay as it is.
+func TestSilentPrimaryKeepsItsWaitCount(t *testing.T) {
+	for pollingFor, lowers := range map[time.Duration]bool{0: true, 5 * time.Second: false} {
+		p := twoAcknowledge(t)
+		p.v.Node("a").Report.PollingFor, p.v.Node("b").Detached, p.v.Node("c").Detached = pollingFor, time.Second, time.Second
+		if got := newDecider(&p.m.State, &p.v).acks.lowerK(); got != lowers {
+			t.Errorf("a poll has waited for %s: commits stop waiting: %t", pollingFor, got)
+		}
+	}
+}
+
+func TestWaitingSwitchoverYieldsToStalledCommits(t *testing.T) {
+	p := twoAcknowledge(t)
+	a := p.v.Node("a").Report
+	a.Slowdown, a.Waiting, a.WaitingFor = MaxSlowdown, 1, p.m.State.Policy.AckStalled
+	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Hour}})
+	if p.apply(Decide(p.m.State, p.v).Commit[0]); !lowersK(Decide(p.m.State, p.v)) {
+		t.Errorf("commits go on waiting; the request is %+v", p.m.State.Request)
+	}
+}

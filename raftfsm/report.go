@@ -38,6 +38,8 @@ type Report struct {
 	HungFor time.Duration `json:"hung_for,omitempty"`
 	// Slowdown is how many times longer than usual the host has recently needed for simple work, or 0 if it is not slow.
 	Slowdown int `json:"slowdown,omitempty"`
+	// PollingFor is how long a slow mysqld, which does not count as hung yet, has left a poll unanswered.
+	PollingFor time.Duration `json:"polling_for,omitempty"`
 	// Stale is true if mysqld has answered no poll that began after the agent's last order ended.
 	Stale bool `json:"stale,omitempty"`
 	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.

@@ -146,6 +146,9 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 // overloaded returns the primary or the target if it is too slow for a switchover, or "". The primary's lease is not
 // renewed while it becomes read-only, and the target's first commits would wait for its ackers.
 func (d switchoverPlanner) overloaded() NodeID {
+	if d.s.Request.EndBlockers { // the request is urgent, as when the primary's host is stopping
+		return ""
+	}
 	id, _ := find([]NodeID{d.s.Primary, d.target()}, func(id NodeID) bool { return d.v.Node(id).Report.Overloaded() })
 	return id
 }
@@ -170,14 +173,14 @@ func (d switchoverPlanner) abortReason(p *NodeView) string {
 	}
 	switch {
 	case d.timedOut(r) && d.overloaded() != "":
-		return "the host of " + d.name(d.overloaded()) + " is overloaded: reduce its load, or force the change with `ha failover`"
+		return "the host of " + d.name(d.overloaded()) + " is overloaded: reduce its load, or try regardless with --end-blockers"
 	case d.timedOut(r) && !d.checkedFor(r) && okAnswer(d.v.Node(r.Target).currentOrder(OpReady, d.s)) != nil:
 		return "preparation did not finish within " + r.Timeout.String() + ": the tables of " + d.name(r.Target) + " could not be compared with the primary's"
 	case d.timedOut(r):
 		return "preparation did not finish within " + r.Timeout.String() + lastError(d.v.Node(r.Target).currentOrder(OpReady, d.s))
-	case stay < d.s.K:
+	case stay < d.s.K, d.s.K > 0 && d.stalled():
 		return "too few ackers remain attached to " + d.name(d.s.Primary)
-	case d.acksDiffer(p):
+	case d.acksDiffer(p), d.overloaded() != "" && p.Report.Unacked > 0:
 		return "the number of required acknowledgements is being changed"
 	}
 	return ""

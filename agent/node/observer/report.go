@@ -212,6 +212,8 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	default:
 		if silent := o.silence(now, upSince); silent > 0 {
 			r.Mysqld, r.HungFor = raftfsm.MysqldHung, silent
+		} else if o.awaited && r.Slowdown > 0 {
+			r.PollingFor = now - o.asked
 		}
 		stateErr = o.err
 	}
