@@ -32,6 +32,7 @@ func (f *FSM) Formed(index uint64, note []byte) error {
 		return f.ended
 	}
 	s := f.machine.State.Clone()
+	s.Final = nil // the lost hosts may have withdrawn it
 	if n.Epoch > s.Epoch {
 		recordUnknownEpoch(&s, index, n)
 	}

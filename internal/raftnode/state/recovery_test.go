@@ -31,6 +31,15 @@ func bootstrapped() raftfsm.State {
 		History: []raftfsm.EpochRecord{{Epoch: 5, Primary: "a", UUID: "ua"}}}
 }
 
+func TestRecoveryForgetsAFinalPosition(t *testing.T) {
+	f := New()
+	f.machine.State = bootstrapped()
+	f.machine.State.Phase, f.machine.State.Final = raftfsm.PhaseRevoke, &gtid.Set{}
+	if err := f.Formed(1000, note(t, Formation{Epoch: 6, Primary: "b"})); err != nil || f.State().Final != nil {
+		t.Errorf("final position %v: %v", f.State().Final, err)
+	}
+}
+
 // A recovered group's orders have greater tokens than survivors have stored, and an event is recorded.
 func TestFormed(t *testing.T) {
 	f := New()
