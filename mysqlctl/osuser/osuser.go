@@ -12,11 +12,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 // lookupTimeout is the timeout for a user lookup, which may have to query an LDAP server.
 const lookupTimeout = 10 * time.Second
+
+// patience is how long a lookup may take if there is an earlier answer.
+const patience = 50 * time.Millisecond
 
 // User is an account of this host.
 type User struct {
@@ -67,9 +71,55 @@ func (u User) InGroup(gid int) bool {
 	return slices.Contains(groups, strconv.Itoa(gid))
 }
 
-func output(program string, args ...string) (string, error) {
+// query is one run of getent or id.
+type query struct {
+	done  chan struct{}
+	began time.Time
+	out   string // this and err are set before done is closed
+	err   error
+}
+
+// queries has the running and the last finished query of each command line.
+var queries = struct {
+	sync.Mutex
+	running, last map[string]*query
+}{running: map[string]*query{}, last: map[string]*query{}}
+
+// output asks the name service. If that is slow, it returns the previous answer: a start of mysqld looks its user up many
+// times, and a failover may be waiting for it.
+func output(argv ...string) (string, error) {
+	key := strings.Join(argv, " ")
+	queries.Lock()
+	q, last := queries.running[key], queries.last[key]
+	if q == nil {
+		q = &query{done: make(chan struct{}), began: time.Now()}
+		queries.running[key] = q
+		go q.run(key, argv)
+	}
+	queries.Unlock()
+	var slow <-chan time.Time
+	if last != nil {
+		slow = time.After(patience - time.Since(q.began))
+	}
+	select {
+	case <-q.done:
+		return q.out, q.err
+	case <-slow:
+		return last.out, last.err
+	}
+}
+
+func (q *query) run(key string, argv []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, program, args...).Output()
-	return strings.TrimSpace(string(out)), err
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
+	queries.Lock()
+	defer queries.Unlock()
+	q.out, q.err = strings.TrimSpace(string(out)), err
+	if last := queries.last[key]; err != nil && last != nil { // getent reports an unreachable LDAP server as an unknown user
+		q.out, q.err = last.out, last.err
+	}
+	queries.last[key] = q
+	delete(queries.running, key)
+	close(q.done)
 }

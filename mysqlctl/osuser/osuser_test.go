@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // The scripts stand in for a name service that knows a user who is not in /etc/passwd.
@@ -33,5 +34,15 @@ func TestUserFromNameService(t *testing.T) {
 	}
 	if got, err := Lookup("no-such-user"); err == nil {
 		t.Errorf("found %+v", got)
+	}
+
+	for _, outage := range []string{"exit 2", "exec /bin/sleep 5"} {
+		if err := os.WriteFile(filepath.Join(dir, "getent"), []byte("#!/bin/sh\n"+outage+"\n"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if got, err := Lookup("ldap-mysql"); got != want || err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("%s: Lookup = %+v, %v after %s", outage, got, err, time.Since(began))
+		}
 	}
 }
