@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -24,6 +26,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/hostnames"
 	"ha/internal/raftnode"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -147,7 +150,12 @@ func (a *Agent) listen(ctx context.Context) (server *wire.Server, err error) {
 	if a.identity, err = wire.NewIdentity(wire.DeriveKeys(a.cfg.Secret), string(a.env.ID)); err != nil {
 		return nil, coded.Failed("certificate: %w", err)
 	}
-	a.identity.Network = a.sys.network
+	a.conn.Resolver = net.DefaultResolver
+	if simulated, ok := a.sys.network.(hostnames.Resolver); ok {
+		a.conn.Resolver = simulated
+	}
+	a.env.Names = hostnames.New(a.conn.Resolver, filepath.Join(a.cfg.DataDir, hostnames.File), a.env.Log)
+	a.identity.Network, a.identity.Names = a.sys.network, a.env.Names
 	a.env.HTTP, a.env.Streams = wire.HTTPClient(a.identity), wire.StreamClient(a.identity)
 	server, err = wire.Listen(ctx, a.cfg.Listen, a.identity, a.env.Log)
 	if errors.Is(err, syscall.EADDRINUSE) {

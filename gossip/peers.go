@@ -42,13 +42,10 @@ func (g *Gossip) Peer(id string) (Peer, bool) {
 	return Peer{}, false
 }
 
-// Locate returns the IP address of the live agent that advertises addr, which may be this one. g may be nil.
+// Locate returns the IP address of the live peer that advertises addr. g may be nil.
 func (g *Gossip) Locate(addr string) (netip.AddrPort, bool) {
 	if g == nil {
 		return netip.AddrPort{}, false
-	}
-	if s := g.session.Load(); s != nil && addr == g.cfg.Meta.Addr {
-		return s.at, true
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

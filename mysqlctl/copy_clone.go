@@ -60,7 +60,7 @@ func (s *Cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	if err != nil {
 		return err
 	}
-	setup, clone := fl.CloneRemote(src, dataDir, limit)
+	setup, clone := fl.CloneRemote(s.conn.cfg.donorByAddress(ctx, src), dataDir, limit)
 	if err := s.conn.exec(ctx, setup); err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"ha/internal/hostnames"
 	"ha/mysqlctl/flavor"
 )
 
@@ -101,6 +102,8 @@ type Config struct {
 	BootstrapFile     string   // an optional file of statements to run when a new server is initialized
 	// BindAddress lists addresses to listen on in addition to Host. ReportHost is the default of report_host.
 	BindAddress, ReportHost string
+	// Names has the IP addresses of the hosts that mysqld listens on and clones from. If it is nil, mysqld asks DNS.
+	Names *hostnames.Book
 	// Inherited lists the settings that the server had when ha took it over. They override Options.
 	Inherited []Inherited
 	// Delay is the replication delay. 0 leaves the channel's setting unchanged.

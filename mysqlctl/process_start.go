@@ -189,9 +189,10 @@ func (s *Process) spawn(args []string) (*process.Process, error) {
 		return nil, err
 	}
 	defer out.Close()
-	cmd := exec.Command(s.cfg.Mysqld, args...)
+	cmd := exec.Command(s.cfg.Mysqld, s.cfg.bindByAddress(args)...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), "MYSQLD_PARENT_PID="+strconv.Itoa(os.Getpid())) // without this variable, mysqld refuses the RESTART statement
+	cmd.Env = append(cmd.Env, resolverOptions())
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if s.cfg.DieWithParent {

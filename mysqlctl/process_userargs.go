@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -200,18 +199,18 @@ func (c Config) bindAddress() string {
 	case c.BindAddress == "0.0.0.0": // a list may not contain a wildcard
 		return "*"
 	}
-	return strings.Join(append(list, missingAddresses(c.Host, list)...), ",")
+	return strings.Join(append(list, c.missingAddresses(c.Host, list)...), ",")
 }
 
 // missingAddresses returns host as an address to add to bind_address, or nil if an entry of list already resolves
 // to the same address. mysqld cannot bind one address twice.
-func missingAddresses(host string, list []string) []string {
+func (c Config) missingAddresses(host string, list []string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), conn.ConnectTimeout)
 	defer cancel()
-	wanted, _ := net.DefaultResolver.LookupHost(ctx, host)
+	wanted, _ := c.Names.Lookup(ctx, host)
 	for _, entry := range list {
-		have, _ := net.DefaultResolver.LookupHost(ctx, entry)
-		if slices.ContainsFunc(have, func(a string) bool { return slices.Contains(wanted, a) }) {
+		have, _ := c.Names.Lookup(ctx, entry)
+		if slices.ContainsFunc(have, func(a netip.Addr) bool { return slices.Contains(wanted, a) }) {
 			return nil
 		}
 	}

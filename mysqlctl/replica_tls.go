@@ -9,8 +9,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -123,6 +125,49 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 		}
 	}
 	return Trust{CA: encodePEM(signers...), Named: chain[0].VerifyHostname(host) == nil}, nil
+}
+
+// Names reports whether the server's certificate contains host, which is a name or an IP address.
+func (c Certificates) Names(host string) bool {
+	chain := decodePEM(c.Chain)
+	return len(chain) > 0 && chain[0].VerifyHostname(host) == nil
+}
+
+// SelfSigned reports whether the server's certificate is its own CA, so that the CA alone identifies the server.
+func (c Certificates) SelfSigned() bool {
+	chain := decodePEM(c.Chain)
+	return len(chain) > 0 && bytes.Equal(chain[0].RawIssuer, chain[0].RawSubject)
+}
+
+// VerifySource checks that the server at the address of src has a certificate that trust accepts for name. The server
+// need not accept the account.
+func VerifySource(ctx context.Context, src Source, trust Trust, name string) error {
+	verify, err := TLSConfig(Trust{CA: trust.CA, Named: true}, name)
+	if err != nil {
+		return err
+	}
+	verified := false
+	verify.VerifyConnection = func(c tls.ConnectionState) error { verified = len(c.VerifiedChains) > 0; return nil }
+	err = LogIn(ctx, src, verify)
+	if err == nil || verified && errors.As(err, new(*mysql.MySQLError)) { // an answer over TLS proves that the server has the key
+		return nil
+	}
+	return fmt.Errorf("cannot verify that the server at %s is %s: %w", src.Host, name, err)
+}
+
+// LogIn logs in to src and out again. Unlike a bare connection, that does not count towards max_connect_errors.
+func LogIn(ctx context.Context, src Source, verify *tls.Config) error {
+	cfg := conn.NewConfig("tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password)
+	cfg.TLS = verify
+	connector, err := mysql.NewConnector(cfg)
+	if err != nil {
+		return err
+	}
+	session, err := connector.Connect(ctx)
+	if err == nil {
+		_ = session.Close()
+	}
+	return err
 }
 
 // TLSConfig returns a TLS configuration that verifies a server as MySQL does: it checks the host name only if trust.Named is set.

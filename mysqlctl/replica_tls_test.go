@@ -112,7 +112,16 @@ func TestSourceIsVerified(t *testing.T) {
 		t.Fatalf("certificates: %+v, %+v", right, wrong)
 	}
 
-	right.Source, wrong.Source, wrong.Named = "donor", "donor", right.Named
+	// A channel to an IP address has only the CA, and the agent checks the name.
+	for name, want := range map[string]bool{"localhost": right.Named, "db.invalid": false} {
+		if err := mysqlctl.VerifySource(ctx, donor.Source(), right, name); (err == nil) != want {
+			t.Errorf("the source as %s: %v", name, err)
+		}
+	}
+	if mysqlctl.VerifySource(ctx, donor.Source(), wrong, "localhost") == nil {
+		t.Error("the agent accepts a source of another CA")
+	}
+	right.Source, wrong.Source, right.Named, wrong.Named = "donor", "donor", false, false
 	trusted := func(trust mysqlctl.Trust) mysqlctl.Source {
 		src := donor.Source()
 		src.Trust = &trust

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/internal/coded"
+	"ha/internal/hostnames"
 	"ha/router/link"
 	"ha/router/proxy"
 )
@@ -69,7 +70,12 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := newLink(o, log, version)
+	var saved string
+	if o.StateDir != "" {
+		saved = filepath.Join(o.StateDir, hostnames.File)
+	}
+	names := hostnames.New(nil, saved, log)
+	l, err := newLink(o, names, log, version)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +84,7 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	}
 	p, err := proxy.New(proxy.Config{
 		Wait: o.Wait, MaxConnections: o.MaxConnections, MaxPacket: int(o.MaxPacket), ReadFallback: o.ReadFallback,
-		ClientTLS: offered, Survey: l.Survey, Log: log,
+		ClientTLS: offered, Survey: l.Survey, Names: names, Log: log,
 	})
 	if err != nil {
 		return nil, err
@@ -86,10 +92,10 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	return &router{options: o, version: version, log: log, link: l, proxy: p, health: &health{grace: o.Wait, lockedOut: l.LockedOut}}, nil
 }
 
-func newLink(o Options, log *slog.Logger, version string) (*link.Link, error) {
+func newLink(o Options, names *hostnames.Book, log *slog.Logger, version string) (*link.Link, error) {
 	cfg := link.Config{
 		Name: o.Name, Version: version, Agents: o.Agents, CredentialFile: o.CredentialFile,
-		Listen: slices.Concat(o.Listen, o.ReadListen), MaxLag: o.MaxLag, ServerTLS: o.ServerTLS, Log: log,
+		Listen: slices.Concat(o.Listen, o.ReadListen), MaxLag: o.MaxLag, ServerTLS: o.ServerTLS, Names: names, Log: log,
 	}
 	if o.StateDir != "" {
 		if err := os.MkdirAll(o.StateDir, 0o700); err != nil {

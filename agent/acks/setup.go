@@ -114,7 +114,7 @@ func logConfig(env *component.Env, sourceTLS SourceTLS) (agentlog.Config, error)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return agentlog.Config{}, coded.Failed("%w", err)
 	}
-	return agentlog.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Log: env.Log,
+	return agentlog.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Names: env.Names, Log: env.Log,
 		// The log's synced position is kept twice: data_dir survives a reboot, and runtime_dir a restore of data_dir.
 		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
 		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil

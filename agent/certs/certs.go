@@ -1,5 +1,6 @@
 // Package certs makes replicas and clones verify their source's TLS certificate. Agents exchange the certificates of
-// their mysqlds for that, and pass them on to routers. Start at certs.go.
+// their mysqlds for that, and pass them on to routers. Start at certs.go. address.go chooses the address at which a
+// replica connects, on which the verification depends.
 //
 // The statements that configure a channel are in mysqlctl. TLS between agents is in internal/wire.
 package certs
@@ -53,8 +54,13 @@ func (t *Service) md() *mysqld.Server {
 
 // Run keeps the certificates of all servers up to date.
 func (t *Service) Run(ctx context.Context) error {
-	if t.md() != nil {
+	switch {
+	case t.admin != nil:
+		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers, t.stayInHostCaches)
+	case t.md() != nil:
 		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers)
+	case t.Config.Acknowledge:
+		t.stayInHostCaches(ctx)
 	}
 	return nil
 }
@@ -88,8 +94,9 @@ const (
 // peerCerts holds the certificates of a member's mysqld, as its agent reports them.
 type peerCerts struct {
 	mysqlctl.Trust
-	off bool   // the server has no TLS
-	why string // why the server cannot be verified, or ""
+	presented mysqlctl.Certificates
+	off       bool   // the server has no TLS
+	why       string // why the server cannot be verified, or ""
 }
 
 // certificates returns the local mysqld's certificates to another agent.
@@ -214,7 +221,7 @@ func certsOf(m raftfsm.Member, c mysqlctl.Certificates) peerCerts {
 	if err != nil {
 		return peerCerts{Trust: trust, why: "its certificate cannot be verified: " + err.Error()}
 	}
-	return peerCerts{Trust: trust}
+	return peerCerts{Trust: trust, presented: c}
 }
 
 // memberAt returns the index of the member whose mysqld is at an address, or -1.
@@ -314,17 +321,10 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		return []raftfsm.Problem{{Code: code, Text: "this replica refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
 	}
 	c, err := t.admin.Replica.Channel(ctx)
-	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
+	if err != nil || !t.leadsTo(p, c.Host, c.Port, false) {
 		return nil
 	}
-	if c.Connecting && !c.Matches(trust) {
-		// The source has new certificates, so reconnecting cannot succeed. Once the receiver thread is
-		// stopped, the coordinator reconfigures it.
-		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
-		if _, err := t.md().Replica.SealReplica(ctx); err != nil {
-			t.Log.Warn("cannot stop the replication receiver thread", "err", err)
-		}
-	}
+	t.stopOutdated(ctx, s, p, c, trust)
 	switch {
 	case allowAny:
 	case c.VerificationFailed():
@@ -336,6 +336,29 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica does not verify its source's certificate yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
 	}
 	return nil
+}
+
+// stopOutdated stops the receiver thread if its channel c to primary p needs other settings. The coordinator then
+// reconfigures it.
+func (t *Service) stopOutdated(ctx context.Context, s *raftfsm.State, p raftfsm.Member, c mysqlctl.Channel, trust mysqlctl.Trust) {
+	switch {
+	case c.Connecting && !c.Matches(t.routeAt(s, p, c.Host, trust).trust): // reconnecting cannot succeed
+		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
+	case t.needlesslyByName(s, p, c, trust) && t.mayInterrupt():
+		t.Log.Info("stopping the replication receiver thread to give it the source's IP address instead of its name", "primary", p.Name)
+	default:
+		return
+	}
+	if _, err := t.md().Replica.SealReplica(ctx); err != nil {
+		t.Log.Warn("cannot stop the replication receiver thread", "err", err)
+	}
+}
+
+// mayInterrupt reports whether replication works, so that the coordinator would start a stopped receiver again at once.
+func (t *Service) mayInterrupt() bool {
+	r := t.LastReport()
+	return !t.InMaintenance() && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning &&
+		(!r.Flavor.DropsRelayLog || r.Executed.Contains(r.Received)) // such a server applies its backlog before it reconnects
 }
 
 // tlsReason extracts the TLS error from an error message of the replication receiver thread.

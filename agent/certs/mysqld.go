@@ -18,7 +18,7 @@ import (
 func (t *Service) Verifying(md *mysqld.Server, admin *mysqlctl.Server) *mysqld.Server {
 	v := verified{Replica: md.Replica, Cloner: md.Cloner, Env: t.Env, admin: admin, certs: t}
 	wrapped := *md
-	wrapped.Replica, wrapped.Cloner = v, v
+	wrapped.Replica, wrapped.Cloner, wrapped.Monitor = v, v, namingMonitor{md.Monitor, t}
 	return &wrapped
 }
 
@@ -38,8 +38,10 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
-		trusted := src
-		trusted.Trust = &trust
+		trusted, err := v.direct(ctx, &s, src, trust)
+		if err != nil {
+			return err
+		}
 		err = v.Replica.Follow(ctx, trusted, ack)
 		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, trust) {
 			return v.Follow(ctx, src, ack)
@@ -47,6 +49,19 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 		return err
 	}
 	return v.Replica.Follow(ctx, src, ack)
+}
+
+// direct returns src with the address and the TLS options that mysqld gets.
+func (v verified) direct(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, trust mysqlctl.Trust) (mysqlctl.Source, error) {
+	name := src.Host
+	r, err := v.certs.routeTo(ctx, s, name, src.Port, trust)
+	src.Host, src.Trust = r.host, &r.trust
+	if r.agentChecks {
+		if err = mysqlctl.VerifySource(ctx, src, trust, name); err != nil {
+			_, _ = v.certs.fetch(ctx, s.Members[memberAt(s, name, src.Port)]) // for the next attempt, in case the certificate is new
+		}
+	}
+	return src, err
 }
 
 // verifiesExternal reports whether the server already replicates from the external source and verifies it with

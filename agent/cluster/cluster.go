@@ -11,7 +11,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"ha/agent/coordinator"
 	"ha/gossip"
 	"ha/internal/api"
+	"ha/internal/hostnames"
 	"ha/internal/raftnode"
 	"ha/internal/raftnode/state"
 	"ha/internal/status/explain"
@@ -31,10 +31,11 @@ import (
 type Conn struct {
 	*component.Env
 	FSM *state.FSM
-	// Raft, Coordinator and Resolver are set by Open.
+	// Raft and Coordinator are set by Open.
 	Raft        *raftnode.Node
 	Coordinator *coordinator.Coordinator
-	Resolver    wire.Resolver
+	// Resolver asks DNS itself. It is for joining, which needs the current addresses of a name; all else uses Names.
+	Resolver hostnames.Resolver
 
 	wire      *wire.Server
 	routers   Routers
@@ -75,8 +76,7 @@ type Options struct {
 // Open starts Raft. If it succeeds, the caller has to shut Raft down.
 func (cn *Conn) Open(o Options) (err error) {
 	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
-	cn.routers, cn.Resolver = o.Routers, o.Identity.Resolver()
-	o.Identity.SetDNSFallback(func(addr string) (netip.AddrPort, bool) { return cn.Gossip().Locate(addr) })
+	cn.routers = o.Routers
 	for _, client := range []*http.Client{cn.HTTP, cn.Streams} {
 		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, addressOf: cn.addressOf}
 	}
@@ -98,7 +98,7 @@ func (cn *Conn) Open(o Options) (err error) {
 
 // Run runs the coordinator while this agent is the Raft leader, and delivers this node's events.
 func (cn *Conn) Run(ctx context.Context) error {
-	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.deliverEvents, cn.saveFailovers)
+	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.deliverEvents, cn.saveFailovers, cn.refreshNames)
 	return nil
 }
 

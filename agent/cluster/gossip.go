@@ -15,8 +15,9 @@ import (
 func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Context, string) (net.Conn, error)) (stop func(), err error) {
 	cn.macs = macs
 	advertise, _ := netip.ParseAddrPort(cn.Config.Advertise) // gossip resolves a host name itself
+	lookup := func(ctx context.Context, _, host string) ([]netip.Addr, error) { return cn.Names.Lookup(ctx, host) }
 	g, err := gossip.Start(gossip.Config{Meta: cn.meta(), Advertise: advertise, Packets: cn.wire.Packets(), Streams: cn.wire.Gossip(),
-		Dial: dial, Key: key, Seeds: cn.Peers, Lookup: cn.Resolver.LookupNetIP, Logger: cn.Log})
+		Dial: dial, Key: key, Seeds: cn.Peers, Lookup: lookup, Logger: cn.Log})
 	if err != nil {
 		return nil, coded.Failed("gossip: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/hostnames"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -25,6 +26,8 @@ type Env struct {
 	Cluster Cluster
 	// HTTP is the client for short requests to other agents, and Streams is the client for long transfers.
 	HTTP, Streams *http.Client
+	// Names has the IP addresses of the members' host names.
+	Names *hostnames.Book
 
 	node     atomic.Pointer[LocalNode]
 	handsOff atomic.Bool // the last result of InMaintenance
@@ -103,7 +106,9 @@ func (e *Env) InMaintenance() bool {
 
 // MysqldConfig returns the configuration for running this node's mysqld.
 func (e *Env) MysqldConfig(password string) mysqlctl.Config {
-	return host.MysqldConfig(e.Config, e.ServerID(), password)
+	c := host.MysqldConfig(e.Config, e.ServerID(), password)
+	c.Names = e.Names
+	return c
 }
 
 // ServerID returns the server_id to use if mysqld's own configuration sets none.

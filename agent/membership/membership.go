@@ -25,7 +25,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
-	"ha/internal/wire"
 	"ha/raftfsm"
 )
 
@@ -72,7 +71,7 @@ func (svc *Service) RunAsMember(ctx context.Context) {
 // reconnects asynchronously, in a task that Join passes to background.
 func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
 	if c := svc.Config; c.Acknowledge || !c.Witness && svc.MysqldConfig("").BindAddress == "" { // the node listens on mysql.host
-		if err := wire.AwaitOwnName(ctx, c.MySQL.Host, svc.Log); err != nil {
+		if _, err := svc.Names.AwaitLocal(ctx, c.MySQL.Host, svc.Log); err != nil {
 			return coded.Failed("mysql.host: %w", err)
 		}
 	}

@@ -3,6 +3,7 @@ package routers
 import (
 	"context"
 	"net"
+	"net/netip"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/monitor/web"
 	"ha/internal/api/routing"
+	"ha/internal/hostnames"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -66,6 +68,7 @@ func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
 	defer v.pushing.Unlock()
 	s, changed := v.env.Cluster.Watch()
 	view := routing.View{Node: v.env.ID, Lost: v.sources.Lost(), Cluster: clusterOf(&s), PrimaryTrust: v.sources.Trust(s.Primary)}
+	view.Addresses = v.addresses(&s)
 	if epoch := v.writable.Load(); epoch != nil {
 		view.Writable, view.Demoted = *epoch, *epoch == 0
 	}
@@ -83,6 +86,19 @@ func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
 		r.queueView(view, step)
 	}
 	return changed
+}
+
+// addresses returns the best IP address of each name that a member has. A loopback address would mislead other hosts.
+func (v *Viewer) addresses(s *raftfsm.State) map[string]netip.Addr {
+	all := map[string]netip.Addr{}
+	for _, m := range s.Members {
+		for _, name := range []string{hostnames.Host(m.Address), m.MySQLHost} {
+			if known := v.env.Names.Known(name); len(known) > 0 && !known[0].IsLoopback() {
+				all[name] = known[0]
+			}
+		}
+	}
+	return all
 }
 
 // awaitChange waits until the view may have changed. state is the result of push.

@@ -18,7 +18,7 @@ var ErrWrongSecret = errors.New("the other side has a different cluster secret")
 // Dial connects to the agent at addr (host:port) and negotiates proto ([ProtoRaft], [ProtoGossip]).
 // ctx applies only to connecting. If the peer has a different secret, the error is [ErrWrongSecret].
 func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, error) {
-	raw, err := id.connect(ctx, addr)
+	raw, err := id.Names.Dial(ctx, addr, id.network().Dial)
 	if err != nil {
 		return nil, err // the error already names the address
 	}
@@ -68,7 +68,7 @@ func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
 		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			dctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
-			raw, err := id.connect(dctx, addr)
+			raw, err := id.Names.Dial(dctx, addr, id.network().Dial)
 			if err != nil {
 				return nil, err
 			}

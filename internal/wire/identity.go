@@ -8,10 +8,11 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"math/big"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"ha/internal/hostnames"
 )
 
 // serverName is the name in every leaf certificate, and the one that clients verify. Addresses and
@@ -30,10 +31,10 @@ var (
 type Identity struct {
 	// Network carries this identity's traffic; nil means the host's network.
 	Network Network
+	// Names has the addresses of host names; nil means that each connection asks DNS.
+	Names *hostnames.Book
 
 	name string
-	// fallback is set by [Identity.SetDNSFallback].
-	fallback func(addr string) (netip.AddrPort, bool)
 
 	mu   sync.Mutex
 	leaf tls.Certificate

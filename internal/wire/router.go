@@ -14,6 +14,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"ha/internal/hostnames"
 )
 
 // Routers and agents recognize each other by two key pairs that are derived from the cluster secret, one for each
@@ -47,8 +49,8 @@ func ParseCredential(text string) (Credential, error) {
 }
 
 // Dial connects to the agent at addr (host:port) with [ProtoRouter]. ctx applies only to connecting.
-func (c Credential) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	raw, err := hostNetwork{}.Dial(ctx, addr)
+func (c Credential) Dial(ctx context.Context, names *hostnames.Book, addr string) (net.Conn, error) {
+	raw, err := names.Dial(ctx, addr, hostNetwork{}.Dial)
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func TestRouterIsNotTakenForAnAgent(t *testing.T) {
 	c, id := mustCredential(t, "s"), mustIdentity(t, "other", "a")
 	id.routers[0].own = c.keys.own
 	s, _ := mustServer(t, id, nil)
-	if _, err := c.Dial(ctxFor(t, 5*time.Second), s.Addr().String()); !errors.Is(err, ErrWrongCredential) {
+	if _, err := c.Dial(ctxFor(t, 5*time.Second), nil, s.Addr().String()); !errors.Is(err, ErrWrongCredential) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -72,7 +72,7 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 	l, conns := s.Routers(), map[string]net.Conn{}
 	defer time.AfterFunc(10*time.Second, func() { l.Close() }).Stop()
 	for _, secret := range []string{"old", "new"} {
-		conn, err := mustCredential(t, secret).Dial(ctxFor(t, 5*time.Second), s.Addr().String())
+		conn, err := mustCredential(t, secret).Dial(ctxFor(t, 5*time.Second), nil, s.Addr().String())
 		if err == nil {
 			defer conn.Close()
 			_, err = l.Accept()
@@ -92,7 +92,7 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 			t.Errorf("the %s connection: %v", secret, err)
 		}
 	}
-	if _, err := mustCredential(t, "old").Dial(ctxFor(t, 5*time.Second), s.Addr().String()); !errors.Is(err, ErrWrongCredential) {
+	if _, err := mustCredential(t, "old").Dial(ctxFor(t, 5*time.Second), nil, s.Addr().String()); !errors.Is(err, ErrWrongCredential) {
 		t.Errorf("got %v", err)
 	}
 	polltest.Eventually(t, 5*time.Second, "the agent logs the cause", func() bool { return log.has(ErrWrongCredential) })
@@ -101,7 +101,7 @@ func TestCredentialEndsWithItsSecret(t *testing.T) {
 func TestRouterDialsAnotherService(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
-	_, err := mustCredential(t, "s").Dial(ctxFor(t, 5*time.Second), other.Listener.Addr().String())
+	_, err := mustCredential(t, "s").Dial(ctxFor(t, 5*time.Second), nil, other.Listener.Addr().String())
 	if err == nil || !strings.Contains(err.Error(), "not an agent's port") {
 		t.Errorf("got %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/hostnames"
 	"ha/internal/wait"
 )
 
@@ -51,13 +52,16 @@ type Server struct {
 }
 
 // Listen binds addr (host:port; port 0 lets the kernel choose) for TCP and UDP and starts to accept.
-// ctx applies only to binding, which includes [AwaitOwnName]. Failed handshakes are logged as warnings, at most one a
-// minute for each remote host. If the port is in use, the error names addr and wraps
+// ctx applies only to binding, which includes [hostnames.Book.AwaitLocal]. Failed handshakes are logged as warnings,
+// at most one a minute for each remote host. If the port is in use, the error names addr and wraps
 // syscall.EADDRINUSE.
 func Listen(ctx context.Context, addr string, id *Identity, log *slog.Logger) (*Server, error) {
-	host, _, _ := net.SplitHostPort(addr) // binding reports a malformed address
-	if err := AwaitOwnName(ctx, host, log); err != nil {
-		return nil, fmt.Errorf("listen on %s: %w", addr, err)
+	if host, port, _ := net.SplitHostPort(addr); hostnames.IsName(host) { // binding reports a malformed address
+		ip, err := id.Names.AwaitLocal(ctx, host, log)
+		if err != nil {
+			return nil, fmt.Errorf("listen on %s: %w", addr, err)
+		}
+		addr = net.JoinHostPort(ip, port)
 	}
 	tcp, udp, err := id.network().Listen(ctx, addr)
 	if err != nil {

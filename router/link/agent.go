@@ -114,7 +114,7 @@ func (a *agent) exchange(ctx context.Context, received func(routing.FromAgent)) 
 		return err
 	}
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	raw, err := credential.Dial(dialing, a.addr)
+	raw, err := credential.Dial(dialing, a.cfg.Names, a.addr)
 	cancel()
 	if err != nil {
 		return err

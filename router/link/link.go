@@ -10,12 +10,14 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/internal/api"
 	"ha/internal/api/routing"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/hostnames"
 	"ha/internal/wire"
 	"ha/router/proxy"
 )
@@ -42,7 +44,9 @@ type Config struct {
 	MaxLag time.Duration
 	// ServerTLS requires verified TLS to every mysqld. Otherwise those connections are not encrypted.
 	ServerTLS bool
-	Log       *slog.Logger
+	// Names has the IP addresses of agents and servers. The link keeps it up to date.
+	Names *hostnames.Book
+	Log   *slog.Logger
 }
 
 // Proxy is the part of [proxy.Proxy] that a link controls.
@@ -56,9 +60,10 @@ type Proxy interface {
 
 // Link is a router's connection to all agents.
 type Link struct {
-	cfg    Config
-	events chan event
-	file   *stateFile
+	cfg     Config
+	events  chan event
+	file    *stateFile
+	members atomic.Pointer[[]routing.Member] // of the latest state
 
 	// Only Run uses these.
 	topology *topology
@@ -127,6 +132,8 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { l.file.run(ctx) })
+	l.members.Store(new(l.topology.Cluster.Members))
+	wg.Go(func() { l.cfg.Names.Run(ctx, l.hosts) })
 	hold := &holder{proxy: p, log: l.cfg.Log}
 	defer hold.release()
 	l.setRoutes(p, proxy.Routes{Why: l.topology.unreached})
@@ -194,6 +201,8 @@ func (l *Link) learn(e event) {
 			e.from.refuse(errOtherCluster)
 		} else if l.topology.misdirected(e.from.addr) {
 			e.from.refuse(wire.ErrOtherNode)
+		} else {
+			l.learnAddresses(e.View)
 		}
 	default:
 		l.topology.confirm(e.from.addr, time.Now())
@@ -209,6 +218,23 @@ func (l *Link) learn(e event) {
 	defer l.mu.Unlock()
 	l.reached = reached
 	l.refused = e.View == nil && (l.refused || badCredential(e.err))
+}
+
+// learnAddresses lets the router reach the members in a view even if it has never resolved their names.
+func (l *Link) learnAddresses(v *routing.View) {
+	l.members.Store(new(l.topology.Cluster.Members))
+	for name, ip := range v.Addresses {
+		l.cfg.Names.Suggest(name, ip)
+	}
+}
+
+// hosts returns the addresses of all agents and servers.
+func (l *Link) hosts() []string {
+	all := slices.Clone(l.cfg.Agents)
+	for _, m := range *l.members.Load() {
+		all = append(all, m.Agent, m.MySQL)
+	}
+	return all
 }
 
 func (l *Link) setRoutes(p Proxy, now proxy.Routes) (changed bool) {

@@ -49,12 +49,19 @@ type distrust struct {
 	at     time.Time
 }
 
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	return d.DialContext(ctx, "tcp", addr)
+}
+
 // dial connects to a server and reads its greeting.
 func (p *Proxy) dial(v *view, t target) (*backend, error) {
 	if d := t.distrust.Load(); d != nil && d.config == t.TLS && time.Since(d.at) < loginTimeout {
 		return nil, d.err
 	}
-	conn, err := p.dialer.dial(t.listed, t.Address)
+	ctx, cancel := context.WithTimeout(t.listed, dialTimeout)
+	defer cancel()
+	conn, err := p.config.Names.Dial(ctx, t.Address, dialTCP)
 	if err != nil {
 		return nil, err
 	}

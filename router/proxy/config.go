@@ -10,6 +10,8 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"time"
+
+	"ha/internal/hostnames"
 )
 
 // Config configures a [Proxy]. Only Survey is optional.
@@ -27,7 +29,9 @@ type Config struct {
 	// result is keyed by connection ID and omits sessions without such state. Survey must fail rather than return an
 	// incomplete result. It is not called for servers whose sessions can list their own user variables.
 	Survey func(ctx context.Context, server string, sessions []uint32) (map[uint32]HiddenState, error)
-	Log    *slog.Logger
+	// Names has the IP addresses of the servers. It may be nil.
+	Names *hostnames.Book
+	Log   *slog.Logger
 }
 
 // HiddenState is what only an administrator can see of a session.

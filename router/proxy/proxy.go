@@ -20,7 +20,6 @@ type Proxy struct {
 	vault    *auth.Vault
 	hangups  *hangups
 	routing  routing
-	dialer   dialer
 	sessions registry
 	counters counters
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/hostnames"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
@@ -67,7 +68,9 @@ type Config struct {
 	Password func(user string) (password string, known bool)
 	// TLS returns the TLS configuration for connecting to a source, or nil to connect without TLS.
 	TLS func(ctx context.Context, host string, port int) (*tls.Config, error)
-	Log *slog.Logger
+	// Names has the IP addresses of Host and of the sources. It may be nil.
+	Names *hostnames.Book
+	Log   *slog.Logger
 }
 
 // Log is the copy of the primary's binary log that a witness or a replica's agent stores. Callers must not
@@ -148,7 +151,11 @@ func Open(cfg Config) (*Log, error) {
 
 // Listen serves the log to replicas until end is called. at is the port to listen on; 0 picks a free port.
 func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err error) {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(l.cfg.Host, fmt.Sprint(at)))
+	host, err := l.cfg.Names.AwaitLocal(ctx, l.cfg.Host, l.cfg.Log)
+	if err != nil {
+		return 0, nil, err
+	}
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(host, fmt.Sprint(at)))
 	if err != nil {
 		return 0, nil, err
 	}

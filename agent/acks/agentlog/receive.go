@@ -91,7 +91,12 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stre
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", binlog.Dial(queryTimeout),
+	port := strconv.Itoa(to.Port)
+	ip, err := l.cfg.Names.Choose(ctx, to.Host, port)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(ip.String(), port), to.User, to.Password, "", binlog.Dial(queryTimeout),
 		func(c *client.Conn) error {
 			if tls != nil {
 				c.SetTLSConfig(tls)

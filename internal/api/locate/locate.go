@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/hostnames"
 	"ha/internal/wire"
 )
 
@@ -54,6 +56,8 @@ type Cluster struct {
 	Addrs []string
 	// Source describes where the settings came from, for display.
 	Source string
+
+	names *hostnames.Book // the addresses that this host's agent knows, or nil
 }
 
 // NoConfiguration is the Source of a cluster for which no settings were found.
@@ -65,6 +69,7 @@ func (c Cluster) Client() (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	id.Names = c.names
 	return &api.Client{HTTP: wire.HTTPClient(id), Addrs: c.Addrs}, nil
 }
 
@@ -74,6 +79,7 @@ func (c Cluster) Stream() (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	id.Names = c.names
 	return wire.StreamClient(id), nil
 }
 
@@ -173,6 +179,7 @@ func clusterOf(cfg config.Config, source, addr string) (Cluster, error) {
 		c.add(config.WithPort(a, config.DefaultPort))
 	}
 	if cfg.DataDir != "" {
+		c.names = hostnames.New(nil, filepath.Join(cfg.DataDir, hostnames.File), slog.New(slog.DiscardHandler))
 		for _, a := range peers(filepath.Join(cfg.DataDir, PeersFile)) {
 			c.add(a)
 		}

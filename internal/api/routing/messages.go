@@ -5,6 +5,7 @@ package routing
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -46,6 +47,8 @@ type View struct {
 	Server *Server `json:"server,omitempty"`
 	// PrimaryTrust is for routers that do not reach the agent of Cluster.Primary.
 	PrimaryTrust Trust `json:"primary_trust,omitzero"`
+	// Addresses has the IP addresses of the members' host names, for routers that get no answer from DNS.
+	Addresses map[string]netip.Addr `json:"addresses,omitempty"`
 }
 
 // Cluster is the part of an agent's copy of the replicated state that routers need. See [raftfsm.State].
