@@ -244,6 +244,11 @@ func (h *hostInit) mounts() error {
 			return err
 		}
 	}
+	if h.Files[resolvFile] != "" {
+		if err := unix.Mount(resolvFile, "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("mount /etc/resolv.conf: %w", err)
+		}
+	}
 	// A lease saved before the reboot must not appear current.
 	return unix.Mount(bootID, "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, "")
 }

@@ -45,6 +45,10 @@ type Options struct {
 	Policy []string
 	// Faulty runs lab/faulty as the agent. See [Lab.FaultFile].
 	Faulty bool
+	// Names makes the hosts advertise names and listen on all addresses. See [Lab.DNS].
+	Names bool
+	// MysqldOptions are added to each mysqld's options.
+	MysqldOptions []string
 	// Config is added to each agent's configuration.
 	Config string
 	// Progress receives progress messages. It may be nil.
@@ -59,6 +63,7 @@ type Lab struct {
 	Hosts   []*Host
 	Clients []*Client
 	Routers []*Router // see [Lab.AddRouter]
+	DNS     *DNS      // nil without [Options.Names]
 
 	byAgents bool // agents acknowledge
 	oneAck   bool // the policy has acks=1
@@ -135,6 +140,12 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if l.net, err = hosts.NewNetwork(); err != nil {
 		return err
 	}
+	if o.Names {
+		l.DNS = new(DNS)
+		if err := l.DNS.start(l.net); err != nil {
+			return err
+		}
+	}
 	o.Progress("initialising a data directory")
 	for i := range o.Hosts + o.Witnesses {
 		if err := l.addHost(ctx, o, i); err != nil {
@@ -204,6 +215,10 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 		Env:   []string{"PATH=" + os.Getenv("PATH"), "HOME=/run", "TMPDIR=/run"},
 		Files: map[string]string{configFile: l.config(o, h), secretFile: l.secret + "\n"},
 	}
+	if o.Names {
+		l.DNS.Set(h.Name, h.Addr)
+		h.boot.Files[resolvFile] = resolvConf()
+	}
 	if o.Faulty {
 		h.boot.Agent[0] = filepath.Join(l.Dir, "faulty")
 		h.boot.Env = append(h.boot.Env, "HA_FAULT_FILE="+l.FaultFile())
@@ -228,12 +243,20 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 
 func (l *Lab) config(o Options, h *Host) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "name = %q\nlisten = %q\nsecret_file = %q\ndata_dir = %q\nruntime_dir = \"/run/ha\"\n", h.Name, h.Addr, secretFile, AgentDisk+"/agent")
+	listen := h.Addr
+	if o.Names {
+		listen = "0.0.0.0"
+		fmt.Fprintf(&b, "advertise = %q\n", h.Name+Domain)
+	}
+	fmt.Fprintf(&b, "name = %q\nlisten = %q\nsecret_file = %q\ndata_dir = %q\nruntime_dir = \"/run/ha\"\n", h.Name, listen, secretFile, AgentDisk+"/agent")
 	fmt.Fprintf(&b, "zone = %q\n", h.Zone)
 	if h.Name != "n1" {
 		var seeds []string
 		for i := range o.Hosts + o.Witnesses {
 			seeds = append(seeds, fmt.Sprintf("%q", fmt.Sprintf("%s%d", network, i+1)))
+		}
+		if o.Names {
+			seeds = []string{`"n1` + Domain + `"`}
 		}
 		fmt.Fprintf(&b, "join = [%s]\n", strings.Join(seeds, ", "))
 	}
@@ -241,7 +264,11 @@ func (l *Lab) config(o Options, h *Host) string {
 		fmt.Fprintf(&b, "witness = true\nacknowledge = %t\n", o.KeepLog)
 	} else {
 		fmt.Fprintf(&b, "[mysql]\nmysqld = %q\ndata_dir = %q\nuser = \"root\"\n", o.Mysqld, MySQLDisk+"/data")
-		b.WriteString("options = [\"--innodb-buffer-pool-size=64M\", \"--loose-innodb-redo-log-capacity=48M\", \"--max-connections=100\", \"--table-open-cache=400\"]\n")
+		b.WriteString("options = [\"--innodb-buffer-pool-size=64M\", \"--loose-innodb-redo-log-capacity=48M\", \"--max-connections=100\", \"--table-open-cache=400\"")
+		for _, option := range o.MysqldOptions {
+			fmt.Fprintf(&b, ", %q", option)
+		}
+		b.WriteString("]\n")
 		fmt.Fprintf(&b, "[[vip]]\naddress = %q\n[[vip]]\naddress = %q\nrole = \"reader\"\n", VIP, ReaderVIP)
 	}
 	return b.String() + o.Config
@@ -303,6 +330,9 @@ func (l *Lab) Down() {
 	}
 	for _, c := range l.Clients {
 		c.Close()
+	}
+	if l.DNS != nil {
+		l.DNS.stop()
 	}
 	if l.net != nil {
 		l.closeZoneRelays()

@@ -23,6 +23,7 @@ var (
 var (
 	shared       *lab.Lab
 	sharedFaulty bool
+	editOptions  func(*lab.Options) // if set, changes the options of a new shared lab
 )
 
 // needLab skips the test if this machine cannot run a lab.
@@ -55,6 +56,9 @@ func newSceneOf(t *testing.T, faulty bool) *scene {
 		o := lab.Options{Hosts: 3, Clients: 2, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD"), Faulty: faulty, ByAgents: *agents}
 		if *keeps {
 			o.Hosts, o.Witnesses, o.KeepLog = 2, 1, true
+		}
+		if editOptions != nil {
+			editOptions(&o)
 		}
 		l, err := lab.Up(t.Context(), o)
 		if err != nil {

@@ -62,6 +62,13 @@ func (r *Router) Start() error {
 	defer log.Close()
 	cmd := stage.Command(context.Background(), r.lab.Binary, "router", "--name", r.Name, "--agent", r.lab.Hosts[0].Addr,
 		"--credential-file", r.file("credential"), "--state-dir", r.file("state"), "--listen", "127.0.0.1:3306", "--stop-timeout", "2s")
+	if r.lab.DNS != nil {
+		if err := os.WriteFile(r.file("resolv"), []byte(resolvConf()), 0o600); err != nil {
+			return err
+		}
+		private := []string{"-m", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, r.file("resolv")}
+		cmd = stage.Command(context.Background(), "unshare", append(private, cmd.Args...)...)
+	}
 	cmd.Stderr = log
 	started, exited := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -62,6 +62,9 @@ lab-fast: deps ## inject a few host and network faults (root)
 zones: deps ## lose each zone of a 2+2+1 and a 1+1+1 layout (root)
 	go test ./lab -count=1 -v -timeout 1h -run '^TestZone' -args -all
 
+dns: deps ## lose hosts while DNS and other services are silent, and change their addresses (root); option: AGENTS
+	go test ./lab -count=1 -v -timeout 1h -run '^TestDNS' -args -all $(if $(AGENTS),-agents)
+
 # FAULT is a regular expression that selects faults by name.
 FAULT ?= .
 lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS
