@@ -410,7 +410,7 @@ func (r *Restore) mark(m xtra.Manifest) error {
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
 		if len(m.Without) > 0 { // replication will not send the omitted rows, because their transactions are already in the GTID set
-			if err := r.writeMarker(xtra.UnverifiedFile, "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
+			if err := datadir.MarkUnverified(r.data(), "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
 				return err
 			}
 		}
@@ -421,7 +421,7 @@ func (r *Restore) mark(m xtra.Manifest) error {
 // writeMarker writes a marker file into the restored data.
 func (r *Restore) writeMarker(name, text string) error {
 	path := filepath.Join(r.data(), name)
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+	if err := fsutil.ReplaceDurably(path, []byte(text), 0o644); err != nil {
 		return err
 	}
 	return chownTo(path, r.Server.User, fsutil.Chown)

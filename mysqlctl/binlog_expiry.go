@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/mysqlctl/datadir"
+	"ha/internal/fsutil"
 	"ha/mysqlctl/flavor"
 )
 
@@ -76,7 +76,7 @@ func (s *Files) saveRetention(after time.Duration) error {
 	if saved, err := s.savedRetention(); err == nil && saved == after {
 		return nil
 	}
-	if err := datadir.WriteDurably(filepath.Join(s.cfg.DataDir, retentionFile), []byte(after.String())); err != nil {
+	if err := fsutil.ReplaceDurably(filepath.Join(s.cfg.DataDir, retentionFile), []byte(after.String()), 0o600); err != nil {
 		return fmt.Errorf("save the retention of binary logs: %w", err)
 	}
 	return nil

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 )
 
@@ -181,7 +180,7 @@ func (s *Files) claim(p logLocation, id string) error {
 	if now.ID != id || now.Dir != s.cfg.DataDir {
 		text, err := json.Marshal(owner{id, s.cfg.DataDir})
 		if err == nil {
-			err = datadir.WriteDurably(ownerFile(index), text)
+			err = fsutil.ReplaceDurably(ownerFile(index), text, 0o600)
 		}
 		if err != nil {
 			return err
@@ -220,7 +219,7 @@ func (s *Files) quarantineIndex(index, id string) error {
 		if fsutil.Exists(to) {
 			return nil
 		}
-		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // the log has no files yet; write an empty index so that it is not reported as missing
+		return errors.Join(fsutil.ReplaceDurably(to, nil, 0o600), s.cfg.chown(to)) // the log has no files yet; write an empty index so that it is not reported as missing
 	}
 	if fsutil.Exists(to) {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogLocation, to)

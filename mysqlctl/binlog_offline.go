@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ha/internal/fsutil"
 	"ha/internal/platform"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -75,7 +75,7 @@ func (s *Binlogs) writeBase(executed gtid.Set) error {
 	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	if err := datadir.WriteDurably(name, text); err != nil {
+	if err := fsutil.ReplaceDurably(name, text, 0o600); err != nil {
 		// A full disk must not prevent the start. Without the file, OfflinePosition returns an error.
 		s.log.Warn("cannot save gtid_executed to a file, so ha cannot read it while mysqld is stopped", "err", err)
 		_ = os.Remove(name)

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
@@ -120,8 +119,8 @@ func (s *Files) markUnverified(why string) (marked bool, err error) {
 	if _, err := os.Stat(name); err == nil {
 		return false, nil
 	}
-	if err := fsutil.ReplaceDurably(name, []byte(why), 0o644); err != nil {
-		return false, fmt.Errorf("mark the data as unverified: %w", err)
+	if err := datadir.MarkUnverified(s.cfg.DataDir, why); err != nil {
+		return false, err
 	}
 	return true, nil
 }

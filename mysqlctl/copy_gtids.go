@@ -21,12 +21,12 @@ import (
 const copiedFile = "ha.gtids"
 
 // SetCopiedGTIDs makes set the executed set with which a server will start on dir, a data directory without a
-// binary log. It is for servers that lack the feature GTIDsInData. The caller must sync dir.
+// binary log. It is for servers that lack the feature GTIDsInData.
 func SetCopiedGTIDs(dir string, set gtid.Set) error {
 	if set.IsEmpty() {
 		return nil
 	}
-	return os.WriteFile(filepath.Join(dir, copiedFile), []byte(set.String()+"\n"), 0o644)
+	return fsutil.ReplaceDurably(filepath.Join(dir, copiedFile), []byte(set.String()+"\n"), 0o644)
 }
 
 // copiedGTIDs returns the set in copiedFile, which is empty if there is no such file.

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"ha/internal/fsutil"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -75,7 +74,7 @@ func (s *Files) prepareIdentity(fl flavor.Flavor) error {
 func (s *Files) drawIdentity() error {
 	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID))
 	name := filepath.Join(s.cfg.DataDir, identityFile)
-	if err := datadir.WriteDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n")); err != nil {
+	if err := fsutil.ReplaceDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n"), 0o600); err != nil {
 		return fmt.Errorf("record the server_id: %w", err)
 	}
 	return s.cfg.chown(name)

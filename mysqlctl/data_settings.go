@@ -18,7 +18,6 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 )
 
 // settingsFile is the file in the data directory that stores the log locations and the server_id. Once
@@ -307,7 +306,7 @@ func (s *Files) writeSettings(dir string, w ownSettings) error {
 	if old, err := os.ReadFile(name); err == nil && string(old) == string(text) {
 		return nil
 	}
-	if err = datadir.WriteDurably(name, text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
+	if err = fsutil.ReplaceDurably(name, text, 0o600); err != nil && !w.Binary.outside() && !w.Relay.outside() {
 		s.log.Warn("cannot record the locations of the binary and relay logs in the data directory", "err", err)
 		return nil
 	}

@@ -4,13 +4,13 @@ package mysqlctl
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 
 	"ha/internal/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl/gtid"
 )
 
@@ -70,7 +70,7 @@ func (s *refillState) writeRefill(n refillRecord) error {
 		return err
 	}
 	path := filepath.Join(s.cfg.DataDir, refillFile)
-	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path))
+	return fsutil.ReplaceDurably(path, text, 0o640)
 }
 
 func (s *refillState) forgetRefill() error {

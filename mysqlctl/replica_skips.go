@@ -116,10 +116,9 @@ func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) err
 	if why := now.since(last); why != "" && !primary {
 		w.files.log.Warn("this server's data must be compared with the primary's", "why", why)
 		// An existing mark is written again, because a comparison that is running does not cover this skip.
-		mark := w.path(datadir.UnverifiedFile)
-		earlier, _ := os.ReadFile(mark)
-		if err := fsutil.ReplaceDurably(mark, []byte(cmp.Or(string(earlier), why)), 0o644); err != nil {
-			return fmt.Errorf("mark the data as unverified: %w", err)
+		earlier, _ := os.ReadFile(w.path(datadir.UnverifiedFile))
+		if err := datadir.MarkUnverified(w.files.cfg.DataDir, cmp.Or(string(earlier), why)); err != nil {
+			return err
 		}
 	}
 	return w.record(now)

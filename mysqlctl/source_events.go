@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"ha/internal/fsutil"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -258,7 +257,7 @@ func (s *Events) ExpectEvents(ctx context.Context, source []EventState) error {
 	if err != nil {
 		return err
 	}
-	return datadir.WriteDurably(s.expectedEventsPath(), text)
+	return fsutil.ReplaceDurably(s.expectedEventsPath(), text, 0o600)
 }
 
 func (s *Events) expectedEvents() (map[eventName]EventState, error) {

@@ -116,14 +116,14 @@ func (p Place) Mark(lease uint64, r Replaced) error {
 	if err := p.mover().checkIdle(); err != nil { // during an unfinished move, some files of the data directory are in .ha
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
+	if err := fsutil.ReplaceDurably(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
 		return err
 	}
 	b, err := json.Marshal(replacedNote{Replaced: r, Copied: tables(p.fresh())})
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(p.DataDir, replacedFile), b, 0o600)
+	return fsutil.ReplaceDurably(filepath.Join(p.DataDir, replacedFile), b, 0o600)
 }
 
 // Lease returns the lease number that Mark recorded when the current data were cloned, or 0 if it is unknown.
@@ -161,7 +161,7 @@ func (p Place) Compared() bool {
 // SetCompared records that the current data have passed a data comparison. The record is stored with the
 // old data, so that it cannot be mistaken for the result of a later clone.
 func (p Place) SetCompared() error {
-	return os.WriteFile(filepath.Join(p.Old(), comparedFile), nil, 0o600)
+	return fsutil.ReplaceDurably(filepath.Join(p.Old(), comparedFile), nil, 0o600)
 }
 
 // OnlyOld returns the tables, as schema.table, that have files in the old data directory but not in the current one.

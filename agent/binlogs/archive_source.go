@@ -13,6 +13,7 @@ import (
 	"ha/backup/archive"
 	"ha/internal/api/local"
 	"ha/internal/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -104,7 +105,7 @@ func beganAfterReset(dir, reset string) error {
 		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move those logs to another directory, and take a new backup", dir)
 	}
 	if err == nil {
-		err = os.WriteFile(path, []byte(reset), 0o600)
+		err = fsutil.ReplaceDurably(path, []byte(reset), 0o600)
 	}
 	if err != nil {
 		return coded.Coded(coded.CodeArchiveFailed, "%w", err)

@@ -12,6 +12,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -43,7 +44,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
 		Distrust: func(why string) error {
-			return os.WriteFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile), []byte(why), 0o644)
+			return datadir.MarkUnverified(svc.Config.MySQL.DataDir, why)
 		}})
 	return svc
 }

@@ -16,6 +16,7 @@ import (
 	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -124,7 +125,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		}
 	case doubted || len(result.Differences) > 0:
 		svc.Log.Warn("cannot verify this node's data against the primary", "why", reason)
-		err = os.WriteFile(path, []byte(reason), 0o644)
+		err = datadir.MarkUnverified(svc.Config.MySQL.DataDir, reason)
 	default:
 		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", reason)
 	}

@@ -14,6 +14,7 @@ import (
 	"ha/backup"
 	"ha/internal/api/local"
 	"ha/internal/config/host"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
@@ -119,7 +120,7 @@ func (svc *upkeep) writeClusterFile() {
 	if !svc.MysqldRuns() {
 		return
 	}
-	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
+	if err := fsutil.ReplaceDurably(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
 		svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
 		return
 	}

@@ -98,7 +98,7 @@ func TestFailedSwapEndsTheRebuild(t *testing.T) {
 			r := b.co.last().Rebuild
 			return r.Done || r.Err != ""
 		})
-		if r := b.co.last().Rebuild; r.Done || strings.Count(r.Err, "is a directory") != 1 {
+		if r := b.co.last().Rebuild; r.Done || strings.Count(r.Err, "file exists") != 1 {
 			t.Errorf("%+v", r)
 		}
 		b.within(time.Minute, "mysqld runs on the old data, and no leftovers remain", func() bool {

@@ -28,6 +28,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/doctor"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -355,7 +356,7 @@ func releaseRelayLog(ctx context.Context, c *config.Config) error {
 func (b before) write(c *config.Config) error {
 	text, err := json.MarshalIndent(b, "", " ")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(c.DataDir, beforeFile), text, 0o600) // the file can contain the replication password
+		err = fsutil.ReplaceDurably(filepath.Join(c.DataDir, beforeFile), text, 0o600) // the file can contain the replication password
 	}
 	if err != nil {
 		return coded.Failed("record how mysqld was run: %w", err).WithHint("nothing has changed")

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Replace writes a file through a temporary one, so that readers never see a partial file.
+// Replace writes a file through a temporary one, so that readers never see a partial file. A power loss can
+// undo it or leave the file empty, so it is only for caches and for state that ends with a reboot.
 func Replace(path string, text []byte, mode fs.FileMode) error {
 	if err := os.WriteFile(path+".tmp", text, mode); err != nil {
 		return err
@@ -34,7 +35,8 @@ func Copy(from, to string, old int, mode fs.FileMode) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// ReplaceDurably replaces a file so that a crash leaves either the old or the new contents.
+// ReplaceDurably replaces a file so that a crash leaves either the old or the new contents. Use it for every
+// small file that records state.
 func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -52,20 +54,6 @@ func Install(f *os.File, path string, text []byte, prepared error) error {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// WriteDurably overwrites a small private file in place, so that it survives a power loss. Unlike
-// [ReplaceDurably] it is not atomic, and needs no space for a second copy.
-func WriteDurably(path, text string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))

@@ -8,8 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"ha/internal/fsutil"
 )
 
 // Contents lists a data directory, except for hidden files and lost+found, which do not keep mysqld
@@ -41,17 +39,4 @@ func MakePublicDir(dir string) error {
 		return err
 	}
 	return os.Chmod(dir, 0o755)
-}
-
-// UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
-// sets are equal. The file contains the reason.
-const UnverifiedFile = "ha.unverified"
-
-// WriteDurably replaces a file atomically, and syncs it and its directory.
-func WriteDurably(name string, text []byte) error {
-	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	return fsutil.Install(f, name, text, nil)
 }

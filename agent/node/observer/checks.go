@@ -95,7 +95,7 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, supervisor.AdoptTimeout)
 	defer cancel()
 	script, err := o.md.Options.RepairScript(ctx)
-	return err == nil && fsutil.WriteDurably(file, script) == nil
+	return err == nil && fsutil.ReplaceDurably(file, []byte(script), 0o600) == nil
 }
 
 // killIfDeadlocked kills a replica's mysqld that hangs in one of the agent's statements, because it would never

@@ -116,7 +116,7 @@ func KillWithoutAgent(ctx context.Context, md Killable, pid int, dataDir string,
 	if err := sendKill(ctx, md); err != nil {
 		return err
 	}
-	_ = fsutil.WriteDurably(killFile(dataDir), text) // a full disk must not fail the shutdown
+	_ = fsutil.ReplaceDurably(killFile(dataDir), []byte(text), 0o600) // a full disk must not fail the shutdown
 	return nil
 }
 

@@ -83,7 +83,7 @@ func (k *killLog) add(pid int, text string) bool {
 	k.queue = append(k.queue, u)
 	go func() {
 		defer close(u.saved)
-		if err := fsutil.WriteDurably(u.file, u.text); err != nil {
+		if err := fsutil.ReplaceDurably(u.file, []byte(u.text), 0o600); err != nil {
 			k.log.Warn("cannot save the record that mysqld was killed: the event is lost if the agent stops before reporting it", "err", err)
 		}
 	}()

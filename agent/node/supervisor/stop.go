@@ -54,7 +54,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
 	if err == nil && by != "" {
-		err = fsutil.WriteDurably(s.stopFile(), by+"\n")
+		err = fsutil.ReplaceDurably(s.stopFile(), []byte(by+"\n"), 0o600)
 	}
 	beforeStop()
 	if err == nil && alive {

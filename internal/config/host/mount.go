@@ -104,7 +104,7 @@ func RecordMount(path string) {
 		}
 		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
 			// If the marker cannot be written, go on without it.
-			_ = os.WriteFile(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if that is no longer true.\n"), 0o600)
+			_ = fsutil.ReplaceDurably(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if that is no longer true.\n"), 0o600)
 		}
 		return
 	}

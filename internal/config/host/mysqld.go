@@ -18,6 +18,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/fsutil"
 	"ha/internal/raftnode"
 	"ha/mysqlctl"
 )
@@ -75,7 +76,7 @@ func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
 func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 	text, err := json.MarshalIndent(in, "", " ")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(c.DataDir, InheritedFile), append(text, '\n'), 0o600)
+		err = fsutil.ReplaceDurably(filepath.Join(c.DataDir, InheritedFile), append(text, '\n'), 0o600)
 	}
 	if err != nil {
 		return coded.Failed("save the settings of mysqld: %w", err).WithHint("nothing has changed")
