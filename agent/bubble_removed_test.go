@@ -44,3 +44,35 @@ func TestBubbleRemovedWhileAway(t *testing.T) {
 		}
 	})
 }
+
+// Of two hosts that are left, only the primary's votes, even after a switchover. Writes survive the loss of the other.
+func TestBubbleTwoHostsLeft(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.dataCluster(3, 0)
+		votesAlone := func(h *bubbleHost) {
+			b.within(time.Minute, "only "+h.name+" votes", func() (bool, string) {
+				all := h.conn.RaftServers()
+				co, _ := b.coordinator()
+				return co == h && len(all) == 2 && all[0].Voter != all[1].Voter, fmt.Sprint(all)
+			})
+			time.Sleep(10 * time.Second)
+		}
+		n1, n2, began := b.hosts[0], b.hosts[1], b.now()
+		co, before := b.coordinator()
+		if _, err := co.conn.Coordinator.Remove(b.t.Context(), api.Ask{Node: "n3"}); err != nil {
+			b.t.Fatal(err)
+		}
+		votesAlone(n1)
+		if _, err := n1.conn.Coordinator.Switchover(b.t.Context(), api.Ask{Node: n2.name, Timeout: time.Minute}); err != nil {
+			b.t.Fatal(err)
+		}
+		votesAlone(n2)
+		if gap, epoch := b.longestGap(began), n2.conn.State().Epoch; gap > time.Second || epoch != before.Epoch+1 {
+			b.t.Errorf("clients waited for %v, and epoch %d became %d", gap, before.Epoch, epoch)
+		}
+		n1.kill()
+		n1.db.Crash()
+		later := b.now() + 2*before.Policy.Lease
+		b.within(time.Minute, "writes go on", func() (bool, string) { return len(b.acked(later)) > 0, "" })
+	})
+}

@@ -57,6 +57,9 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 			ready = append(ready, r.ID)
 		}
 	}
+	if id := voterOfTwo(&s, &v); slices.Contains(voters, id) || slices.Contains(ready, id) {
+		return stepToVoters(&s, &v, voters, []NodeID{id})
+	}
 	if wanted := votersByZone(&s, &v, voters, dead, ready); wanted != nil {
 		return stepToVoters(&s, &v, voters, wanted)
 	}
@@ -77,4 +80,17 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 		}
 	}
 	return VoterChange{}, false
+}
+
+// voterOfTwo returns the only member that should vote in a cluster of two, or "" if the votes are to stay as they are.
+// With two votes, the loss of either host would stop writes. The primary gets the vote, so that the other host can
+// fail or be removed.
+func voterOfTwo(s *State, v *View) NodeID {
+	if len(s.Members) != 2 || slices.ContainsFunc(s.Members, func(m Member) bool { return !v.Node(m.ID).Live(s) }) {
+		return ""
+	}
+	if now := s.WithReceiverAsPrimary(); now.Phase == PhaseSettled && now.Request == nil {
+		return now.Primary
+	}
+	return ""
 }

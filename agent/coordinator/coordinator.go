@@ -407,6 +407,10 @@ func (c *Coordinator) adjustVoters(ctx context.Context) bool {
 	if !ok {
 		return false
 	}
+	if ch.Kind == raftfsm.VoterDemote && ch.Node == c.Self { // the successor demotes this node, so no election has to time out
+		c.Handover(ctx, s, OtherVoter(&s, &v), "this node gives up its vote")
+		return false
+	}
 	cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	c.Log.Info("changing the Raft configuration", "op", ch.Kind, "node", s.Name(ch.Node))
