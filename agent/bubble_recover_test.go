@@ -24,7 +24,7 @@ func TestBubbleRecover(t *testing.T) {
 		data, witnesses int
 		primary         bool // the primary is lost
 		lost            int  // number of other lost hosts
-		loss            bool // data loss has to be accepted
+		loss            bool // too few ackers survive, so a failover has to be forced
 	}{
 		{"three, with the primary", 3, 0, true, 1, true},
 		{"three, the replicas", 3, 0, false, 2, false},
@@ -53,6 +53,9 @@ func TestBubbleRecover(t *testing.T) {
 						t.Error("a primary without the consent to a loss")
 					}
 					co, _ := b.coordinator()
+					if st := co.conn.Status(b.t.Context()); strings.Contains(fmt.Sprint(st.Issues, st.Doing), "start ") {
+						t.Errorf("the status advises starting a lost host: %v; %s", st.Issues, st.Doing)
+					}
 					if _, err := co.conn.Coordinator.Failover(b.t.Context(), api.Ask{AllowLoss: true}); err != nil {
 						t.Fatal(err)
 					}
@@ -91,6 +94,32 @@ func TestBubbleRecover(t *testing.T) {
 					t.Error("no more rows since the lost hosts came back")
 				}
 				b.checkRecovered(c.loss, began)
+			})
+		})
+	}
+}
+
+// The others go on without a host that is cut off, and are then lost. Its own state shows nothing of that.
+func TestBubbleRecoverOnOutdatedSurvivor(t *testing.T) {
+	for i, role := range []string{"primary", "replica"} {
+		t.Run(role, func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				b.dataCluster(2, 1)
+				time.Sleep(2 * time.Second) // until all agents have applied the ack set
+				b.net.Isolate(b.hosts[i].ip)
+				later := b.now() + 10*time.Second
+				b.within(time.Minute, "the others confirm writes", func() (bool, string) { return len(b.acked(later)) > 0, "" })
+				lost := []*bubbleHost{b.hosts[1-i], b.hosts[2]}
+				for _, h := range lost {
+					h.kill()
+					h.join()
+				}
+				lost[0].db.Crash()
+				b.net.Cut(nil)
+				b.recoverOn(lost, false)
+				began := b.now()
+				b.within(time.Minute, "the cluster is recovered", func() (bool, string) { return b.isRecovered(lost, began) })
+				b.checkRecovered(true, began)
 			})
 		})
 	}
@@ -147,14 +176,19 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 		for _, l := range plan.Lost {
 			listed = append(listed, l.Name)
 		}
-		if plan.Exit != 0 || plan.Begun || plan.Closes == loss || !slices.Equal(listed, names) || plan.LastMajority == nil || len(plan.Loss) == 0 {
+		if plan.Exit != 0 || plan.Begun || plan.Closes || plan.Unproven == loss || !slices.Equal(listed, names) || plan.LastMajority == nil || len(plan.Loss) == 0 {
 			b.t.Fatalf("plan of %s: %+v", h.name, plan)
 		}
 		b.t.Logf("on %s: %s; %s", h.name, strings.Join(plan.Plan, "; "), strings.Join(plan.Loss, "; "))
 		if some, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names[1:]}); err != nil || some.Code != coded.CodeUnnamed || some.Begun {
 			b.t.Fatalf("with a host unconfirmed: %+v, %v", some, err)
 		}
-		done, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names})
+		if plan.Unproven {
+			if no, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names}); err != nil || no.Code != coded.CodeCannotClose || no.Begun {
+				b.t.Fatalf("without the consent to a loss: %+v, %v", no, err)
+			}
+		}
+		done, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names, AllowLoss: plan.Unproven})
 		if err != nil || !done.Begun || done.Exit != 0 {
 			b.t.Fatalf("recover: %+v, %v", done, err)
 		}
@@ -184,6 +218,9 @@ func (b *bubble) isRecovered(lost []*bubbleHost, since time.Duration) (bool, str
 func (b *bubble) checkRecovered(loss bool, since time.Duration) {
 	b.t.Helper()
 	_, s := b.coordinator()
+	if s.LossAt == 0 || !slices.ContainsFunc(s.History, func(r raftfsm.EpochRecord) bool { return r.Lossy }) {
+		b.t.Errorf("no epoch is marked as lossy: %+v", s.History)
+	}
 	if loss {
 		b.mu.Lock()
 		b.rows = slices.DeleteFunc(b.rows, func(r ackedRow) bool { return r.at < since })
@@ -233,7 +270,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		if busy := n1.conn.Raft.Promise("another"); busy != "" {
 			t.Fatal(busy)
 		}
-		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
+		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}, AllowLoss: true}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
 			t.Errorf("two at once: %+v, %v", r, err)
 		}
 		if n1.conn.Raft.Generation().Number != 0 || isClosed(n1.done) {

@@ -83,7 +83,7 @@ func recoverCluster(c *cli.Context) error {
 		}
 	}
 	prog.update("checking the other hosts again")
-	r, err = local.Recover(c.Context, cfg, api.AskRecover{Lost: lost})
+	r, err = local.Recover(c.Context, cfg, api.AskRecover{Lost: lost, AllowLoss: c.Bool("allow-data-loss")})
 	prog.done()
 	if err != nil {
 		return err
@@ -150,6 +150,8 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 		st, err := local.Status(ctx, cfg)
 		switch {
 		case err != nil || st.Coordinator == "":
+		case r.Unproven && st.Epoch <= r.Epoch:
+			prog.update("waiting for a primary: " + st.Doing)
 		case st.Health == api.HealthOK || st.Health == api.HealthDegraded:
 			r.Primary, r.Epoch = st.Primary, st.Epoch
 			r.Text = recoveredText(&st)
@@ -159,7 +161,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 			r.Text = "recovered: " + st.Coordinator + " is the coordinator, but there is no primary: acknowledged rows may be on the lost hosts only"
 			r.Next = "`ha failover --allow-data-loss` promotes the best reachable node, even if those rows are lost"
 			return nil
-		case !r.Closes:
+		case !r.Closes && !r.Unproven:
 			prog.update("asking for a failover")
 			return acceptLoss(ctx, c, prog, r)
 		default:

@@ -31,7 +31,13 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 	}
 	unverified := lossy && d.s.At(levelBreaks) && c.m.ID != d.s.Primary && d.reportsMissingRows(c.m.ID)
 	d.commit(Command{Kind: CmdPromote, Epoch: d.s.Epoch + 1, Primary: c.m.ID, PrimaryUUID: uuid,
-		Ackers: ackers, K: k, Floor: executed, Lossy: lossy, Unverified: unverified})
+		Ackers: ackers, K: k, Floor: executed, Lossy: lossy || d.recoveredWithLoss(), Unverified: unverified})
+}
+
+// recoveredWithLoss reports whether `ha recover` has marked the current epoch as lossy, however well it is closed.
+func (d failoverPlanner) recoveredWithLoss() bool {
+	n := len(d.s.History)
+	return n > 0 && d.s.History[n-1].Lossy && d.s.Request != nil && d.s.Request.AllowLoss
 }
 
 // chainedAckers returns the ackers that were not sealed because they already replicate from the target of a

@@ -85,6 +85,9 @@ func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Stat
 
 // buildStatus adds the routers after the verdict, which does not depend on them.
 func (cn *Conn) buildStatus(in status.Input) api.Status {
+	for _, g := range cn.Raft.Generation().GivenUp {
+		in.GivenUp = append(in.GivenUp, raftfsm.NodeID(g.ID))
+	}
 	return status.WithRouters(status.Build(in), cn.routers.List(), cn.wire.RefusedRouters())
 }
 

@@ -15,6 +15,8 @@ const PathSurvivor = "/v1/recover/survivor"
 type AskRecover struct {
 	// Lost lists the names or ids of all lost hosts, each confirmed by the operator.
 	Lost []string `json:"lost,omitempty"`
+	// AllowLoss accepts the loss of whatever the lost hosts committed without the survivors.
+	AllowLoss bool `json:"allow_loss,omitempty"`
 	// DryRun returns the plan without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 }
@@ -37,6 +39,9 @@ type Recovery struct {
 	Primary   string     `json:"primary,omitempty"` // name of the last known primary
 	// Closes is true if the survivors can promote a new primary without accepting data loss.
 	Closes bool `json:"closes"`
+	// Unproven is true if Closes is false only because the lost hosts may have continued without the survivors. The
+	// recovery then needs AllowLoss, and includes the failover.
+	Unproven bool `json:"unproven,omitempty"`
 	// LastMajority is when this host last saw a working majority; null if unknown.
 	LastMajority *time.Time `json:"heard"`
 	// Plan describes the steps, and Loss what may be lost.

@@ -39,6 +39,9 @@ var transientCodes = []string{
 // the cluster is making no progress on the issue.
 func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	m, member := b.State.MemberByName(node)
+	if instead := b.afterRecovery(code, m); instead.text != "" {
+		return instead
+	}
 	if member && next.wait && b.waitsForResume(code, m) {
 		return advice{text: "run `ha resume`: while failover is paused, the primary is neither restarted nor replaced"}
 	}

@@ -19,6 +19,8 @@ type Input struct {
 	State   raftfsm.State
 	Reports map[raftfsm.NodeID]Seen
 	Raft    []api.RaftServer
+	// GivenUp lists the nodes that `ha recover` has declared lost.
+	GivenUp []raftfsm.NodeID
 	// Doing describes what the coordinator is currently doing or waiting for.
 	Doing string
 	// View is the coordinator's full view, including its orders. If nil, it is built from Reports.
@@ -109,11 +111,14 @@ func newStatusBuilder(in Input) *statusBuilder {
 			b.impasse = &im
 		}
 	}
+	if b.awaitsLossConsent() {
+		b.Doing = b.primary.Name + " was declared lost, and acknowledged rows may be lost with it"
+	}
 	b.st = api.Status{
 		Cluster: s.Cluster, Epoch: s.Epoch, Phase: string(s.Phase),
 		Coordinator: b.name(in.Leader), Source: b.name(in.Self),
 		Acks: s.K, AcksWanted: s.KPolicy(), AckSet: []string{},
-		Nodes: []api.NodeStatus{}, Issues: []api.Issue{}, Doing: in.Doing,
+		Nodes: []api.NodeStatus{}, Issues: []api.Issue{}, Doing: b.Doing,
 		Paused: s.Policy.Paused,
 	}
 	if r := s.Request; r != nil {

@@ -6,6 +6,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -62,7 +63,7 @@ func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recove
 	doc := r.document()
 	no := r.refusal()
 	if no == nil && !ask.DryRun {
-		if no = r.checkConfirmed(ask.Lost); no == nil {
+		if no = cmp.Or(r.checkConfirmed(ask.Lost), r.checkLossAccepted(ask.AllowLoss)); no == nil {
 			no = svc.giveUp(ctx, r)
 		}
 		doc.Begun = no == nil
@@ -104,6 +105,10 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 		lost = append(lost, raftnode.GivenUp{ID: string(m.ID), Name: m.Name})
 	}
 	f := state.Formation{At: time.Now().UnixMilli(), Text: "the majority was lost: " + names(r.lost) + " given up on " + svc.Config.Name}
+	f.Lossy = r.unproven()
+	for _, m := range r.lost {
+		f.Lost = append(f.Lost, m.ID)
+	}
 	if later := r.laterEpoch(); later != nil {
 		f.Epoch, f.Primary = later.epoch, later.primary
 	}

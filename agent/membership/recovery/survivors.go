@@ -299,7 +299,7 @@ func (r *survey) lastEpoch() unknownEpoch {
 	return unknownEpoch{r.state.Epoch, r.state.Primary}
 }
 
-// canClose reports whether the reachable hosts can end the last epoch without losing an acknowledged commit.
+// canClose reports whether the reachable hosts can end the last epoch as they know it, without losing an acknowledged commit.
 func (r *survey) canClose() bool {
 	s, later := &r.state, r.laterEpoch()
 	switch {
@@ -319,9 +319,32 @@ func (r *survey) canClose() bool {
 	return r.isUp(s.Primary) || s.K > 0 && n >= raftfsm.Need(s.Ackers, s.K)
 }
 
+// unproven reports whether the survivors could end the epoch that they know, but the lost hosts could have confirmed
+// later writes: their primary by no longer waiting for the survivors, or their ackers by a failover. Times prove
+// nothing here, because a host that is cut off sees the same as one whose peers have all failed.
+func (r *survey) unproven() bool {
+	s, last := &r.state, r.lastEpoch()
+	if last.primary == "" || !r.canClose() || !slices.ContainsFunc(r.lost, func(m raftfsm.Member) bool { return !m.Witness }) {
+		return false
+	}
+	if last.epoch > s.Epoch || !r.isUp(last.primary) {
+		return true
+	}
+	return len(slices.DeleteFunc(s.AckerIDs(), r.isUp)) >= raftfsm.Need(s.Ackers, s.K)
+}
+
+// checkLossAccepted refuses a recovery that would open a primary which may lack acknowledged rows.
+func (r *survey) checkLossAccepted(accepted bool) *coded.Error {
+	if accepted || !r.unproven() {
+		return nil
+	}
+	return coded.Refused(coded.CodeCannotClose, "%s may have confirmed writes while %s was down or out of contact; nothing was changed", names(r.lost), r.svc.Config.Name).
+		WithHint("start the lost hosts if you can; otherwise accept the loss of any such writes with `ha recover --allow-data-loss`")
+}
+
 func (r *survey) document() api.Recovery {
 	s, last := &r.state, r.lastEpoch()
-	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose(), Survivors: []string{}, Lost: []api.LostHost{}}
+	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose() && !r.unproven(), Unproven: r.unproven(), Survivors: []string{}, Lost: []api.LostHost{}}
 	if last.primary != "" {
 		doc.Primary = s.Name(last.primary)
 	}
@@ -356,12 +379,12 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	switch {
 	case doc.Primary == "":
 		return plan
+	case doc.Unproven:
+		return append(plan, fmt.Sprintf("the lost hosts may have confirmed writes without the survivors, so the recovery needs --allow-data-loss: epoch %d is marked as lossy, and the best survivor becomes the primary", doc.Epoch))
 	case r.state.Policy.Paused:
 		return append(plan, "automatic failover is paused: no server accepts writes until you run `ha resume` or `ha failover`")
 	case r.isUp(r.lastEpoch().primary):
 		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again", doc.Primary, doc.Epoch))
-	case doc.Closes:
-		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed: the best replica becomes the primary, with the commits that were acknowledged while the survivors were still in contact", doc.Epoch, doc.Primary))
 	}
 	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` continues without those rows", doc.Epoch))
 }
@@ -379,7 +402,7 @@ func (r *survey) loss(doc *api.Recovery) []string {
 	if later := r.laterEpoch(); later != nil {
 		loss = append(loss, fmt.Sprintf("the lost hosts did keep running: they began epoch %d, of which %s has no record", later.epoch, r.svc.Config.Name))
 	}
-	if !doc.Closes && doc.Primary != "" {
+	if !r.canClose() && doc.Primary != "" {
 		loss = append(loss, fmt.Sprintf("the last rows that %s wrote: too few of the replicas that acknowledged them are reachable", doc.Primary))
 	}
 	for _, l := range doc.Lost {

@@ -31,6 +31,7 @@ func TestSurveyCanCloseEpoch(t *testing.T) {
 		says   string
 	}{
 		{"the primary is left", 1, []api.Survivor{report("a", 5, 5)}, true, 0, "", ""},
+		{"the lost ones could not fail over", 1, []api.Survivor{report("a", 5, 5), report("b", 5, 0)}, true, 0, "", ""},
 		{"one of two ackers is left", 1, []api.Survivor{report("c", 5, 0)}, false, 0, "", "the last rows that n1 wrote"},
 		{"both ackers are left", 1, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, true, 0, "", ""},
 		{"one is enough", 2, []api.Survivor{report("b", 5, 0)}, true, 0, "", "at least 2 transactions that n1 had"},
@@ -48,7 +49,10 @@ func TestSurveyCanCloseEpoch(t *testing.T) {
 				}
 			}
 			doc, later := r.document(), r.laterEpoch()
-			if doc.Closes != c.closes || (later == nil) != (c.later == 0) || later != nil && (later.epoch != c.later || later.primary != c.by) {
+			if proven := c.name == "the lost ones could not fail over"; doc.Closes != proven {
+				t.Errorf("no consent to a loss is needed: %v", doc.Closes)
+			}
+			if (doc.Closes || doc.Unproven) != c.closes || (later == nil) != (c.later == 0) || later != nil && (later.epoch != c.later || later.primary != c.by) {
 				t.Errorf("closes %v, later %+v", doc.Closes, later)
 			}
 			if text := strings.Join(doc.Loss, "\n"); !strings.Contains(text, c.says) || !strings.Contains(text, "at an unknown time") {

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"ha/raftfsm"
 )
@@ -15,6 +16,10 @@ type Formation struct {
 	// Primary is the member that may have been the primary in that epoch.
 	Epoch   uint64         `json:"epoch,omitempty"`
 	Primary raftfsm.NodeID `json:"primary,omitempty"`
+	// Lost lists the members that were given up.
+	Lost []raftfsm.NodeID `json:"lost,omitempty"`
+	// Lossy is true if an operator has accepted the loss of what those members committed without the survivors.
+	Lossy bool `json:"lossy,omitempty"`
 }
 
 // Formed creates the initial state of a recovered Raft group. It raises State.AuthIndex, so that new orders take
@@ -36,12 +41,30 @@ func (f *FSM) Formed(index uint64, note []byte) error {
 	if n.Epoch > s.Epoch {
 		recordUnknownEpoch(&s, index, n)
 	}
+	distrustEpoch(&s, index, n)
 	s.Version++
 	s.AuthIndex = index
 	s.Events = append(s.Events, raftfsm.Event{Index: index, At: n.At, Epoch: s.Epoch, Kind: raftfsm.CmdNote, Text: n.Text})
 	f.machine.State = s
 	f.notify()
 	return nil
+}
+
+// distrustEpoch makes the current epoch end as a lossy one if the lost members may have continued it.
+func distrustEpoch(s *raftfsm.State, index uint64, n Formation) {
+	if s.Primary == "" || len(s.History) == 0 {
+		return
+	}
+	current := &s.History[len(s.History)-1]
+	left := slices.DeleteFunc(s.AckerIDs(), func(id raftfsm.NodeID) bool { return slices.Contains(n.Lost, id) })
+	switch {
+	case n.Lossy:
+		current.Lossy = true
+		s.Intent, s.Request = nil, &raftfsm.Request{Kind: raftfsm.RequestFailover, AllowLoss: true, Index: index}
+	case slices.Contains(n.Lost, s.Primary) && len(left) >= raftfsm.Need(s.Ackers, s.K):
+		// Only the end of the log, which was not applied when the recovery was planned, lets the survivors close the epoch.
+		s.K, current.Async = 0, true
+	}
 }
 
 // recordUnknownEpoch records an epoch about which nothing is known except its possible primary. No new

@@ -118,3 +118,15 @@ func TestFormedAfterAnUnknownCutover(t *testing.T) {
 		t.Errorf("state %+v", s)
 	}
 }
+
+// Without an operator's consent, surviving ackers never replace a primary that was given up.
+func TestFormedWithoutThePrimary(t *testing.T) {
+	f := New()
+	f.machine.State = bootstrapped()
+	if err := f.Formed(1000, note(t, Formation{Lost: []raftfsm.NodeID{"a", "c"}})); err != nil {
+		t.Fatal(err)
+	}
+	if s := f.State(); raftfsm.Need(s.Ackers, s.K) <= len(s.Ackers) || s.Request != nil {
+		t.Errorf("the epoch can be closed: %+v", s)
+	}
+}
