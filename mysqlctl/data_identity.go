@@ -12,6 +12,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/process"
 )
 
 // identityFile holds the server's UUID. MySQL writes it. For a server that lacks flavor.OwnUUID, ha writes it,
@@ -26,8 +27,11 @@ var ErrOtherFlavor = errors.New("the data directory belongs to another kind of s
 
 // ServerUUIDOnDisk returns the server_uuid in auto.cnf, or "" if the file is missing, in which case
 // the server gets a new one at its next start.
-func (s *Files) ServerUUIDOnDisk() (string, error) {
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, identityFile))
+func (s *Files) ServerUUIDOnDisk() (string, error) { return ServerUUIDIn(s.cfg.DataDir) }
+
+// ServerUUIDIn is [Files.ServerUUIDOnDisk] for any data directory.
+func ServerUUIDIn(dir string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
@@ -40,7 +44,7 @@ func (s *Files) ServerUUIDOnDisk() (string, error) {
 			return strings.ToLower(strings.TrimSpace(value)), nil
 		}
 	}
-	return "", fmt.Errorf("no server-uuid in %s/auto.cnf", s.cfg.DataDir)
+	return "", fmt.Errorf("no server-uuid in %s/auto.cnf", dir)
 }
 
 // hasStarted reports whether a server has ever run on the data directory, which is false for a fresh copy.
@@ -86,6 +90,23 @@ func (s *Files) forgetIdentity() error {
 		return err
 	}
 	return fsutil.SyncDir(s.cfg.DataDir)
+}
+
+// RenewIdentity makes a stopped server forget the server_uuid and the server_id that came with a copy of another
+// server's disk. It returns ErrRunning if a server runs on the data.
+func (s *Files) RenewIdentity() error {
+	if _, running := process.DataLockedBy(s.cfg.DataDir); running {
+		return ErrRunning
+	}
+	w, known, err := readSettings(s.cfg.DataDir)
+	if known { // a snapshot of a block device keeps the file IDs by which chooseSettings detects other copies
+		w.ServerID = 0
+		err = s.writeSettings(s.cfg.DataDir, w)
+	}
+	if err != nil {
+		return err
+	}
+	return s.forgetIdentity()
 }
 
 // withIdentity returns w with the server_id that identifies the server, if it is identified by one.

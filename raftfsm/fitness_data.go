@@ -80,6 +80,9 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
 	// The primary's data are correct by definition, unless the cluster replicates from an external source.
 	reference := id == d.s.Primary && d.s.External == nil
+	if owner := d.clonedIdentity(id); owner != "" {
+		found(incomplete[use], coded.CodeSameID, "has the same server identity (auto.cnf) as "+d.name(owner)+", so both would give the same GTIDs to different transactions")
+	}
 	if r != nil {
 		for _, problem := range r.Problems {
 			h := replicaProblems[problem.Code][use]

@@ -36,7 +36,7 @@ func (d membershipPlanner) removeLeaving() bool {
 func (d membershipPlanner) recordUUIDs() bool {
 	for _, m := range d.s.LogMembers() {
 		r := d.v.Node(m.ID).Report
-		if r == nil || r.ServerUUID == "" || r.ServerUUID == m.ServerUUID || r.Mysqld != MysqldRunning {
+		if r == nil || r.ServerUUID == "" || r.ServerUUID == m.ServerUUID || r.Mysqld != MysqldRunning || d.clonedIdentity(m.ID) != "" {
 			continue
 		}
 		if d.s.IsAcker(m.ID) {

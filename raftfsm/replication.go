@@ -31,6 +31,10 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 			d.explain("mysqld of %s holds the data of cluster %s: it cannot replicate from the primary", m.Name, r.ClusterOnDisk)
 			return
 		}
+		if owner := d.clonedIdentity(m.ID); owner != "" && !d.s.IsAcker(m.ID) { // as replicas, the two would disconnect each other
+			d.rebuilds.rebuildDiverged(m, "it has the same server identity (auto.cnf) as "+d.name(owner))
+			return
+		}
 		if d.rebuilds.provision(p, n, m) {
 			return
 		}
@@ -175,7 +179,7 @@ func (d replicationPlanner) repointAll() {
 		a, acker := d.s.Acker(m.ID)
 		acker = acker && (n.Report == nil || n.Report.ServerUUID == a.ServerUUID || n.Report.Mysqld != MysqldRunning)
 		switch {
-		case !d.fresh(n):
+		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
 		case acker && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
 		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):

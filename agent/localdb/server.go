@@ -30,7 +30,7 @@ import (
 // configuration, and open creates the temporary server that initializes a new data directory.
 func NewServer(env *component.Env, md *mysqld.Server, run mysqlctl.Config, open func(mysqlctl.Config) Base) *mysqld.Server {
 	wrapped := *md
-	wrapped.Lifecycle = ownServer{Lifecycle: md.Lifecycle, cfg: env.Config, run: run, open: open, log: env.Log}
+	wrapped.Lifecycle = ownServer{Lifecycle: uniqueServer{md.Lifecycle, env, run}, cfg: env.Config, run: run, open: open, log: env.Log}
 	return &wrapped
 }
 

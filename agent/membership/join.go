@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,8 +17,9 @@ import (
 	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/internal/wire"
+	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 const (
@@ -42,7 +41,20 @@ func (svc *Service) member() raftfsm.Member {
 		m.MySQLHost, m.MySQLPort = c.MySQL.Host, c.MySQL.Port
 		m.ReplicationPassword = host.RandomHex(16)
 	}
+	if _, member := s.Member(svc.ID); !member && !c.Witness {
+		m.ServerUUID = svc.initialUUID()
+	}
 	return m
+}
+
+// initialUUID returns the server_uuid that a new member claims, so that hosts from one image find out before any mysqld
+// starts. Data that were in a cluster claim none: they could be taken for a former primary's, and be truncated.
+func (svc *Service) initialUUID() string {
+	if _, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
+		return ""
+	}
+	uuid, _ := mysqlctl.ServerUUIDIn(svc.Config.MySQL.DataDir) // a start reports an unreadable file
+	return uuid
 }
 
 // joinRequest builds this node's request to join the cluster with the given ID. An empty ID matches any cluster.
@@ -59,7 +71,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	svc.conn.Raft.ExpectJoin()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
 	if err := svc.markUnverified(); err != nil {
-		return coded.Failed("cannot mark the existing data as unverified: %w", err)
+		return coded.Failed("cannot join with the existing data: %w", err)
 	}
 	req := svc.joinRequest(ctx, dataOf)
 	if named && dataOf == "" {
@@ -263,12 +275,8 @@ func (svc *Service) upToDate(s raftfsm.State) bool {
 // The rows of such data may differ from the primary's even if the GTIDs match.
 func (svc *Service) markUnverified() error {
 	dir := svc.Config.MySQL.DataDir
-	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 {
+	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 || host.Unverified(svc.Config) {
 		return nil
 	}
-	path := filepath.Join(dir, xtra.UnverifiedFile)
-	if _, err := os.Stat(path); err == nil {
-		return nil
-	}
-	return os.WriteFile(path, []byte("the data will be compared once this node has caught up with the primary"), 0o644)
+	return datadir.MarkUnverified(dir, "the data will be compared once this node has caught up with the primary")
 }

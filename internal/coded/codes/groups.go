@@ -163,7 +163,7 @@ var Groups = []Group{
 		{coded.CodeOtherFlavor, "The node has MariaDB installed and the cluster runs MySQL, or the reverse. Its server is not started, and its data are not touched.", "Install the server that the other nodes run, or name it in `mysql.mysqld` and restart the agent."},
 		{coded.CodeMySQLOnly, "MariaDB does not support a setting: `acks` above 1, `acks_by`, `compress_log`, or `acknowledge` on a witness.", "Leave that setting at its default."},
 		{coded.CodeNameTaken, "A running node already has this name.", "Choose another `name`."},
-		{coded.CodeSameID, "This host is a copy of a running node's host, so both have the same node id.", "On the copied host, move the agent's `data_dir` and MySQL's data away, then start the agent with `--join` and a unique name."},
+		{coded.CodeSameID, "This host is a copy of a running node's host, so both have the same node id, or their servers have the same identity (`auto.cnf`).", "For a server's identity: `ha rebuild --node NODE --from best`. For a node id: on the copied host, move the agent's `data_dir` and MySQL's data away, then start the agent with `--join` and a unique name."},
 		{coded.CodeWrongSecret, "The peer has a different cluster secret.", "Copy the secret file from a host where `ha status` works."},
 	}},
 	{"What `ha doctor` finds on a host", []Code{
