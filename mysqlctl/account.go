@@ -2,6 +2,7 @@ package mysqlctl
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha1"
 	"crypto/tls"
 	"encoding/hex"
@@ -125,8 +126,12 @@ func (s *Accounts) LockAccount(ctx context.Context, user string, locked bool) er
 	return nil
 }
 
-// hashedLogin returns an account with its password in the form that the server stores.
+// hashedLogin returns an account with its password in the form that the server stores. An empty password, which a
+// coordinator of release 0.3.0 can ask for, is replaced by one that nobody knows.
 func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
+	if password == "" {
+		password = rand.Text()
+	}
 	if plugin := fl.AuthPlugin(); plugin != flavor.NativePassword {
 		return flavor.Login{User: user, Hash: auth.NewHashPassword(password, plugin)}
 	}

@@ -46,6 +46,7 @@ func (d accountPlanner) reconcile(p *NodeView) {
 			d.ensure(Order{To: m.ID, Op: OpExclude})
 		}
 		switch {
+		case d.lacksPassword(m):
 		case acker:
 			ackers = append(ackers, account)
 		case m.ID == d.s.Primary || d.cannotAcknowledge(m.ID):
@@ -57,6 +58,8 @@ func (d accountPlanner) reconcile(p *NodeView) {
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: ackers})
 	case missing(others) && d.s.Phase == PhaseSettled:
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: append(ackers, others...)})
+	case d.s.Phase == PhaseSettled:
+		d.supplyPassword(p)
 	}
 }
 

@@ -71,3 +71,31 @@ func TestReplicationPasswordIsRepaired(t *testing.T) {
 		}
 	}
 }
+
+// A member without a password gets one: first its account, then its record, and then its replication channel.
+func TestEmptyPasswordIsReplaced(t *testing.T) {
+	s, v := raised(t)
+	s.AgentPassword, s.Members[0].ReplicationPassword, s.Members[1].ReplicationPassword = "agents", "a", ""
+	p, replica := &v.Nodes[0], v.Nodes[1].Report.Replica
+	p.Report.SourceOn, p.Report.WaitFor, p.Report.Accounts, p.Seen, p.Orders = true, 1, []string{"ha_r_a", "ha_r_b"}, 9, nil
+	replica.IORunning, replica.IOErrno, replica.IOError = false, 1045, "denied"
+	ordered := func(op Op) Order {
+		t.Helper()
+		o, found := find(Decide(s, v).Do, func(o Order) bool { return o.Op == op })
+		if !found {
+			t.Fatalf("no order %s", op)
+		}
+		return o
+	}
+	o := ordered(OpAccounts)
+	password := o.Accounts[0].Password
+	p.Orders = []OrderView{{Order: o, Answer: &Answer{OK: true}}}
+	commits := Decide(s, v).Commit
+	if password == "" || len(commits) != 1 || commits[0].Member.ReplicationPassword != password {
+		t.Fatalf("password %q, commits %+v", password, commits)
+	}
+	s.Members[1] = *commits[0].Member
+	if got := ordered(OpFollow).Source.Password; got != password {
+		t.Errorf("the replica is given the password %q", got)
+	}
+}

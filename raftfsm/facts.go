@@ -69,7 +69,7 @@ func (d *facts) follows(r *Report, acker bool) bool {
 	m, _ := d.s.Member(r.Node)
 	c := r.Replica
 	return r.SuperReadOnly && c != nil && c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort &&
-		(c.User == "" || c.User == m.ReplicationUser()) &&
+		(c.User == "" || c.User == m.ReplicationUser()) && !d.needsPassword(m, c) &&
 		c.IOWanted && c.SQLRunning && c.AckWanted == acker &&
 		(!c.IORunning || c.SourceUUID == d.s.PrimaryUUID)
 }

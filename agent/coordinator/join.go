@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 
 	"ha/internal/api"
@@ -44,8 +45,14 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		}
 		return api.JoinReply{Err: "the coordinator has just removed a dead member that had this node's name or address, so the next attempt to join can succeed"} // the node retries at once
 	}
+	if s.IdentityOwner(m.ID, m.ServerUUID) != "" {
+		m.ServerUUID = "" // the node replaces it before it starts mysqld
+	}
 	if old, known := s.Member(m.ID); known {
-		if m = m.WithRecorded(old); m == old {
+		if m = m.WithRecorded(old); !old.HoldsLog() && m.HoldsLog() {
+			m.ReplicationPassword = cmp.Or(m.ReplicationPassword, req.Member.ReplicationPassword)
+		}
+		if m == old {
 			return ok
 		}
 		if m.Address != old.Address {

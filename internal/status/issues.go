@@ -312,6 +312,9 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	r := seen.Report
 	b.problemIssues(m, r)
 	if m.Witness {
+		if c := r.Replica; m.KeepsLog && b.serving && c != nil && !c.IORunning && c.IOError != "" {
+			b.notReplicating(m, advice{text: "see the log of the agent on " + m.Name}, c.IOError)
+		}
 		return
 	}
 	b.rebuildBacklogIssues(m, r)
