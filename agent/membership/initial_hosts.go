@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,17 +92,17 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 // round holds the replies from asking each address in --join whether its agent belongs to a cluster.
 type round struct {
 	answers []api.Candidate
-	silent  []string // entries of the join list that did not answer
+	silent  []string // entries of the join list, or their addresses, that did not answer
 	member  string   // the address of an agent that belongs to a cluster
 	err     error
 }
 
 func (svc *Service) askCandidates(ctx context.Context) (r round) {
 	seeds := svc.conn.Seeds()
-	answered := make([]bool, len(seeds))
+	addrs, answered := make([][]string, len(seeds)), map[string]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	ask := func(i int, addr string) {
+	ask := func(addr string) {
 		ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
 		p, err := rpc.Call[api.Ping](ctx, svc.HTTP, addr, api.PathPing, nil)
@@ -116,23 +118,51 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 		case p.Cluster != "":
 			r.member = cmp.Or(p.Address, addr) // prefer the name, which outlasts the IP address
 		case errors.Is(err, rpc.ErrNotFound): // the agent runs an earlier release, which lacks the route
-			r.answers, answered[i] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
+			r.answers, answered[addr] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
 		case err == nil:
-			r.answers, answered[i] = append(r.answers, c), true
+			r.answers, answered[addr] = append(r.answers, c), true
 		}
 	}
 	for i := range seeds {
 		wg.Go(func() {
-			for _, addr := range svc.resolve(ctx, seeds[i]) {
-				wg.Go(func() { ask(i, addr) })
+			addrs[i] = svc.resolve(ctx, seeds[i])
+			for _, addr := range addrs[i] {
+				wg.Go(func() { ask(addr) })
 			}
 		})
 	}
 	wg.Wait()
 	for i, seed := range seeds {
-		if !answered[i] {
-			r.silent = append(r.silent, seed)
-		}
+		r.silent = append(r.silent, unanswered(seed, addrs[i], answered)...)
 	}
 	return r
+}
+
+// unanswered returns what is missing from the answer of a join entry with the addresses addrs. Each address may be
+// another host, so all must answer. The exception is a kind of address at which no agent answers, if as many of
+// another kind do: a host may have an IPv4, an IPv6 and a loopback address, while its agent listens on one.
+func unanswered(entry string, addrs []string, answered map[string]bool) (silent []string) {
+	type kind struct{ v4, loopback bool }
+	kindOf := func(addr string) kind {
+		a, _ := netip.ParseAddrPort(addr)
+		return kind{a.Addr().Is4(), a.Addr().IsLoopback()}
+	}
+	all, up, most := map[kind]int{}, map[kind]int{}, 0
+	for _, addr := range addrs {
+		k := kindOf(addr)
+		if all[k]++; answered[addr] {
+			up[k]++
+			most = max(most, up[k])
+		}
+	}
+	if most == 0 {
+		return []string{entry}
+	}
+	for _, addr := range addrs {
+		if k := kindOf(addr); !answered[addr] && (up[k] > 0 || all[k] > most) {
+			silent = append(silent, addr+" ("+entry+")")
+		}
+	}
+	slices.Sort(silent)
+	return silent
 }
