@@ -175,6 +175,7 @@ func (a *Agent) supervise(run int) {
 
 func (a *Agent) startMysqld() {
 	m, run := a.md, a.run
+	a.renewCopiedIdentity()
 	m.flavor.beforeStart()
 	m.starting = true
 	mrun := m.run

@@ -95,6 +95,9 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	if profile == absenceProfile || profile == "" && seed%59 == 0 {
 		return absences(seed, flavor), absenceProfile
 	}
+	if profile == cloneProfile || profile == "" && seed%67 == 0 {
+		return clonedHost(seed, flavor), cloneProfile
+	}
 	h := fnv.New64a()
 	h.Write([]byte(p.name))
 	g := &generator{rng: rand.New(rand.NewPCG(seed, h.Sum64())), s: &Schedule{Seed: seed, Flavor: flavor, Acks: -1}}

@@ -47,6 +47,9 @@ var mutants = []mutant{
 	{name: "a final position while writable", agents: "final-while-writable", profile: "stopped"},
 	{name: "a final position is not required", profile: "stopped", changes: []change{{"failover_catchup.go", "byAckers.Union(*d.s.Final)", "byAckers"}}},
 	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "s.Request, s.Final = nil, nil", "s.Request = nil"}}},
+	// Identities.
+	{name: "a cloned identity is admitted", profile: cloneProfile, changes: []change{sharedIdentities}},
+	{name: "MariaDB: a cloned identity is admitted", flavor: MariaDB, profile: cloneProfile, changes: []change{sharedIdentities}},
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
 		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},
@@ -205,7 +208,8 @@ var mutants = []mutant{
 	{name: "MariaDB: the sealed position is only the last GTID", flavor: MariaDB, agents: "relay-log-not-read", profile: "restarts"},
 	{name: "MariaDB: truncated without a new server_id", flavor: MariaDB, agents: "cut-without-new-uuid", profile: "identity"},
 	{name: "MariaDB: a copy keeps the old server_id", flavor: MariaDB, agents: "copy-keeps-own-id", profile: "identity"},
-	{name: "MariaDB: a copy has the donor's server_id", flavor: MariaDB, agents: "copy-has-donors-id", profile: "identity"},
+	{name: "MariaDB: a copy has the donor's server_id", flavor: MariaDB, agents: "copy-has-donors-id", profile: "identity", changes: []change{
+		sharedIdentities, {"identity.go", "m.ID != id && m.ServerUUID == uuid", "false"}}},
 	{name: "MariaDB: truncated without a settled successor", flavor: MariaDB, agents: "cut-early", profile: "return", changes: []change{earlyTruncation}},
 	{name: "MariaDB: an acker is truncated", flavor: MariaDB, agents: "acker-truncates", profile: "restarts"},
 	{name: "MariaDB: KILL for KILL SOFT", flavor: MariaDB, agents: "hard-kill", profile: "general"},
@@ -217,6 +221,9 @@ var mutants = []mutant{
 
 // earlyTruncation truncates a dead primary's binary log as soon as another member is sealed.
 var earlyTruncation = change{"failover.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.send(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}
+
+// sharedIdentities lets a running server use the identity of another member.
+var sharedIdentities = change{"identity.go", "if owner == id {", "if true {"}
 
 // bareProof lets any member that has answered define what a candidate must hold.
 var bareProof = change{"failover_catchup.go", "	if d.s.Primary != \"\" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {", "	if d.s.Primary != \"\" {"}

@@ -451,6 +451,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		w.Rebuild(id(1), id(2))
 	case "cancel": // the rebuild of NODE
 		w.Cancel(id(1))
+	case "clone": // NODE ORIGINAL stopped|running
+		w.joinAsClone(id(1), id(2), arg(3) == "running")
 	case "join":
 		host(id(1), func() {
 			if _, member := w.machine.State.Member(id(1)); !member {
