@@ -86,6 +86,7 @@ type Gossip struct {
 	keys     *memberlist.Keyring
 	tr       *transport
 	conflict chan string
+	searches atomic.Bool // see SetSearching
 
 	ctx      context.Context // ends with Stop
 	cancel   context.CancelFunc

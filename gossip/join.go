@@ -18,7 +18,13 @@ const (
 	// skipFor is how long the rejoin loop skips a redundant seed address. An address is redundant if it belongs to
 	// this host, or to a peer or seed that is already reachable at another address.
 	skipFor = 30 * time.Second
+	// searchInterval replaces skipFor while the agent searches; see [Gossip.SetSearching].
+	searchInterval = 3 * time.Second
 )
+
+// SetSearching sets whether seed addresses that seem redundant are contacted every few seconds. One of them may belong
+// to another cluster beyond a network partition. It is enough for one agent of a cluster to search.
+func (g *Gossip) SetSearching(on bool) { g.searches.Store(on) }
 
 // Join contacts the agents at addrs (host:port) concurrently, trying every address of each host name.
 // It returns nil if any agent answers. Otherwise it returns all the errors joined, and errors.Is finds
@@ -170,7 +176,7 @@ func (r *rejoiner) missing(seed string, alive map[netip.AddrPort]bool) []netip.A
 	for _, a := range r.resolved[seed] {
 		if alive[a] {
 			delete(r.skipped, a)
-		} else if time.Since(r.skipped[a]) > skipFor {
+		} else if since := time.Since(r.skipped[a]); since > skipFor || since > searchInterval && r.g.searches.Load() {
 			list = append(list, a)
 		}
 	}

@@ -62,7 +62,7 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 // data_dir, because that directory may be unmounted once the agent has stopped.
 func (svc *Service) RunAsMember(ctx context.Context) {
 	component.RunAll(ctx, svc.savePeers, func(ctx context.Context) {
-		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced, svc.installed.watch)
+		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced, svc.watchOtherClusters, svc.installed.watch)
 	})
 }
 
@@ -150,7 +150,7 @@ func (svc *Service) writePeers(addrs []string) error {
 	if err != nil {
 		return err
 	}
-	return fsutil.Replace(filepath.Join(svc.Config.DataDir, locate.PeersFile), b, 0o600)
+	return fsutil.ReplaceDurably(filepath.Join(svc.Config.DataDir, locate.PeersFile), b, 0o600)
 }
 
 // announceInterval is the interval between checks that the cluster knows this node's configuration.
@@ -159,7 +159,7 @@ const announceInterval = 10 * time.Second
 // keepAnnounced sends this node's settings to the coordinator whenever the cluster's record of them is out of date.
 // That happens after an upgrade, if the cluster did not support all the settings when the node joined.
 func (svc *Service) keepAnnounced(ctx context.Context) {
-	for !svc.Config.Witness && wait.Idle(ctx, announceInterval) == nil {
+	for (!svc.Config.Witness || svc.Config.Acknowledge) && wait.Idle(ctx, announceInterval) == nil {
 		s := svc.Cluster.State()
 		if _, member := s.Member(svc.ID); !member || svc.upToDate(s) {
 			continue
@@ -199,4 +199,22 @@ func (svc *Service) otherClusters() []raftfsm.Problem {
 	}
 	slices.Sort(hosts)
 	return []raftfsm.Problem{{Code: coded.CodeTwoClusters, Text: "found agents of another cluster, which may also accept writes: " + strings.Join(hosts, ", ")}}
+}
+
+// otherClustersInterval is the interval between checks whether gossip has found another cluster.
+const otherClustersInterval = 3 * time.Second
+
+// watchOtherClusters has the primary's agent search for other clusters. It records an event when it meets one, so that
+// the history shows it even after the two have lost contact again.
+func (svc *Service) watchOtherClusters(ctx context.Context) {
+	for recorded := false; !svc.Config.Witness && wait.Idle(ctx, otherClustersInterval) == nil; {
+		primary := svc.Cluster.State().Primary == svc.ID
+		svc.conn.Gossip().SetSearching(primary)
+		if met := svc.otherClusters(); len(met) == 0 {
+			recorded = false
+		} else if primary && !recorded {
+			recorded = true
+			svc.Cluster.Record(met[0].Code + ": " + met[0].Text)
+		}
+	}
 }
