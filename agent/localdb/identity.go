@@ -31,7 +31,7 @@ func (s uniqueServer) Start(ctx context.Context) error {
 			return fmt.Errorf("replace the server identity (auto.cnf) that %s has as well: %w", original, err)
 		}
 		s.env.Log.Warn("mysqld gets a new server identity, because another member has the one in auto.cnf", "member", original)
-		s.env.Cluster.Record(s.env.Config.Name + " gets a new server identity, because its auto.cnf was the same as that of " + original)
+		s.env.Cluster.Record("mysqld gets a new server identity, because its auto.cnf was the same as that of " + original)
 	}
 	return s.Lifecycle.Start(ctx)
 }
