@@ -19,6 +19,8 @@ func (b *statusBuilder) afterRecovery(code string, m raftfsm.Member) advice {
 	switch {
 	case slices.Contains(b.GivenUp, m.ID):
 		return advice{text: "keep " + m.Name + " off: `ha recover` declared it lost, and it is removed once the cluster has a primary"}
+	case code == coded.CodeAsync && slices.ContainsFunc(b.members, func(o raftfsm.Member) bool { return slices.Contains(b.GivenUp, o.ID) }):
+		return advice{text: "add a new host with a mysqld, unless a replica has survived"}
 	case code != coded.CodeNoPrimary && code != coded.CodeCannotClose && code != coded.CodeRequest:
 	case b.awaitsLossConsent():
 		return advice{text: "`ha failover --allow-data-loss` continues without the rows that only the lost hosts have"}
