@@ -22,6 +22,8 @@ type ClientSession struct {
 	KeepsWarnings bool
 	// Sequences is true if NEXTVAL and LASTVAL are built in.
 	Sequences bool
+	// AdminsWrite is true if some accounts can write to a read-only server.
+	AdminsWrite bool
 	// SetRole returns the statement that activates the roles that CURRENT_ROLE() has returned, or "" if there are none.
 	SetRole func(current string) string
 }

@@ -42,11 +42,16 @@ func (s *session) logIn() error {
 		return err
 	})
 	_ = s.socket.SetDeadline(time.Time{})
+	if err == nil {
+		err = s.checkPrimary(b, dialect)
+	}
 	a := &account{login, exchange.Credential()}
 	if err != nil && refusal(err) == nil && !s.socket.gone.Load() && a.credential.Repeatable() { // the server has failed
 		_ = b.socket.Close()
 		err = s.firstBackend(func(v *view, t target) (b *backend, err error) {
-			b, ok, err = s.proxy.connect(v, t, a, login.Schema)
+			if b, ok, err = s.proxy.connect(v, t, a, login.Schema); err == nil {
+				err = s.checkPrimary(b, dialect)
+			}
 			return b, err
 		})
 	}
@@ -54,6 +59,28 @@ func (s *session) logIn() error {
 		return s.loginError(err)
 	}
 	return s.confirm(exchange, ok, a, dialect)
+}
+
+var errDemoted = errors.New("it is read-only, and no agent has named another primary")
+
+// checkPrimary closes a new connection of the write port if its server is read-only and could accept the account's
+// writes anyway. A router that has missed a change of the primary would otherwise confirm writes that are lost.
+func (s *session) checkPrimary(b *backend, dialect *flavor.ClientSession) error {
+	if s.port != Write || !dialect.AdminsWrite {
+		return nil
+	}
+	err := b.timed(func() error {
+		readOnly, err := b.readOnly()
+		if readOnly {
+			return errDemoted
+		}
+		return err
+	})
+	if err == nil || refusal(err) != nil { // for example, because the password has expired
+		return nil
+	}
+	b.quit()
+	return err
 }
 
 func dialectOf(b *backend) (*flavor.ClientSession, error) {

@@ -88,6 +88,7 @@ func testLogins(t *testing.T, servers pair) {
 	})
 	t.Run("change user", func(t *testing.T) { testChangeUser(t, servers) })
 	t.Run("client that keeps its password", func(t *testing.T) { testPasswordRefused(t, servers) })
+	t.Run("former primary", func(t *testing.T) { testLoginToFormerPrimary(t, servers) })
 	t.Run("other plugin", func(t *testing.T) {
 		if !mysqltest.OnMariaDB(t) {
 			t.Skip("only MariaDB has ed25519")
@@ -171,4 +172,16 @@ func testPasswordRefused(t *testing.T, servers pair) {
 	equal(t, "closed", r.failOver(t), "")
 	_, err = c.Do(protocol.Query("DO 0"))
 	must(t, err)
+}
+
+// The router has missed a switchover.
+func testLoginToFormerPrimary(t *testing.T, servers pair) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("super_read_only refuses every account's writes")
+	}
+	r := startRouter(t, servers, func(c *proxy.Config) { c.Wait = 300 * time.Millisecond })
+	servers[0].Exec("SET GLOBAL read_only = ON")
+	defer servers[0].Exec("SET GLOBAL read_only = OFF")
+	_, err := logIn(t, r.write, "u", password)
+	contains(t, err, "read-only")
 }

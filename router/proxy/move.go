@@ -63,17 +63,23 @@ func (s *session) checkFailed(v *view, t target) error {
 		return nil
 	}
 	defer b.quit()
-	var replies []protocol.Reply
+	var readOnly bool
 	if b.setUp(func() (err error) {
-		replies, err = b.conn.Do(protocol.Query("SELECT 1 FROM DUAL WHERE CONCAT(@@global.read_only) IN ('0','OFF') LIMIT 1"))
+		readOnly, err = b.readOnly()
 		return err
 	}) != nil {
 		return nil
 	}
-	if demoted := old.term.Load() != 0 && len(replies[0].Rows) == 0; demoted && time.Since(old.lostAt) < newsDelay {
+	if demoted := old.term.Load() != 0 && readOnly; demoted && time.Since(old.lostAt) < newsDelay {
 		return nil
 	}
 	return net.ErrClosed
+}
+
+// readOnly asks the server for read_only.
+func (b *backend) readOnly() (bool, error) {
+	replies, err := b.conn.Do(protocol.Query("SELECT 1 FROM DUAL WHERE CONCAT(@@global.read_only) IN ('0','OFF') LIMIT 1"))
+	return err == nil && len(replies[0].Rows) == 0, err
 }
 
 // leaveUnlisted moves a session of the read port away from a server that still works but should not be read from. A

@@ -13,6 +13,7 @@ var clientSession = flavor.ClientSession{
 	Switches:          switches(),
 	KeepsWarnings:     true,
 	Sequences:         true,
+	AdminsWrite:       true,
 	SetRole: func(current string) string {
 		if current == "" {
 			return ""
