@@ -24,9 +24,12 @@ const (
 // History returns the server's gtid_executed and gtid_purged.
 func (s *Binlogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	fl := s.conn.flavor()
-	if executed, purged, err = fl.History(ctx, s.conn.read); err == nil {
-		purged, err = s.monitor.purged.read(ctx, fl, purged)
-	}
+	err = s.files.betweenRewrites(ctx, func() (err error) {
+		if executed, purged, err = fl.History(ctx, s.conn.read); err == nil {
+			purged, err = s.monitor.purged.read(ctx, fl, purged)
+		}
+		return err
+	})
 	return executed, purged, err
 }
 
@@ -37,12 +40,16 @@ func (s *Binlogs) History(ctx context.Context) (executed, purged gtid.Set, err e
 func (s *Binlogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connection to mysqld
+	rewrites := s.Rewrites()
 	stream, err := s.subscribe(inner, dumpServerID, have)
 	for events := binlog.NewDecoder(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {
 			sent, ours, err := events.Read(p)
 			if err != nil || !ours {
 				return err
+			}
+			if s.Rewrites() != rewrites { // the event may have waited in a buffer, and its GTID may be in use again
+				return errRewritten
 			}
 			return each(sent)
 		})

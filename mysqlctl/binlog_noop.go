@@ -24,7 +24,7 @@ import (
 // empty transaction from another server may replace a skipped change. Tagged GTIDs are excluded,
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
 // and the headers of the others. mysqld must be running only if the logs are encrypted. Without the feature
-// EmptyTransactions it returns ErrUnsupported, because a no-op is then as errant as any other transaction.
+// EmptyTransactions it returns ErrUnsupported, because the primary cannot adopt a no-op: see [Replica.RemoveNoOps].
 func (s *Binlogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	noOps, err := s.findNoOps(ctx, set)
 	if err != nil {
@@ -43,8 +43,7 @@ func (s *Binlogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, error)
 		return left, nil
 	}
 	if fl := s.conn.flavor(); !fl.Has(flavor.EmptyTransactions) {
-		return gtid.Set{}, fmt.Errorf("%w: %s cannot add a replica's transaction to the primary, even one that changes no row, "+
-			"so the replica must be rebuilt; run FLUSH, ANALYZE and OPTIMIZE on a replica with LOCAL", ErrUnsupported, fl.Product())
+		return gtid.Set{}, fmt.Errorf("%w: %s cannot add a replica's transaction to the primary, even one that changes no row", ErrUnsupported, fl.Product())
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {

@@ -43,7 +43,7 @@ func (s *Binlogs) saveBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.writeBase(pos.Executed)
+	return s.files.writeBase(pos.Executed)
 }
 
 // saveAdoptedBase is like saveBase, for a server that may be committing. A server that truncates its own log reports
@@ -54,16 +54,16 @@ func (s *Binlogs) saveAdoptedBase(ctx context.Context) error {
 		return err
 	}
 	if old, err := s.files.readBase(); err == nil && s.conn.flavor().Has(flavor.TruncatesOwnLog) {
-		return s.writeBase(pos.Executed.Minus(pos.Executed.Only(pos.ServerUUID).Minus(old)))
+		return s.files.writeBase(pos.Executed.Minus(pos.Executed.Only(pos.ServerUUID).Minus(old)))
 	}
-	return s.writeBase(pos.Executed)
+	return s.files.writeBase(pos.Executed)
 }
 
-func (s *Binlogs) writeBase(executed gtid.Set) error {
-	if err := s.files.finishCopied(executed); err != nil {
+func (s *Files) writeBase(executed gtid.Set) error {
+	if err := s.finishCopied(executed); err != nil {
 		return err
 	}
-	mark, err := s.files.dataMark()
+	mark, err := s.dataMark()
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
@@ -53,7 +54,11 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 	if !b.Unfinished.IsEmpty() {
 		why := "mysqld crashed just after it had logged " + b.Unfinished.String() + ", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
 		s.log.Warn("this server's data must be compared with the primary's", "why", why)
-		if _, err := s.files.markUnverified(why); err != nil {
+		marked, err := s.files.markUnverified(why)
+		if marked {
+			err = fsutil.ReplaceDurably(s.files.inDir(crashedFile), nil, 0o644)
+		}
+		if err != nil {
 			return Truncation{}, err
 		}
 	}
@@ -75,6 +80,29 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 	}
 	s.log.Warn("mysqld will truncate its binary log when it starts", "remove", cut.Removed, "transactions", cut.Transactions, "copy", saved)
 	return cut, nil
+}
+
+// crashedFile exists next to the mark of unverified data if the reason for that mark is a crash.
+const crashedFile = "ha.crashed"
+
+// DoubtsRecovery reports whether the data are unverified because crash recovery may have lost a logged change. Once
+// they are verified, it forgets that crash.
+func (s *Binlogs) DoubtsRecovery() bool {
+	name := s.files.inDir(crashedFile)
+	if fsutil.Exists(name) && !fsutil.Exists(s.files.inDir(datadir.UnverifiedFile)) {
+		_ = os.Remove(name)
+		return false
+	}
+	return fsutil.Exists(name)
+}
+
+// TakeKilledCommits returns, once, the transactions that the last truncation could not roll back. They were committed
+// without an acknowledgement, so something had ended their wait.
+func (s *Files) TakeKilledCommits() (set gtid.Set) {
+	if found := s.killedCommits.Swap(nil); found != nil {
+		set = *found
+	}
+	return set
 }
 
 // startRollingBack starts mysqld so that it truncates its binary log. If mysqld refuses that, it is
@@ -107,6 +135,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 	case plan.keep.Contains(executed):
 		s.log.Warn("binary log truncated", "executed", executed)
 	default:
+		s.Files.killedCommits.Store(new(executed.Beyond(plan.keep)))
 		s.log.Warn("mysqld had already committed some unacknowledged transactions, for example after KILL QUERY: they are errant", "gtid", executed.Beyond(plan.keep))
 	}
 	return nil

@@ -28,6 +28,9 @@ import (
 // It returns ErrNotFenced and ErrWaitingCommits if the server may be a primary with commits in
 // progress, and ErrNotConnected if the channel is set up but the source has not answered within ctx.
 func (s *Replica) Follow(ctx context.Context, src Source, ack bool) error {
+	if err := s.source.dismissWriters(ctx); err != nil {
+		return fmt.Errorf("follow: %w", err)
+	}
 	// Fence first to prove that no commit is waiting, because disabling semi-sync would return OK for such a commit.
 	if err := s.source.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)

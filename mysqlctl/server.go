@@ -8,6 +8,7 @@ import (
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/process"
 )
 
@@ -86,6 +87,8 @@ type Files struct {
 
 	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
 	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
+	killedCommits   atomic.Pointer[gtid.Set]        // the transactions that such a truncation found committed
+	rewrites        atomic.Uint64                   // odd while the binary log of the running server is being cut
 	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
 }
 
@@ -118,6 +121,7 @@ type Primary struct {
 	cfg  Config
 	conn *Connections
 
+	writeLock writeLock
 	barriers  barriers
 	scheduler pausedScheduler
 }

@@ -78,6 +78,7 @@ func (s *Primary) OpenWrites(ctx context.Context) error {
 	if err := s.conn.exec(ctx, s.conn.flavor().OpenWrites()); err != nil {
 		return err
 	}
+	s.writeLock.release()
 	return s.resumeScheduler(ctx)
 }
 

@@ -59,7 +59,15 @@ type Problem struct {
 }
 
 // Status reads the server's state in one round trip. Commits that wait for an acknowledgement do not block it.
-func (s *Monitor) Status(ctx context.Context) (Status, error) {
+func (s *Monitor) Status(ctx context.Context) (st Status, err error) {
+	err = s.files.betweenRewrites(ctx, func() (err error) {
+		st, err = s.status(ctx)
+		return err
+	})
+	return st, err
+}
+
+func (s *Monitor) status(ctx context.Context) (Status, error) {
 	info, raw, err := s.conn.queryStatus(ctx)
 	if err != nil {
 		return Status{}, err

@@ -80,7 +80,7 @@ func changesNoRow(statement string) bool {
 	switch words[0] {
 	case "FLUSH":
 		return true
-	case "ANALYZE": // MariaDB's other ANALYZE statements execute what they analyze
+	case "OPTIMIZE", "ANALYZE": // MariaDB's other ANALYZE statements execute what they analyze
 		return table
 	case "TRUNCATE":
 		return table && strings.HasSuffix(statement, emptiedSuffix)
