@@ -136,7 +136,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	// A lagging acker stays in the ack set if there are too few others. Otherwise it would be removed and
 	// added again in an endless loop.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.neededDespiteLag(p, a.Node)
-	return !c.SQLRunning && c.SQLError != "" || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
+	return !c.SQLRunning && c.SQLError != "" && d.removable(n).IsEmpty() || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
 }
 
 // redundant reports whether a member is not needed as an acker: its data have a defect, and enough ackers

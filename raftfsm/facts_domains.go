@@ -45,6 +45,41 @@ func wouldReuseGTIDs(x sealed, f []sealed) bool {
 	return slices.ContainsFunc(f, func(o sealed) bool { return !x.a.Position().Contains(o.a.Position().Only(x.a.ServerUUID)) })
 }
 
+// ownTail returns the transactions in set that a replica has logged itself, other than as a primary.
+func (d *facts) ownTail(id NodeID, set gtid.Set) gtid.Set {
+	if !d.isDomainReplica(id) {
+		return gtid.Set{}
+	}
+	m, _ := d.s.Member(id)
+	return set.Only(m.ServerUUID).Minus(d.s.Floor).Minus(d.s.Checkpoint(d.s.Primary))
+}
+
+func (d *facts) isDomainReplica(id NodeID) bool {
+	m, _ := d.s.Member(id)
+	_, domains := gtid.ServerIDOf(m.ServerUUID)
+	return domains && id != d.s.Primary && d.s.Primary != ""
+}
+
+// removable returns the transactions that a replica may yet remove from its binary log as no-ops.
+func (d *facts) removable(n *NodeView) gtid.Set {
+	if o := n.lastOrder(OpExamine); n.Report.Examined == nil || o != nil && o.Failed >= maxExamineFailures {
+		return gtid.Set{}
+	}
+	return d.ownTail(n.ID, n.Report.Executed).Minus(*n.Report.Examined)
+}
+
+// mayRemoveNoOps reports whether a replica may remove its own no-ops from its binary log. It may not if its checkpoint
+// has them, because it would seem to have lost data, or if another member has them, because their GTIDs are used again.
+func (d *facts) mayRemoveNoOps(id NodeID) bool {
+	return d.isDomainReplica(id) && !slices.ContainsFunc(d.s.DataMembers(), func(m Member) bool {
+		held := d.s.Checkpoint(m.ID)
+		if r := d.v.Node(m.ID).Report; r != nil && m.ID != id {
+			held = held.Union(r.Position())
+		}
+		return !d.ownTail(id, held).IsEmpty()
+	})
+}
+
 // forDisplay removes from a member's errant transactions the numbers that name no transaction.
 func (d *facts) forDisplay(errant gtid.Set, p, n *NodeView) gtid.Set {
 	if errant.State() == nil {

@@ -126,7 +126,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		if m.ID == d.s.Primary && d.skipDeadPrimary() || d.s.cutsOver() && d.isChained(m.ID) {
 			continue
 		}
-		ask := Order{To: m.ID, Op: OpSeal, Former: !acker}
+		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
 		if m.ID == d.s.Primary && d.startedToSeal() {
 			ask.Former = false
 		}

@@ -33,6 +33,8 @@ type Integrity struct {
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Checked is the Request.Index of the last request that made the agent repeat its search for unlogged changes.
 	Checked uint64 `json:"checked,omitempty"`
+	// Crashed means that the server's data are unverified because crash recovery may have lost a logged change.
+	Crashed bool `json:"crashed,omitempty"`
 }
 
 // Break is a GTID reset or an unlogged import on the primary: a change that replication cannot pass on.

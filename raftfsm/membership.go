@@ -61,7 +61,7 @@ func (d membershipPlanner) recordCheckpoints() bool {
 		if d.s.Rebuilding(m.ID) {
 			continue
 		}
-		if more := d.committed(n).Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
+		if more := d.committed(n).Minus(d.removable(n)).Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
 			ps = append(ps, Checkpoint{Node: m.ID, Set: more})
 		}
 	}

@@ -37,6 +37,7 @@ const (
 	// stays writable and the answer is coded.CodeBlocked. With EndBlockers, the agent first kills the sessions that
 	// block the statement. With Await, a replica waits up to one second to execute that set. The answer lists the
 	// node's own no-op transactions, ignoring those in Keep and those of the primary, whose server_uuid is UUID.
+	// Discard means the same as for OpExamine.
 	OpSeal Op = "seal"
 	// OpReady prepares the target of a switchover: it waits until Await is executed, rotates its binary log,
 	// and catches up with the primary.
@@ -70,7 +71,7 @@ const (
 	// the change.
 	OpAccounts Op = "accounts"
 	// OpExamine makes a node read its binary log to find out which transactions of Await are no-ops. Its
-	// reports include the result from then on.
+	// reports include the result from then on. With Discard, it removes them from the log if all are no-ops.
 	OpExamine Op = "examine"
 	// OpInjectEmpty makes the primary commit an empty transaction for each GTID of Await that it lacks.
 	OpInjectEmpty Op = "fill_gaps"

@@ -58,7 +58,7 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 			d.ensure(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: true})
 			return
 		}
-		if d.rebuilds.rebuildIfBroken(n, m) || d.examine(p, n) {
+		if d.examine(p, n) || d.rebuilds.rebuildIfBroken(n, m) || d.rebuilds.rebuildIfDamaged(n, m) {
 			return
 		}
 		switch errant := d.provenErrant(p, n); {

@@ -10,7 +10,7 @@ import (
 // tell these from rows that other members lack. So the node reads its own transactions in its binary log
 // (OpExamine) and reports which are no-ops, meaning that they change no row. A no-op neither disqualifies a
 // candidate nor causes a rebuild: the primary commits an empty transaction with the same GTID, and the sets
-// are equal again.
+// are equal again. With domain GTIDs that is impossible, and the node removes the no-op from its log instead.
 //
 // A no-op still counts among the transactions that a failover requires its candidate to have (safety rule R2).
 
@@ -26,7 +26,7 @@ func (d replicationPlanner) examine(p, n *NodeView) bool {
 		return false
 	}
 	d.explainFor(n.ID, "is checking whether its own transactions changed any rows: %s", pending)
-	d.ensure(Order{To: n.ID, Op: OpExamine, Await: pending})
+	d.ensure(Order{To: n.ID, Op: OpExamine, Await: pending, Discard: d.mayRemoveNoOps(n.ID)})
 	return true
 }
 

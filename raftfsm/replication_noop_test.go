@@ -135,3 +135,30 @@ func TestSealBelowTheLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenNoOpsAreRemoved(t *testing.T) {
+	own := gtid.MustParse("0-2-10")
+	for name, c := range map[string]struct {
+		change           func(s *State, v *View)
+		remove, recorded bool
+	}{
+		"not examined yet":  {func(*State, *View) {}, true, false},
+		"it is a row":       {func(_ *State, v *View) { v.Nodes[1].Report.Examined = &own }, false, true},
+		"in its checkpoint": {func(s *State, _ *View) { s.Checkpoints = []Checkpoint{{Node: "b", Set: own}} }, false, false},
+		"on another member": {func(_ *State, v *View) { v.Nodes[2].Report = &Report{Received: own} }, false, false},
+	} {
+		s, v := withErrantReplica(t)
+		p, n := &v.Nodes[0], &v.Nodes[1]
+		s.Members[1].ServerUUID = gtid.ServerIDUUID(2)
+		n.Report.ServerUUID, n.Report.Executed, n.CheckpointAge = s.Members[1].ServerUUID, p.Report.Executed.Union(own), time.Hour
+		c.change(&s, &v)
+		d := newDecider(&s, &v)
+		d.replication.examine(p, n)
+		d.membership.recordCheckpoints()
+		remove := slices.ContainsFunc(d.out.Do, func(o Order) bool { return o.Discard })
+		recorded := slices.ContainsFunc(d.out.Commit[0].Checkpoints, func(p Checkpoint) bool { return p.Set.Contains(own) })
+		if remove != c.remove || recorded != c.recorded {
+			t.Errorf("%s: removed %v, recorded %v", name, remove, recorded)
+		}
+	}
+}

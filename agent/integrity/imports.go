@@ -41,8 +41,9 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	if err != nil {
 		w.cfg.Log.Debug("cannot read the server's GTID sets and binary log names", "err", err)
 	}
+	crashed := w.cfg.Server.DoubtsRecovery()
 	w.mu.Lock()
-	w.watching = err == nil
+	w.watching, w.crashed = err == nil, crashed
 	w.mu.Unlock()
 	if s.Primary == w.cfg.Self {
 		w.followLoad(ctx, &s)
@@ -58,7 +59,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	}
 	l := w.findings()
 	last, srv := l.Position, w.cfg.Server
-	now := position{Process: srv.ProcessID()}
+	now := position{Process: srv.ProcessID(), Rewrites: srv.Rewrites()}
 	if now.Process == "" {
 		return mysqlctl.ErrNotRunning
 	}
@@ -74,7 +75,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	if err != nil {
 		return err
 	}
-	if !exact && same && fate == mysqlctl.BinlogKept && r.Executed.Equal(last.Executed) && r.Purged.Equal(last.Purged) {
+	if !exact && same && now.Rewrites == last.Rewrites && fate == mysqlctl.BinlogKept && r.Executed.Equal(last.Executed) && r.Purged.Equal(last.Purged) {
 		return nil
 	}
 
@@ -91,7 +92,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		return err
 	}
 	now.Newest = newest
-	if again, err := fateOfLast(); err != nil || again != fate || srv.ProcessID() != now.Process {
+	if again, err := fateOfLast(); err != nil || again != fate || srv.ProcessID() != now.Process || srv.Rewrites() != now.Rewrites {
 		return errors.Join(errChanged, err)
 	}
 
@@ -101,7 +102,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		w.update(func(l *ledger) { l.DumpLoads = new(int64) })
 	}
 	var found *raftfsm.Break
-	if same {
+	if same && now.Rewrites == last.Rewrites {
 		found = findBreak(last, now, fate, oldest != last.Oldest, r)
 	}
 	if found != nil {

@@ -43,12 +43,14 @@ type position struct {
 	Purged   gtid.Set            `json:"purged"`
 	Oldest   string              `json:"oldest"` // the oldest binary log just before the GTID sets were read
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest binary log just after the GTID sets were read
+	// Rewrites changes when this agent process cuts the binary log itself.
+	Rewrites uint64 `json:"-"`
 }
 
 // equivalent reports whether two positions have the same mysqld process and the same UUIDs in gtid_executed. If not,
 // later must be saved at once, or a restarted agent could mistake a new UUID's purged transactions for an import.
 func (p position) equivalent(later position) bool {
-	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
+	return p.Process == later.Process && p.Rewrites == later.Rewrites && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }
 
 func readLedger(path string) (l ledger, err error) {

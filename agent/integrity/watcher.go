@@ -31,6 +31,8 @@ type Server interface {
 	History(ctx context.Context) (executed, purged gtid.Set, err error)
 	BinlogSpan() (oldest string, newest mysqlctl.BinlogMark, err error)
 	FateOf(mysqlctl.BinlogMark) (mysqlctl.BinlogFate, error)
+	Rewrites() uint64
+	DoubtsRecovery() bool
 	UnloggedSessions(ctx context.Context) ([]string, error)
 	DumpLoads(ctx context.Context) (int64, error)
 }
@@ -76,6 +78,7 @@ type Watcher struct {
 	mu       sync.Mutex
 	ledger   ledger
 	watching bool // the last poll succeeded
+	crashed  bool // the data are unverified because of a crash
 	loading  string
 	tables   map[raftfsm.NodeID]tableDiff
 	checked  uint64
@@ -112,7 +115,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) Integrity() *raftfsm.Integrity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch}
+	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch, Crashed: w.crashed}
 	if w.watching {
 		purged := w.ledger.Position.Purged
 		out.Purged = &purged

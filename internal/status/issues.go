@@ -412,6 +412,9 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}
+	if b.State.RowsDiffer(m.ID) && raftfsm.HasProblem(r, coded.CodeUnverified) { // it will not acknowledge until it is repaired
+		b.degraded = true
+	}
 	if b.report != nil && b.serving {
 		if errant := raftfsm.ErrantOf(&b.State, b.View, m.ID); !errant.IsEmpty() {
 			b.degraded = true
@@ -458,7 +461,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 }
 
 // errantCause returns a sentence on the likely origin of a replica's errant transactions, or "". It applies only to
-// servers with GTID domains, which log some statements even while they are read-only.
+// servers with GTID domains, whose administrators can write while they are read-only.
 func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
 	switch {
 	case len(errant.Latest()) == 0:
@@ -466,7 +469,7 @@ func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
 	case raftfsm.MayBeAcknowledged(&b.State, b.View, errant):
 		return ". They may be acknowledged commits of a former primary that were lost in a failover"
 	case errant.Equal(errant.Only(r.ServerUUID)):
-		return ". The usual cause is FLUSH or ANALYZE TABLE without LOCAL on a replica"
+		return ". The usual cause is a write by an account that ignores read_only"
 	}
 	return ""
 }

@@ -205,6 +205,10 @@ func TestStatus(t *testing.T) {
 		{"table versioned by transaction IDs", func(in *Input) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeVersionedByID}}
 		}, api.HealthDegraded, []string{coded.CodeVersionedByID}},
+		{"unverified data that differ", func(in *Input) {
+			in.State.Ackers, in.State.Gaps = in.State.Ackers[:1], []raftfsm.Gap{{Node: "a3", Kind: raftfsm.GapCompared}}
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified}}
+		}, api.HealthDegraded, []string{coded.CodeUnverified, coded.CodeNotAcking}},
 		{"old data kept", func(in *Input) { in.Reports["a3"].Report.OldWhy = "what they hold could not be read" }, api.HealthOK, []string{coded.CodeOldData}},
 		{"old data on a full disk", func(in *Input) { in.Reports["a3"].Report.OldData, in.Reports["a3"].Report.DiskFree = 1<<20, 1 }, api.HealthOK, []string{coded.CodeOldData}},
 		{"replica rebuilt", func(in *Input) {
@@ -506,15 +510,15 @@ func TestUsualCauseOfErrantTransactions(t *testing.T) {
 	former := func(server uint32, lossy bool) []raftfsm.EpochRecord {
 		return []raftfsm.EpochRecord{{Epoch: 3, UUID: gtid.ServerIDUUID(server), Lossy: lossy}, {Epoch: 4, Primary: "a1", UUID: uuid1}}
 	}
-	const flush, lost = "without LOCAL on a replica", "lost in a failover"
+	const write, lost = "ignores read_only", "lost in a failover"
 	for name, tc := range map[string]struct {
 		errant  string
 		history []raftfsm.EpochRecord
 		ends    string
 	}{
 		"without domains":            {uuid3 + ":1-2", nil, ":1-2"},
-		"its own":                    {"0-3-11", nil, flush},
-		"its own, after a handover":  {"0-3-11", former(3, false), flush},
+		"its own":                    {"0-3-11", nil, write},
+		"its own, after a handover":  {"0-3-11", former(3, false), write},
 		"its own, after a loss":      {"0-3-11", former(3, true), lost},
 		"another's":                  {"0-2-11", nil, "11"},
 		"another's, after that loss": {"0-2-11", former(2, true), lost},

@@ -189,7 +189,7 @@ var mutants = []mutant{
 
 	// Kills.
 	{name: "a replica that no failover needs is killed", profile: "kills", changes: []change{
-		{"failover.go", "Op: OpSeal, Former: !acker}", "Op: OpSeal, Former: !acker && m.ID == d.s.Primary}"}}},
+		{"failover.go", "Op: OpSeal, Former: !acker,", "Op: OpSeal, Former: !acker && m.ID == d.s.Primary,"}}},
 	{name: "a primary that is not fenced is not killed", agents: "unfenced-lives", profile: "kills"},
 
 	// Raft's own rules.
