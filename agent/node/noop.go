@@ -1,4 +1,5 @@
-// This file finds errant transactions that change no rows, and commits empty transactions for them on the primary.
+// This file finds errant transactions that change no rows, and commits empty transactions for them on the primary
+// or removes them from the replica.
 
 package node
 
@@ -11,6 +12,7 @@ import (
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/internal/coded"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -18,6 +20,9 @@ import (
 // examineTimeout limits how long a seal searches the binary log for errant transactions that change no rows.
 // It is short because clients are waiting, and most such transactions were examined earlier.
 const examineTimeout = 500 * time.Millisecond
+
+// removeTimeout limits how long a seal waits for the applier and for clients before it removes such transactions.
+const removeTimeout = 3 * time.Second
 
 // examined caches what the binary log shows about this server's errant transactions.
 type examined struct {
@@ -58,10 +63,14 @@ func (e *examined) add(generation int, read, noOps gtid.Set) {
 
 // examine reads the binary log to find the transactions in set that change no rows. If reading fails or times out, it
 // assumes that all of them change rows, so that the coordinator does not wait for a result forever.
-func (e *executor) examine(ctx context.Context, set gtid.Set) error {
+func (e *executor) examine(ctx context.Context, o raftfsm.Order) error {
+	set := o.Await
 	_, all, generation := e.examined.known(set)
 	if all {
 		return nil
+	}
+	if o.Discard {
+		return e.removeNoOps(ctx, set, generation)
 	}
 	noOps, err := e.md.Binlogs.NoOps(ctx, set)
 	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
@@ -76,23 +85,59 @@ func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	return nil
 }
 
+// removeNoOps removes errant transactions from the binary log, or records that they must stay. It does not record those
+// that it has removed, because the server uses their GTIDs again.
+func (e *executor) removeNoOps(ctx context.Context, set gtid.Set, generation int) error {
+	switch err := e.md.Replica.RemoveNoOps(ctx, set); {
+	case errors.Is(err, binlog.ErrNotRemovable):
+		e.log.Warn("this server has errant transactions", "why", err)
+		e.examined.add(generation, set, gtid.Set{})
+	case err != nil:
+		return err
+	default:
+		e.obs.ForgetApplierError()
+	}
+	return nil
+}
+
+// answerWithoutNoOps removes errant transactions from a sealed server, and corrects its answer.
+func (e *executor) answerWithoutNoOps(ctx context.Context, set gtid.Set, generation int, a *raftfsm.Answer) error {
+	limited, cancel := context.WithTimeout(ctx, removeTimeout)
+	defer cancel()
+	if err := e.removeNoOps(limited, set, generation); err != nil { // the failover still needs this server's position
+		e.log.Warn("cannot remove errant transactions", "gtid", set, "err", err)
+	}
+	pos, err := e.md.Replica.Position(ctx)
+	if err != nil {
+		return err
+	}
+	answerPosition(a, pos)
+	a.ApplierError = ""
+	return e.applierError(ctx, pos, a)
+}
+
 // answerNoOps lists, in the answer to a seal order, this server's errant transactions that change no rows.
-func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
+func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if o.UUID == "" { // the cluster has had no primary yet, or the coordinator runs an older release
-		return
+		return nil
 	}
 	errant := raftfsm.Errant(a.Executed, a.Received, o.Keep, o.UUID).Only(a.ServerUUID)
-	noOps, all, _ := e.examined.known(errant)
+	noOps, all, generation := e.examined.known(errant)
+	if !all && o.Discard && a.Running {
+		defer e.killBlockers(ctx, blockersAfter)()
+		return e.answerWithoutNoOps(ctx, errant, generation, a)
+	}
 	if !all {
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
 		var err error
 		if noOps, err = e.md.Binlogs.NoOps(ctx, errant); err != nil { // if in doubt, assume that they change rows
 			e.log.Warn("cannot examine errant transactions", "gtid", errant, "err", err)
-			return
+			return nil
 		}
 	}
 	a.NoOps = noOps
+	return nil
 }
 
 // fillGaps commits an empty transaction for each GTID in o.Await that the primary lacks. It checks the role and

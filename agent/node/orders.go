@@ -38,11 +38,11 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		}
 		err := e.seal(ctx, o, a)
 		if err == nil {
-			e.answerNoOps(ctx, o, a)
+			err = e.answerNoOps(ctx, o, a)
 		}
 		return err
 	case raftfsm.OpExamine:
-		return e.examine(ctx, o.Await)
+		return e.examine(ctx, o)
 	case raftfsm.OpInjectEmpty:
 		return e.fillGaps(ctx, o)
 	case raftfsm.OpPrepare:

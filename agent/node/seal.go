@@ -241,7 +241,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	return e.fence.SetReadOnly(ctx)
+	return e.fence.StopAllWrites(ctx)
 }
 
 // resumeWrites makes the primary writable again after an abandoned switchover, if it still holds its lease.

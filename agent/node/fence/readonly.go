@@ -43,13 +43,20 @@ type readOnlyState struct {
 }
 
 // SetReadOnly turns super_read_only on. Until the statement returns, Status keeps reporting the old value.
-func (f *Fence) SetReadOnly(ctx context.Context) error {
+func (f *Fence) SetReadOnly(ctx context.Context) error { return f.closeWith(ctx, f.md.Primary.Fence) }
+
+// StopAllWrites is SetReadOnly for a switchover. It also stops the accounts that ignore read_only.
+func (f *Fence) StopAllWrites(ctx context.Context) error {
+	return f.closeWith(ctx, f.md.Primary.FenceAll)
+}
+
+func (f *Fence) closeWith(ctx context.Context, fence func(context.Context) error) error {
 	c := &f.readOnly
 	c.mu.Lock()
 	c.running++
 	c.untouched = false
 	c.mu.Unlock()
-	err := f.md.Primary.Fence(ctx)
+	err := fence(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--

@@ -101,6 +101,7 @@ type Primary interface {
 	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // sessions that block a switchover
 	ConfigureSource(ctx context.Context, k int) error
 	Fence(ctx context.Context) error               // sets super_read_only, and returns when no commit waits
+	FenceAll(ctx context.Context) error            // also stops the accounts that ignore read_only
 	FenceQueued(ctx context.Context) (bool, error) // whether the SET of Fence is waiting for its lock and blocks new writes
 	KillClients(ctx context.Context) error
 	KillDump(ctx context.Context, replicaUUID, account string) error
@@ -139,6 +140,7 @@ type Replica interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	LogPassed(ctx context.Context) error
 	Position(ctx context.Context) (mysqlctl.Position, error)
+	RemoveNoOps(ctx context.Context, errant gtid.Set) error
 	ResetReplica(ctx context.Context) error // removes the replication channel of a new primary
 	SealReplica(ctx context.Context) (mysqlctl.Position, error)
 	SetReplicaAck(ctx context.Context, ack bool) error

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 )
 
 // The methods in this file are not simulated. They answer as a healthy server does.
@@ -24,6 +25,12 @@ func (*Server) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl.
 
 // WasStopped returns "", which means that the previous mysqld got no shutdown request.
 func (*Server) WasStopped() string { return "" }
+
+// FenceAll is Fence, because no account ignores read_only.
+func (s *Server) FenceAll(ctx context.Context) error { return s.Fence(ctx) }
+
+// RemoveNoOps is not supported, as on MySQL.
+func (*Server) RemoveNoOps(context.Context, gtid.Set) error { return mysqlctl.ErrUnsupported }
 
 // ReleasedUnacked returns false: no shutdown has completed unacknowledged commits.
 func (*Server) ReleasedUnacked() bool { return false }
