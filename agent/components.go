@@ -9,12 +9,14 @@ import (
 	"ha/agent/cutover"
 	"ha/agent/endpoint"
 	"ha/agent/integrity"
+	"ha/agent/killedcommits"
 	"ha/agent/localdb"
 	"ha/agent/membership"
 	"ha/agent/membership/recovery"
 	"ha/agent/monitor"
 	"ha/agent/node"
 	"ha/agent/notify"
+	"ha/agent/privileged"
 	"ha/agent/restart"
 	"ha/agent/restart/rolling"
 	"ha/agent/routers"
@@ -109,6 +111,8 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
 		db.pending,
+		privileged.New(env, db.admin),
+		killedcommits.New(env, db.admin),
 		rolling.New(env, a.conn.Coordinator),
 		firststart.New(env, db.admin, a.firstStart),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),

@@ -90,6 +90,7 @@ const (
 	CodeLeftBehind       = "HA-LEFT-BEHIND"
 	CodeLeftFirst        = "HA-LEFT-FIRST"
 	CodeLetGo            = "HA-LET-GO"
+	CodeKilledCommit     = "HA-KILLED-COMMIT"
 	CodeLimits           = "HA-LIMITS"
 	CodeLoading          = "HA-LOADING"
 	CodeLocked           = "HA-LOCKED"
