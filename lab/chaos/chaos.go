@@ -45,6 +45,8 @@ type chaos struct {
 	clients sync.WaitGroup
 	stop    context.CancelFunc
 
+	switchovers []error // the results of those in the current step
+
 	outages []outage
 	steps   int
 	rows    int
@@ -202,6 +204,7 @@ func (c *chaos) round(ctx context.Context, s step) error {
 	if err := c.written(ctx); err != nil { // an outage is measured from the last write
 		return err
 	}
+	checkPlanned := c.watchPlanned(ctx, s)
 	c.steps++
 	c.watch.since()
 	began := time.Now()
@@ -216,7 +219,7 @@ func (c *chaos) round(ctx context.Context, s step) error {
 	v, verr := c.scene.Check(ctx, healthyTimeout)
 	err = errors.Join(err, gerr, verr)
 	if err == nil {
-		err = c.checkHistory(ctx, v.Status.Primary)
+		err = errors.Join(c.checkHistory(ctx, v.Status.Primary), checkPlanned())
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
@@ -290,12 +293,19 @@ func (c *chaos) heal() error {
 	return errors.Join(append(errs, c.lab.Heal())...)
 }
 
-// switchover requests a switchover and ignores a refusal.
-func (c *chaos) switchover(ctx context.Context) {
+// switchover requests a switchover. Under a heavy load, it may have to end a long statement to succeed.
+func (c *chaos) switchover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	on := c.lab.Hosts[c.rand.IntN(len(c.lab.Hosts))]
-	_ = exec.CommandContext(ctx, "sh", "-c", on.Enter()+" -c 'ha switchover'").Run()
+	command := "ha switchover"
+	if c.layout.privileged && c.layout.heavy {
+		command += " || ha switchover --end-blockers"
+	}
+	if out, err := exec.CommandContext(ctx, "sh", "-c", on.Enter()+" -c '"+command+"'").CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
 }
 
 func (c *chaos) end(failed bool) {

@@ -140,17 +140,17 @@ var faults = []fault{
 	{"disk of the primary read-only", while, func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		return func() error { return errors.Join(t.primary.PowerOff(), t.primary.On()) }, t.primary.ReadOnly(lab.MySQLDisk)
 	}},
-	{"switchover", short, switchover},
+	{switchoverName, short, switchover},
 }
 
 func switchover(ctx context.Context, c *chaos, _ targets) (func() error, error) {
-	c.switchover(ctx)
+	c.switchovers = append(c.switchovers, c.switchover(ctx))
 	return nothing, nil
 }
 
 // chooseFaults returns the faults whose names contain only.
-func chooseFaults(only string, routers bool) ([]fault, error) {
-	chosen := slices.Clone(faults)
+func chooseFaults(only string, routers bool, more ...fault) ([]fault, error) {
+	chosen := slices.Concat(faults, more)
 	if routers {
 		chosen = append(chosen, routerFaults...)
 	}

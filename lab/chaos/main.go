@@ -39,6 +39,7 @@ type layout struct {
 	agents          bool // agents acknowledge instead of mysqld
 	heavy           bool // the load has large transactions and long statements
 	routers         bool // some clients connect through routers
+	privileged      bool // some accounts ignore read_only
 }
 
 var layouts = []layout{
@@ -76,7 +77,12 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	faults, err := chooseFaults(*onlyFaults, *routers)
+	var more []fault
+	privileged := !fl.Has(flavor.SuperReadOnly)
+	if privileged {
+		more = privilegedFaults
+	}
+	faults, err := chooseFaults(*onlyFaults, *routers, more...)
 	if err != nil {
 		return err
 	}
@@ -85,7 +91,7 @@ func run(ctx context.Context) error {
 	var errs []error
 	out := fmt.Sprintf("# Chaos of seed %d, %s\n", *seed, total)
 	for i, l := range chosen {
-		l.routers = *routers
+		l.routers, l.privileged = *routers, privileged
 		c, err := newChaos(ctx, l, *seed+uint64(i)*1_000_003, *mysqld, *keep)
 		if err == nil {
 			err = c.play(ctx, faults, total/time.Duration(len(chosen)))

@@ -91,6 +91,9 @@ func (c *chaos) startRouted(ctx context.Context, db *sql.DB) error {
 			c.clients.Go(func() { sessions.Write(ctx, r.DSN(routedTimeout), style, routedPace) })
 		}
 	}
+	if c.layout.privileged {
+		return c.startPrivileged(ctx)
+	}
 	return nil
 }
 
