@@ -132,7 +132,7 @@ func TestArchiveSpansRebuildOfStoppedReplica(t *testing.T) {
 	e.archives(archiver, archive)
 	primary := e.healthy().Primary
 	path, _ := e.taken(filepath.Join(t.TempDir(), "backups"))
-	e.writeOnReplica(archiver, "FLUSH PRIVILEGES") // the replica becomes errant, and is rebuilt automatically
+	e.writeOnReplica(archiver, "CREATE DATABASE errant") // the replica becomes errant, and is rebuilt automatically
 	if end := (copies{e}).ended(archiver); !end.OK {
 		t.Fatalf("rebuild: %+v", end)
 	}
