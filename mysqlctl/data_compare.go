@@ -27,6 +27,7 @@ func (s *Tables) Reader(ctx context.Context) (*compare.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.DataDir = s.cfg.DataDir
 	// If an older agent started mysqld, the agent's account lacks SELECT, and mysqld would silently hide tables from it.
 	var may int
 	err = c.Conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES

@@ -87,6 +87,9 @@ type DataNote struct {
 	Ready       bool              `json:"ready,omitempty"`
 	Definitions map[string]string `json:"definitions,omitempty"`
 	Sum         *compare.Sum      `json:"sum,omitempty"`
+	// Directories names the listed schemas that are mere directories. They are in Definitions too, because
+	// earlier releases list their own.
+	Directories []string `json:"directories,omitempty"`
 	// Version is the mysqld version. Agents that do not support ShowAll omit it.
 	Version string `json:"version,omitempty"`
 	// Missing is the error message if the table or one of its columns does not exist.

@@ -64,7 +64,7 @@ func outline(ctx context.Context, own *mysqlctl.Tables, other Remote) (map[strin
 	if err != nil && limited.Err() != nil {
 		return nil, fmt.Errorf("%s: %w", other.Name, ErrLate)
 	}
-	if err != nil || maps.Equal(before, theirs.Definitions) {
+	if err != nil || maps.Equal(before.Definitions, theirs.Definitions) {
 		return nil, err
 	}
 	after, _, _, err := ownSchemas(ctx, own)
@@ -72,11 +72,10 @@ func outline(ctx context.Context, own *mysqlctl.Tables, other Remote) (map[strin
 		return nil, err
 	}
 	found := map[string]schemaSums{}
-	for _, schemas := range []map[string]string{before, theirs.Definitions} {
-		for schema := range schemas {
-			if sums := (schemaSums{before[schema], theirs.Definitions[schema]}); sums.own != sums.other && sums.own == after[schema] && !slices.Contains(changing, schema) {
-				found[schema] = sums
-			}
+	for _, schema := range realSchemas(before, theirs) {
+		sums := schemaSums{before.Definitions[schema], theirs.Definitions[schema]}
+		if sums.own != sums.other && sums.own == after.Definitions[schema] && !slices.Contains(changing, schema) {
+			found[schema] = sums
 		}
 	}
 	return found, nil
@@ -84,19 +83,19 @@ func outline(ctx context.Context, own *mysqlctl.Tables, other Remote) (map[strin
 
 // ownSchemas lists the primary's schemas and those that are being changed. It also builds the request that makes
 // a replica catch up and list its schemas.
-func ownSchemas(ctx context.Context, own *mysqlctl.Tables) (schemas map[string]string, changing []string, ask api.AskData, err error) {
+func ownSchemas(ctx context.Context, own *mysqlctl.Tables) (schemas api.DataNote, changing []string, ask api.AskData, err error) {
 	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()
 	r, err := own.Reader(ctx)
 	if err != nil {
-		return nil, nil, ask, err
+		return schemas, nil, ask, err
 	}
 	defer r.Close()
-	if schemas, err = r.Schemas(ctx); err == nil {
+	ask.Schema = "*"
+	if schemas, err = definitions(ctx, r, ask); err == nil {
 		changing, err = r.Changing(ctx)
 	}
 	if err == nil {
-		ask.Schema = "*"
 		ask.Await, err = r.Executed(ctx)
 	}
 	return schemas, changing, ask, err

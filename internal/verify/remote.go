@@ -60,10 +60,24 @@ func definitions(ctx context.Context, r *compare.Reader, q api.AskData) (note ap
 	}
 	if q.Schema == "*" {
 		note.Definitions, err = r.Schemas(ctx)
+		note.Directories = r.Directories(note.Definitions)
 	} else {
 		note.Definitions, err = r.Definitions(ctx, q.Schema)
 	}
 	return note, err
+}
+
+// realSchemas returns the sorted names that are a schema, and not a mere directory, in any of the servers' lists.
+func realSchemas(lists ...api.DataNote) (names []string) {
+	for _, l := range lists {
+		for name, tables := range l.Definitions {
+			if !compare.ForeignName(name, tables) && !slices.Contains(l.Directories, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // missing reports whether err means that a table, column or index does not exist.

@@ -153,7 +153,7 @@ func ask(ctx context.Context, nodes []Remote, q api.AskData, ready func()) ([]ap
 
 // schemas lists the schemas that exist on any node.
 func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
-	own, err := c.r.Schemas(ctx)
+	own, err := definitions(ctx, c.r, api.AskData{Schema: "*"})
 	if err != nil {
 		return nil, err
 	}
@@ -163,14 +163,13 @@ func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 	}
 	c.showAll = true
 	for _, a := range answers {
-		maps.Copy(own, a.Definitions)
 		c.showAll = c.showAll && a.Version != ""
 	}
 	if c.showAll {
-		own[compare.AccountSchema] = ""
+		own.Definitions[compare.AccountSchema] = ""
 		err = c.r.ShowAll(ctx)
 	}
-	return slices.Sorted(maps.Keys(own)), err
+	return realSchemas(append(answers, own)...), err
 }
 
 // ignoreAccountDifferences edits a replica's answer so that expected differences in accounts are not reported.

@@ -21,6 +21,9 @@ import (
 // Reader is a MySQL session that reads data for a comparison. Canceling the context that created the Reader also
 // kills its running statement in the server. A Reader is not safe for concurrent use.
 type Reader struct {
+	// DataDir is the server's data directory, if it is on this host.
+	DataDir string
+
 	conn     *sql.Conn
 	close    func()
 	flavor   flavor.Flavor
