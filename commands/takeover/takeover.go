@@ -63,6 +63,8 @@ type Takeover struct {
 	dropsLog  bool   // the repair of the GTIDs deletes binary logs
 
 	lacksCluster bool
+	// replica is how to log in to mysqld, if its applier's temporary tables must not be lost.
+	replica *mysqlctl.Config
 }
 
 // The ways in which the agent can start: bootstrap a cluster, bootstrap a cluster that replicates
@@ -140,6 +142,12 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 			return nil, err
 		}
 		if err := t.askSource(ctx, s, len(st.DumpThreads), discard); err != nil {
+			return nil, err
+		}
+	}
+	if t.before.Source != nil && !discards(discard, discardTemporary) {
+		t.replica = &h.Mysqld
+		if err := awaitNoTemporaryTables(ctx, s.Replica, temporaryTimeout); err != nil {
 			return nil, err
 		}
 	}
@@ -268,6 +276,13 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 	if t.pid == 0 {
 		return nil
 	}
+	if t.replica != nil {
+		return withoutTemporaryTables(ctx, *t.replica, func() error { return t.stop(ctx) })
+	}
+	return t.stop(ctx)
+}
+
+func (t *Takeover) stop(ctx context.Context) error {
 	t.before.Begin = t.Begin
 	if err := os.MkdirAll(t.cfg.DataDir, 0o700); err != nil {
 		return coded.Failed("create the agent's data directory: %w", err)
