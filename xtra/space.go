@@ -33,12 +33,17 @@ func DiskUsage(dir string) int64 { return diskUsage(dir, func(string) bool { ret
 
 // OldSize returns the disk usage of all old data directories, including those kept for an operator.
 func (p Place) OldSize() int64 {
-	dirs, _ := filepath.Glob(p.WorkDir(".kept-*"))
 	var n int64
-	for _, dir := range append(dirs, p.Old()) {
+	for _, dir := range append(p.Kept(), p.Old()) {
 		n += DiskUsage(dir)
 	}
 	return n
+}
+
+// Kept returns the directories that [Place.KeepOld] has made.
+func (p Place) Kept() []string {
+	dirs, _ := filepath.Glob(p.WorkDir(".kept-*"))
+	return dirs
 }
 
 // diskUsage returns the disk space used by the files below dir for which counts returns true. It skips

@@ -160,10 +160,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	if there && why == "" {
 		why = reasonToKeep(rb.place, old)
 	}
-	if why != "" {
-		why += "; if you do not need the old data: rm -r " + rb.place.Old()
-	}
-	rb.space.set(&rb.space.whyKept, why)
+	rb.space.set(&rb.space.whyKept, describeKept(rb.place, why))
 	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
 		return nil
 	}
@@ -178,6 +175,22 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	return err
 }
 
+// describeKept names the directories of old data that need an operator, with the reason. why is the reason for those
+// of the last rebuild, or "".
+func describeKept(p xtra.Place, why string) string {
+	var reasons, dirs []string
+	if why != "" {
+		reasons, dirs = []string{why}, []string{p.Old()}
+	}
+	if kept := p.Kept(); len(kept) > 0 {
+		reasons, dirs = append(reasons, "the data from before an earlier rebuild may have rows that no server has"), append(dirs, kept...)
+	}
+	if len(dirs) == 0 {
+		return ""
+	}
+	return strings.Join(reasons, "; ") + "; if you do not need the old data: rm -r " + strings.Join(dirs, " ")
+}
+
 // whyKept returns why the data that a rebuild replaced cannot be deleted, or "". It ignores missing
 // transactions of the current primary, because replication will deliver them.
 func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
@@ -187,11 +200,17 @@ func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 		return ""
 	case !old.Known || err != nil:
 		return "the GTID set of the old data could not be read"
-	case r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning:
+	case r.Mysqld != raftfsm.MysqldRunning:
 		return ""
 	}
 	lacks := position.Beyond(r.Position())
-	if lacks = lacks.Minus(lacks.Only(r.Replica.SourceUUID)); lacks.IsEmpty() {
+	switch {
+	case r.Replica != nil && r.Replica.SourceUUID != "" && r.SuperReadOnly:
+		lacks = lacks.Minus(lacks.Only(r.Replica.SourceUUID))
+	case r.SuperReadOnly: // the rebuilt server has not reached its source yet
+		return ""
+	}
+	if lacks.IsEmpty() {
 		return ""
 	}
 	return "the old data hold transactions that the rebuilt server lacks: " + lacks.String()
