@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -91,11 +92,19 @@ func (d failoverPlanner) prepareError(cands []sealed) string {
 	for _, c := range cands {
 		text := "it does not answer"
 		if o := d.v.Node(c.m.ID).lastOrder(OpPrepare); o != nil && o.Answer != nil {
-			text = o.Answer.Err
+			text = cmp.Or(o.Answer.Err, shortfall(c, o.Answer))
 		}
 		out = append(out, c.m.Name+": "+text)
 	}
 	return strings.Join(out, "; ")
+}
+
+// shortfall says why a candidate cannot be promoted although its OpPrepare order has succeeded with the answer a.
+func shortfall(c sealed, a *Answer) string {
+	if a.ServerUUID != c.a.ServerUUID {
+		return "has had its data replaced since it was sealed"
+	}
+	return "has applied all that its logs hold, but lacks " + c.reachable().Beyond(a.Executed).String() + ": a log is damaged or was removed"
 }
 
 // logSourceFor returns the witness or replica from which the sealed member x can fetch the old primary's last
@@ -129,24 +138,32 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 // fetches reports whether an OpPrepare order makes its candidate fetch transactions from another member.
 func (o *OrderView) fetches() bool { return o != nil && o.Order.Source != nil }
 
+// exhausted reports whether an OpPrepare order has succeeded with all that the candidate c can use, so that it
+// will not be sent again.
+func (o *OrderView) exhausted(c sealed) bool {
+	if c.logSource == nil {
+		return o.preparedWithoutFetch()
+	}
+	return okAnswer(o) != nil && o.fetches() && o.Order.Source.Node == c.logSource.m.ID
+}
+
 // preparedWithoutFetch reports whether an OpPrepare order has succeeded without fetching from another member.
 func (o *OrderView) preparedWithoutFetch() bool { return okAnswer(o) != nil && !o.fetches() }
 
 // canRelay reports whether the sealed replica w, which cannot be promoted itself, may send the old primary's last
 // transactions to x. A mysqld sends everything that its replica lacks, so w must hold no unwanted transactions.
 func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
-	if !d.s.At(levelRelay) || d.s.External != nil || d.s.Primary == "" {
+	if d.s.External != nil || d.s.Primary == "" {
 		return false
 	}
 	// If a switchover's target is behind and the old primary still runs, the old primary keeps its role instead.
 	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
 		return false
 	}
-	// Never fetch from a replica whose rows differ: its binary log omits updates that changed nothing on it.
-	if !w.m.NoPromote && !w.m.Leaving || d.grade(w.m.ID, UsePromote) == unfit {
+	if !w.m.NoPromote && !w.m.Leaving || d.relayDefect(w.m.ID) != "" {
 		return false
 	}
-	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) || d.grade(w.m.ID, UseArchive) >= lastResort {
+	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) {
 		return false
 	}
 	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.fetches() && o.Order.Source.Node == w.m.ID {
@@ -155,7 +172,25 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	r := d.v.Node(w.m.ID).Report
 	stopped := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.heldOfEpoch(w))
 	return w.a.Running && !stopped && !w.m.Maintained() && d.fitness(w.m.ID, UseArchive).Code == "" &&
-		!HasProblem(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
+		!slices.Contains(r.Locked, x.m.ReplicationUser())
+}
+
+// relayDefect says why no candidate may fetch transactions from a replica, or returns "". It has the conditions of
+// canRelay that are known before a failover.
+func (d failoverPlanner) relayDefect(id NodeID) string {
+	// Never fetch from a replica whose rows differ: its binary log omits updates that changed nothing on it.
+	if refusal, g := d.defect(id, UsePromote); g == unfit {
+		return "it has the issue " + refusal.Code
+	}
+	switch refusal, g := d.defect(id, UseArchive); {
+	case g >= lastResort:
+		return "it has the issue " + refusal.Code
+	case HasProblem(d.v.Node(id).Report, coded.CodeNoTLS):
+		return "it has the issue " + coded.CodeNoTLS
+	case !d.s.At(levelRelay):
+		return "some agents are not upgraded"
+	}
+	return ""
 }
 
 // heldOfEpoch returns a sealed member's transactions, except unacknowledged ones from earlier primaries.

@@ -92,7 +92,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	out.Closed, out.Why = true, strings.Join(reasons, "; ")
 	out.Advice = cmp.Or(strings.Join(remedies, ", or "), "see the issues of the nodes")
 	if successor != nil {
-		out.Lost = required.lackedBy(successor.reachable())
+		out.Lost = required.lackedBy(d.failover.attainable(*successor))
 	}
 	return out, true
 }
@@ -172,6 +172,8 @@ func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy st
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
 	case c.logSource != nil && d.lossAllowed() && o.preparedWithoutFetch():
 		return "could not fetch the old primary's last transactions from another member", "see the log of the agent on " + c.m.Name
+	case o.exhausted(c):
+		return shortfall(c, o.Answer), "see the log of the agent on " + c.m.Name
 	case isStarting(n.Report), d.applying(n), c.logSource != nil && !c.logSource.m.Witness && d.applying(d.v.Node(c.logSource.m.ID)):
 	case o.fetches() && c.logSource == nil: // the failed order fetched transactions that are no longer required
 	case o != nil && o.Failed >= persistentFailures:
@@ -219,7 +221,16 @@ func (d failoverPlanner) lacksAcknowledged(id NodeID) gtid.Set {
 	}
 	x := f[i]
 	x.logSource = d.logSourceFor(x, f, false)
-	return d.required(f).lackedBy(x.reachable())
+	return d.required(f).lackedBy(d.attainable(x))
+}
+
+// attainable returns the transactions that a member would have at its promotion. They are fewer than it reported
+// when it was sealed if a log has proved to be damaged.
+func (d failoverPlanner) attainable(x sealed) gtid.Set {
+	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); o.exhausted(x) {
+		return o.Answer.Executed
+	}
+	return x.reachable()
 }
 
 // IncompleteSuccessor says why the data of the member wanted are too incomplete for a failover, or returns "" if they
@@ -228,12 +239,21 @@ func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 	return newDecider(s, v).failover.noFitSuccessor(wanted).Text
 }
 
-// StrandsCommits reports whether a failover could not use the commits that only this member has received: its data
-// are unfit for a promotion, so no other member may fetch from it either. It ignores an outdated member, which is
-// about to be rebuilt.
-func StrandsCommits(s *State, v *View, id NodeID) bool {
-	m, _ := s.Member(id)
-	return !m.Witness && !s.Outdated(id) && newJudge(s, v).grade(id, UsePromote) == unfit
+// StrandsCommits reports whether a failover could not use the commits that only this member has received: it cannot
+// be promoted, and no other member may fetch from it. why is set if no_promote is what prevents the promotion. It
+// ignores an outdated member, which is about to be rebuilt.
+func StrandsCommits(s *State, v *View, id NodeID) (why string, strands bool) {
+	d := newDecider(s, v).failover
+	switch m, _ := s.Member(id); {
+	case m.Witness || s.Outdated(id):
+	case d.grade(id, UsePromote) == unfit:
+		return "", true
+	case m.NoPromote:
+		if defect := d.relayDefect(id); defect != "" {
+			return m.Name + " has no_promote, and cannot pass commits on while " + defect, true
+		}
+	}
+	return "", false
 }
 
 // CannotSeal says why a failover could not rely on an acker although its agent responds, or returns "" if it could.
@@ -284,6 +304,8 @@ func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	}
 	c := n.Report.Replica
 	switch {
+	case HasProblem(n.Report, coded.CodeLogLost):
+		return refuse(coded.CodeLogLost, "its agent's log is damaged")
 	case c != nil && c.SQLError != "":
 		return refuse(coded.CodeBehind, "cannot apply")
 	case d.running(p) && s.Phase != PhaseRevoke:

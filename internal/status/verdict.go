@@ -43,6 +43,8 @@ type forecast struct {
 	lastResort []string
 	// stranding names the ackers from which a failover could not take any transactions.
 	stranding []string
+	// whyStranding explains that for the ackers with no_promote. Each reason begins with "; ".
+	whyStranding string
 	// unfit names the members whose data cannot be counted on as a complete copy.
 	unfit []string
 }
@@ -51,7 +53,10 @@ func (b *statusBuilder) forecast() forecast {
 	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}}
 	for _, a := range b.State.Ackers {
 		f.cannotSeal[b.name(a.Node)] = raftfsm.CannotSeal(&b.State, b.View, a)
-		if raftfsm.StrandsCommits(&b.State, b.View, a.Node) {
+		if why, strands := raftfsm.StrandsCommits(&b.State, b.View, a.Node); strands {
+			if why != "" {
+				f.whyStranding += "; " + why
+			}
 			f.stranding = append(f.stranding, b.name(a.Node))
 		}
 	}
@@ -278,6 +283,10 @@ func (f forecast) noUsableCopy(lost []string) api.Outlook {
 		return api.Outlook{}
 	}
 	names := strings.Join(slices.Sorted(slices.Values(f.stranding)), ", ")
+	if f.whyStranding != "" {
+		return api.Outlook{Not: "the last acknowledged commits may be only on " + names + f.whyStranding,
+			Do: "remove that cause, or replace no_promote with follower, so that the replica does not acknowledge"}
+	}
 	return api.Outlook{Not: "the last acknowledged commits may be only on " + names + ", whose data a failover cannot use",
 		Do: "see the issues of " + names + ": such a replica leaves the ack set once enough healthy replicas acknowledge"}
 }

@@ -41,6 +41,13 @@ func TestOKMeansSurvival(t *testing.T) {
 		{"an acker has lost its log", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeLogLost, Text: "x"}}
 		}, api.HealthDegraded, coded.CodeNoFailover, "2 of the ackers (n2, n3) must answer, but only 1 did"},
+		{"no_promote", func(in *Input) { in.State.Level, in.State.Members[2].NoPromote = 3, true }, api.HealthOK, "", "n2 takes over"},
+		{"no_promote during an upgrade", func(in *Input) { in.State.Level, in.State.Members[2].NoPromote = 2, true },
+			api.HealthDegraded, coded.CodeNoFailover, "some agents are not upgraded"},
+		{"no_promote on a replica that skips errors", func(in *Input) {
+			in.State.Level, in.State.Members[2].NoPromote = 3, true
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeSkipErrors, Text: "x"}}
+		}, api.HealthDegraded, coded.CodeNoFailover, "n3 has no_promote"},
 		{"semi-sync was switched off", func(in *Input) { in.Reports["a1"].Report.SourceOn = false }, api.HealthDegraded, coded.CodeNoFailover, ""},
 		{"no replica has verified data", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
@@ -134,6 +141,20 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 		if closed := issueOf(st, coded.CodeCannotClose).Code == ""; closed && st.Nodes[2].TakeoverSeconds != nil {
 			t.Errorf("%s: n3 lacks a transaction and is offered", c.name)
 		}
+	}
+}
+
+func TestReplicaWithDamagedLogIsNotOffered(t *testing.T) {
+	st := failingOver(func(_ *Input, n *raftfsm.NodeView) {
+		n.Orders = append(n.Orders, raftfsm.OrderView{Order: raftfsm.Order{Op: raftfsm.OpPrepare, Token: raftfsm.Token{Epoch: 4}},
+			Answer: &raftfsm.Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}})
+	})
+	if st.Nodes[1].TakeoverSeconds != nil || !strings.Contains(issueOf(st, coded.CodeFailoverBlocked).Text, "lacks "+uuid1+":11") {
+		t.Errorf("after n2 has applied less than it had received: %+v, %+v", st.Nodes[1], st.Issues)
+	}
+	st = statusOf(func(in *Input) { in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeLogLost}} })
+	if st.Nodes[1].TakeoverSeconds != nil {
+		t.Error("n2 is offered although it refuses to be sealed")
 	}
 }
 
