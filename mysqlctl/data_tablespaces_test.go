@@ -20,7 +20,16 @@ func TestUnreadableTablespaces(t *testing.T) {
 	}
 	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.lost (i INT PRIMARY KEY)", "CREATE TABLE app.kept (i INT PRIMARY KEY)",
 		"CREATE TABLE app.discarded (i INT PRIMARY KEY)", "ALTER TABLE app.discarded DISCARD TABLESPACE")
-	if mysqltest.OnMariaDB(t) { // it cannot tell a discarded tablespace from a lost one
+	if mysqltest.OnMariaDB(t) {
+		disk := t.TempDir()
+		n.Exec("CREATE TABLE app.away (i INT PRIMARY KEY) DATA DIRECTORY = '" + disk + "'")
+		expect("with a table on another disk", "app/discarded")
+		must(t, os.Rename(filepath.Join(disk, "app"), filepath.Join(disk, "unmounted")))
+		expect("without that disk", "app/away, app/discarded")
+		must(t, os.Rename(filepath.Join(disk, "unmounted"), filepath.Join(disk, "app")))
+		n.Exec("DROP TABLE app.away")
+
+		// MariaDB cannot tell a discarded tablespace from a lost one
 		expect("with a discarded tablespace", "app/discarded")
 		n.Exec("DROP TABLE app.discarded")
 	}

@@ -163,15 +163,24 @@ func (diagnostics) UnreadableTablespaces(ctx context.Context, q flavor.Querier) 
 	tables, err := q.Text(ctx, "SELECT NAME, @@global.datadir FROM information_schema.INNODB_SYS_TABLES WHERE SPACE <> 0 ORDER BY NAME")
 	var lost []string
 	for _, t := range tables {
-		missing := func(ending string) bool {
-			_, err := os.Stat(filepath.Join(t[1], t[0]+ending))
-			return errors.Is(err, fs.ErrNotExist)
-		}
-		if len(lost) <= flavor.MaxNames && missing(".ibd") && missing(".isl") { // an .isl file points to a DATA DIRECTORY
+		if len(lost) <= flavor.MaxNames && lacksTablespace(filepath.Join(t[1], t[0])) {
 			lost = append(lost, t[0])
 		}
 	}
 	return lost, err
+}
+
+// lacksTablespace reports whether a table's file is missing or empty. table is its path in the data directory,
+// without an extension.
+func lacksTablespace(table string) bool {
+	file := table + ".ibd"
+	if link, err := os.ReadFile(table + ".isl"); err == nil { // the table has a DATA DIRECTORY
+		if _, err := os.Stat(file); err != nil {
+			file = strings.TrimSpace(string(link))
+		}
+	}
+	info, err := os.Stat(file)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 }
 
 // CertificateExpiry reads the certificate's file, because the server shows the date only to sessions with TLS.
