@@ -81,7 +81,7 @@ func TestKillReadLocks(t *testing.T) {
 	}
 }
 
-// Clients are already working when a promotion looks for read locks.
+// Clients may be reading when a promotion looks for read locks.
 func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	p.Exec("INSERT INTO app.t (v) VALUES ('x')")

@@ -151,6 +151,10 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		}
 		return e.fence.Lead(o.Token.Epoch)(all)
 	})
+	group.Go(func() error {
+		e.endReadLocks(all)
+		return nil
+	})
 	sealed := make(chan gtid.Set, 1)
 	group.Go(func() error {
 		received, err := e.sealAfter(all, o.Await)
@@ -189,16 +193,28 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return err
 	}
 	e.obs.ReportNow(ctx)
-	// Sessions that hold read locks are killed last, so that looking for them does not delay the first writes.
-	if ids, err := e.md.Primary.KillReadLocks(ctx); err != nil || len(ids) > 0 {
-		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids, "err", err)
-	}
 	pos, err := e.md.Replica.Position(ctx)
 	if err != nil {
 		return err
 	}
 	answerPosition(a, pos)
 	return nil
+}
+
+// endReadLocks ends the sessions, such as dumps, whose read locks would stop writes. It must finish before the server
+// becomes writable: from then on, such locks belong to the application, and ALTER TABLE takes them too.
+func (e *executor) endReadLocks(ctx context.Context) {
+	if e.fence.Served() { // the order is repeated, or a switchover was given up
+		return
+	}
+	ids, err := e.md.Primary.KillReadLocks(ctx)
+	if len(ids) > 0 {
+		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids)
+	}
+	if err != nil && ctx.Err() == nil {
+		e.log.Warn("cannot tell which sessions hold read locks that would stop writes: disconnecting all clients", "err", err)
+		e.fence.DisconnectClients(ctx)
+	}
 }
 
 // awaitLastCommit waits until the rows of the executed transactions are visible, if the server reports a transaction

@@ -3,6 +3,7 @@ package flavor
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"slices"
 	"time"
 
@@ -23,6 +24,28 @@ const selectTableLocks = `SELECT h.OWNER_THREAD_ID, h.OWNER_EVENT_ID, e.EVENT_NA
 // selectPastLockers returns the threads that have run a locking statement. It reads 200 rows for each thread.
 const selectPastLockers = `SELECT THREAD_ID FROM performance_schema.events_statements_summary_by_thread_by_event_name
  WHERE EVENT_NAME IN ` + lockingStatements + ` AND COUNT_STAR > 0`
+
+// selectLocksVisible is true if performance_schema records all that is needed to find read locks, as it does by default.
+const selectLocksVisible = `SELECT @@global.performance_schema_max_metadata_locks <> 0 AND @@global.performance_schema_max_table_handles <> 0
+ AND 6 = (SELECT COUNT(*) FROM performance_schema.setup_instruments WHERE ENABLED = 'YES' AND NAME IN ('wait/lock/metadata/sql/mdl',
+ 'wait/lock/table/sql/handler', 'statement/abstract/new_packet', 'statement/abstract/Query', 'statement/sql/lock_tables', 'statement/sql/flush'))
+ AND 3 = (SELECT COUNT(*) FROM performance_schema.setup_consumers WHERE ENABLED = 'YES'
+ AND NAME IN ('global_instrumentation', 'thread_instrumentation', 'events_statements_current'))
+ AND (SELECT MIN(ENABLED = 'YES') AND MAX(OBJECT_SCHEMA = '%') FROM performance_schema.setup_objects
+ WHERE OBJECT_TYPE = 'TABLE' AND OBJECT_SCHEMA NOT IN ` + SystemSchemas + `) IS TRUE
+ AND (SELECT MIN(ENABLED = 'YES') AND MAX(HOST = '%' AND USER = '%') FROM performance_schema.setup_actors) IS TRUE`
+
+// ErrLocksHidden means that a session may hold a lock that performance_schema does not show.
+var ErrLocksHidden = errors.New("performance_schema does not record all locks: restore the defaults of its setup tables")
+
+// checkLocksVisible returns ErrLocksHidden if the instrumentation of locks is turned off.
+func checkLocksVisible(ctx context.Context, q Querier) error {
+	var visible bool
+	if err := q.One(ctx, []any{&visible}, selectLocksVisible); err != nil || visible {
+		return err
+	}
+	return ErrLocksHidden
+}
 
 // How often, and at what interval, a lock is checked again while its session's statement is unknown.
 const (
@@ -49,6 +72,7 @@ func (l readLock) same(other readLock) bool {
 // FindReadLockHolders implements ReadLockHolders. metadataLocks is a condition that selects the blocking rows of
 // metadata_locks. clients follows the FROM clause: it selects the rows t of performance_schema.threads that may be
 // returned, and takes user as its argument. If a query fails, it returns the sessions found so far with the error.
+// The error is ErrLocksHidden if there may be others.
 func FindReadLockHolders(ctx context.Context, q Querier, metadataLocks, clients, user string) ([]uint64, error) {
 	query := `SELECT STRAIGHT_JOIN t.PROCESSLIST_ID, t.THREAD_ID, MIN(l.OWNER_EVENT_ID), MAX(l.explicit) FROM (
  SELECT OWNER_THREAD_ID, OWNER_EVENT_ID, TRUE AS explicit FROM performance_schema.metadata_locks WHERE ` + metadataLocks + `
@@ -64,6 +88,9 @@ func FindReadLockHolders(ctx context.Context, q Querier, metadataLocks, clients,
 		if l.explicit.Bool || slices.Contains(pastLockers, l.thread) {
 			ids = append(ids, l.session)
 		}
+	}
+	if err == nil {
+		err = checkLocksVisible(ctx, q)
 	}
 	return ids, err
 }

@@ -3,6 +3,7 @@ package flavor
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -61,13 +62,18 @@ const (
 // MaxStatement is the longest Blocker.Statement, in characters.
 const MaxStatement = 80
 
-// Locker is a session that holds or has requested a lock.
+// Locker is a session that holds or has requested a lock. The zero value is a session that cannot be identified.
 type Locker struct {
 	ID   uint64 // the connection ID
 	User string // user@host
 }
 
-func (l Locker) String() string { return fmt.Sprintf("session %d of %s", l.ID, l.User) }
+func (l Locker) String() string {
+	if l.ID == 0 {
+		return "an unknown session (" + ErrLocksHidden.Error() + ")"
+	}
+	return fmt.Sprintf("session %d of %s", l.ID, l.User)
+}
 
 // AwaitedLockers implements [ReadOnly.GlobalLockers]. The query waiters selects the IDs of the sessions that wait for
 // the lock. Only if there are any does it run lockers, which selects an ID and a user. Both take user as their argument.
@@ -82,6 +88,9 @@ func AwaitedLockers(ctx context.Context, q Querier, waiters, lockers, user strin
 	}
 	if err != nil || len(waiting) == 0 {
 		return nil, err
+	}
+	if len(found) == 0 && errors.Is(checkLocksVisible(ctx, q), ErrLocksHidden) {
+		return []Locker{{}}, nil
 	}
 	return found, nil
 }
