@@ -99,6 +99,9 @@ type Restored struct {
 	Abandoned string `json:"abandoned,omitempty"`
 	// UnknownEvents lists scheduled events that stay disabled because ha cannot determine whether they were enabled.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
+	// Moved lists the tablespaces with DATA DIRECTORY that are now inside the data directory. Only backups of release
+	// 0.3.0 have any.
+	Moved []string `json:"moved_tablespaces,omitempty"`
 	// Socket and MissingKeys are set only by Rescue. They are the temporary server's socket and the encryption keys that it lacks.
 	Socket      string   `json:"socket,omitempty"`
 	MissingKeys []string `json:"missing_keys,omitempty"`
@@ -334,6 +337,11 @@ func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progr
 // open starts a temporary mysqld on the restored files and replays the binary logs. If that mysqld
 // does not start, the files are never moved into the data directory.
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
+	moved, err := xtra.UnlinkTablespaces(r.data())
+	if err != nil {
+		return unusable(r.Backup, err)
+	}
+	m.Moved = moved
 	logs, err := r.stageLogs(ctx, m, progress)
 	if err != nil {
 		return err

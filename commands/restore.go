@@ -14,6 +14,7 @@ import (
 	"ha/backup/archive"
 	"ha/internal/config"
 	"ha/internal/size"
+	"ha/xtra"
 )
 
 // archiveDelay is how long a transaction may take to reach the archive, in addition to archive.interval.
@@ -174,6 +175,10 @@ func printGaps(prog *progress, m backup.Restored) {
 	}
 	if m.Abandoned != "" {
 		prog.line("warning: the restored data mix two histories: " + backup.DescribeDivergence(m))
+	}
+	if len(m.Moved) > 0 {
+		prog.line("warning: tables with DATA DIRECTORY were restored into the data directory, where ALTER TABLE on them can crash the server: " +
+			strings.Join(m.Moved, ", ") + "; " + xtra.RecreateAdvice)
 	}
 	if len(m.Without) > 0 {
 		prog.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))

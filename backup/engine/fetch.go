@@ -63,6 +63,9 @@ func (e Engine) finish(ctx context.Context, dir string, executed *gtid.Set) (Pos
 	if executed == nil && !e.recordsGTIDs {
 		return Position{}, errors.New("the donor did not send the GTIDs of the copy: upgrade its agent")
 	}
+	if err := refuseLinked(dir); err != nil { // the table is newer than the donor's check, or its agent has no such check
+		return Position{}, err
+	}
 	if err := e.prepare(ctx, dir); err != nil {
 		return Position{}, fmt.Errorf("prepare the copy: %w", err)
 	}
@@ -80,6 +83,17 @@ func (e Engine) finish(ctx context.Context, dir string, executed *gtid.Set) (Pos
 		return Position{}, err
 	}
 	return p, chownLikeParent(dir)
+}
+
+// refuseLinked returns an error if a data directory or its copy has InnoDB tables with DATA DIRECTORY. Their files
+// can neither be replaced together with the data directory, nor safely be moved into it.
+func refuseLinked(dir string) error {
+	names := xtra.LinkedTablespaces(dir)
+	if len(names) == 0 {
+		return nil
+	}
+	return coded.Refused(coded.CodeNoEngine, "tables with DATA DIRECTORY cannot be copied: %s", strings.Join(names, ", ")).
+		WithHint("on the primary, %s", xtra.RecreateAdvice)
 }
 
 // removeForeign removes directories such as lost+found, which mariadb-backup takes for schemas if they are empty.

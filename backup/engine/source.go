@@ -38,6 +38,9 @@ type reading struct {
 // read starts the tool, which keeps its temporary files in the existing directory dir. stop must cancel ctx: it is
 // called if the tool blocks the server for too long.
 func (s Source) read(ctx context.Context, stop context.CancelCauseFunc, e Engine, dir string, stdout io.Writer, args ...string) (*reading, error) {
+	if err := refuseLinked(s.Server.DataDir); err != nil {
+		return nil, err
+	}
 	options := filepath.Join(dir, "options.cnf")
 	if err := optionFile(options, s.Server); err != nil {
 		return nil, err
