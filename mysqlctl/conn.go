@@ -120,9 +120,13 @@ func (s *Connections) connect(ctx context.Context) error {
 		return err
 	}
 	p.Flavor = info.Flavor
+	initProblems, err := initFileProblems(ctx, p, s.cfg.Socket)
+	if err != nil {
+		s.log.Warn("cannot check whether init_file has run", "err", err)
+	}
 	s.mu.Lock()
 	old := s.pool
-	s.pool, s.info = p, info
+	s.pool, s.info, s.initProblems = p, info, initProblems
 	s.mu.Unlock()
 	if old != nil {
 		old.Close()

@@ -43,17 +43,21 @@ func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 // ha, but are not logged: a replica would otherwise gain an errant GTID at each start. An error in
 // them also skips the MEMORY table rows that follow. An unreadable file does not prevent the start.
 func (s *StartOptions) configuredInitFile(ctx context.Context, fl flavor.Flavor) (string, error) {
+	_ = os.Remove(initResultOf(s.cfg.Socket))
 	options, err := configured(ctx, s.cfg)
 	name := options["init_file"]
-	if err != nil || name == "" {
+	if err != nil || name == "" || name == os.DevNull {
 		return "", err
 	}
 	text, err := os.ReadFile(s.files.inDir(name))
 	if err != nil {
 		s.log.Warn("cannot read the server's init_file; skipping it", "err", err)
-		return "", nil
+		return "", writeInitResult(s.cfg.Socket, initUnreadable)
 	}
-	return flavor.SessionDefaults() + ";\n" + fl.EndInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
+	if err := writeInitResult(s.cfg.Socket, initPending); err != nil {
+		return "", err
+	}
+	return flavor.SessionDefaults() + ";\n" + fl.EndInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))) + flavor.MarkInitDone + ";\n", nil
 }
 
 // accountStatements returns the statements that create or repair the agent's account.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -96,6 +97,34 @@ func TestFindProgramFollowsLink(t *testing.T) {
 func TestStatementsFollowUsersInitFile(t *testing.T) {
 	theirs := filepath.Join(t.TempDir(), "init.sql")
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--init-file="+theirs) })...)
+	reports := func(s *mysqlctl.Server, want string) {
+		t.Helper()
+		st, err := s.Monitor.Status(mysqltest.Ctx(t, enough))
+		must(t, err)
+		got := ""
+		for _, p := range st.Problems {
+			if p.Code == coded.CodeInitFile {
+				got = p.Text
+			}
+		}
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("the status has %q, want %q", got, want)
+		}
+	}
+	reports(n.Server, "could not be read")
+
+	// A failed statement is reported, also by the next agent.
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	must(t, os.WriteFile(theirs, []byte("DELETE FROM app.missing;\nDO 1;\n"), 0o600))
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	reports(n.Server, "a statement")
+	next := mysqlctl.New(n.Config, nil)
+	_, err := next.Adopt(ctx)
+	must(t, err)
+	reports(next, "a statement")
+	must(t, next.Connections.Close())
+
 	for i, end := range []string{";\n", "", ";\n-- a comment\n", ";\nDELIMITER $$\nDO 1$$\n"} {
 		ctx, id := mysqltest.Ctx(t, 2*time.Minute), strconv.Itoa(i+1)
 		must(t, os.WriteFile(theirs, []byte("INSERT INTO app.t VALUES ("+id+", 'init')"+end), 0o600))
@@ -103,6 +132,7 @@ func TestStatementsFollowUsersInitFile(t *testing.T) {
 		n.Tables.RefillNext(&mysqlctl.Refill{Tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m", Rows: 1,
 			Statements: []string{"CREATE TABLE app.m (v INT) ENGINE=MEMORY", "INSERT INTO app.m VALUES (" + id + ")"}}}})
 		must(t, n.Start(ctx))
+		reports(n.Server, "")
 		if rows, why := n.Value("SELECT COUNT(*) FROM app.t WHERE v = 'init'"), n.Tables.UnfilledReason(); rows != id || why != "" {
 			t.Errorf("with %q at its end, the file has added %s of %s rows; the MEMORY table: %s", end, rows, id, why)
 		}

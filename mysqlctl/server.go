@@ -98,9 +98,10 @@ type Connections struct {
 	log  *slog.Logger
 	proc *Process
 
-	mu   sync.Mutex // guards pool and info
-	pool *conn.Pool // nil while there is no process
-	info flavor.Info
+	mu           sync.Mutex // guards the next three fields
+	pool         *conn.Pool // nil while there is no process
+	info         flavor.Info
+	initProblems []Problem
 
 	emergency   emergency
 	pending     pendingStatements

@@ -102,6 +102,7 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, skipProblems(raw.Skips)...)
 	st.Problems = append(st.Problems, s.refills.refillProblems(st.Replica)...)
+	st.Problems = append(st.Problems, s.conn.startProblems()...)
 	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))
 	return st, nil
 }

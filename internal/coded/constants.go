@@ -245,6 +245,7 @@ const (
 	CodeWitnessFailed    = "HA-WITNESS-FAILED"
 	CodeWitnessFull      = "HA-WITNESS-FULL"
 	CodeWritable         = "HA-WRITABLE"
+	CodeInitFile         = "HA-INIT-FILE"
 	CodeWritesLocked     = "HA-WRITES-LOCKED"
 	CodeWritesWait       = "HA-WRITES-WAIT"
 	CodeWrongSecret      = "HA-WRONG-SECRET"

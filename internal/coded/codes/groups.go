@@ -139,7 +139,7 @@ var Groups = []Group{
 		{coded.CodeNoDonor, "No node can act as the donor.", "The message gives the reason for each node."},
 		{coded.CodeNoSpace, "A rebuild, backup or restore would use up the disk's reserved free space.", "Free up space. For a rebuild you can also use `ha rebuild --in-place`."},
 		{coded.CodeVersion, "The MySQL versions of the two nodes are not compatible.", "Install the same version on both."},
-		{coded.CodeNoEngine, "One of the hosts cannot use the selected copy engine.", "Install the copy tool on both hosts, or use `--engine clone`."},
+		{coded.CodeNoEngine, "One of the hosts cannot use the selected copy engine, or the engine cannot copy a table.", "Install the copy tool on both hosts, or use `--engine clone`. If the message names tables, recreate them without `DATA DIRECTORY`."},
 		{coded.CodePlace, "The data directory cannot be replaced: the agent lacks write permission, or some of mysqld's files are outside it or on a separate disk.", "Set `mysql.data_dir` to a directory or mount point that the agent can write to and that holds all of mysqld's files."},
 		{coded.CodeDenied, "The donor does not accept the replication account.", "Wait: ha repairs the account and retries the copy."},
 		{coded.CodeLocked, "The replication account is locked on the donor.", "Wait: ha unlocks the account and retries the copy."},
@@ -234,6 +234,7 @@ var Groups = []Group{
 	{"Killing mysqld", []Code{
 		{coded.CodeAgentRefused, "mysqld runs, but refuses the agent: its account `ha_agent` was dropped, locked or changed, or no connection is free. A failover may be slow or fail.", "If the message names a file, run it as root on the primary (`mysql < FILE`), and make account tools skip the accounts named `ha_...`. Otherwise fix the cause given in the message."},
 		{coded.CodeStatementStuck, "One of the agent's statements is waiting for a long transaction, a rollback, a lock or the disk. mysqld is left running, and the cluster continues without the node if it can.", "`SHOW PROCESSLIST` on NODE shows the blocking session. Kill it or let it finish: the agent then continues automatically."},
+		{coded.CodeInitFile, "mysqld has started without running all of your `init_file`, because a statement failed or the file could not be read.", "Correct the file, and run `ha mysqld restart NODE`. MySQL writes the error to its error log. MariaDB does not: try the statements on a test server."},
 		{coded.CodeErrorLog, "The agent cannot read mysqld's error log, so it cannot detect that the primary's mysqld is shutting down.", "On MySQL, add `log_sink_internal` to `log_error_services`. If the message names another file, set `mysql.log_file` to it, or `ha mysqld restart NODE`."},
 		{coded.CodeSlowDisconnect, "The kernel is older than Linux 5.6, so the agent kills client sessions one by one. With thousands of clients that takes many seconds.", "Upgrade the kernel, or let clients connect through a virtual IP or a balancer."},
 	}},
@@ -265,7 +266,7 @@ var Groups = []Group{
 		{coded.CodeRaftDamaged, "The agent's Raft store is corrupt, so the agent does not start.", "Check the disk. Then move everything except MySQL's data out of the agent's `data_dir` and start the agent with `--join`. The node comes back under its old name."},
 	}},
 	{"Readiness for a failover", []Code{
-		{coded.CodeNoFailover, "No failover would be possible if the primary's host were lost now: too few voters or too few ackers would be left, or the last commits could be only on replicas whose data are unfit. This code is shown only if no other issue degrades the cluster.", "Follow `next:` in the status. `ha explain` shows details."},
+		{coded.CodeNoFailover, "No failover would be possible if the primary's host were lost now: too few voters or too few ackers would be left, or the last commits could be only on replicas that can neither be promoted nor pass them on. This code is shown only if no other issue degrades the cluster.", "Follow `next:` in the status. `ha explain` shows details."},
 		{coded.CodeOneZone, "No replica outside the primary's [zone](../guides/zones.md) can acknowledge commits, so replicas in that zone do. The last commits may be lost with the zone.", "See the issues of the replicas in the other zones. The ack set changes back by itself when one of them has caught up."},
 		{coded.CodePrimaryZone, "A replica in a zone that `primary_zones` prefers could take over. The primary is never moved for this reason alone.", "`ha switchover`, at a time that suits you."},
 		{coded.CodeFailoverBlocked, "The primary has failed, and no node that has every acknowledged row can be promoted. Waiting does not help.", "Repair the node named in the message, or bring the former primary back. `ha failover --allow-data-loss --dry-run` shows what a failover without those nodes would lose."},
