@@ -62,7 +62,7 @@ func (d *facts) isDomainReplica(id NodeID) bool {
 
 // removable returns the transactions that a replica may yet remove from its binary log as no-ops.
 func (d *facts) removable(n *NodeView) gtid.Set {
-	if o := n.lastOrder(OpExamine); n.Report.Examined == nil || o != nil && o.Failed >= maxExamineFailures {
+	if n.Report.Examined == nil || n.cannotExamine() {
 		return gtid.Set{}
 	}
 	return d.ownTail(n.ID, n.Report.Executed).Minus(*n.Report.Examined)

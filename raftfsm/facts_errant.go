@@ -82,7 +82,7 @@ func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 	if !d.s.At(levelNoOps) || n.Report.Examined == nil {
 		return gtid.Set{}
 	}
-	if o := n.lastOrder(OpExamine); o != nil && o.Failed >= maxExamineFailures {
+	if n.cannotExamine() {
 		return gtid.Set{}
 	}
 	return d.errantOf(p, n.Report).Only(n.Report.ServerUUID).Minus(*n.Report.Examined)

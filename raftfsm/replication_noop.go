@@ -3,6 +3,8 @@
 package raftfsm
 
 import (
+	"time"
+
 	"ha/mysqlctl/gtid"
 )
 
@@ -17,6 +19,14 @@ import (
 // maxExamineFailures is how often a node may fail to examine its own transactions. After that all of them
 // count as errant, so that nothing waits forever.
 const maxExamineFailures = 3
+
+// examineAgainAfter is how long those failures count. Their cause may be gone by the node's next own statement.
+const examineAgainAfter = time.Minute
+
+func (n *NodeView) cannotExamine() bool {
+	o := n.lastOrder(OpExamine)
+	return o != nil && !o.InFlight && o.Failed >= maxExamineFailures && o.Age < examineAgainAfter
+}
 
 // examine orders a member to check whether the transactions that it wrote itself changed any rows. It reports
 // whether the result is still pending.

@@ -47,6 +47,9 @@ func TestNoOpTransactionsAreNotErrant(t *testing.T) {
 		"its log cannot be read, three times": {func(_ *State, v *View) {
 			v.Nodes[1].Orders = []OrderView{{Order: Order{To: "b", Op: OpExamine}, Answer: &Answer{Code: coded.CodeFailed}, Failed: maxExamineFailures}}
 		}, false, false, true},
+		"its log could not be read long ago": {func(_ *State, v *View) {
+			v.Nodes[1].Orders = []OrderView{{Order: Order{To: "b", Op: OpExamine}, Answer: &Answer{Code: coded.CodeFailed}, Failed: maxExamineFailures, Age: time.Hour}}
+		}, true, false, false},
 		"another server's GTID, logged here as a no-op": {func(_ *State, v *View) {
 			r, others := v.Nodes[1].Report, gtid.MustParse(uuidC+":7")
 			r.Executed, r.Examined, r.NoOps = v.Nodes[0].Report.Executed.Union(others), &others, others
