@@ -25,6 +25,8 @@ const (
 	// disconnected. blockersEvery is how often clients that have reconnected are disconnected again.
 	blockersAfter = time.Second
 	blockersEvery = 3 * time.Second
+	// readLocksValidFor is how long a promotion may take before it looks for read locks a second time.
+	readLocksValidFor = 200 * time.Millisecond
 	// lastCommitTimeout is how long a promotion waits for the applier's last commit. It is half of the order's timeout.
 	lastCommitTimeout = 5 * time.Second
 )
@@ -143,6 +145,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
+	began := time.Now()
 	// Get the lease, stop replication and enable semi-sync in parallel, to keep the write outage short.
 	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
@@ -187,6 +190,9 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 			e.fence.Leave()
 		}
 		return err
+	}
+	if time.Since(began) > readLocksValidFor {
+		e.endReadLocks(ctx)
 	}
 	e.obs.ResetUnacked(e.cfg.Clock.Boottime())
 	if err := e.openWrites(ctx, o.Token.Epoch); err != nil {
