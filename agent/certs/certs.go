@@ -344,7 +344,7 @@ func (t *Service) stopOutdated(ctx context.Context, s *raftfsm.State, p raftfsm.
 	switch {
 	case c.Connecting && !c.Matches(t.routeAt(s, p, c.Host, trust).trust): // reconnecting cannot succeed
 		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
-	case t.needlesslyByName(s, p, c, trust) && t.mayInterrupt():
+	case t.needlesslyByName(s, p, c, trust) && t.mayInterrupt(s):
 		t.Log.Info("stopping the replication receiver thread to give it the source's IP address instead of its name", "primary", p.Name)
 	default:
 		return
@@ -355,9 +355,10 @@ func (t *Service) stopOutdated(ctx context.Context, s *raftfsm.State, p raftfsm.
 }
 
 // mayInterrupt reports whether replication works, so that the coordinator would start a stopped receiver again at once.
-func (t *Service) mayInterrupt() bool {
+func (t *Service) mayInterrupt(s *raftfsm.State) bool {
 	r := t.LastReport()
-	return !t.InMaintenance() && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning &&
+	idle := s.Phase == raftfsm.PhaseSettled && s.Request == nil && s.Intent == nil
+	return idle && !t.InMaintenance() && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning &&
 		(!r.Flavor.DropsRelayLog || r.Executed.Contains(r.Received)) // such a server applies its backlog before it reconnects
 }
 
