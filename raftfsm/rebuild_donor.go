@@ -78,6 +78,9 @@ func (d rebuildPlanner) checkDonor(rec, m Member, req RebuildRequest) Refusal {
 		refusal.Text += notClonedAdvice
 		return refusal
 	}
+	if e, skips := find(from.Engines, func(e EngineReport) bool { return e.Engine == req.Engine && e.SkippedTables != "" }); skips {
+		return Refusal{Code: coded.CodeNoEngine, Text: fmt.Sprintf("%s cannot copy these tables of %s: %s", e.Engine, m.Name, e.SkippedTables)}
+	}
 	if why != "" {
 		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs %s %s and %s %s: %s", m.Name, d.s.Flavor.Name(), from.Version, rec.Name, to.Version, why)}
 	}

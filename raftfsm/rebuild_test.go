@@ -428,3 +428,17 @@ func TestNoRebuildWhileKeptDown(t *testing.T) {
 		t.Errorf("an earlier request goes ahead: %+v", d.out)
 	}
 }
+
+// The donor would refuse only after a rebuild in place has deleted the recipient's data.
+func TestRebuildIsRefusedIfTheToolCannotCopyATable(t *testing.T) {
+	for skipped, want := range map[string]string{"": "", "shop/orders": coded.CodeNoEngine} {
+		p := mariaCluster(t, "   ")
+		for _, n := range p.v.Nodes {
+			n.Report.Engines = []EngineReport{{Engine: EngineMariaDBBackup, SkippedTables: skipped}}
+		}
+		req := RebuildRequest{Recipient: "b", From: "a", Copying: Copying{Engine: EngineMariaDBBackup}}
+		if _, _, no := PlanRebuild(&p.m.State, &p.v, req); no.Code != want {
+			t.Errorf("%q: %+v", skipped, no)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ha/agent/localdb"
@@ -72,6 +73,13 @@ func (svc *Service) detectEngines(ctx context.Context) {
 			cancel()
 		}
 		all := checkEngines(ctx, svc.Config.MySQL.Mysqld, version)
+		if linked := xtra.LinkedTablespaces(svc.Config.MySQL.DataDir); len(linked) > 0 {
+			for i, e := range all {
+				if e.Engine.Streams() {
+					all[i].SkippedTables = strings.Join(linked, ", ") + "; on the primary, " + xtra.RecreateAdvice
+				}
+			}
+		}
 		svc.engines.Store(&all)
 	}
 }
