@@ -56,6 +56,8 @@ type Donor struct {
 	Role func() engine.Role
 	// Busy, if set, returns why this node cannot be backed up now, or "" if it can.
 	Busy func() string
+	// Errant, if set, returns those of a copy's transactions after which the cluster's binary logs cannot be replayed.
+	Errant func(executed gtid.Set) gtid.Set
 	// MustEncrypt makes the donor refuse backups that are not encrypted.
 	MustEncrypt bool
 	Log         *slog.Logger
@@ -397,6 +399,10 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	}
 	if err := d.open(ctx, server, m); err != nil {
 		return err
+	}
+	if d.Errant != nil && !d.Errant(m.Executed).IsEmpty() {
+		return coded.Busy("%s logged a statement of its own during the backup, so no binary log could be replayed on that backup", d.Node).
+			WithHint("take the backup again")
 	}
 	if err := errors.Join(strip(d.data(), server.Cloner.Inspected().Flavor, m.Executed), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
 		return err

@@ -54,6 +54,10 @@ func (d *facts) ownTail(id NodeID, set gtid.Set) gtid.Set {
 	return set.Only(m.ServerUUID).Minus(d.s.Floor).Minus(d.s.Checkpoint(d.s.Primary))
 }
 
+// OwnTail returns the transactions in set that a replica with domain GTIDs has logged itself. The primary uses the same
+// sequence numbers, so its binary logs cannot be replayed on a copy that has them.
+func OwnTail(s *State, id NodeID, set gtid.Set) gtid.Set { return (&facts{s: s}).ownTail(id, set) }
+
 func (d *facts) isDomainReplica(id NodeID) bool {
 	m, _ := d.s.Member(id)
 	_, domains := gtid.ServerIDOf(m.ServerUUID)

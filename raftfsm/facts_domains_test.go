@@ -95,3 +95,12 @@ func TestKilledCommitKeepsThePrimaryWaiting(t *testing.T) {
 		t.Errorf("k is %d; next: %+v", p.m.State.K, d)
 	}
 }
+
+func TestOwnTailOfACopy(t *testing.T) {
+	s := mariaCluster(t, "   ").m.State
+	for id, errant := range map[NodeID]bool{"a": false, "b": true, "c": false} {
+		if tail := OwnTail(&s, id, gtid.MustParse("0-9-100,0-1-5000,0-2-5001")); tail.IsEmpty() == errant {
+			t.Errorf("%s: %q", id, tail)
+		}
+	}
+}

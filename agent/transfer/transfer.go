@@ -16,6 +16,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -66,8 +67,13 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 // newDonor returns the donor that serves backups of this node's mysqld.
 func (svc *Service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
-		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role,
+		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role, Errant: svc.errant,
 		Busy: svc.backupRefusal, MustEncrypt: len(svc.Config.Backup.Recipients) > 0, Log: svc.Log}
+}
+
+func (svc *Service) errant(executed gtid.Set) gtid.Set {
+	s := svc.Cluster.State()
+	return raftfsm.OwnTail(&s, svc.ID, executed)
 }
 
 // selfAsDonor returns the address of this node's mysqld and the node's replication account.
