@@ -82,11 +82,14 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 	return VoterChange{}, false
 }
 
+// levelOneOfTwo is the first feature level at which every coordinator demotes one of two voters.
+const levelOneOfTwo = 4
+
 // voterOfTwo returns the only member that should vote in a cluster of two, or "" if the votes are to stay as they are.
 // With two votes, the loss of either host would stop writes. The primary gets the vote, so that the other host can
 // fail or be removed.
 func voterOfTwo(s *State, v *View) NodeID {
-	if len(s.Members) != 2 || slices.ContainsFunc(s.Members, func(m Member) bool { return !v.Node(m.ID).Live(s) }) {
+	if len(s.Members) != 2 || !s.At(levelOneOfTwo) || slices.ContainsFunc(s.Members, func(m Member) bool { return !v.Node(m.ID).Live(s) }) {
 		return ""
 	}
 	if now := s.WithReceiverAsPrimary(); now.Phase == PhaseSettled && now.Request == nil {

@@ -140,3 +140,14 @@ func TestDecideVotersConverges(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator of release 0.3.0 would leave both votes in place.
+func TestVoteOfTwoMovesOnlyAfterTheUpgrade(t *testing.T) {
+	for level, moves := range map[int]bool{levelOneOfTwo - 1: false, levelOneOfTwo: true} {
+		s := State{Policy: DefaultPolicy(), Level: level, Phase: PhaseSettled, Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}}}
+		v := View{Self: "b", Leading: time.Hour, Nodes: []NodeView{{ID: "a", Report: &Report{}}, {ID: "b", Report: &Report{}}}}
+		if change, ok := DecideVoters(s, v, []RaftServer{{ID: "a"}, {ID: "b", Voter: true}}, 0); ok != moves {
+			t.Errorf("level %d: %+v", level, change)
+		}
+	}
+}
