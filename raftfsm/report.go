@@ -42,6 +42,9 @@ type Report struct {
 	PollingFor time.Duration `json:"polling_for,omitempty"`
 	// Stale is true if mysqld has answered no poll that began after the agent's last order ended.
 	Stale bool `json:"stale,omitempty"`
+	// UnwritableFor is how long a server that accepted writes has been unable to commit them. It is 0 on a replica,
+	// and if the agent has never seen the server writable. Only the measurement of outages uses it.
+	UnwritableFor time.Duration `json:"unwritable_for,omitempty"`
 	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
 

@@ -17,6 +17,15 @@ type outageTracker struct {
 	alive      time.Time // when the coordinator or a replica last heard from the primary; zero if unknown
 	lost       time.Time // when the primary stopped accepting writes; zero while it accepts them
 	diskFailed time.Time // when the primary's disk developed a problem that causes a failover
+	// timed is true if this coordinator or the primary's agent has seen the primary accept writes. Otherwise lost
+	// is only when that agent returned, and heard is a better estimate: when an acker last heard from the primary.
+	timed bool
+	heard time.Time
+	// newest identifies the primary's newest report. After a pause or a partition, older ones may still arrive.
+	newest struct {
+		run string
+		seq uint64
+	}
 	// closed is the epoch that the failover or switchover began by closing. downBefore is how long the
 	// primary had already been down when that closing began.
 	closed     uint64
@@ -60,6 +69,7 @@ func (g *outageTracker) since(began time.Time) []raftfsm.Step {
 func (g *outageTracker) setPrimary(primary raftfsm.NodeID, now time.Time) {
 	if g.primary != primary {
 		g.primary, g.known, g.alive, g.lost, g.diskFailed = primary, now, time.Time{}, time.Time{}, time.Time{}
+		g.timed, g.heard = false, time.Time{}
 	}
 }
 
@@ -86,10 +96,18 @@ func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.T
 		// A replica's report shows when the primary's mysqld last sent data. That helps if the primary's
 		// agent is dead, or if the primary failed together with the previous coordinator.
 		if c := r.Replica; c != nil && !r.GrantOnly && r.Mysqld == raftfsm.MysqldRunning && c.SourceUUID == s.PrimaryUUID && c.Silence < maxSilence {
-			g.markAlive(now.Add(-c.Silence))
+			at := now.Add(-c.Silence)
+			g.markAlive(at)
+			if s.IsAcker(r.Node) && at.After(g.heard) {
+				g.heard = at
+			}
 		}
 		return
 	}
+	if r.Run == g.newest.run && r.Seq < g.newest.seq {
+		return
+	}
+	g.newest.run, g.newest.seq = r.Run, r.Seq
 	g.markAlive(now)
 	if !r.GrantOnly {
 		g.diskFailed = time.Time{}
@@ -102,7 +120,9 @@ func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.T
 	switch {
 	case r.GrantOnly:
 	case r.Mysqld == raftfsm.MysqldRunning && !r.ReadOnly && !r.SuperReadOnly:
-		g.lost = time.Time{}
+		g.lost, g.timed = time.Time{}, true
+	case r.UnwritableFor > 0: // that may have begun before this coordinator did
+		g.lost, g.timed = now.Add(-r.UnwritableFor), true
 	case g.lost.IsZero():
 		g.lost = now.Add(-r.HungFor)
 	}
@@ -124,6 +144,8 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 		usual = s.Policy.DeadAfter // the change was requested, not caused by silence
 	}
 	switch silent := now.Sub(last); {
+	case !g.timed && !g.heard.IsZero() && g.heard.Before(g.lost):
+		g.downBefore = now.Sub(g.heard)
 	case !g.lost.IsZero():
 		g.downBefore = now.Sub(g.lost)
 	case !g.diskFailed.IsZero() && s.Request == nil:

@@ -49,6 +49,9 @@ func TestOutage(t *testing.T) {
 		{name: "mysqld died", reports: []report{{4800, well}, {4990, down}}, took: 110},
 		{name: "it had died long before, and failover was paused", reports: []report{{1000, well}, {2000, down}, {4900, down}}, took: 3100},
 		{name: "it came back meanwhile", reports: []report{{1000, down}, {4900, well}}, took: 100},
+		{name: "it was fenced while there was no coordinator", reports: []report{{4900, raftfsm.Report{Node: "a", UnwritableFor: 4 * time.Second}}}, took: 4200},
+		{name: "its host returned and restored the quorum", reports: []report{{4900, down}, {4950, hears(4000)}}, took: 4150},
+		{name: "an older report arrives late", reports: []report{{4900, raftfsm.Report{Node: "a", Seq: 9, UnwritableFor: 4 * time.Second}}, {4950, well}}, took: 4200},
 		{name: "mysqld hung", reports: []report{{4900, well}, {5000, hung}}, took: 3100},
 		{name: "the host is silent", reports: []report{{3000, well}}, took: 2100},
 		{name: "the host is given up before dead_after", reports: []report{{4400, well}}, took: 700},
@@ -64,6 +67,7 @@ func TestOutage(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := raftfsm.State{Epoch: 3, Primary: "a", Phase: raftfsm.PhaseSettled, Policy: raftfsm.DefaultPolicy(), Events: append([]raftfsm.Event{event(raftfsm.CmdSettle, 0, 3)}, c.events...)}
+			s.Ackers = []raftfsm.Acker{{Node: "b"}}
 			var g outageTracker
 			g.setPrimary("a", began)
 			for _, r := range c.reports {

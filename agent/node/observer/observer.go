@@ -107,8 +107,9 @@ type Observer struct {
 	locked         []string          // locked accounts
 	logins         []raftfsm.Problem // accounts that cannot log in
 	cluster        string
-	disabledEvents int           // disabled scheduled events
-	acked          int64         // commits acknowledged so far
+	disabledEvents int   // disabled scheduled events
+	acked          int64 // commits acknowledged so far
+	unwritable     unwritableTimer
 	ackedAt        time.Duration // when acked last grew, or no commit was waiting
 	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
 	recount        time.Duration // polls that began before this time do not set noTx

@@ -249,6 +249,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	}
 	o.changed = r.ChangedSince(&o.last)
 	o.last = r
+	r.UnwritableFor = o.unwritable.update(&r, now) // last, because its growth is no change
 	return r, now
 }
 
