@@ -71,55 +71,40 @@ func (u User) InGroup(gid int) bool {
 	return slices.Contains(groups, strconv.Itoa(gid))
 }
 
-// query is one run of getent or id.
-type query struct {
-	done  chan struct{}
-	began time.Time
-	out   string // this and err are set before done is closed
-	err   error
+// answer is the result of getent or id.
+type answer struct {
+	out string
+	err error
 }
 
-// queries has the running and the last finished query of each command line.
-var queries = struct {
-	sync.Mutex
-	running, last map[string]*query
-}{running: map[string]*query{}, last: map[string]*query{}}
+// answers has the last answer to each command line, and asking has the command lines that are running.
+var answers, asking sync.Map
 
 // output asks the name service. If that is slow, it returns the previous answer: a start of mysqld looks its user up many
 // times, and a failover may be waiting for it.
 func output(argv ...string) (string, error) {
 	key := strings.Join(argv, " ")
-	queries.Lock()
-	q, last := queries.running[key], queries.last[key]
-	if q == nil {
-		q = &query{done: make(chan struct{}), began: time.Now()}
-		queries.running[key] = q
-		go q.run(key, argv)
+	if _, known := answers.Load(key); !known {
+		ask(key, argv)
+	} else if _, busy := asking.LoadOrStore(key, true); !busy {
+		done := make(chan struct{})
+		go func() { ask(key, argv); asking.Delete(key); close(done) }()
+		select {
+		case <-done:
+		case <-time.After(patience):
+		}
 	}
-	queries.Unlock()
-	var slow <-chan time.Time
-	if last != nil {
-		slow = time.After(patience - time.Since(q.began))
-	}
-	select {
-	case <-q.done:
-		return q.out, q.err
-	case <-slow:
-		return last.out, last.err
-	}
+	last, _ := answers.Load(key)
+	return last.(answer).out, last.(answer).err
 }
 
-func (q *query) run(key string, argv []string) {
+// ask stores a new answer. A failure replaces none, because getent reports an unreachable LDAP server as an unknown user.
+func ask(key string, argv []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
-	queries.Lock()
-	defer queries.Unlock()
-	q.out, q.err = strings.TrimSpace(string(out)), err
-	if last := queries.last[key]; err != nil && last != nil { // getent reports an unreachable LDAP server as an unknown user
-		q.out, q.err = last.out, last.err
+	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output(); err != nil {
+		answers.LoadOrStore(key, answer{err: err})
+	} else {
+		answers.Store(key, answer{out: strings.TrimSpace(string(out))})
 	}
-	queries.last[key] = q
-	delete(queries.running, key)
-	close(q.done)
 }
