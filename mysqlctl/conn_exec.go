@@ -11,6 +11,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
 
 const (
@@ -92,9 +93,12 @@ func (s *Connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 	return false, conn.OrDeadline(ctx, err)
 }
 
+// exited reports whether a server's process is known to have exited. p is nil for a server that is only inspected.
+func exited(p *process.Process) bool { return p != nil && !p.Alive() }
+
 // endSession kills one of the agent's sessions, unless its server has exited.
 func (s *Connections) endSession(c *conn.Session, grace time.Duration) error {
-	if !c.Pool.Proc.Alive() {
+	if exited(c.Pool.Proc) {
 		return nil
 	}
 	if p, err := s.connected(); err != nil || p != c.Pool {

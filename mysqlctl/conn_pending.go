@@ -57,7 +57,7 @@ func (p *pendingStatements) add(proc *process.Process, session uint64, query str
 func (p *pendingStatements) with(e flavor.Effect) []pendingStatement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return !st.proc.Alive() })
+	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return exited(st.proc) })
 	return slices.DeleteFunc(slices.Clone(p.list), func(st pendingStatement) bool { return st.effect&e == 0 })
 }
 

@@ -34,7 +34,8 @@ func (s *Replica) WithApplierStopped(ctx context.Context, shutDown func() error)
 		return shutDown()
 	}
 	fl := s.conn.flavor()
-	if err = s.conn.execUninterrupted(ctx, fl.StopReplica(flavor.ApplierThread)); err == nil {
+	// An applier that is slow to stop only finishes what it has begun, and the shutdown waits for that too.
+	if err = s.conn.execUninterrupted(ctx, fl.StopReplica(flavor.ApplierThread)); err == nil || errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = shutDown()
 	}
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -42,4 +43,21 @@ func TestReplicaWithTemporaryTablesIsNotStopped(t *testing.T) {
 		t.Errorf("without one: %v", err)
 	}
 	run("INSERT INTO app.t (v) VALUES ('the applier runs again')")
+
+	// An applier that waits for a lock takes longer to stop than one statement may.
+	reader, err := r.Root.Conn(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mysqltest.DiscardSession(reader)
+	if _, err := reader.ExecContext(ctx, "LOCK TABLES app.t READ"); err != nil {
+		t.Fatal(err)
+	}
+	p.Exec("INSERT INTO app.t (v) VALUES ('blocked')")
+	polltest.Succeeds(t, time.Minute, "the applier waits", func() error {
+		return r.Root.QueryRowContext(ctx, "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for table%lock'").Scan(new(int))
+	})
+	if err := withoutTemporaryTables(ctx, r.Config, func() error { return nil }); err != nil {
+		t.Errorf("with a slow applier: %v", err)
+	}
 }
