@@ -110,7 +110,8 @@ func (d ackPlanner) hasPlaceFor(p *NodeView, id NodeID) bool {
 
 // displaced reports whether an acker has lost its place, because enough others that are as good acknowledge.
 func (d ackPlanner) displaced(p *NodeView, id NodeID) bool {
-	return d.s.ackSetFull() && d.countAsGood(p, d.acknowledging(), id) >= limitedAckers
+	silent := func(a Acker) bool { return !d.v.Node(a.Node).Live(d.s) } // the primary goes on listing a host that is lost
+	return d.s.ackSetFull() && d.countAsGood(p, slices.DeleteFunc(d.acknowledging(), silent), id) >= limitedAckers
 }
 
 // countAsGood counts the ackers other than id whose drawback is no greater than that of id.

@@ -89,6 +89,14 @@ func TestLimitedAckSet(t *testing.T) {
 		{"a spare steps in before commits stop waiting", "    ", func(p *decisionLoop) {
 			p.v.Node("b").Detached, p.v.Node("c").Detached = time.Second, time.Second
 		}, "b c d"},
+		{"silent ackers do not displace a live one", "    ", func(p *decisionLoop) {
+			p.apply(Command{Kind: CmdAcks, K: 1, Ackers: append(slices.Clone(p.m.State.Ackers), Acker{"d", serverOf("d")})})
+			p.obey()
+			p.v.Node("c").Age, p.v.Node("d").Age = 2*time.Second, 2*time.Second
+			if newDecider(&p.m.State, &p.v).acks.displaced(p.v.Node("a"), "b") {
+				p.Error("b is displaced")
+			}
+		}, "b c d"},
 		{"a spare replaces a diverged acker", "     ", func(p *decisionLoop) {
 			p.m.State.Policy.RebuildDiverged = false
 			p.v.Node("c").Report.Executed = gtid.MustParse("0-9-100,0-1-5000,0-3-5001")
