@@ -35,7 +35,7 @@ func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
 	st, err := o.fence.Status(ctx)
 	switch {
 	case err == nil:
-		o.cfg.Slowdown.Delayed(time.Since(began))
+		o.cfg.Slowdown.Polled(time.Since(began))
 	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		err = context.DeadlineExceeded
 	}

@@ -85,7 +85,7 @@ func (o *Observer) RunReports(ctx context.Context) error {
 		tick.Reset(pause)
 		select {
 		case <-tick.C:
-			o.cfg.Slowdown.Delayed(time.Since(due))
+			o.cfg.Slowdown.WokeLate(time.Since(due))
 		case <-o.trigger:
 		case <-ctx.Done():
 		}

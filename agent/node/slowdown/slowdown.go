@@ -26,32 +26,40 @@ const (
 type Meter struct {
 	clock lease.Clock
 
-	mu        sync.Mutex
-	delays    [samples]time.Duration
-	next      int
-	own       peak
-	cluster   int
-	clusterAt time.Duration
+	mu            sync.Mutex
+	polls, timers series
+	recurring     peak
+	starved       peak // since the last quick poll
+	cluster       int
+	clusterAt     time.Duration
 }
 
 // New returns a meter that has seen no delay.
 func New(clock lease.Clock) *Meter { return &Meter{clock: clock} }
 
-// Delayed records how long something took that is normally instant.
-func (m *Meter) Delayed(d time.Duration) {
+// Polled records how long mysqld took to answer a poll.
+func (m *Meter) Polled(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.delays[m.next], m.next = d, (m.next+1)%samples
-	sorted := m.delays
-	slices.Sort(sorted[:])
-	m.own.add(m.clock.Boottime(), min(d, sorted[samples-repeats]))
+	m.recurring.add(m.clock.Boottime(), m.polls.add(d))
+	if d < 2*unit {
+		m.starved = peak{}
+	}
 }
 
-// Starved records a delay that the kernel attributes to a shortage of CPU time or memory. It counts at once.
+// WokeLate records by how much a timer of the agent was late.
+func (m *Meter) WokeLate(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.recurring.add(m.clock.Boottime(), m.timers.add(d))
+}
+
+// Starved records that a poll has waited for d while mysqld was short of CPU time or memory. That counts at once, but
+// only until a poll is quick again: on a busy host, the poll may just have waited for a replication thread to start.
 func (m *Meter) Starved(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.own.add(m.clock.Boottime(), d)
+	m.starved.add(m.clock.Boottime(), d)
 }
 
 // SetCluster records the slowdown that the coordinator allows for.
@@ -66,7 +74,8 @@ func (m *Meter) SetCluster(factor int) {
 func (m *Meter) Own() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if factor := int(m.own.longest(m.clock.Boottime()) / unit); factor > 1 {
+	now := m.clock.Boottime()
+	if factor := int(max(m.recurring.longest(now), m.starved.longest(now)) / unit); factor > 1 {
 		return min(factor, raftfsm.MaxSlowdown)
 	}
 	return 0
@@ -81,6 +90,20 @@ func (m *Meter) Stretch(timeout time.Duration) time.Duration {
 		factor = max(factor, m.cluster)
 	}
 	return timeout * time.Duration(factor)
+}
+
+// series holds the last delays of one kind.
+type series struct {
+	delays [samples]time.Duration
+	next   int
+}
+
+// add records a delay, and returns as much of it as has occurred repeatedly.
+func (s *series) add(d time.Duration) time.Duration {
+	s.delays[s.next], s.next = d, (s.next+1)%samples
+	sorted := s.delays
+	slices.Sort(sorted[:])
+	return min(d, sorted[samples-repeats])
 }
 
 // peak remembers the longest delay of the current and the previous window.

@@ -20,16 +20,20 @@ func TestMeter(t *testing.T) {
 			t.Errorf("%s: slowdown %d, and a second becomes %s", when, m.Own(), m.Stretch(time.Second))
 		}
 	}
-	m.Delayed(time.Minute)
+	m.Polled(time.Minute)
 	want("after one freeze", 0, time.Second)
-	m.Delayed(500 * time.Millisecond)
-	m.Delayed(700 * time.Millisecond)
+	m.Polled(500 * time.Millisecond)
+	m.Polled(700 * time.Millisecond)
 	want("after repeated delays", 5, 5*time.Second)
 	c.now += window
-	m.Delayed(time.Millisecond)
+	m.Polled(time.Millisecond)
 	want("just after the overload", 5, 5*time.Second)
 	c.now += window
 	want("long after the overload", 0, time.Second)
+	m.Starved(time.Second)
+	want("while a poll is starved", 10, 10*time.Second)
+	m.Polled(time.Millisecond)
+	want("after one starved poll", 0, time.Second)
 	m.SetCluster(3)
 	want("in a slow cluster", 0, 3*time.Second)
 	m.Starved(time.Hour)
