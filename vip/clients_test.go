@@ -32,6 +32,7 @@ func TestClientsOfALostHost(t *testing.T) {
 	m.Hold(Primary, boottime()+lease)
 	var waits []<-chan error
 	var servers []net.Conn
+	found := map[netip.Addr]Clients{}
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		polltest.Eventually(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip)) == 1 })
 		for range 3 {
@@ -48,13 +49,17 @@ func TestClientsOfALostHost(t *testing.T) {
 		if none, err := ClientsOf(vip, port+1); err != nil || len(none) > 0 {
 			t.Errorf("connected to another port: %v, %v", none, err)
 		}
-		m.Remember(vip, port, clients)
+		found[vip] = clients
 	}
 	for _, s := range servers {
 		vanish(t, s)
 	}
 	m.Drop(Primary)
 	applied(t, m) // otherwise the next Hold could replace the order
+	// From here on, the manager plays another host. As the holder it would reset the clients with its next announcement.
+	for vip, clients := range found {
+		m.Remember(vip, port, clients)
+	}
 	select {
 	case err := <-waits[0]:
 		t.Fatalf("it was reset already: %v", err)
