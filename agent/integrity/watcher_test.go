@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -88,14 +89,18 @@ func (r *rig) purge() {
 	r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(newest.Path) + "'")
 }
 
-// session runs statements in one session of root's, and ignores their errors, as mysql --force does.
-func (r *rig) session(statements ...string) (end func()) {
-	conn, err := r.Root.Conn(r.Context())
+// session runs statements in one session, and ignores their errors, as mysql --force does.
+func (r *rig) session(db *sql.DB, statements ...string) (end func()) {
+	conn, err := db.Conn(r.Context())
 	if err != nil {
 		r.Fatal(err)
 	}
 	for _, s := range statements {
 		_, _ = conn.ExecContext(r.Context(), s)
+	}
+	// The server counts a statement in performance_schema after it has answered, but before it reads the next one.
+	if err := conn.PingContext(r.Context()); err != nil {
+		r.Fatal(err)
 	}
 	return func() {
 		_, _ = conn.ExecContext(context.Background(), "SET sql_log_bin = 1")
@@ -131,7 +136,7 @@ func TestWatcher(t *testing.T) {
 	r.w = New(r.cfg)
 	saver.Go(func() { r.w.saveLoop(saving) })
 	r.awaitSaved()
-	r.session("SET gtid_next = '22222222-2222-2222-2222-222222222222:1'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")()
+	r.session(r.Root, "SET gtid_next = '22222222-2222-2222-2222-222222222222:1'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")()
 	r.awaitSaved()
 	stop()
 	saver.Wait()
@@ -150,7 +155,7 @@ func TestWatcher(t *testing.T) {
 
 	t.Log("an import lasts as long as its session, also across a restart of the agent")
 	r.begin("a")
-	end := r.session(dumpHead...)
+	end := r.session(r.Root, dumpHead...)
 	r.expectBreak(coded.CodeUnlogged)
 	file := r.cfg.File + ".kept"
 	if err := writeLedger(file, r.w.findings()); err != nil {
@@ -171,17 +176,15 @@ func TestWatcher(t *testing.T) {
 	r.expectBreak("")
 
 	t.Log("a dump whose GTIDs are there already counts only if it goes on after the error")
-	r.session(dumpHead...)()
+	r.session(r.Root, dumpHead...)()
 	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) > 0 {
 		t.Errorf("after a load that failed at once: %+v", r.w.Integrity().Gaps)
 	}
-	for _, s := range dumpHead[:2] { // an application's account may not switch the log off
-		_, _ = r.App.ExecContext(t.Context(), s)
-	}
+	r.session(r.App, dumpHead[:2]...)() // an application's account may not switch the log off
 	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) > 0 {
 		t.Errorf("after a load that was denied: %+v", r.w.Integrity().Gaps)
 	}
-	r.session(append(dumpHead, "SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN")...)()
+	r.session(r.Root, append(dumpHead, "SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN")...)()
 	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) != 1 {
 		t.Errorf("after a forced load: %+v", r.w.Integrity().Gaps)
 	}
