@@ -64,6 +64,7 @@ type Comparer struct {
 	total        int
 	showAll      bool // all agents support AskData.ShowAll
 	lastProgress time.Time
+	summing      time.Duration  // how long the primary has computed checksums for the current chunk
 	ranges       map[string]int // number of differing row ranges found, by rangeKey
 }
 
@@ -283,6 +284,7 @@ func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) er
 	rows, from := int64(firstChunk), compare.Bound(nil)
 	for {
 		began := time.Now()
+		c.summing = time.Millisecond
 		to, err := c.r.Bound(ctx, t, compare.Range{From: from}, rows)
 		if err == nil {
 			err = c.chunk(ctx, t, compare.Range{From: from, To: to}, with)
@@ -296,9 +298,10 @@ func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) er
 		if err != nil || to == nil {
 			return err
 		}
-		took := max(time.Since(began), time.Millisecond)
+		took := time.Since(began)
 		c.reportProgress(t.String(), true)
-		rows = min(max(int64(float64(rows)*min(float64(chunkTime)/float64(took), 4)), fewRows), maxChunkRows)
+		// Each chunk waits for the replicas' lag, so that wait must not make the chunks smaller.
+		rows = min(max(int64(float64(rows)*min(float64(chunkTime)/float64(c.summing), 4)), fewRows), maxChunkRows)
 		if err := sleep(ctx, time.Duration(float64(took)*(1/c.Share-1))); err != nil {
 			return err
 		}
@@ -318,17 +321,20 @@ func (c *Comparer) belowMaxRanges(nodes []Remote, t compare.Table) []Remote {
 
 // chunk compares a range of rows, halving it to narrow down the rows that differ.
 func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, with []Remote) error {
-	var own compare.Sum
+	var own, first compare.Sum
 	for try := range quickTries {
 		var at gtid.Set
 		var err error
+		began := time.Now()
 		if own, err = c.r.Sum(ctx, t, g); err == nil {
 			at, err = c.r.Executed(ctx)
 		}
 		if err != nil {
 			return err
 		}
+		c.summing += time.Since(began)
 		if try == 0 {
+			first = own
 			c.result.Rows += own.Rows
 		}
 		answers, err := ask(ctx, with, api.AskData{Table: &t, Range: g, Await: at}, func() {})
@@ -339,22 +345,36 @@ func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, 
 			return nil
 		}
 	}
-	if own.Rows > fewRows {
-		middle, err := c.r.Bound(ctx, t, g, own.Rows/2)
-		if err != nil {
-			return err
-		}
-		if middle != nil {
-			if err := c.chunk(ctx, t, compare.Range{From: g.From, To: middle}, with); err != nil {
-				return err
-			}
-			if with = c.belowMaxRanges(with, t); len(with) == 0 {
-				return nil
-			}
-			return c.chunk(ctx, t, compare.Range{From: middle, To: g.To}, with)
-		}
+	if own.Rows <= fewRows {
+		return c.compareLocked(ctx, t, g, with)
 	}
-	return c.compareLocked(ctx, t, g, with)
+	// Halving would chase the end of a growing table forever. Its newest rows are compared first instead, under a lock.
+	split, growing := own.Rows/2, g.To == nil && own.Rows > first.Rows
+	if growing {
+		split = own.Rows
+	}
+	middle, err := c.r.Bound(ctx, t, g, split)
+	if err == nil && middle == nil && growing { // rows were deleted too
+		growing = false
+		middle, err = c.r.Bound(ctx, t, g, own.Rows/2)
+	}
+	if err != nil {
+		return err
+	}
+	if middle == nil {
+		return c.compareLocked(ctx, t, g, with)
+	}
+	part, rest, comparePart := compare.Range{From: g.From, To: middle}, compare.Range{From: middle, To: g.To}, c.chunk
+	if growing {
+		part, rest, comparePart = rest, part, c.compareLocked
+	}
+	if err := comparePart(ctx, t, part, with); err != nil {
+		return err
+	}
+	if with = c.belowMaxRanges(with, t); len(with) == 0 {
+		return nil
+	}
+	return c.chunk(ctx, t, rest, with)
 }
 
 // mismatched returns the nodes whose checksum differs from the checksum on the primary.

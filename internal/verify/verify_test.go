@@ -46,14 +46,19 @@ func run(ctx context.Context, t *testing.T, own Reference, other Remote, tables 
 	return result
 }
 
-// write repeats each statement in a session of its own, until stop is called.
-func write(ctx context.Context, t *testing.T, n *mysqltest.Node, statements ...string) (stop func()) {
+// write repeats each statement in a session of its own, until stop is called. The sessions wait for the replica from
+// time to time, because on a busy machine it would fall behind without limit.
+func write(ctx context.Context, t *testing.T, n, replica *mysqltest.Node, statements ...string) (stop func()) {
 	writing, cancel := context.WithCancel(ctx)
 	var writers sync.WaitGroup
 	for _, statement := range statements {
 		writers.Go(func() {
-			for writing.Err() == nil {
-				if _, err := n.App.ExecContext(ctx, statement); err != nil && mysqltest.ErrorNumber(err) != 1213 {
+			for i := 1; writing.Err() == nil; i++ {
+				_, err := n.App.ExecContext(ctx, statement)
+				if err == nil && i%10 == 0 {
+					err = catchUp(ctx, n, replica)
+				}
+				if err != nil && mysqltest.ErrorNumber(err) != 1213 {
 					t.Errorf("%s: %v", statement, err)
 					return
 				}
@@ -62,6 +67,14 @@ func write(ctx context.Context, t *testing.T, n *mysqltest.Node, statements ...s
 		})
 	}
 	return func() { cancel(); writers.Wait() }
+}
+
+func catchUp(ctx context.Context, source, replica *mysqltest.Node) error {
+	st, err := source.Monitor.Status(ctx)
+	if err == nil {
+		_, err = replica.Replica.WaitExecuted(ctx, st.Executed)
+	}
+	return err
 }
 
 // session runs statements in one session of root's.
@@ -106,7 +119,8 @@ func TestCompare(t *testing.T) {
 	}
 
 	// Writers on one row, on a table without a key, and on many rows.
-	stop := write(ctx, t, p, "UPDATE app.hot SET n = n + 1 WHERE id = 1", "UPDATE app.hotter SET n = n + 1", "INSERT INTO app.t (v) VALUES (UUID())", "UPDATE app.t SET v = UUID() ORDER BY RAND() LIMIT 1")
+	stop := write(ctx, t, p, r, "UPDATE app.hot SET n = n + 1 WHERE id = 1", "UPDATE app.hotter SET n = n + 1", "INSERT INTO app.t (v) VALUES (UUID())", "UPDATE app.t SET v = UUID() ORDER BY RAND() LIMIT 1")
+	defer stop()
 	got := compare()
 	stop()
 	if len(got.Differences) > 0 || got.Tables != 6 || got.Rows < 3000 {
@@ -193,6 +207,35 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// late delays every request, as a replica does that lags by that time.
+type late struct {
+	http.RoundTripper
+	by time.Duration
+}
+
+func (l late) RoundTrip(r *http.Request) (*http.Response, error) {
+	time.Sleep(l.by)
+	return l.RoundTripper.RoundTrip(r)
+}
+
+// A comparison with a lagging replica ends although the table keeps growing, and finds a difference.
+func TestCompareGrowingTable(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	const insert = "INSERT INTO app.t (v) SELECT 'v' FROM information_schema.COLLATIONS LIMIT "
+	for range 30 {
+		p.Exec(insert + "100")
+	}
+	session(ctx, t, p, "SET sql_log_bin = 0", "UPDATE app.t SET v = 'other' ORDER BY id DESC LIMIT 1", "SET sql_log_bin = 1")
+	other := serve(t, r)
+	other.Client.Transport = late{other.Client.Transport, 3 * chunkTime / 2}
+	defer write(ctx, t, p, r, insert+"5")()
+	if got := run(ctx, t, p.Tables, other, "app.t"); got.Rows < 3000 || len(got.Differences)+len(got.Open) == 0 || len(got.Differences) > 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
 // The current rows and the history of system-versioned tables, sequences, Aria tables and roles are compared.
 func TestCompareHistoryAndSequences(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
@@ -218,7 +261,7 @@ func TestCompareHistoryAndSequences(t *testing.T) {
 		"CREATE TABLE app.aria (id INT PRIMARY KEY, u UUID, a INET6) ENGINE=Aria", "INSERT INTO app.aria VALUES (1, UUID(), '::1')",
 		"CREATE ROLE reader", "CREATE USER member IDENTIFIED BY 'a'", "CREATE USER locked", "CREATE USER writer", "CREATE USER secret IDENTIFIED BY 'a'")
 	other := serve(t, r)
-	stop := write(ctx, t, p, "UPDATE app.hot SET v = v + 1 + SLEEP(0.01) WHERE id = 1", "DO NEXTVAL(app.busy) + SLEEP(0.01)")
+	stop := write(ctx, t, p, r, "UPDATE app.hot SET v = v + 1 + SLEEP(0.01) WHERE id = 1", "DO NEXTVAL(app.busy) + SLEEP(0.01)")
 	defer stop()
 	got := run(ctx, t, p.Tables, other)
 	stop()
