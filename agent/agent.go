@@ -229,7 +229,7 @@ func (a *Agent) runIn(ctx context.Context, mode container.Mode) error {
 	defer context.AfterFunc(ctx, func() {
 		var err error
 		if a.env.Node() != nil { // mysqld starts only after the node has joined
-			err = container.Stopper{Env: a.env, Peers: a.early.restart, Raft: a.conn, Grace: mode.Grace}.Stop(running)
+			err = a.early.restart.StopForExit(running, mode.Grace)
 		}
 		exit(err)
 	})()

@@ -42,8 +42,10 @@ func stepDown(c *cli.Context) error {
 	}
 	cfg.SetDefaults()
 	stop := c.Bool("stop-mysqld") && !cfg.Witness
-	if stop && shutdown.StopSoleMysqld(c.Context, cfg) {
-		return printText(c, "mysqld is stopped; no other node has a mysqld\n")
+	if stop {
+		if why := shutdown.StopWithCluster(c.Context, cfg, c.Duration("timeout")); why != "" {
+			return printText(c, "mysqld is stopped; "+why+"\n")
+		}
 	}
 	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))
 	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // the file is invalid, so the command may have looked for the agent in the wrong place

@@ -120,7 +120,6 @@ var rules = map[string]rule{
 	"agent/acks":             {layer: 5, also: "agent/acks/agentlog"},
 	"agent/endpoint/address": {layer: 5, also: "agent/endpoint/hook"},
 	"agent/binlogs":          {layer: 5, also: "agent/binlogs/purge"},
-	"agent/container":        {layer: 5, also: "agent/restart"},
 	"agent/endpoint":         {layer: 5, also: "agent/endpoint/address agent/endpoint/hook"},
 	"agent/integrity":        {layer: 5, also: "agent/localdb"},
 	"agent/localdb":          {layer: 5, also: "agent/localdb/sysvar"},

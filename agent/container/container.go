@@ -1,6 +1,6 @@
 // Package container adapts an agent that is the main process of a container. mysqld cannot outlive such an agent, so
-// the agent hands the primary role over and stops mysqld before it exits. It also checks the container's user, mounts
-// and capabilities. plan.go decides what to do at a stop, and stop.go does it.
+// the agent hands the primary role over and stops mysqld before it exits. Package restart does that. This
+// package detects a container, and checks its user, mounts and capabilities (prepare.go).
 //
 // Forwarding signals and reaping orphans is in internal/pid1, and configuration by environment variables in
 // internal/config.

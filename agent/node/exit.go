@@ -1,4 +1,4 @@
-// This file stops or kills mysqld before its container exits.
+// This file stops or kills mysqld before its container exits or its whole cluster shuts down.
 
 package node
 
@@ -38,7 +38,7 @@ func (n *Node) StopForExit(ctx context.Context, ready func()) error {
 		gen := n.fence.Armed()
 		n.fence.NotifyClosed(false)
 		if err := n.fence.MakeReadOnly(ctx, exitReadOnlyTimeout); err != nil {
-			return n.KillAndKeepDown(ctx, supervisor.KillShutdown, fmt.Errorf("its container is stopping, and it did not become read-only: %w", err))
+			return n.KillAndKeepDown(ctx, supervisor.KillShutdown, fmt.Errorf("its host or container is stopping, and it did not become read-only: %w", err))
 		}
 		n.fence.Disarm(gen)
 		n.closedForExit.Store(true)

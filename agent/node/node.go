@@ -296,6 +296,8 @@ func (n *Node) newReport() raftfsm.Report {
 
 // invalidate clears the cached state of mysqld after the process has restarted or its data were replaced.
 func (n *Node) invalidate() {
+	n.closedForExit.Store(false)
+	n.final.Store(nil)
 	n.exec.examined.forget()
 	n.fence.Reset()
 	n.obs.Invalidate()

@@ -1,6 +1,7 @@
 // Package restart stops, starts and restarts this node's mysqld. It waits until raftfsm finds that the cluster can do
 // without the node, and decides when a restarted node is fully back in service. It serves `ha mysqld`
-// (start at service.go) and the step-down before a host shuts down (stepdown.go).
+// (start at service.go), the step-down before a host shuts down (stepdown.go), and the stop of a container or of the
+// whole cluster (exit.go).
 //
 // Package rolling restarts all servers in turn. Restarts after a crash are in agent/node/supervisor.
 package restart

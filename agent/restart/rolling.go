@@ -137,7 +137,7 @@ func (svc *Service) replace(ctx context.Context, ask api.AskMysqld) error {
 	svc.doing("waiting for readers to move to other nodes")
 	policy := svc.Cluster.State().Policy
 	wait.Sleep(ctx, readerNotice+policy.DrainLimit())
-	c := svc.Survey(ctx)
+	c := Survey(ctx, svc.Env)
 	rolling := api.RollingOf(&c.State)
 	if !rolling.Restarts(svc.ID) {
 		return coded.Busy("it is not the turn of %s", svc.Config.Name) // the rolling restart may have been cancelled

@@ -23,6 +23,7 @@ import (
 type Coordinator interface {
 	RequestHandOver(ctx context.Context) error
 	LeaveLeadership(ctx context.Context)
+	RaftServers() []raftfsm.RaftServer
 }
 
 // Service stops, starts and restarts this node's mysqld on request, and prepares the host for a shutdown.
@@ -78,6 +79,7 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 // LocalRoutes serves the commands that run when the host stops.
 func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathStepDown, rpc.Post(svc.stepDown))
+	mux.HandleFunc("POST "+api.PathStopTogether, rpc.Post(svc.stopTogether))
 	mux.HandleFunc("POST "+api.PathStopForShutdown, rpc.Post(svc.stopForShutdown))
 }
 

@@ -21,7 +21,7 @@ func (svc *Service) BeginShutdown(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithTimeout(ctx, spareTimeout)
 	defer cancel()
 	if s := svc.Cluster.State(); s.IsAcker(svc.ID) && raftfsm.KeepsSpares(&s) {
-		for ctx.Err() == nil && svc.Survey(ctx).awaitsSpare(svc.ID) {
+		for ctx.Err() == nil && Survey(ctx, svc.Env).awaitsSpare(svc.ID) {
 			wait.Sleep(ctx, restartPoll)
 		}
 	}

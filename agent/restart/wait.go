@@ -87,7 +87,7 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 	var awaited string
 	var awaitedAt time.Time
 	for end := time.Now().Add(ackerTimeout); ; {
-		c := svc.Survey(ctx)
+		c := Survey(ctx, svc.Env)
 		v, late := c.MayStop(svc.ID), time.Now().After(end)
 		if v.WaitFor != "" {
 			awaited, awaitedAt = v.WaitFor, time.Now()
@@ -120,7 +120,7 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 	svc.interrupt = cancel
 	svc.mu.Unlock()
 	for {
-		missing := lacks(svc.Survey(ctx))
+		missing := lacks(Survey(ctx, svc.Env))
 		if missing == "" {
 			return nil
 		}
@@ -140,5 +140,5 @@ func (svc *Service) MayRestart(ctx context.Context) bool {
 	if len(data) == 0 || data[slot%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {
 		return false
 	}
-	return svc.Survey(ctx).MayStop(svc.ID).WaitFor == ""
+	return Survey(ctx, svc.Env).MayStop(svc.ID).WaitFor == ""
 }

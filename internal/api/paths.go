@@ -2,7 +2,7 @@ package api
 
 // All paths are served on the agent's single port with mutual TLS, to any holder of the cluster's
 // secret. The local unix socket serves PathPing, PathStatus, PathSelf, PathStepDown,
-// PathStopForShutdown, PathDoctor and PathRecover only.
+// PathStopForShutdown, PathStopTogether, PathDoctor and PathRecover only.
 // An agent answers 404 to a path that its release does not know.
 
 // Paths of read-only queries.
@@ -55,6 +55,8 @@ const (
 	PathRecover  = "/v1/recover"        // POST AskRecover → Recovery; on the local unix socket only
 	// PathStopForShutdown takes an empty POST on the Unix socket, stops mysqld, and responds once mysqld has exited.
 	PathStopForShutdown = "/v1/mysqld/shutdown"
+	// PathStopTogether takes a StepDown on the Unix socket. If all hosts are shutting down, it stops mysqld and returns true.
+	PathStopTogether = "/v1/mysqld/shutdown-together"
 )
 
 // Requests from an agent to the coordinator, about the agent's own node.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -229,6 +230,33 @@ func TestHostStopped(t *testing.T) {
 	if after := e.healthy(); after.Epoch != before.Epoch {
 		t.Errorf("epoch %d became %d", before.Epoch, after.Epoch)
 	}
+	e.check()
+}
+
+// All hosts shut down at once under load, twice. The others then go on without the primary's host and without a person.
+func TestAllHostsStopped(t *testing.T) {
+	e := newE2E(t, "127.0.74.0")
+	for range 2 {
+		before := e.healthy()
+		var stops sync.WaitGroup
+		for _, n := range before.Nodes {
+			stops.Go(func() {
+				if said := e.stopHost(n.Name, 0); n.Role != "witness" && !strings.Contains(said, "all hosts are shutting down") {
+					t.Errorf("%s said %q", n.Name, said)
+				}
+			})
+		}
+		stops.Wait()
+		at := time.Now()
+		for _, n := range before.Nodes {
+			if n.Name != before.Primary {
+				e.start(n.Name)
+			}
+		}
+		e.takenOver(before.Primary, at, time.Minute)
+		e.start(before.Primary)
+	}
+	e.healthy()
 	e.check()
 }
 

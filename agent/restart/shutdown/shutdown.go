@@ -89,13 +89,27 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, md.Process.PID(), cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }
 
-// StopSoleMysqld shuts mysqld down cleanly if it is the cluster's only server, and reports whether it did.
+// StopWithCluster stops mysqld if no server of the cluster remains, and returns why none does, or "" if it did nothing.
 // This avoids [StepDown], which kills a primary that has no replica to switch over to.
-func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
+func StopWithCluster(ctx context.Context, cfg config.Config, timeout time.Duration) (why string) {
 	actx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	self, err := local.Ask[api.Self](actx, &cfg, http.MethodGet, api.PathSelf, nil)
-	return err == nil && !cfg.Witness && len(self.State.DataMembers()) == 1 && askStop(ctx, &cfg) == nil
+	if err != nil {
+		return ""
+	}
+	if len(self.State.DataMembers()) == 1 {
+		if askStop(ctx, &cfg) != nil {
+			return ""
+		}
+		return "no other node has a mysqld"
+	}
+	ctx, cancel = context.WithTimeout(ctx, CleanStopTimeout+local.ReplyMargin)
+	defer cancel()
+	if stopped, err := local.Ask[bool](ctx, &cfg, http.MethodPost, api.PathStopTogether, api.StepDown{Timeout: timeout}); err != nil || !stopped {
+		return ""
+	}
+	return "all hosts are shutting down"
 }
 
 // StopMysqld shuts this host's mysqld down after [StepDown], while the disks and the network are still available.

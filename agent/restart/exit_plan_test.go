@@ -1,4 +1,4 @@
-package container
+package restart
 
 import (
 	"strings"
@@ -9,8 +9,8 @@ import (
 )
 
 // threeNodes returns a view of the nodes a, b and c, of which a is the primary.
-func threeNodes(self raftfsm.NodeID, stopping, down string) view {
-	v := view{self: self}
+func threeNodes(self raftfsm.NodeID, stopping, down string) exitView {
+	v := exitView{self: self}
 	v.State = raftfsm.State{Primary: "a", Phase: raftfsm.PhaseSettled, Policy: raftfsm.DefaultPolicy(), K: 1,
 		Ackers: []raftfsm.Acker{{Node: "b", ServerUUID: "b"}, {Node: "c", ServerUUID: "c"}}}
 	v.Reports, v.Stopping = map[raftfsm.NodeID]*raftfsm.Report{}, map[raftfsm.NodeID]bool{}
@@ -29,7 +29,7 @@ func threeNodes(self raftfsm.NodeID, stopping, down string) view {
 
 func TestNextStep(t *testing.T) {
 	for name, tc := range map[string]struct {
-		view    view
+		view    exitView
 		elapsed time.Duration
 		want    step
 	}{
@@ -55,5 +55,14 @@ func TestReplicaOutlastsWritablePrimary(t *testing.T) {
 	}
 	if v.Reports["a"].SuperReadOnly = true; v.primaryLeaving() {
 		t.Error("the replica waits for a read-only primary")
+	}
+}
+
+func TestAllStopping(t *testing.T) {
+	if !threeNodes("a", "abc", "").allStopping() {
+		t.Error("the stop of all hosts is not recognized")
+	}
+	if threeNodes("a", "ab", "").allStopping() || threeNodes("a", "ab", "c").allStopping() {
+		t.Error("a host that has announced nothing counts as stopping")
 	}
 }

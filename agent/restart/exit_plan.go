@@ -1,10 +1,9 @@
-package container
+package restart
 
 import (
 	"slices"
 	"time"
 
-	"ha/agent/restart"
 	"ha/raftfsm"
 )
 
@@ -25,15 +24,15 @@ const (
 	stepStop     step = "stop"
 )
 
-// view is the cluster as a stopping node sees it.
-type view struct {
-	restart.Cluster
+// exitView is the cluster as a stopping node sees it.
+type exitView struct {
+	Cluster
 	self    raftfsm.NodeID
 	servers []raftfsm.RaftServer
 }
 
 // next returns the next step of a node that received SIGTERM the given time ago.
-func (v view) next(elapsed time.Duration) step {
+func (v exitView) next(elapsed time.Duration) step {
 	s := &v.State
 	switch {
 	case elapsed < signalSpread:
@@ -52,16 +51,21 @@ func (v view) next(elapsed time.Duration) step {
 	return stepStop
 }
 
-func (v view) runs(id raftfsm.NodeID) bool {
+func (v exitView) runs(id raftfsm.NodeID) bool {
 	return v.Reports[id] != nil && v.Reports[id].Mysqld == raftfsm.MysqldRunning
 }
 
-func (v view) stays(id raftfsm.NodeID) bool {
+func (v exitView) stays(id raftfsm.NodeID) bool {
 	_, answered := v.Reports[id]
 	return id != v.self && answered && !v.Stopping[id]
 }
 
-func (v view) majorityStays() bool {
+// allStopping reports whether every member with a mysqld has announced its stop.
+func (v exitView) allStopping() bool {
+	return !slices.ContainsFunc(v.State.DataMembers(), func(m raftfsm.Member) bool { return !v.Stopping[m.ID] })
+}
+
+func (v exitView) majorityStays() bool {
 	margin := 0
 	for _, s := range v.servers {
 		if s.Voter && v.stays(s.ID) {
@@ -74,18 +78,18 @@ func (v view) majorityStays() bool {
 }
 
 // hasSuccessor reports whether a switchover is worth requesting. The coordinator decides whether it is allowed.
-func (v view) hasSuccessor() bool {
+func (v exitView) hasSuccessor() bool {
 	return v.majorityStays() && slices.ContainsFunc(v.State.DataMembers(), func(m raftfsm.Member) bool { return v.stays(m.ID) && v.runs(m.ID) })
 }
 
 // primaryLeaving reports whether another node is the primary, is stopping, and still needs acknowledgements.
-func (v view) primaryLeaving() bool {
+func (v exitView) primaryLeaving() bool {
 	p := v.State.Primary
 	return p != v.self && v.Stopping[p] && v.runs(p) && !v.Reports[p].SuperReadOnly
 }
 
 // awaitsFinal reports whether the primary has reported a final position that is not recorded yet.
-func (v view) awaitsFinal() bool {
+func (v exitView) awaitsFinal() bool {
 	r := v.Reports[v.State.Primary]
 	return r != nil && r.Final != nil && v.State.AwaitsFinal(r.Final.Epoch)
 }
