@@ -44,6 +44,7 @@ type observedNode struct {
 	applyingAt  time.Duration // when the node's applier was last seen without an error
 	checkAt     time.Duration // when the node's checkpoint was last committed
 	checked     bool
+	replaced    bool
 	runAt       time.Duration // when the current process of the node's agent first reported
 	failed      int           // the node's consecutive failed rebuilds when View was last called
 	failedAt    time.Duration // when the current value of failed was first seen
@@ -111,6 +112,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 		n.runAt = obs.clock
 	}
 	obs.recordPauses(n, before, r)
+	n.replaced = false
 	obs.seen++
 	n.report, n.at, n.seen, n.clockBehind = r, obs.clock, obs.seen, obs.active-obs.clock
 	if r.Mysqld != MysqldRunning || r.Replica == nil || r.Replica.SQLError == "" {
@@ -125,6 +127,9 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	n.report = obs.measureLag(n, r)
 	return before
 }
+
+// Replaced records that a new node with this member's name or address waits to join.
+func (obs *Observations) Replaced(id NodeID) { obs.node(id).replaced = true }
 
 // Sent records an outgoing order. It carries over the failure count of the previous order with the same Op.
 func (obs *Observations) Sent(o Order) {
@@ -220,7 +225,7 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 
 func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	n := obs.node(id)
-	nv := NodeView{ID: id, Report: n.report, Age: obs.clock, Seen: n.seen, CheckpointAge: time.Hour, Applying: n.applying.Applying}
+	nv := NodeView{ID: id, Report: n.report, Age: obs.clock, Seen: n.seen, Replaced: n.replaced, CheckpointAge: time.Hour, Applying: n.applying.Applying}
 	if n.report != nil {
 		nv.Age, nv.ReportAge = obs.clock-n.lastSeen(), obs.clock-n.at
 		nv.ApplierErrorFor, nv.RunFor = n.at-n.applyingAt, obs.clock-n.runAt

@@ -57,6 +57,8 @@ type NodeView struct {
 	CheckpointAge time.Duration
 	// StopAnnounced is true if the node's agent has told other agents that it is about to stop its mysqld.
 	StopAnnounced bool
+	// Replaced is true if, since the node's last report, an agent without its state has tried to join in its place.
+	Replaced bool
 	// Voter is true if the node is a Raft voter.
 	Voter bool
 	// Orders holds, for each kind of order (Op), the latest one that this coordinator sent to the node.

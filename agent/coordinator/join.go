@@ -102,6 +102,11 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 	case v.Leading <= s.Policy.DeadAfter:
 		return api.JoinReply{Err: "the coordinator does not know yet whether " + old.Name + " at " + old.Address + " is alive"}, false
 	case old.ID == s.Primary || s.IsAcker(old.ID):
+		c.mu.Lock()
+		if c.seen != nil {
+			c.seen.Replaced(old.ID)
+		}
+		c.mu.Unlock()
 		return api.JoinReply{Err: old.Name + " has the same name or address as this node; it is down, but cannot be replaced while it is the primary or in the ack set"}, false
 	}
 	if err := checkDisconnected(&s, &v, old); err != nil {

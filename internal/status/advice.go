@@ -118,6 +118,14 @@ func (b *statusBuilder) changeStalled() string {
 
 const restoreQuorumAdvice = "restore the quorum first: the cluster cannot make changes without a majority of agents"
 
+// replacedAdvice is for a member whose agent has returned without its state, so that starting it would not help.
+func (b *statusBuilder) replacedAdvice(m raftfsm.Member) string {
+	if b.impasse == nil {
+		return "none if its disks are lost: the new agent joins once the cluster no longer depends on " + m.Name
+	}
+	return "give " + m.Name + " its former disks back; if they are lost, `ha failover --allow-data-loss --dry-run` shows what a failover would lose"
+}
+
 func (b *statusBuilder) impasseAdvice() string {
 	if b.impasse.Successor == "" {
 		return b.impasse.Advice
@@ -128,6 +136,9 @@ func (b *statusBuilder) impasseAdvice() string {
 // nodeStalled returns what to do if the issue of a node will not go away by waiting.
 func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	n := b.View.Node(m.ID)
+	if n.Replaced {
+		return b.replacedAdvice(m)
+	}
 	if !b.up(m.ID) {
 		return "start the agent on " + m.Name
 	}

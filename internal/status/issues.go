@@ -174,6 +174,8 @@ func (b *statusBuilder) hostsToStart() string {
 	switch {
 	case missing <= 0:
 		return ""
+	case missing > len(silent) && b.View.Node(s.Primary).Replaced:
+		return b.replacedAdvice(b.primary)
 	case missing > len(silent):
 		return "start " + b.primary.Name + ": only it has every acknowledged row"
 	}
@@ -375,6 +377,8 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	}
 	start := "start it: systemctl start ha on " + m.Name
 	switch {
+	case b.View.Node(m.ID).Replaced:
+		b.issue(sev, coded.CodeNodeDown, m.Name, b.replacedAdvice(m), "%s %s, and an agent with an empty data_dir waits to take its place", m.Name, silent)
 	case m.Witness:
 		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
 	case b.mysqldSeenByOthers(m):

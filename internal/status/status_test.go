@@ -62,6 +62,27 @@ func TestStatusOfADonor(t *testing.T) {
 	}
 }
 
+// The agent of a primary that has lost its disk is running, so nobody is told to start it.
+func TestAdviceForAReplacedPrimary(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.K = 0
+		silence(in, "a1", time.Minute)
+		for _, id := range []raftfsm.NodeID{"a2", "a3"} {
+			in.Reports[id].Report.Replica.IORunning = false
+		}
+		in.View = viewOf(in.Reports)
+		in.View.Node("a1").Replaced = true
+	})
+	if st.Health != api.HealthNoPrimary || !strings.Contains(st.Issues[0].Next, "former disks") {
+		t.Errorf("%s: %+v", st.Health, st.Issues)
+	}
+	for _, i := range st.Issues {
+		if strings.Contains(i.Next, "start n1") || strings.Contains(i.Next, "systemctl start") {
+			t.Errorf("%+v", i)
+		}
+	}
+}
+
 func silence(in *Input, id raftfsm.NodeID, age time.Duration) {
 	in.Reports[id] = Seen{Report: in.Reports[id].Report, Age: age}
 }
