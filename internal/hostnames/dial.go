@@ -29,7 +29,8 @@ func (b *Book) Dial(ctx context.Context, addr string, dial DialFunc) (net.Conn, 
 }
 
 // Choose returns the one IP address to give to a program that connects by itself. If the host has several, it
-// prefers one at which the TCP port is open.
+// prefers one at which the TCP port is open. mysqld counts that check towards max_connect_errors until a login
+// succeeds, so a loop that repeats refused logins must use [Book.Dial].
 func (b *Book) Choose(ctx context.Context, host, port string) (netip.Addr, error) {
 	ips, err := b.Lookup(ctx, host)
 	if err != nil {

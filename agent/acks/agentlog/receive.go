@@ -91,12 +91,12 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stre
 	if err != nil {
 		return nil, nil, err
 	}
-	port := strconv.Itoa(to.Port)
-	ip, err := l.cfg.Names.Choose(ctx, to.Host, port)
-	if err != nil {
-		return nil, nil, err
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return l.cfg.Names.Dial(ctx, addr, func(_ context.Context, addr string) (net.Conn, error) {
+			return binlog.Dial(queryTimeout)(ctx, network, addr) // the connection ends with this context
+		})
 	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(ip.String(), port), to.User, to.Password, "", binlog.Dial(queryTimeout),
+	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", dial,
 		func(c *client.Conn) error {
 			if tls != nil {
 				c.SetTLSConfig(tls)
