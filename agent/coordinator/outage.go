@@ -18,9 +18,9 @@ type outageTracker struct {
 	lost       time.Time // when the primary stopped accepting writes; zero while it accepts them
 	diskFailed time.Time // when the primary's disk developed a problem that causes a failover
 	// timed is true if this coordinator or the primary's agent has seen the primary accept writes. Otherwise lost
-	// is only when that agent returned, and heard is a better estimate: when an acker last heard from the primary.
-	timed bool
-	heard time.Time
+	// is only when that agent returned, and lastEvent is a better estimate: when an acker last heard from the primary.
+	timed     bool
+	lastEvent time.Time
 	// newest identifies the primary's newest report. After a pause or a partition, older ones may still arrive.
 	newest struct {
 		run string
@@ -69,7 +69,7 @@ func (g *outageTracker) since(began time.Time) []raftfsm.Step {
 func (g *outageTracker) setPrimary(primary raftfsm.NodeID, now time.Time) {
 	if g.primary != primary {
 		g.primary, g.known, g.alive, g.lost, g.diskFailed = primary, now, time.Time{}, time.Time{}, time.Time{}
-		g.timed, g.heard = false, time.Time{}
+		g.timed, g.lastEvent = false, time.Time{}
 	}
 }
 
@@ -98,8 +98,8 @@ func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.T
 		if c := r.Replica; c != nil && !r.GrantOnly && r.Mysqld == raftfsm.MysqldRunning && c.SourceUUID == s.PrimaryUUID && c.Silence < maxSilence {
 			at := now.Add(-c.Silence)
 			g.markAlive(at)
-			if s.IsAcker(r.Node) && at.After(g.heard) {
-				g.heard = at
+			if s.IsAcker(r.Node) && at.After(g.lastEvent) {
+				g.lastEvent = at
 			}
 		}
 		return
@@ -144,8 +144,8 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 		usual = s.Policy.DeadAfter // the change was requested, not caused by silence
 	}
 	switch silent := now.Sub(last); {
-	case !g.timed && !g.heard.IsZero() && g.heard.Before(g.lost):
-		g.downBefore = now.Sub(g.heard)
+	case !g.timed && !g.lastEvent.IsZero() && g.lastEvent.Before(g.lost):
+		g.downBefore = now.Sub(g.lastEvent)
 	case !g.lost.IsZero():
 		g.downBefore = now.Sub(g.lost)
 	case !g.diskFailed.IsZero() && s.Request == nil:

@@ -20,10 +20,10 @@ import (
 const (
 	// minAge is the age from which the use of a name starts a lookup in the background.
 	minAge = 500 * time.Millisecond
-	// maxAge is the age from which the use of a name waits for that lookup, for at most patience. The names
+	// maxAge is the age from which the use of a name waits for that lookup, for at most maxWait. The names
 	// that [Book.Run] refreshes are that old only when the process has just started.
-	maxAge   = time.Minute
-	patience = 300 * time.Millisecond
+	maxAge  = time.Minute
+	maxWait = 300 * time.Millisecond
 	// lookupTimeout allows for a dead first name server and several search domains.
 	lookupTimeout = 30 * time.Second
 )
@@ -110,7 +110,7 @@ func (b *Book) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 		case <-ctx.Done():
 			return nil, &net.DNSError{Err: "DNS does not answer", Name: host, IsTimeout: true, UnwrapErr: ctx.Err()}
 		case <-lookup:
-		case <-time.After(patience / 3):
+		case <-time.After(maxWait / 3):
 		}
 		b.mu.Lock()
 		ready = e.lookup != lookup || e.ready()
@@ -186,7 +186,7 @@ func resolve(ctx context.Context, r Resolver, name string) (addrs []netip.Addr, 
 
 // unanswered reports whether DNS fails or is slow for this name.
 func (e *entry) unanswered() bool {
-	return e.err != nil || e.lookup != nil && time.Since(e.began) >= patience
+	return e.err != nil || e.lookup != nil && time.Since(e.began) >= maxWait
 }
 
 // ready reports whether there is no reason to wait for a lookup.

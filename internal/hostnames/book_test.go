@@ -65,7 +65,7 @@ func TestOutage(t *testing.T) {
 		d.set() // before the name was ever used
 		time.Sleep(2 * forgetAfter)
 		reaches(t, b, "10.0.0.1", 0)
-		reaches(t, New(d, file, quiet), "10.0.0.1", patience)
+		reaches(t, New(d, file, quiet), "10.0.0.1", maxWait)
 		if _, err := b.Lookup(ctx, "other"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("an unknown name: %v", err)
 		}
