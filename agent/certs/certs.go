@@ -357,7 +357,8 @@ func (t *Service) stopOutdated(ctx context.Context, s *raftfsm.State, p raftfsm.
 // mayInterrupt reports whether replication works, so that the coordinator would start a stopped receiver again at once.
 func (t *Service) mayInterrupt(s *raftfsm.State) bool {
 	r := t.LastReport()
-	idle := s.Phase == raftfsm.PhaseSettled && s.Request == nil && s.Intent == nil
+	coordinator, _ := t.Cluster.Leader()
+	idle := coordinator != "" && s.Phase == raftfsm.PhaseSettled && s.Request == nil && s.Intent == nil
 	return idle && !t.InMaintenance() && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning &&
 		(!r.Flavor.DropsRelayLog || r.Executed.Contains(r.Received)) // such a server applies its backlog before it reconnects
 }

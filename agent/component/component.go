@@ -60,6 +60,8 @@ type Cluster interface {
 	State() raftfsm.State
 	// Watch returns the state and a channel that is closed at its next change.
 	Watch() (raftfsm.State, <-chan struct{})
+	// Leader returns the coordinator's ID and address, or empty strings if none is known.
+	Leader() (id, addr string)
 	// Record adds an event to the cluster's history without waiting.
 	Record(event string)
 	// WriteSharedRecord updates a record that all agents share.
