@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -138,6 +139,29 @@ func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
 	first := sha1.Sum([]byte(password))
 	second := sha1.Sum(first[:])
 	return flavor.Login{User: user, Hash: "*" + strings.ToUpper(hex.EncodeToString(second[:]))}
+}
+
+// DropWithoutPassword drops the replication accounts that have the hash of the empty password, except those in keep.
+// Release 0.3.0 made one for a witness that began to keep the log. That is a logged change, and waits like any commit.
+func (s *Accounts) DropWithoutPassword(ctx context.Context, keep []string) error {
+	users, err := s.replicationAccounts(ctx, flavor.AllAccounts)
+	if err != nil {
+		return err
+	}
+	for _, user := range slices.DeleteFunc(users, func(u string) bool { return slices.Contains(keep, u) }) {
+		var plugin string
+		var hash []byte
+		if err := s.conn.readOne(ctx, []any{&plugin, &hash}, "SELECT plugin, authentication_string FROM mysql.user WHERE User = ? AND Host = '%'", user); err != nil {
+			return err
+		}
+		if empty, _ := auth.CheckHashingPassword(hash, "", plugin); !empty { // it fails for other plugins
+			continue
+		}
+		if err := s.conn.commit(ctx, "DROP USER IF EXISTS "+flavor.Quote(user)+"@'%'"); err != nil {
+			return fmt.Errorf("drop the account %s: %w", user, readOnly(err))
+		}
+	}
+	return nil
 }
 
 // RequireTLS sets whether the replication accounts require TLS. It alters only accounts that differ.

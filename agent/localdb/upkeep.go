@@ -1,5 +1,5 @@
-// This file periodically applies binary log compression and a follower's delay, and maintains ha's files in the data
-// directory.
+// This file periodically applies binary log compression and a follower's delay, maintains ha's files in the data
+// directory, and drops accounts that an earlier release left open.
 
 package localdb
 
@@ -18,6 +18,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
 )
 
 // NewUpkeep returns the component that maintains mysqld's marker files, replication delay and binary log
@@ -36,7 +37,7 @@ type upkeep struct {
 }
 
 func (svc *upkeep) Run(ctx context.Context) error {
-	component.RunBounded(ctx, svc.maintainFiles, svc.maintainDelay)
+	component.RunBounded(ctx, svc.maintainFiles, svc.maintainDelay, svc.dropOpenAccounts)
 	return nil
 }
 
@@ -91,6 +92,31 @@ func (svc *upkeep) maintainDelay(ctx context.Context) {
 			svc.Log.Debug("cannot set the replication delay", "err", err)
 		}
 		cancel()
+	}
+}
+
+// accountsInterval is the interval between attempts to drop the accounts without a password.
+const accountsInterval = time.Minute
+
+// dropOpenAccounts drops the accounts without a password that former members have left, once this node is the primary.
+// The coordinator repairs those of present members.
+func (svc *upkeep) dropOpenAccounts(ctx context.Context) {
+	for svc.admin != nil && wait.Idle(ctx, accountsInterval) == nil {
+		s := svc.Cluster.State()
+		if s.Primary != svc.ID || s.Phase != raftfsm.PhaseSettled || s.Request != nil {
+			continue
+		}
+		var keep []string
+		for _, m := range s.LogMembers() {
+			keep = append(keep, m.ReplicationUser())
+		}
+		limited, cancel := context.WithTimeout(ctx, local.AskTimeout)
+		err := svc.admin.Accounts.DropWithoutPassword(limited, keep)
+		cancel()
+		if err == nil {
+			return
+		}
+		svc.Log.Debug("cannot check the replication accounts of former members", "err", err)
 	}
 }
 
