@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"net/url"
 	"testing"
 	"time"
 
@@ -63,10 +64,14 @@ func TestBubbleTwoHostsLeft(t *testing.T) {
 			b.t.Fatal(err)
 		}
 		votesAlone(n1)
-		if _, err := n1.conn.Coordinator.Switchover(b.t.Context(), api.Ask{Node: n2.name, Timeout: time.Minute}); err != nil {
+		begun, err := n1.conn.Coordinator.Switchover(b.t.Context(), api.Ask{Node: n2.name, Timeout: time.Minute})
+		if err != nil {
 			b.t.Fatal(err)
 		}
-		votesAlone(n2)
+		b.within(time.Minute, "the switchover is done", func() (bool, string) {
+			o, err := n1.conn.Outcome(n1.conn.State(), "", url.Values{"index": {fmt.Sprint(begun.Index)}})
+			return o.OK, fmt.Sprint(o, err)
+		})
 		if gap, epoch := b.longestGap(began), n2.conn.State().Epoch; gap > time.Second || epoch != before.Epoch+1 {
 			b.t.Errorf("clients waited for %v, and epoch %d became %d", gap, before.Epoch, epoch)
 		}

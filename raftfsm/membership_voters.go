@@ -97,3 +97,9 @@ func voterOfTwo(s *State, v *View) NodeID {
 	}
 	return ""
 }
+
+// VoteIsMoving reports whether the primary of a cluster of two still depends on the other host's vote.
+func VoteIsMoving(s *State, servers []RaftServer) bool {
+	return len(s.Members) == 2 && s.At(levelOneOfTwo) && s.Phase == PhaseSettled &&
+		slices.ContainsFunc(servers, func(r RaftServer) bool { return r.Voter && r.ID != s.Primary })
+}

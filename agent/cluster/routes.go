@@ -24,7 +24,7 @@ func (cn *Conn) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathSwitchover, serveOperation(cn, api.PathSwitchover, cn.switchover))
 	mux.HandleFunc("POST "+api.PathFailover, serveOperation(cn, api.PathFailover, cn.Coordinator.Failover))
 	mux.HandleFunc("POST "+api.PathRemove, serveOperation(cn, api.PathRemove, cn.Coordinator.Remove))
-	mux.HandleFunc("GET "+api.PathRequest, serveQuery(cn, requestOf))
+	mux.HandleFunc("GET "+api.PathRequest, serveQuery(cn, cn.Outcome))
 	mux.HandleFunc("GET "+api.PathPolicy, serveQuery(cn, policyOf))
 	mux.HandleFunc("POST "+api.PathPolicy, serveOperation(cn, api.PathPolicy, cn.Coordinator.SetPolicy))
 	mux.HandleFunc("GET "+api.PathEvents, serveQuery(cn, cn.Events))
@@ -81,7 +81,9 @@ func (cn *Conn) Events(s raftfsm.State, _ string, q url.Values) (api.Events, err
 	return api.Events{Events: slices.Concat([]raftfsm.Event{}, events[len(events)-n:]), Source: cn.Config.Name}, nil
 }
 
-func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error) {
+// Outcome returns the progress of the request that the query names. A switchover is done only once the former
+// primary's host may be switched off.
+func (cn *Conn) Outcome(s raftfsm.State, doing string, q url.Values) (api.Outcome, error) {
 	index, err := strconv.ParseUint(q.Get("index"), 10, 64)
 	if err != nil {
 		return api.Outcome{}, coded.Usage("index: %q is not a number", q.Get("index"))
@@ -89,7 +91,11 @@ func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error)
 	if id := q.Get("removed"); id != "" {
 		return coordinator.Removal(&s, index, raftfsm.NodeID(id), doing), nil
 	}
-	return coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing), nil
+	o := coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing)
+	if o.OK && raftfsm.VoteIsMoving(&s, cn.RaftServers()) {
+		return api.Outcome{Doing: "moving the only vote to " + o.Primary, Events: []raftfsm.Event{}, Primary: o.Primary, Epoch: o.Epoch}, nil
+	}
+	return o, nil
 }
 
 // serveOperation serves a request that only the coordinator handles. It forwards a request at most once,

@@ -11,6 +11,7 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/agent/restart/shutdown"
 	"ha/internal/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -56,12 +57,15 @@ func (svc *Service) primaryName() string {
 	return s.Name(s.Primary)
 }
 
-// handOver waits until another node is the primary and the local server is read-only.
+// handOver waits until another node is the primary and no longer needs this host, and the local server is read-only.
 func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 	why := error(coordinator.ErrNoCoordinator)
 	for {
 		s, changed := svc.Cluster.Watch()
 		if s.Primary != svc.ID && s.Phase == raftfsm.PhaseSettled && !n.MayBeWritable() {
+			for raftfsm.VoteIsMoving(&s, svc.conn.RaftServers()) && wait.Sleep(ctx, surveyInterval) {
+				s = svc.Cluster.State()
+			}
 			return nil
 		}
 		if len(s.DataMembers()) < 2 {
