@@ -15,6 +15,7 @@ import (
 	"ha/internal/api/local"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/status"
 	"ha/internal/wait"
 )
 
@@ -151,7 +152,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 		switch {
 		case err != nil || st.Coordinator == "":
 		case r.Unproven && st.Epoch <= r.Epoch:
-			prog.update("waiting for a primary: " + st.Doing)
+			prog.update("waiting for a primary" + status.Colon(st.Doing))
 		case st.Health == api.HealthOK || st.Health == api.HealthDegraded:
 			r.Primary, r.Epoch = st.Primary, st.Epoch
 			r.Text = recoveredText(&st)
@@ -165,7 +166,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 			prog.update("asking for a failover")
 			return acceptLoss(ctx, c, prog, r)
 		default:
-			prog.update("waiting for a primary: " + st.Doing)
+			prog.update("waiting for a primary" + status.Colon(st.Doing))
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("no primary after %s; the recovery continues: %w", c.Duration("timeout"), ctx.Err()).

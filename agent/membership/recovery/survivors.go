@@ -352,21 +352,33 @@ func (r *survey) document() api.Recovery {
 		seen := r.lastSeen.UTC()
 		doc.LastMajority = &seen
 	}
-	var have gtid.Set
 	for _, u := range r.up {
 		doc.Survivors = append(doc.Survivors, u.Name)
-		if u.Report != nil {
-			have = have.Union(u.Report.Position())
-		}
 	}
 	slices.Sort(doc.Survivors)
 	for _, m := range r.lost {
-		doc.Lost = append(doc.Lost, api.LostHost{ID: m.ID, Name: m.Name, Address: m.Address, MySQL: mysqlAt(m), Missing: s.Checkpoint(m.ID).Beyond(have)})
+		doc.Lost = append(doc.Lost, api.LostHost{ID: m.ID, Name: m.Name, Address: m.Address, MySQL: mysqlAt(m), Missing: r.missing(m.ID)})
 	}
 	slices.SortFunc(doc.Lost, func(a, b api.LostHost) int { return strings.Compare(a.Name, b.Name) })
 	doc.Plan = r.plan(&doc)
 	doc.Loss = r.loss(&doc)
 	return doc
+}
+
+// missing returns the transactions that a lost host had and that the survivors are known to lack. Nothing is known
+// while a survivor's mysqld is down and has reported no position.
+func (r *survey) missing(lost raftfsm.NodeID) gtid.Set {
+	var have gtid.Set
+	for _, u := range r.up {
+		m, _ := r.state.Member(u.Node)
+		switch {
+		case u.Report != nil && (u.Report.Mysqld == raftfsm.MysqldRunning || !u.Report.Position().IsEmpty()):
+			have = have.Union(u.Report.Position())
+		case !m.Witness:
+			return gtid.Set{}
+		}
+	}
+	return r.state.Checkpoint(lost).Beyond(have)
 }
 
 // plan describes what the recovery will do.
@@ -376,6 +388,11 @@ func (r *survey) plan(doc *api.Recovery) []string {
 		forms = r.svc.Config.Name + " continues together with " + strings.Join(others, ", ")
 	}
 	plan := []string{forms, "the lost hosts (" + names(r.lost) + ") are permanently removed from the cluster"}
+	for _, u := range r.up {
+		if raftfsm.HasProblem(u.Report, coded.CodeKeptDown) {
+			plan = append(plan, u.Name+" was stopped by an operator, and can be promoted only after `ha mysqld start "+u.Name+"`")
+		}
+	}
 	switch {
 	case doc.Primary == "":
 		return plan

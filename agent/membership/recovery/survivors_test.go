@@ -6,6 +6,7 @@ import (
 
 	"ha/agent/component"
 	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/raftnode"
 	"ha/mysqlctl/gtid"
@@ -88,5 +89,17 @@ func TestSurveyWithExternalSource(t *testing.T) {
 	s.External = nil // the cutover is under way
 	if g := removableHost(&s, lost); g.ID != "" {
 		t.Errorf("%s is removed while an epoch is begun", g.ID)
+	}
+}
+
+// A survivor whose mysqld is down has not lost the whole history, and the plan says how to start it.
+func TestSurvivorWithoutPosition(t *testing.T) {
+	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}}
+	down := &raftfsm.Report{Mysqld: raftfsm.MysqldDown, Problems: []raftfsm.Problem{{Code: coded.CodeKeptDown}}}
+	r := &survey{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "n1"}}}, members: members, lost: members[1:],
+		up: []api.Survivor{{Node: "a", Name: "n1", Report: down}}, state: raftfsm.State{Members: members, Primary: "a",
+			Checkpoints: []raftfsm.Checkpoint{{Node: "b", Set: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9")}}}}
+	if doc := r.document(); !doc.Lost[0].Missing.IsEmpty() || !strings.Contains(strings.Join(doc.Plan, " "), "ha mysqld start n1") {
+		t.Errorf("%+v", doc)
 	}
 }
