@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,11 +107,18 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	}
 }
 
+// errNotAdmitted is the answer of an agent that belongs to a cluster.
+var errNotAdmitted = errors.New("not admitted yet")
+
 // logWaiting explains why this node has not joined yet. replies holds the last error from each address.
 func (svc *Service) logWaiting(known []string, replies map[string]error) {
 	var reasons []string
 	for _, addr := range slices.Sorted(maps.Keys(replies)) {
 		reasons = append(reasons, fmt.Sprintf("%s: %s", addr, replies[addr]))
+	}
+	if len(known) == 0 && errors.Is(errors.Join(slices.Collect(maps.Values(replies))...), errNotAdmitted) {
+		svc.Log.Warn("waiting to join the existing cluster: `ha status` on a member shows what it needs", "err", strings.Join(reasons, "; "))
+		return
 	}
 	if len(known) == 0 {
 		svc.Log.Warn("none of the agents named in --join belongs to a cluster yet: to create the cluster, start one agent without --join",
@@ -143,6 +151,8 @@ func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequ
 			e = e.WithHint("give this node another name")
 		}
 		return true, e
+	case !r.OK && r.Cluster != "":
+		return false, fmt.Errorf("%w: %s", errNotAdmitted, r.Err)
 	case !r.OK:
 		return false, errors.New(r.Err)
 	}
@@ -175,7 +185,8 @@ func (svc *Service) resolve(ctx context.Context, addr string) []string {
 }
 
 // handleJoin processes a join request if this agent is the coordinator, and otherwise forwards it to the coordinator.
-func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.JoinReply, error) {
+func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (r api.JoinReply, err error) {
+	defer func() { r.Cluster = cmp.Or(r.Cluster, svc.Cluster.ClusterID()) }()
 	id, addr := svc.conn.Leader()
 	switch {
 	case id == string(svc.ID):
@@ -185,7 +196,7 @@ func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.Jo
 	case id == "":
 		return api.JoinReply{Err: "no coordinator is elected"}, nil
 	}
-	r, err := rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
+	r, err = rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
 	if err != nil {
 		return api.JoinReply{Err: "cannot forward the request to the coordinator: " + err.Error()}, nil // the reply carries the error
 	}
