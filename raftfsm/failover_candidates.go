@@ -81,7 +81,11 @@ func (d failoverPlanner) promoteFirstReady() {
 			return
 		}
 	}
-	d.explain("epoch %d is closed; %s is applying its relay log: %s", d.s.Epoch, cands[0].m.Name, d.v.Node(cands[0].m.ID).BacklogText())
+	backlog := d.v.Node(cands[0].m.ID).BacklogText()
+	if backlog != "" {
+		backlog = ": " + backlog
+	}
+	d.explain("epoch %d is closed; %s is applying its relay log%s", d.s.Epoch, cands[0].m.Name, backlog)
 }
 
 // sealedSoFar returns the members that have answered this epoch's seal order.

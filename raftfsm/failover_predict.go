@@ -50,6 +50,9 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	}
 	if !d.failover.fullyClosed(f) {
 		out.Why = fmt.Sprintf("epoch %d cannot be closed without %s", s.Epoch, d.failover.neededToClose(ids(f)))
+		if d.failover.closed(f) {
+			failures = append(failures, "it may have confirmed commits that no replica received, for example while it was shut down")
+		}
 		if len(failures) > 0 {
 			out.Why += ": " + strings.Join(failures, "; ")
 		}

@@ -142,8 +142,8 @@ func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
 }
 
 // NotRebuilt returns why a replica will not be rebuilt until an operator acts, or "". It covers two cases. Either
-// commits on the primary are blocked (availability=strict with too few ackers), and commitsWait is true. Or the
-// replica's data are outdated, and something permanently prevents an automatic rebuild.
+// commits on the primary are blocked (availability=strict with too few ackers), and commitsWait is true. Or
+// something permanently prevents an automatic rebuild.
 func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)
@@ -154,9 +154,15 @@ func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(d.acknowledging()) < s.K {
 		return "commits wait for an acknowledgement", true
 	}
-	if s.Rebuilding(id) || !s.Outdated(id) || v.Node(id).Report == nil {
+	if s.Rebuilding(id) || v.Node(id).Report == nil {
 		return "", false
 	}
-	_, o := d.rebuilds.autoRebuildObstacle(m)
-	return o.permanent, false
+	if s.Outdated(id) {
+		_, o := d.rebuilds.autoRebuildObstacle(m)
+		return o.permanent, false
+	}
+	if r := d.fitness(id, UseReplace); !s.RebuildRequested(id) && r.Code == coded.CodeNeeded {
+		return r.Text, false
+	}
+	return "", false
 }

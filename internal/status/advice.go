@@ -45,6 +45,9 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	if member && next.wait && b.waitsForResume(code, m) {
 		return advice{text: "run `ha resume`: while failover is paused, the primary is neither restarted nor replaced"}
 	}
+	if member && next.wait && b.impasse != nil && b.lastsUntilFailover(code, m) {
+		return advice{text: b.impasseAdvice()}
+	}
 	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
@@ -74,7 +77,11 @@ func (b *statusBuilder) waitsForResume(code string, m raftfsm.Member) bool {
 	if !s.Policy.Paused || !b.Quorum || b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled || s.Request != nil {
 		return false
 	}
-	return code == coded.CodeLeftFirst || m.ID == s.Primary && (code == coded.CodeMysqldDown || code == coded.CodeStopped)
+	return b.lastsUntilFailover(code, m)
+}
+
+func (b *statusBuilder) lastsUntilFailover(code string, m raftfsm.Member) bool {
+	return code == coded.CodeLeftFirst || m.ID == b.State.Primary && (code == coded.CodeMysqldDown || code == coded.CodeStopped)
 }
 
 // curedByRebuild reports whether an issue is resolved by rebuilding the affected node.

@@ -64,7 +64,7 @@ func (b *statusBuilder) clusterIssues() {
 			"one node only: there is nothing to fail over to")
 	case len(data) == 2 && len(s.Members) == 2:
 		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
-			"no automatic failover with two nodes: if either fails, the other has no majority")
+			"no automatic failover with two nodes if the primary's host fails: the other has no majority")
 	case len(data) == 1:
 		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host",
 			"one data node only: there is nothing to fail over to")
@@ -98,7 +98,7 @@ func (b *statusBuilder) noQuorum() {
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
 			"%d of %d voting agents answer, but no coordinator is elected", up, len(voters))
 	default:
-		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the agent on "+either(silent, need-up),
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the agent on "+either(silent, need-up)+"; if those hosts are permanently lost: ha recover",
 			"%d of %d voting agents answer and %d are needed: the cluster cannot make changes; unreachable: %s",
 			up, len(voters), need, strings.Join(silent, " "))
 	}
