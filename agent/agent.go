@@ -108,6 +108,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	undo = append(undo, func() { _ = server.Close() })
 	a.buildEarly(vip, server)
+	if err := a.early.members.CheckNotCopy(ctx); err != nil {
+		return err
+	}
 	if err := a.conn.Open(cluster.Options{Wire: server, Identity: a.identity, Routers: a.early.routers, Fail: a.fail, Outage: a.early.monitor.Metrics.Outage, Step: a.Step}); err != nil {
 		return err
 	}

@@ -256,6 +256,10 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 	if m, _ := s.MemberByName(cfg.Name); m.Address != cfg.Listen {
 		t.Errorf("orders go to the copy at %s", m.Address)
 	}
+
+	// The copy stays out while the original does not answer.
+	agents[0].halt(t)
+	refused(t, mustStart(t, copied).ended(t), coded.ExitRefused, "HA-SAME-ID", cfg.Listen)
 }
 
 func indexOf(agents []*runningAgent, name string) int {

@@ -92,14 +92,21 @@ func (svc *Service) bootstrapRequested() bool {
 	return svc.Config.Found || restored(svc.Config.MySQL.DataDir)
 }
 
-// knownPeers returns the addresses of the cluster's agents that this host saved in earlier runs.
-func (svc *Service) knownPeers() []string {
-	var addrs []string
+// savedPeers returns the addresses of the cluster's agents that this host saved in earlier runs.
+func (svc *Service) savedPeers() (addrs []string) {
 	text, err := os.ReadFile(filepath.Join(svc.Config.DataDir, locate.PeersFile))
-	if err != nil || svc.bootstrapRequested() || json.Unmarshal(text, &addrs) != nil {
+	if err != nil || json.Unmarshal(text, &addrs) != nil {
 		return nil
 	}
-	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == svc.Config.Advertise })
+	return addrs
+}
+
+// knownPeers returns the other agents through which this host is to rejoin its cluster.
+func (svc *Service) knownPeers() []string {
+	if svc.bootstrapRequested() {
+		return nil
+	}
+	return slices.DeleteFunc(svc.savedPeers(), func(addr string) bool { return addr == svc.Config.Advertise })
 }
 
 // checkBeforeBootstrap returns an error if it is unsafe to create a cluster on this host. If a running cluster

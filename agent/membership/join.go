@@ -145,6 +145,8 @@ func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequ
 		return true, wrongSecret(seed)
 	case err != nil:
 		return false, err
+	case r.Refused && r.Code == coded.CodeSameID:
+		return true, svc.refuseAsCopy(r.Err)
 	case r.Refused:
 		e := coded.Refused(r.Code, "%s", r.Err)
 		if r.Code == coded.CodeNameTaken {

@@ -1,0 +1,59 @@
+// This file keeps an agent with a copy of another host's data_dir out of the Raft group, where it would vote a second
+// time for that host.
+
+package membership
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ha/agent/cluster/rpc"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/fsutil"
+)
+
+// copyFile, in data_dir, says why this agent was refused as a copy. Without it, a copy that is restarted would be
+// taken for a host that has moved as soon as the original does not answer.
+const copyFile = "refused-as-copy"
+
+// CheckNotCopy fails if another agent with this node's ID answers, or has answered at an earlier start. Call it
+// before Raft starts. It asks other agents only if this one's address has changed.
+func (svc *Service) CheckNotCopy(ctx context.Context) error {
+	if why, err := os.ReadFile(svc.copyPath()); err == nil {
+		return svc.copyError(strings.TrimSpace(string(why)))
+	}
+	peers := svc.savedPeers()
+	if slices.Contains(peers, svc.Config.Advertise) {
+		return nil
+	}
+	original := cmp.Or(rpc.FanOut(peers, func(addr string) string {
+		p, err := rpc.CallWithin[api.Ping](ctx, rpc.StatusTimeout, svc.HTTP, addr, api.PathPing, nil)
+		if err != nil || p.Node != svc.ID {
+			return ""
+		}
+		return addr
+	})...)
+	if original == "" {
+		return nil
+	}
+	return svc.refuseAsCopy("the agent at " + original + " has the same node id: this host has a copy of its data_dir")
+}
+
+func (svc *Service) refuseAsCopy(why string) error {
+	if err := fsutil.ReplaceDurably(svc.copyPath(), []byte(why+"\n"), 0o600); err != nil {
+		svc.Log.Error("cannot record that this host is a copy: do not start its agent again", "err", err)
+	}
+	return svc.copyError(why)
+}
+
+func (svc *Service) copyError(why string) error {
+	return coded.Refused(coded.CodeSameID, "%s", why).
+		WithHint("to add this host, give it a new data_dir and a name of its own; if it replaces the other host, switch that off for good and delete %s", svc.copyPath())
+}
+
+func (svc *Service) copyPath() string { return filepath.Join(svc.Config.DataDir, copyFile) }
