@@ -78,7 +78,7 @@ func (cn *Conn) Open(o Options) (err error) {
 	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
 	cn.routers = o.Routers
 	for _, client := range []*http.Client{cn.HTTP, cn.Streams} {
-		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, addressOf: cn.addressOf}
+		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, names: cn.Names, addressOf: cn.addressOf}
 	}
 	cn.Raft, err = raftnode.Open(raftnode.Config{Dir: cn.Config.DataDir, ID: string(cn.ID), Addr: cn.Config.Advertise, FSM: cn.FSM,
 		Listener: o.Wire.Raft(), Logger: cn.Log, Resolve: cn.addressOf, Fatal: o.Fail, Marks: cn.raftMarks(),

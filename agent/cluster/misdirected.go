@@ -4,11 +4,14 @@ package cluster
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"sync"
 
 	"ha/internal/api"
+	"ha/internal/hostnames"
 	"ha/internal/raftnode/state"
 	"ha/internal/wire"
 	"ha/raftfsm"
@@ -20,14 +23,16 @@ import (
 type memberTransport struct {
 	http.RoundTripper
 	fsm         *state.FSM
+	names       *hostnames.Book
 	addressOf   func(id string) (string, bool)
 	misdirected sync.Map // addresses whose connections must not be reused
 }
 
 func (t *memberTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	addr := req.URL.Host
+	var remote net.Addr // known only for a request that follows a misdirected one
 	if _, redial := t.misdirected.LoadAndDelete(addr); redial {
-		req = req.Clone(req.Context())
+		req = req.Clone(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { remote = c.Conn.RemoteAddr() }}))
 		req.Close = true
 	}
 	resp, err := t.RoundTripper.RoundTrip(req)
@@ -43,6 +48,9 @@ func (t *memberTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, nil
 	}
 	t.misdirected.Store(addr, true)
+	if isMember && remote != nil {
+		t.names.Reject(addr, remote)
+	}
 	if !isMember || req.URL.Path == api.PathPing || req.URL.Path == api.PathJoin { // callers expect a wiped host, and any node can serve these paths
 		return resp, nil
 	}

@@ -48,6 +48,7 @@ type entry struct {
 	answer    []netip.Addr // the last answer of DNS
 	suggested netip.Addr   // see [Book.Suggest]
 	reached   netip.Addr   // of the last connection
+	rejected  []netip.Addr // see [Book.Reject]; the latest is last
 
 	lookup       chan struct{} // closed when the running lookup ends; nil if there is none
 	began, ended time.Time     // of the last lookups that did so
@@ -135,6 +136,20 @@ func (b *Book) Suggest(name string, ip netip.Addr) {
 	b.entry(name).suggested = ip.Unmap()
 }
 
+// Reject records that a connection to addr (host:port) has led to another host at peer, as after a stale DNS record.
+// That address is tried last until DNS gives another answer. Reject reports whether an address is left that was not rejected.
+func (b *Book) Reject(addr string, peer net.Addr) bool {
+	at, err := netip.ParseAddrPort(peer.String())
+	if b == nil || err != nil || !IsName(Host(addr)) {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, ip := b.entry(Host(addr)), at.Addr().Unmap()
+	e.rejected = append(slices.DeleteFunc(e.rejected, func(a netip.Addr) bool { return a == ip }), ip)
+	return slices.ContainsFunc(e.addresses(), func(a netip.Addr) bool { return !slices.Contains(e.rejected, a) })
+}
+
 // entry returns the entry of a name, which it creates if necessary. The caller holds b.mu.
 func (b *Book) entry(name string) *entry {
 	if b.names[name] == nil {
@@ -166,8 +181,8 @@ func (b *Book) update(name string, e *entry) {
 	case err == nil && (e.err != nil || !slices.Equal(answer, e.answer)):
 		b.log.Info("a name has resolved", "name", name, "addresses", answer, "before", e.answer)
 	}
-	if err == nil {
-		e.answer = answer
+	if err == nil && !slices.Equal(answer, e.answer) {
+		e.answer, e.rejected = answer, nil
 	}
 	close(e.lookup)
 	e.lookup, e.ended, e.err = nil, time.Now(), err
@@ -202,5 +217,6 @@ func (e *entry) addresses() []netip.Addr {
 	if i := slices.Index(all, e.reached); i > 0 {
 		all[0], all[i] = all[i], all[0]
 	}
+	slices.SortStableFunc(all, func(x, y netip.Addr) int { return slices.Index(e.rejected, x) - slices.Index(e.rejected, y) })
 	return all
 }

@@ -100,3 +100,20 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Errorf("AwaitLocal = %v, %v", ip, err)
 	}
 }
+
+func TestRejectedAddressIsTriedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(new(dns).set("10.0.0.1", "10.0.0.2"), "", quiet)
+		reaches(t, b, "10.0.0.1", 0)
+		if !b.Reject("db:1", &net.TCPAddr{IP: net.ParseIP("10.0.0.1"), Port: 1}) {
+			t.Error("no other address is left")
+		}
+		time.Sleep(time.Second) // the same answer of DNS changes nothing
+		reaches(t, b, "10.0.0.1", headStart)
+		reaches(t, b, "10.0.0.2", 0)
+		if b.Reject("db:1", &net.TCPAddr{IP: net.ParseIP("10.0.0.2"), Port: 1}) {
+			t.Error("an address is left after both were rejected")
+		}
+		reaches(t, b, "10.0.0.1", 0)
+	})
+}

@@ -30,6 +30,8 @@ type backend struct {
 	socket   *socket
 	conn     *protocol.Conn
 	greeting protocol.Greeting
+	// reject reports that another server has answered, and returns true if the server has a further address to try.
+	reject func() bool
 	// term is the view's term in which the server was the primary, or 0 for a replica.
 	term atomic.Uint64
 	// lostAt is when the session first found the connection closed.
@@ -65,7 +67,8 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &backend{target: t}
+	addr, peer := t.Address, conn.RemoteAddr()
+	b := &backend{target: t, reject: func() bool { return p.config.Names.Reject(addr, peer) }}
 	if b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) }); err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func (b *backend) negotiate(login protocol.Login) (protocol.Login, error) {
 	login.Capabilities |= mysql.CLIENT_SSL
 	b.conn.WritePacket(login.SSLRequest())
 	if err := b.conn.StartTLS(tls.Client, b.TLS); err != nil {
-		if err = fmt.Errorf("TLS to %s: %w", b.Name, err); !isNetworkError(err) {
+		if err = fmt.Errorf("TLS to %s: %w", b.Name, err); !isNetworkError(err) && !b.reject() {
 			b.distrust.Store(&distrust{b.TLS, err, time.Now()})
 		}
 		return login, err
