@@ -43,7 +43,16 @@ const noDefiner = `NOT EXISTS (SELECT 1 FROM mysql.global_priv u WHERE BINARY u.
 // the local administrators that every installation has, and the agent's role.
 const writingAccounts = `SELECT IF(JSON_CONTAINS(Priv, '{"is_role": true}'), CONCAT('role ', User), CONCAT(User, '@', Host)) FROM mysql.global_priv
  WHERE CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & (1 << 33) AND NOT JSON_CONTAINS(Priv, '{"account_locked": true}')
- AND NOT (User IN ('root', 'mysql', 'debian-sys-maint', 'ha_agent') AND Host IN ` + flavor.LocalHosts + ") AND User <> '" + adminRole + "' ORDER BY User, Host"
+ AND NOT (User IN ('root', 'mysql', 'debian-sys-maint', 'ha_agent') AND Host IN ` + flavor.LocalHosts + ") AND User <> '" + adminRole + "'"
+
+// writingRoutines selects the stored routines that may write, and that give any caller their definer's READ_ONLY ADMIN.
+const writingRoutines = `SELECT CONCAT(LOWER(p.type), ' ', p.db, '.', p.name) AS routine, p.db, p.name FROM mysql.proc p
+ JOIN mysql.global_priv g ON BINARY p.definer = BINARY CONCAT(g.User, '@', g.Host)
+ WHERE CAST(JSON_VALUE(g.Priv, '$.access') AS UNSIGNED) & (1 << 33) AND p.security_type = 'DEFINER' AND p.db NOT IN ` + flavor.SystemSchemas + `
+ AND CONVERT(p.body_utf8 USING utf8mb4) RLIKE '(?i)[[:<:]](insert|update|delete|replace|truncate|call|execute|create|alter|drop|nextval)[[:>:]]'`
+
+// ignoreReadOnly selects the names of both.
+const ignoreReadOnly = writingAccounts + " UNION ALL SELECT BINARY routine FROM (" + writingRoutines + ") r ORDER BY 1"
 
 // unloggedSequences selects the tables that have NEXTVAL in a default, and that have a trigger, are the parent of a
 // foreign key, or get rows from a trigger or stored function. It misses an INSERT that such a program leaves to a procedure.
@@ -87,7 +96,7 @@ var hazards = map[flavor.Hazard]struct{ query, explanation string }{
 		"versioned by transaction IDs: MariaDB logs changes to these tables as statements, and may not log INSERT ... SELECT at all, so replicas can lack acknowledged rows"},
 	flavor.UnloggedSequences: {unloggedSequences,
 		"NEXTVAL in a default, with a foreign key, trigger or stored function: MariaDB does not log that the sequence advances, so after a failover it repeats its values"},
-	flavor.IgnoresReadOnly: {writingAccounts, "can write to a replica or a former primary, because read_only does not apply to READ_ONLY ADMIN"},
+	flavor.IgnoresReadOnly: {ignoreReadOnly, "can write to a replica or a former primary, because read_only does not apply to READ_ONLY ADMIN"},
 	flavor.BinlogInEngine: {"SELECT CONCAT('binlog_storage_engine=', VARIABLE_VALUE) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'BINLOG_STORAGE_ENGINE' AND VARIABLE_VALUE <> ''",
 		"commits cannot wait for acknowledgements, and ha cannot read this binary log"},
 }

@@ -19,7 +19,7 @@ const withAccounts = `WITH RECURSIVE holders AS (
  accounts AS (SELECT User, Host, (User, Host) IN (SELECT * FROM holders) AS writes FROM mysql.global_priv WHERE Host <> '') `
 
 func (mariaDB) HasPrivileged(ctx context.Context, q flavor.Querier) (has bool, err error) {
-	err = q.One(ctx, []any{&has}, withAccounts+"SELECT EXISTS ("+writingAccounts+
+	err = q.One(ctx, []any{&has}, withAccounts+"SELECT EXISTS ("+ignoreReadOnly+
 		") OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST p JOIN accounts a ON a.User = BINARY p.USER WHERE a.writes)")
 	return has, err
 }
@@ -27,13 +27,16 @@ func (mariaDB) HasPrivileged(ctx context.Context, q flavor.Querier) (has bool, e
 // PrivilegedWrites goes by the statistics, which include sessions that have ended. They name the client's host and not
 // the account's, so a user counts unless one of its unprivileged accounts fits that host best. They also name both
 // the socket and the loopback address localhost, which therefore counts only while the user has a TCP session from there.
+// A routine counts whoever has called it.
 func (mariaDB) PrivilegedWrites(ctx context.Context, q flavor.Querier) (map[string]int64, error) {
 	rows, err := q.Text(ctx, withAccounts+`SELECT CONCAT(s.USER, '@', s.HOST), s.changed FROM (
  SELECT USER, HOST, SUM(SUM_ROWS_AFFECTED) AS changed FROM performance_schema.events_statements_summary_by_account_by_event_name
  WHERE SUM_ROWS_AFFECTED > 0 AND EVENT_NAME <> 'statement/sql/select' GROUP BY USER, HOST) s
  WHERE (SELECT a.writes FROM accounts a WHERE a.User = s.USER
  ORDER BY IF(s.HOST LIKE a.Host, 1 + LENGTH(REPLACE(a.Host, '%', '')), 0) DESC, a.writes DESC LIMIT 1)
- AND (s.HOST <> 'localhost' OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST p WHERE BINARY p.USER = s.USER AND p.HOST LIKE 'localhost:%'))`)
+ AND (s.HOST <> 'localhost' OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST p WHERE BINARY p.USER = s.USER AND p.HOST LIKE 'localhost:%'))
+ UNION ALL SELECT BINARY CONCAT('callers of ', r.routine), s.COUNT_STAR FROM (`+writingRoutines+`) r JOIN performance_schema.events_statements_summary_by_program s
+ ON BINARY s.OBJECT_SCHEMA = BINARY r.db AND BINARY LOWER(s.OBJECT_NAME) = BINARY LOWER(r.name) WHERE s.SUM_ROWS_AFFECTED > 0`)
 	changed := make(map[string]int64)
 	for _, r := range rows {
 		changed[r[0]] = flavor.Number(r[1])
