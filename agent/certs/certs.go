@@ -37,6 +37,8 @@ type Service struct {
 	ownTrust peerCerts // own, as others verify it
 	others   map[raftfsm.NodeID]peerCerts
 	problem  []raftfsm.Problem
+	// unreachable has a problem for each possible primary to which this host cannot connect.
+	unreachable []raftfsm.Problem
 }
 
 // New returns the certificate service. admin is the local server, and may be nil.
@@ -56,11 +58,11 @@ func (t *Service) md() *mysqld.Server {
 func (t *Service) Run(ctx context.Context) error {
 	switch {
 	case t.admin != nil:
-		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers, t.stayInHostCaches)
+		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers, t.visitAckers)
 	case t.md() != nil:
 		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers)
 	case t.Config.Acknowledge:
-		t.stayInHostCaches(ctx)
+		t.visitAckers(ctx)
 	}
 	return nil
 }
@@ -375,5 +377,5 @@ func tlsReason(text string) string {
 func (t *Service) Problems() []raftfsm.Problem {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.problem
+	return slices.Concat(t.problem, t.unreachable)
 }

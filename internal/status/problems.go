@@ -35,6 +35,7 @@ var problemKinds = map[string]problemKind{
 	coded.CodeAgentRefused: {degrades: true},
 	coded.CodeTwoClusters:  {degrades: true, severity: api.Critical},
 	coded.CodeSourceClosed: {degrades: true},
+	coded.CodeUnreachable:  {degrades: true},
 	coded.CodeInitFile:     {degrades: true},
 	coded.CodeOtherFlavor:  {degrades: true},
 
