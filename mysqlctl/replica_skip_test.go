@@ -1,7 +1,9 @@
 package mysqlctl_test
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -176,5 +178,49 @@ func TestOrdinaryWorkIsNoSkip(t *testing.T) {
 		must(t, r.Start(ctx))
 		must(t, r.Replica.Follow(ctx, p.Source(), false))
 		trusted("a switchover and a crash")
+	}
+}
+
+// The error log is rotated or grows before a restarted agent reads it.
+func TestSkipIsFoundAfterRotation(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL refuses a skip counter with GTIDs")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	for i, c := range []struct {
+		script string
+		flush  bool
+	}{
+		{`seq 500000 >> "$0"`, false},
+		{`mv "$0" "$1"`, true},
+		{`mv "$0" "$1" && gzip "$1"`, true},
+		{`cp "$0" "$1" && : > "$0"`, false},
+		{`mv "$0" "$1" && : > "$0"`, false}, // mysqld goes on writing to the renamed file
+	} {
+		for j, skips := range []bool{true, false, true} {
+			r.Exec("STOP SLAVE")
+			if skips {
+				r.Exec("SET GLOBAL sql_slave_skip_counter = 1")
+			}
+			r.Exec("START SLAVE")
+			must(t, p.Insert(ctx, "first"))
+			must(t, p.Insert(ctx, "second"))
+			r.Value("SELECT MASTER_GTID_WAIT(?, 60)", p.Value("SELECT @@gtid_binlog_pos"))
+			must(t, exec.Command("sh", "-c", c.script, r.Config.LogFile, fmt.Sprintf("%s-%d%d", r.Config.LogFile, i, j)).Run())
+			if c.flush {
+				r.Exec("FLUSH LOCAL ERROR LOGS")
+			}
+			if j > 0 {
+				must(t, r.Connections.Close())
+				r = mysqltest.Wrap(t, r.Config)
+				_, err := r.Adopt(ctx)
+				must(t, err)
+			}
+			if why := takeDoubt(t, r); (why != "") != skips {
+				t.Errorf("%s, round %d: the data are marked with %q", c.script, j, why)
+			}
+		}
 	}
 }

@@ -40,6 +40,8 @@ type skipTraces struct {
 	// Logged is the last line of the error log about a skip counter that was used up, or about a receiver that started
 	// at a file position. ha starts the receiver only by GTID.
 	Logged string `json:"logged,omitempty"`
+	// Searched is where a restarted agent resumes its search of the error log. It is not updated for every line.
+	Searched process.LogCursor `json:"searched,omitzero"`
 }
 
 // since describes how the replica has skipped transactions after the earlier traces were read, or returns "".
@@ -61,9 +63,9 @@ type skipWatch struct {
 	files *Files
 
 	mu      sync.Mutex
-	setting int    // how many of ha's own statements are setting the position
-	logRead int64  // how far the error log was searched
-	logged  string // the last skipTraces.Logged that was found there
+	setting int               // how many of ha's own statements are setting the position
+	logRead process.LogCursor // how far the error log was searched
+	logged  string            // the last skipTraces.Logged that was found there
 }
 
 // check marks the data as unverified if there is a new trace. A primary's traces are only recorded, because a dump
@@ -100,7 +102,8 @@ func (w *skipWatch) resume(fl flavor.Flavor, uuid string, setsPosition bool, run
 	defer w.mu.Unlock()
 	w.setting--
 	last.ServerUUID = uuid
-	now, _ := w.read(fl, last)
+	now, _ := w.read(fl, last, !watched)
+	now.Searched = w.logRead
 	if err := w.record(now); err != nil { // a full disk must not keep a replica from replicating
 		w.files.log.Warn("cannot record that ha has set this replica's position", "err", err)
 	}
@@ -109,7 +112,10 @@ func (w *skipWatch) resume(fl flavor.Flavor, uuid string, setsPosition bool, run
 
 // compare records new traces only after it has marked the data, so that no error or crash can lose them.
 func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) error {
-	now, settled := w.read(fl, last)
+	now, settled := w.read(fl, last, primary)
+	if now != last || !primary && w.logRead.Far(last.Searched) {
+		now.Searched = w.logRead
+	}
 	if now == last || !settled {
 		return nil
 	}
@@ -126,9 +132,10 @@ func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) err
 
 // read returns the current traces, and takes those that it cannot find from last. settled is false while the table
 // may be being rebuilt, which replaces its rows just before its definition. So the order of the reads matters.
-func (w *skipWatch) read(fl flavor.Flavor, last skipTraces) (now skipTraces, settled bool) {
+// tailOnly limits the search of the error log, for a server that cannot have skipped anything since the last one.
+func (w *skipWatch) read(fl flavor.Flavor, last skipTraces, tailOnly bool) (now skipTraces, settled bool) {
 	var line string
-	line, w.logRead = process.LastSkip(w.files.cfg.LogFile, w.logRead)
+	line, w.logRead = process.LastSkip(w.files.cfg.LogFile, cmp.Or(w.logRead, last.Searched), tailOnly)
 	w.logged = cmp.Or(line, w.logged)
 	now, settled = last, true
 	now.Logged = cmp.Or(w.logged, last.Logged)

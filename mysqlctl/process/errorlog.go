@@ -210,39 +210,6 @@ func StoppedBy(logFile string) string { return stopRequester(lastRunLog(logFile)
 // StartLogged reports whether the last startup line in the error log has the given pid.
 func StartLogged(logFile string, pid int) bool { return loggedBy(pid, lastRunLog(logFile)) != nil }
 
-// skipLine matches the lines that MariaDB logs when the applier has used up a skip counter, and when the receiver
-// starts at a file position instead of a GTID. They are too long for a client to forge in a user or schema name.
-var skipLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d +\d+:\d\d:\d\d \d+ \[Note\] (?:Master '.*': )?(?:` +
-	`'SQL_SLAVE_SKIP_COUNTER=\d+' executed at relay_log_file=.*, relay_log_pos=.*, master_log_name=.*, master_log_pos=.* and new position at ` +
-	`relay_log_file=.*, relay_log_pos=.*, master_log_name=.*, master_log_pos=.*|` +
-	`Slave I/O thread: connected to master '.*', ?replication started in log '.*' at position \d+)$`)
-
-// LastSkip returns the last line about a used skip counter or a start by file position that the error log has after
-// the offset from, or "". It also returns the offset for the next call. It searches at most logTail bytes.
-func LastSkip(logFile string, from int64) (line string, next int64) {
-	st, err := os.Stat(logFile)
-	if err != nil || !st.Mode().IsRegular() || st.Size() == from {
-		return "", from
-	}
-	if st.Size() < from { // the log was rotated
-		from = 0
-	}
-	from = max(from, st.Size()-logTail)
-	f, err := os.Open(logFile)
-	if err != nil {
-		return "", from
-	}
-	defer f.Close()
-	text, _ := io.ReadAll(io.NewSectionReader(f, from, logTail))
-	text = text[:bytes.LastIndexByte(text, '\n')+1]
-	for l := range bytes.Lines(text) {
-		if (bytes.Contains(l, []byte("SKIP_COUNTER")) || bytes.Contains(l, []byte("started in log"))) && skipLine.Match(l) {
-			line = strings.ToValidUTF8(string(bytes.TrimSpace(l)), "?")
-		}
-	}
-	return line, from + int64(len(text))
-}
-
 // LastErrorsSince is like [LastErrors], but reads the file at path, starting at the offset from.
 func LastErrorsSince(path string, from int64) string {
 	f, err := os.Open(path)
