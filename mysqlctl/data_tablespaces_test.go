@@ -1,6 +1,7 @@
 package mysqlctl_test
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -42,6 +43,14 @@ func TestUnreadableTablespaces(t *testing.T) {
 
 	n.Exec("SET GLOBAL super_read_only = OFF", "DROP TABLE app.lost")
 	expect("after DROP TABLE", "")
+
+	if mysqltest.OnMariaDB(t) {
+		must(t, n.Stop(ctx))
+		kept := filepath.Join(n.Config.DataDir, "app", "kept.ibd")
+		must(t, os.WriteFile(kept, bytes.Repeat([]byte("junk"), 16<<10), 0o600))
+		must(t, n.Start(ctx))
+		expect("with an overwritten file", "app/kept")
+	}
 }
 
 // Without the validation InnoDB opens a tablespace only when it is used.

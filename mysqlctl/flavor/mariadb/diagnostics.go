@@ -3,9 +3,11 @@ package mariadb
 import (
 	"context"
 	"crypto/x509"
+	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -165,31 +167,41 @@ func (diagnostics) ExternalReaders(ctx context.Context, q flavor.Querier) ([]str
 }
 
 // UnreadableTablespaces checks for the tables' files, because InnoDB loads a tablespace only when it is used. So it
-// also lists a tablespace that was discarded, and does not notice damage or a missing key.
+// also lists a tablespace that was discarded, and does not notice damage beyond a file's header, or a missing key.
 func (diagnostics) UnreadableTablespaces(ctx context.Context, q flavor.Querier) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
-	tables, err := q.Text(ctx, "SELECT NAME, @@global.datadir FROM information_schema.INNODB_SYS_TABLES WHERE SPACE <> 0 ORDER BY NAME")
+	tables, err := q.Text(ctx, "SELECT NAME, @@global.datadir, SPACE FROM information_schema.INNODB_SYS_TABLES WHERE SPACE <> 0 ORDER BY NAME")
 	var lost []string
 	for _, t := range tables {
-		if len(lost) <= flavor.MaxNames && lacksTablespace(filepath.Join(t[1], t[0])) {
+		if len(lost) <= flavor.MaxNames && lacksTablespace(filepath.Join(t[1], t[0]), uint32(flavor.Number(t[2]))) {
 			lost = append(lost, t[0])
 		}
 	}
 	return lost, err
 }
 
-// lacksTablespace reports whether a table's file is missing or empty. table is its path in the data directory,
-// without an extension.
-func lacksTablespace(table string) bool {
+// lacksTablespace reports whether a table's file is missing or empty, or has a header with another ID than space.
+// table is its path in the data directory, without an extension.
+func lacksTablespace(table string, space uint32) bool {
+	const spaceIDAt = 38 // this field is never encrypted or compressed
 	file := table + ".ibd"
 	if link, err := os.ReadFile(table + ".isl"); err == nil { // the table has a DATA DIRECTORY
 		if _, err := os.Stat(file); err != nil {
 			file = strings.TrimSpace(string(link))
 		}
 	}
-	info, err := os.Stat(file)
-	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
+	f, err := os.Open(file)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	var field [4]byte
+	if _, err := f.ReadAt(field[:], spaceIDAt); err != nil {
+		return errors.Is(err, io.EOF)
+	}
+	id := binary.BigEndian.Uint32(field[:])
+	return id != space && id != 0 // a new file has zeros until its first page is flushed
 }
 
 // CertificateExpiry reads the certificate's file, because the server shows the date only to sessions with TLS.
