@@ -52,13 +52,7 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 		return Truncation{}, fmt.Errorf("%w: %w: %s", ErrNoTruncation, b.Refused, b.Lacking)
 	}
 	if !b.Unfinished.IsEmpty() {
-		why := "mysqld crashed just after it had logged " + b.Unfinished.String() + ", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
-		s.log.Warn("this server's data must be compared with the primary's", "why", why)
-		marked, err := s.files.markUnverified(why)
-		if marked {
-			err = fsutil.ReplaceDurably(s.files.inDir(crashedFile), nil, 0o644)
-		}
-		if err != nil {
+		if err := s.files.markCrashed(b.Unfinished); err != nil {
 			return Truncation{}, err
 		}
 	}
@@ -84,6 +78,17 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 
 // crashedFile exists next to the mark of unverified data if the reason for that mark is a crash.
 const crashedFile = "ha.crashed"
+
+// markCrashed marks the data as unverified because crash recovery may have lost the changes of some logged transactions.
+func (s *Files) markCrashed(unfinished gtid.Set) error {
+	why := "mysqld crashed just after it had logged " + unfinished.String() + ", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
+	s.log.Warn("this server's data must be compared with the primary's", "why", why)
+	marked, err := s.markUnverified(why)
+	if marked {
+		err = fsutil.ReplaceDurably(s.inDir(crashedFile), nil, 0o644)
+	}
+	return err
+}
 
 // DoubtsRecovery reports whether the data are unverified because crash recovery may have lost a logged change. Once
 // they are verified, it forgets that crash.

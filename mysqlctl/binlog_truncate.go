@@ -120,9 +120,7 @@ func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.
 	if err != nil {
 		return Truncation{}, refuseUnreadable(err)
 	}
-	inMemory := func(schema, table string) bool {
-		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
-	}
+	inMemory := oneOf(memory)
 	if fl.Has(flavor.TruncatesOwnLog) {
 		return s.planRollback(ctx, files, keep, inMemory)
 	}
@@ -286,5 +284,12 @@ func (s *Binlogs) removeOrphanSchemaDirs(ctx context.Context) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Warn("cannot remove the directory of a rolled-back CREATE DATABASE", "database", name, "err", err)
 		}
+	}
+}
+
+// oneOf returns a function that reports whether a table is in the list.
+func oneOf(memory []MemoryTable) func(schema, table string) bool {
+	return func(schema, table string) bool {
+		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
 	}
 }

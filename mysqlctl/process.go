@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/fsutil"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/process"
 )
@@ -39,27 +38,19 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		}
 		s.Files.activeSettings.Store(nil) // this mysqld may have been started without ha, with other settings
 		s.Connections.setProcess(proc)
-		if err := s.distrustUnmanaged(); err != nil {
-			s.log.Error("a failover may rely on transactions that this replica has discarded", "err", err)
+		if s.Files.replicatesByServerID() && !s.Process.StartedByAgent() {
+			if err := s.Files.distrustUnmanaged(); err != nil {
+				s.log.Error("a failover may rely on transactions that this replica has discarded", "err", err)
+			}
 		}
 	}
 	if err := s.Connections.connect(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
-	return true, s.Binlogs.saveAdoptedBase(ctx)
-}
-
-// distrustUnmanaged gives a replica a new identity for its next start, if it is identified by a server_id and now
-// runs without ha's options. Such a server starts to replicate at once, and so discards a relay log that may have held
-// acknowledged transactions. A primary keeps its identity. Neither keeps the server_id that it runs with, because
-// that comes from my.cnf, and other hosts may have it too.
-func (s *Server) distrustUnmanaged() error {
-	if _, byServerID := s.Files.identityServerID(); !byServerID || s.cfg.InspectOnly || s.Process.StartedByAgent() || !fsutil.Exists(s.Files.inDir("master.info")) {
-		return nil
+	if err := s.checkStartedReplica(ctx); err != nil {
+		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
-	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
-	_, err := s.Files.markUnverified("it replicated without ha, and may have skipped transactions")
-	return errors.Join(err, s.Files.drawIdentity())
+	return true, s.Binlogs.saveAdoptedBase(ctx)
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.

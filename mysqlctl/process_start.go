@@ -112,6 +112,9 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 		err = s.Files.prepareIdentity(fl)
 	}
 	if err == nil {
+		err = s.checkStoppedReplica(userOpts)
+	}
+	if err == nil {
 		w = s.Files.withIdentity(w)
 		err = s.Files.commitSettings(w)
 	}
@@ -148,6 +151,9 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 		return err
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
+	if err := s.checkStartedReplica(ctx); err != nil {
+		return err
+	}
 	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.
 	s.Tables.startedUntouched.Store(s.Tables.untouched(ctx))
 	info := s.Connections.lastInfo()

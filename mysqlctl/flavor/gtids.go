@@ -13,6 +13,8 @@ type GTIDs interface {
 	Executed(ctx context.Context, q Querier) (gtid.Set, error)
 	// Committing returns gtid_executed, and the part of it that the applier has logged but not yet committed.
 	Committing(ctx context.Context, q Querier) (executed, committing gtid.Set, err error)
+	// Interrupted returns the last transactions that a stopped applier has logged, if it has not recorded them as applied.
+	Interrupted(ctx context.Context, q Querier) (gtid.Set, error)
 	// LogPassed returns the statements that add to the binary log of a sealed and drained replica the GTIDs that
 	// it has executed without logging them, and would forget.
 	LogPassed(ctx context.Context, q Querier) ([]string, error)

@@ -162,6 +162,20 @@ func (gtids) Committing(ctx context.Context, q flavor.Querier) (executed, commit
 	return p.executed(), p.committing(), err
 }
 
+// Interrupted relies on gtid_slave_pos, which is committed together with InnoDB rows, but after any other change.
+func (gtids) Interrupted(ctx context.Context, q flavor.Querier) (set gtid.Set, err error) {
+	p, err := queryPosition(ctx, q)
+	if err != nil || len(p.channels) == 0 || p.appliers() > 0 {
+		return set, err
+	}
+	for _, g := range p.executed().Latest() {
+		if g.ServerID != p.serverID && !p.applied.Has(g.Parts()) {
+			set = set.Union(g.Alone())
+		}
+	}
+	return set, nil
+}
+
 // History returns no purged set, because MariaDB has no variable for it.
 func (g gtids) History(ctx context.Context, q flavor.Querier) (executed, purged gtid.Set, err error) {
 	executed, err = g.Executed(ctx, q)

@@ -68,6 +68,11 @@ func (g gtidsPart) Committing(ctx context.Context, q flavor.Querier) (executed, 
 	return executed, committing, err
 }
 
+// Interrupted finds nothing, because MySQL's applier has no position apart from gtid_executed.
+func (gtidsPart) Interrupted(context.Context, flavor.Querier) (gtid.Set, error) {
+	return gtid.Set{}, nil
+}
+
 // LogPassed returns nothing, because MySQL logs an empty transaction for each GTID that changes nothing.
 func (gtidsPart) LogPassed(context.Context, flavor.Querier) ([]string, error) { return nil, nil }
 
