@@ -92,6 +92,7 @@ type Observer struct {
 	trigger chan struct{} // send a report now
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
+	saving   atomic.Bool // receivedFile is being written
 
 	mu             sync.Mutex
 	seen           bool // a poll of this mysqld has succeeded
@@ -142,7 +143,8 @@ type Observer struct {
 // New returns an observer that has not polled yet.
 func New(cfg Config) *Observer {
 	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
-		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+		received: loadReceived(cfg.DataDir),
+		trigger:  make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
 // Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.
@@ -240,7 +242,7 @@ func (o *Observer) poll(ctx context.Context) {
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
 		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
-		o.received.add(epoch, st)
+		o.noteReceived(epoch, st)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
 			o.acked, o.ackedAt = st.Source.YesTx, now
 		}
