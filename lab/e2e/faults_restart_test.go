@@ -68,6 +68,26 @@ func TestAckersRestartWithUnappliedRows(t *testing.T) {
 	e.check()
 }
 
+// All hosts die just after a MyISAM change, so no replica is trusted until it has been compared with a primary.
+func TestAllDieAfterMyISAMChange(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.155.0")
+	e.ha("config", "set", "availability=strict") // the new primary needs an acker
+	st := e.healthy()
+	e.asRoot(st.Primary, "CREATE TABLE plain (id INT PRIMARY KEY) ENGINE=MyISAM", "INSERT INTO plain VALUES (1)")
+	e.grow(20)
+	for _, r := range replicasOf(st) {
+		e.catchUp(r)
+	}
+	e.killAll()
+	for _, node := range append(replicasOf(st), st.Primary) {
+		e.start(node)
+	}
+	e.healthy()
+	e.grow(20)
+	e.check()
+}
+
 // A report holds a lock on the only replica that can acknowledge the next primary's commits. MariaDB must stop
 // the blocked applier before it can change its source.
 func TestAckersAttachInSpiteOfLocks(t *testing.T) {
@@ -117,6 +137,14 @@ func TestAckersDiscardTheirRelayLogs(t *testing.T) {
 	e.kill(st.Primary, sandbox.KillHost)
 	for i, r := range replicasOf(st) {
 		e.discardRelayLog(r, release[i])
+	}
+	if mysqltest.OnMariaDB(t) { // the agents restart without having seen the loss
+		for _, r := range replicasOf(st) {
+			e.kill(r, sandbox.KillAgent)
+		}
+		for _, r := range replicasOf(st) {
+			e.start(r)
+		}
 	}
 	for _, resume := range thaw {
 		resume()
