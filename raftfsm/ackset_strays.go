@@ -30,6 +30,13 @@ func (s *State) Strays(primary *Report) []string {
 	})
 }
 
+// outsiderAcknowledges reports whether the primary has identified a semi-sync replica that is not a member.
+func (s *State) outsiderAcknowledges(primary *Report) bool {
+	return slices.ContainsFunc(s.Strays(primary), func(uuid string) bool {
+		return uuid != "" && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.ServerUUID == uuid })
+	})
+}
+
 // ServerText names a connected server in a message. uuid is empty if the primary could not identify the server.
 func ServerText(uuid string) string {
 	if id, ok := gtid.ServerIDOf(uuid); ok {

@@ -60,3 +60,26 @@ func TestDismissed(t *testing.T) {
 		t.Error("a state that is older than the node's last order dismisses it")
 	}
 }
+
+// The primary's host is lost while a server outside the cluster may be the only one that has its last commits.
+func TestOutsideAckerBlocksFailover(t *testing.T) {
+	for _, outsider := range []bool{false, true} {
+		p := twoAcknowledge(t)
+		s, a := &p.m.State, p.v.Node("a")
+		if a.Age, a.Report.Token.Epoch = time.Hour, s.Epoch; outsider {
+			a.Report.Attached = append(a.Report.Attached, "outsider")
+		}
+		for _, id := range []NodeID{"b", "c"} {
+			p.v.Node(id).Report.Replica.IORunning = false
+		}
+		p.settle()
+		for _, o := range Decide(*s, p.v).Do {
+			if n := p.v.Node(o.To); n != a {
+				n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: a.Report.Executed}}}
+			}
+		}
+		if p.settle(); (s.Epoch == 1) != outsider {
+			t.Errorf("outsider=%v: epoch %d: %s", outsider, s.Epoch, Decide(*s, p.v).Why)
+		}
+	}
+}

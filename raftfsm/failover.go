@@ -274,11 +274,11 @@ func (d failoverPlanner) lossAllowed() bool {
 }
 
 // committedUnacked reports whether the old primary may have confirmed commits to clients that no acker has
-// received. Either the primary has reported that, or its ackers were shut down first, in which case its own
-// shutdown may have returned OK for all waiting commits.
+// received. Either the primary has reported that or an acker outside the cluster, or its ackers were shut down first,
+// in which case its own shutdown may have returned OK for all waiting commits.
 func (d failoverPlanner) committedUnacked() bool {
 	r := d.v.Node(d.s.Primary).Report
-	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && reportsUnacked(r) {
+	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r)) {
 		return true
 	}
 	left := 0
