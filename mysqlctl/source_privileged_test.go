@@ -17,7 +17,7 @@ func TestRoutinesThatIgnoreReadOnly(t *testing.T) {
 	}
 	p, ctx := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...), mysqltest.Ctx(t, enough)
 	p.Exec("CREATE PROCEDURE app.Adds() INSERT INTO app.t (v) VALUES ('x')", "CREATE PROCEDURE app.counts() SELECT COUNT(*) AS updates FROM app.t",
-		"CREATE PROCEDURE app.plain() SQL SECURITY INVOKER DELETE FROM app.t")
+		"CREATE PROCEDURE app.plain() SQL SECURITY INVOKER DELETE FROM app.t", "GRANT EXECUTE ON app.* TO app")
 	fl, err := detect.ForVersion(p.MustStatus().Version)
 	must(t, err)
 	asRoot := func(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {

@@ -36,7 +36,7 @@ func (mariaDB) PrivilegedWrites(ctx context.Context, q flavor.Querier) (map[stri
  ORDER BY IF(s.HOST LIKE a.Host, 1 + LENGTH(REPLACE(a.Host, '%', '')), 0) DESC, a.writes DESC LIMIT 1)
  AND (s.HOST <> 'localhost' OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST p WHERE BINARY p.USER = s.USER AND p.HOST LIKE 'localhost:%'))
  UNION ALL SELECT BINARY CONCAT('callers of ', r.routine), s.COUNT_STAR FROM (`+writingRoutines+`) r JOIN performance_schema.events_statements_summary_by_program s
- ON BINARY s.OBJECT_SCHEMA = BINARY r.db AND BINARY LOWER(s.OBJECT_NAME) = BINARY LOWER(r.name) WHERE s.SUM_ROWS_AFFECTED > 0`)
+ ON BINARY s.OBJECT_SCHEMA = BINARY r.db AND BINARY LOWER(s.OBJECT_NAME) = BINARY LOWER(r.name) WHERE s.COUNT_STAR > 0`)
 	changed := make(map[string]int64)
 	for _, r := range rows {
 		changed[r[0]] = flavor.Number(r[1])
