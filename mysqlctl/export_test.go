@@ -59,3 +59,9 @@ func (s *Server) ScanRelayLog() error {
 }
 
 const HandshakeTimeout = handshakeTimeout
+
+// BeginRemoval does what RemoveNoOps does before it changes the logs. It returns them, and the statement that is next.
+func (s *Server) BeginRemoval(ctx context.Context, own gtid.Set) (files []string, restart string, err error) {
+	plan, err := s.Files.planRewrite(ctx, func(g gtid.DomainGTID) bool { return own.Has(g.Parts()) })
+	return plan.Files, s.Connections.flavor().(flavor.Privileged).RestartLog(plan.Kept), err
+}

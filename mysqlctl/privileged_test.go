@@ -1,9 +1,14 @@
 package mysqlctl_test
 
 import (
+	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +37,10 @@ func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 	}
 	step("writers are found", testPrivilegedWrites)
 	step("no-ops are removed", testRemoveNoOps)
-	step("a drain removes no-ops", testDrainRemovesNoOps)
+	step("a drain leaves no-ops", testDrainLeavesNoOps)
+	step("a busy applier passes them", testNoOpsUnderLoad)
+	step("a long statement passes them", testNoOpDuringDDL)
+	step("a removal survives a crash", testInterruptedRemoval)
 	step("a reader of the log is ended", testRemovalEndsDump)
 	step("the log stays whole", func(t *testing.T, p, r *mysqltest.Node) {
 		ctx, late := mysqltest.Ctx(t, enough), nodes[2].For(t)
@@ -74,9 +82,9 @@ func testPrivilegedWrites(t *testing.T, p, _ *mysqltest.Node) {
 // logOwn runs statements on a replica, and returns their GTIDs.
 func logOwn(t *testing.T, r *mysqltest.Node, statements ...string) gtid.Set {
 	t.Helper()
-	before := r.MustStatus().Executed
+	before := r.MustStatus()
 	r.Exec(statements...)
-	own := r.MustStatus().Executed.Minus(before)
+	own := r.MustStatus().Executed.Minus(before.Executed).Only(before.ServerUUID)
 	if own.IsEmpty() {
 		t.Fatalf("%v logged nothing", statements)
 	}
@@ -104,17 +112,124 @@ func testRemoveNoOps(t *testing.T, p, r *mysqltest.Node) {
 	}
 }
 
-func testDrainRemovesNoOps(t *testing.T, p, r *mysqltest.Node) {
+// Only the coordinator knows whether a GTID may disappear.
+func testDrainLeavesNoOps(t *testing.T, p, r *mysqltest.Node) {
 	ctx := mysqltest.Ctx(t, enough)
-	logOwn(t, r, "FLUSH PRIVILEGES")
+	own := logOwn(t, r, "FLUSH PRIVILEGES")
 	must(t, p.Insert(ctx, "only in the relay log"))
 	r.AwaitApplierError()
 	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
+	_, err = r.Replica.Drain(ctx)
+	mustBe(t, err, mysqlctl.ErrApplier)
+	must(t, r.Replica.RemoveNoOps(ctx, own))
 	executed, err := r.Replica.Drain(ctx)
 	must(t, err)
 	wantSet(t, "drained", executed, p.MustStatus().Executed)
 	must(t, r.Replica.Follow(ctx, p.Source(), true))
+}
+
+func relax(t *testing.T, r *mysqltest.Node) {
+	t.Helper()
+	polltest.Eventually(t, enough, "gtid_strict_mode is off", func() bool {
+		must(t, r.Replica.RelaxOrder(t.Context()))
+		return !r.MustStatus().EnforcesOrder
+	})
+}
+
+func testNoOpsUnderLoad(t *testing.T, p, r *mysqltest.Node) {
+	r.Exec("STOP SLAVE", "SET GLOBAL slave_parallel_threads = 8", "START SLAVE")
+	relax(t, r)
+	var writers sync.WaitGroup
+	var done atomic.Bool
+	stop := func() { done.Store(true); writers.Wait() }
+	defer stop()
+	for range 8 {
+		writers.Go(func() {
+			for ; !done.Load(); time.Sleep(20 * time.Millisecond) {
+				if err := p.Insert(t.Context(), "busy"); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for range 5 {
+		relax(t, r)
+		own := logOwn(t, r, slices.Repeat([]string{"FLUSH PRIVILEGES", "DO SLEEP(0.01)", "FLUSH STATUS", "FLUSH BINARY LOGS"}, 3)...)
+		ctx, err := mysqltest.Ctx(t, enough), mysqlctl.ErrApplierBusy
+		for errors.Is(err, mysqlctl.ErrApplierBusy) {
+			err = r.Replica.RemoveNoOps(ctx, own)
+		}
+		must(t, err)
+	}
+	stop()
+	mysqltest.CaughtUp(t, p, r)
+	wantSet(t, "executed", r.MustStatus().Executed, p.MustStatus().Executed)
+}
+
+func testNoOpDuringDDL(t *testing.T, p, r *mysqltest.Node) {
+	relax(t, r)
+	ctx, reader := mysqltest.Ctx(t, enough), r.Session("site", "x")
+	_, err := reader.ExecContext(ctx, "LOCK TABLES app.m READ")
+	must(t, err)
+	p.Exec("ALTER TABLE app.m ADD INDEX (id)")
+	awaitState(t, r, "Waiting for table metadata lock")
+	own := logOwn(t, r, "FLUSH PRIVILEGES")
+	mustBe(t, r.Replica.RemoveNoOps(ctx, own), mysqlctl.ErrApplierBusy)
+	mysqltest.DiscardSession(reader)
+	mysqltest.CaughtUp(t, p, r)
+	must(t, r.Replica.RemoveNoOps(ctx, own))
+	wantSet(t, "executed", r.MustStatus().Executed, p.MustStatus().Executed)
+	if got, want := r.Rows("SHOW CREATE TABLE app.m"), p.Rows("SHOW CREATE TABLE app.m"); got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func testInterruptedRemoval(t *testing.T, p, r *mysqltest.Node) {
+	purged := r.MustStatus().Purged
+	for _, c := range []struct {
+		name       string
+		mysqldDies bool
+		reach      func(files []string, restart string)
+	}{
+		{"before the reset", false, func([]string, string) {}},
+		{"after the reset", false, func(_ []string, restart string) { r.Exec(restart) }},
+		{"before the reset", true, func([]string, string) {}},
+		{"while logs are deleted", true, func(files []string, _ string) { r.Exec("FLUSH LOCAL ENGINE LOGS"); must(t, os.Remove(files[0])) }},
+		{"before the GTIDs are set", true, func([]string, string) { r.Exec("RESET MASTER") }},
+		{"while logs are put back", true, func(files []string, restart string) {
+			r.Exec(restart)
+			dir, name := filepath.Split(files[len(files)-1])
+			must(t, os.Link(dir+".ha_kept."+name, dir+name))
+		}},
+	} {
+		t.Logf("%s; mysqld dies: %v", c.name, c.mysqldDies)
+		relax(t, r)
+		ctx, own := mysqltest.Ctx(t, 2*enough), logOwn(t, r, "FLUSH PRIVILEGES")
+		must(t, p.Insert(ctx, "behind the statement"))
+		mysqltest.CaughtUp(t, p, r)
+		must(t, r.Replica.StopApplier(ctx))
+		must(t, p.Insert(ctx, "only in the relay log"))
+		files, restart, err := r.BeginRemoval(ctx, own)
+		must(t, err)
+		if c.reach(files, restart); c.mysqldDies {
+			must(t, r.Kill(ctx))
+			err = r.Start(ctx)
+		} else {
+			_, err = r.Adopt(ctx)
+		}
+		must(t, err)
+		if left, _ := filepath.Glob(filepath.Dir(files[0]) + "/.ha_kept.*"); len(left) > 0 {
+			t.Errorf("left behind: %v", left)
+		}
+		must(t, r.Replica.RemoveNoOps(ctx, own))
+		executed, err := r.Replica.Drain(ctx)
+		must(t, err)
+		wantSet(t, "executed", executed, p.MustStatus().Executed)
+		wantSet(t, "purged", r.MustStatus().Purged, purged)
+		must(t, r.Replica.Follow(ctx, p.Source(), true))
+	}
 }
 
 // The archive waits at the start of such a statement. It must not get the rest when the GTID names another transaction.
@@ -155,6 +270,10 @@ func testOvertaken(t *testing.T, p, r *mysqltest.Node, change, state string) {
 	t.Log(r.AwaitApplierError())
 	_, err = r.Replica.Drain(ctx) // starts the applier again
 	mustBe(t, err, mysqlctl.ErrApplier)
+	must(t, r.Replica.RelaxOrder(ctx))
+	if !r.MustStatus().EnforcesOrder {
+		t.Error("the applier may repeat the change")
+	}
 	mustBe(t, r.Replica.RemoveNoOps(ctx, own), binlog.ErrNotRemovable)
 }
 

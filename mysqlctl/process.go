@@ -47,6 +47,9 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	if err := s.Connections.connect(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}
+	if err := s.Replica.resumeRewrite(ctx); err != nil {
+		s.log.Warn("cannot complete an interrupted removal of statements from the binary log", "err", err)
+	}
 	if err := s.checkStartedReplica(ctx); err != nil {
 		return true, fmt.Errorf("adopt mysqld %d: %w", pid, err)
 	}

@@ -30,7 +30,7 @@ var overrideReasons = map[string]string{
 	"relay_log_info_repository":      "a replica's position must survive a crash",
 	"transaction_read_only":          "turning this variable on would stop replication, because a replica could not record its position",
 	"tx_read_only":                   "turning this variable on would stop replication, because a replica could not record its position",
-	"gtid_strict_mode":               "a replica must stop when its history differs from the primary's",
+	"gtid_strict_mode":               "a server must not log a GTID twice or out of order",
 	"gtid_ignore_duplicates":         "a replica must stop when its history differs from the primary's",
 	"init_rpl_role":                  "the agent decides whether crash recovery rolls back transactions that were not acknowledged",
 	"master_retry_count":             "a replica must keep trying to reach its source",

@@ -29,6 +29,7 @@ func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 	mayEdit, persists := !s.cfg.InspectOnly, fl.Has(flavor.Persist)
 	return []repair{
 		{true, s.Process.removeStaleLock},
+		{mayEdit, s.Files.repairRewrite},
 		{mayEdit, s.Files.restoreCarriedPersisted}, // must run before the next two steps, which also edit mysqld-auto.cnf
 		{mayEdit && persists, s.Files.resetGuardedPersisted},
 		{mayEdit && persists, func() { s.Files.persistReadOnly(s.cfg.DataDir) }},

@@ -11,16 +11,22 @@ import (
 	"time"
 
 	"ha/internal/fsutil"
+	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-// A statement such as FLUSH PRIVILEGES takes the sequence number of the primary's next transaction, and strict mode
-// then stops the applier. The primary cannot adopt that GTID as it does on MySQL. But the statement then ends the
-// replica's log, so the log can be cut there. If it does not end the log, it has split a group commit of the parallel
-// applier: one transaction has failed and later ones are committed, so the replica lacks rows and must stay errant.
+// A statement such as FLUSH PRIVILEGES takes the sequence number of one of the primary's next transactions, so the
+// primary cannot adopt its GTID as it does on MySQL. The applier passes it (see replica_order.go) or stops there. In
+// both cases, the log is replaced by a copy without that statement.
+
+// ErrApplierBusy means that RemoveNoOps must be repeated when the applier has finished a long transaction.
+var ErrApplierBusy = errors.New("the applier is in the middle of a long transaction")
+
+// busyAfter is how long RemoveNoOps waits for the end of the applier's transaction.
+const busyAfter = 2 * time.Second
 
 // removeTimeout limits the steps of RemoveNoOps that are completed even if its context ends.
 const removeTimeout = 15 * time.Second
@@ -32,72 +38,84 @@ const removeTimeout = 15 * time.Second
 func (s *Replica) RemoveNoOps(ctx context.Context, errant gtid.Set) error {
 	own := errant.Only(s.conn.lastInfo().UUID)
 	last := own.State()
-	_, err := s.removeNoOps(ctx, func(g gtid.DomainGTID) bool {
+	return s.removeNoOps(ctx, func(g gtid.DomainGTID) bool {
 		return slices.ContainsFunc(last, func(l gtid.DomainGTID) bool {
 			return l.Domain == g.Domain && l.ServerID == g.ServerID && (g.Number > l.Number || own.Has(g.Parts()))
 		})
 	})
-	return err
 }
 
-// removeObstacle reports whether it has removed no-ops that this server had logged after the last applied transaction.
-func (s *Replica) removeObstacle(ctx context.Context) bool {
+func (s *Replica) removeNoOps(ctx context.Context, errant func(gtid.DomainGTID) bool) error {
 	fl, ok := s.conn.flavor().(flavor.Privileged)
 	if !ok {
-		return false
+		return fmt.Errorf("%w: removing a transaction from the binary log", ErrUnsupported)
 	}
-	_, applied, err := fl.LogState(ctx, s.conn.read)
+	if err := s.resumeRewrite(ctx); err != nil {
+		return err
+	}
+	logged, applied, err := fl.LogState(ctx, s.conn.read)
+	if err != nil || !slices.ContainsFunc(logged.Union(applied).State(), errant) {
+		return err
+	}
+	if !slices.ContainsFunc(logged.State(), errant) {
+		return fmt.Errorf("a transaction that only the applier's position names %w", binlog.ErrNotRemovable)
+	}
+	if _, _, err := s.monitor.files.noOpTail(ctx, errant); err != nil {
+		return err
+	}
+	release, err := s.monitor.files.lockRewrite()
 	if err != nil {
-		return false
+		return err
 	}
-	self, _ := gtid.ServerIDOf(s.conn.lastInfo().UUID)
-	latest := applied.Latest()
-	removed, err := s.removeNoOps(ctx, func(g gtid.DomainGTID) bool {
-		return g.ServerID == self && slices.ContainsFunc(latest, func(l gtid.DomainGTID) bool { return l.Domain == g.Domain && g.Number > l.Number })
-	})
-	if err != nil {
-		s.log.Warn("this replica's own transactions keep it from applying its relay log", "err", err)
-	}
-	return removed
-}
-
-func (s *Replica) removeNoOps(ctx context.Context, errant func(gtid.DomainGTID) bool) (removed bool, err error) {
-	fl, ok := s.conn.flavor().(flavor.Privileged)
-	if !ok {
-		return false, fmt.Errorf("%w: removing a transaction from the binary log", ErrUnsupported)
-	}
-	logged, _, err := fl.LogState(ctx, s.conn.read)
-	if err != nil || !slices.ContainsFunc(logged.State(), errant) {
-		return false, err
-	}
-	if _, err := s.monitor.files.noOpTail(ctx, errant); err != nil {
-		return false, err
-	}
+	defer release()
 	st, err := s.quiesce(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
 	unlock, err := s.conn.lockWrites(ctx)
 	if err != nil {
-		return false, err
+		return err
+	}
+	plan, err := s.monitor.files.planRewrite(ctx, errant)
+	if err != nil {
+		unlock()
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 	ctx, end := s.monitor.files.beginRewrite(ctx)
 	defer end()
-	kept, err := s.cutLog(ctx, fl, errant)
+	err = s.replaceLogs(ctx, fl, plan.Kept)
 	unlock()
 	if err != nil {
-		return false, fmt.Errorf("remove statements from the binary log: %w", err)
+		return fmt.Errorf("remove statements from the binary log: %w", err)
 	}
-	s.log.Info("removed this replica's own statements from its binary log, because they change no rows", "gtid", logged.Beyond(kept))
-	if err := s.rewindApplier(ctx, fl, errant, kept); err != nil || st.Replica == nil {
-		return true, err
+	s.log.Info("removed this replica's own statements from its binary log, because they change no rows", "gtid", logged.Beyond(plan.Kept))
+	if err := s.rewindApplier(ctx, fl, errant, plan.Kept); err != nil || st.Replica == nil {
+		return err
 	}
-	return true, s.startApplier(ctx)
+	return s.startApplier(ctx)
 }
 
-// quiesce checks that the binary log may be cut, and stops the applier.
+// awaitProgress waits until the applier is idle or has committed something beyond executed. Stopping it would take as
+// long as its transaction, which may be an ALTER TABLE of hours.
+func (s *Replica) awaitProgress(ctx context.Context, executed gtid.Set) error {
+	for end := time.Now().Add(busyAfter); time.Now().Before(end); {
+		a, err := s.applier(ctx)
+		if err != nil || a.Running == 0 || a.Drained() || !executed.Contains(a.Executed) {
+			return err
+		}
+		if busy, err := s.conn.flavor().Applying(ctx, s.conn.read); err != nil || !busy {
+			return err
+		}
+		if err := wait.For(ctx, drainSlice); err != nil {
+			return err
+		}
+	}
+	return ErrApplierBusy
+}
+
+// quiesce checks that the binary log may be replaced, and stops the applier.
 func (s *Replica) quiesce(ctx context.Context) (Status, error) {
 	st, err := s.monitor.Status(ctx)
 	switch {
@@ -113,21 +131,24 @@ func (s *Replica) quiesce(ctx context.Context) (Status, error) {
 	if err := s.disableSemiSyncSource(ctx); err != nil {
 		return st, err
 	}
+	if err := s.awaitProgress(ctx, st.Executed); err != nil {
+		return st, err
+	}
 	if err := s.StopApplier(ctx); err != nil {
 		return st, err
 	}
-	return st, s.checkRepeatable(ctx)
+	return st, s.checkRepeatable(ctx, st.EnforcesOrder)
 }
 
-// checkRepeatable refuses a replica whose applier was overtaken in the middle of a change that it cannot roll back,
+// checkRepeatable refuses a replica whose strict applier was overtaken in the middle of a change that it cannot roll back,
 // such as ALTER TABLE. That change has no GTID here, and would be applied twice. Another start of the applier
 // replaces the error that shows this, so the data are marked as unverified.
-func (s *Replica) checkRepeatable(ctx context.Context) error {
+func (s *Replica) checkRepeatable(ctx context.Context, strict bool) error {
 	if fsutil.Exists(s.monitor.files.inDir(datadir.UnverifiedFile)) {
 		return fmt.Errorf("a statement on unverified data %w", binlog.ErrNotRemovable)
 	}
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
-	if fl, ok := s.conn.flavor().(flavor.Privileged); err != nil || a.Error.Number == 0 || ok && fl.RefusedAtStart(a.Error) {
+	if fl, ok := s.conn.flavor().(flavor.Privileged); err != nil || !strict || a.Error.Number == 0 || ok && fl.RefusedAtStart(a.Error) {
 		return err
 	}
 	relay, err := s.relay.readRelay(a.Executed)
@@ -140,23 +161,16 @@ func (s *Replica) checkRepeatable(ctx context.Context) error {
 	return fmt.Errorf("a statement that has interrupted a nontransactional change %w: %s", binlog.ErrNotRemovable, a.Error.Text)
 }
 
-// cutLog removes the errant transactions while writes are locked, and returns the GTIDs that remain.
-func (s *Replica) cutLog(ctx context.Context, fl flavor.Privileged, errant func(gtid.DomainGTID) bool) (gtid.Set, error) {
-	files := s.monitor.files
-	tail, err := files.noOpTail(ctx, errant) // it may have grown
+// replaceLogs carries out the stored plan while writes are locked.
+func (s *Replica) replaceLogs(ctx context.Context, fl flavor.Privileged, kept gtid.Set) error {
+	err := s.source.endAll(ctx, "readers of the binary log", func() ([]uint64, error) { return fl.LogReaders(ctx, s.conn.read) })
 	if err == nil {
-		err = s.source.endAll(ctx, "readers of the binary log", func() ([]uint64, error) { return fl.LogReaders(ctx, s.conn.read) })
+		err = s.monitor.files.writeBase(kept) // first, so that the position can be read from disk after a crash
 	}
 	if err == nil {
-		err = files.keepLogs(tail, func() error { return s.conn.exec(ctx, fl.RestartLog(tail.Before)) })
+		err = s.conn.exec(ctx, fl.RestartLog(kept))
 	}
-	if err == nil {
-		err = s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS") // opens the index again
-	}
-	if err == nil {
-		err = files.writeBase(tail.Before)
-	}
-	return tail.Before, err
+	return errors.Join(err, s.finishRewrite(ctx))
 }
 
 // rewindApplier corrects a position that was copied from the binary log while that had the errant transactions. The

@@ -54,11 +54,19 @@ func (s *Replica) startThread(ctx context.Context, thread flavor.Threads) error 
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
+	if thread == flavor.ApplierThread {
+		if err := s.recordOvertaken(ctx); err != nil {
+			return err
+		}
+	}
 	return s.policy().start(ctx, s, thread)
 }
 
 // execStart runs a statement that starts replication threads. Only a relayPolicy may call it.
 func (s *Replica) execStart(ctx context.Context, statement string) error {
+	if err := s.refuseRepeats(ctx); err != nil {
+		return err
+	}
 	defer s.relay.discarding()()
 	return s.conn.exec(ctx, statement)
 }

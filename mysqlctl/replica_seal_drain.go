@@ -100,7 +100,6 @@ func (s *Replica) Drain(ctx context.Context) (gtid.Set, error) {
 			return a.Executed, nil
 		case a.Channels == 0:
 			return a.Executed, fmt.Errorf("%w: the server has no replication channel", ErrApplier)
-		case a.Running < a.Channels && a.Error.Number != 0 && s.removeObstacle(ctx):
 		case a.Running < a.Channels && a.Error.Number != 0 && started: // an error counts only after the applier was restarted, because its cause may be gone
 			return a.Executed, fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 		case a.Running < a.Channels:

@@ -72,7 +72,7 @@ func TestChecksReportUnsafeSettings(t *testing.T) {
 	n.Exec("SET GLOBAL sync_binlog = 0", "SET GLOBAL innodb_flush_log_at_trx_commit = 2", "SET GLOBAL sync_relay_log = 10000", "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.1', SOURCE_DELAY=10, SOURCE_AUTO_POSITION=1",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.2' FOR CHANNEL 'two'",
-		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", mysqltest.ByFlavor(t, "SET GLOBAL offline_mode = ON", "SET GLOBAL gtid_strict_mode = OFF"))
+		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", mysqltest.ByFlavor(t, "SET GLOBAL offline_mode = ON", "SET GLOBAL gtid_strict_mode = OFF, GLOBAL read_only = OFF"))
 	problems, err := n.Monitor.Checks(mysqltest.Ctx(t, enough))
 	must(t, err)
 	found := fmt.Sprint(problems)

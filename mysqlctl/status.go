@@ -19,6 +19,8 @@ type Status struct {
 	SuperReadOnly bool `json:"super_read_only"`
 	// OnlyReadOnly means that the server has no super_read_only, so that SuperReadOnly repeats ReadOnly.
 	OnlyReadOnly bool `json:"-"`
+	// EnforcesOrder is MariaDB's gtid_strict_mode: see [Replica.RelaxOrder].
+	EnforcesOrder bool `json:"-"`
 
 	Executed gtid.Set       `json:"executed"` // gtid_executed, which is read after Received
 	Received gtid.Set       `json:"received"` // the complete transactions that all channels have received
@@ -79,7 +81,10 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 		Replica: raw.Replica, ReplicaAck: raw.ReplicaAck, ReplicaAckWanted: raw.ReplicaAckWanted,
 		Source: raw.Source, Waiting: raw.Waiting, WaitingFor: raw.WaitingFor, DumpThreads: raw.DumpThreads,
 		Uptime: raw.Uptime, NoClone: fl.Has(flavor.Clone) && !fl.Has(flavor.CloneLoaded),
-		OnlyReadOnly: !fl.Has(flavor.SuperReadOnly),
+		OnlyReadOnly: !fl.Has(flavor.SuperReadOnly), EnforcesOrder: flavor.IsOn(raw.Variables[strictMode]),
+	}
+	if st.ReadOnly { // the agent turns it off on a replica, so that is no problem
+		delete(raw.Variables, strictMode)
 	}
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {

@@ -17,10 +17,12 @@ type check struct {
 	why  string
 }
 
+const strictMode = "gtid_strict_mode"
+
 var checks = []check{
 	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "ha cannot compare the servers' transactions without GTIDs"},
 	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
-	{coded.CodeGTIDOff, "gtid_strict_mode", "", []string{"ON"}, "a replica with transactions of its own continues to replicate without an error. Run SET GLOBAL gtid_strict_mode=ON"},
+	{coded.CodeGTIDOff, strictMode, "", []string{"ON"}, "a session can log a GTID out of order. Run SET GLOBAL gtid_strict_mode=ON"},
 	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "this server cannot become the primary"},
 	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
 	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may end up with different rows"},

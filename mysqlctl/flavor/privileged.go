@@ -25,6 +25,10 @@ type Privileged interface {
 	LogReaders(ctx context.Context, q Querier) ([]uint64, error)
 	// RestartLog returns one statement that deletes the binary logs in the index, and begins a log that continues set.
 	RestartLog(set gtid.Set) string
+	// AwaitRestartLog waits until no session runs that statement.
+	AwaitRestartLog(ctx context.Context, q Querier) error
+	// EnforceOrder returns the statement that decides whether the applier refuses a GTID that is out of order.
+	EnforceOrder(on bool) string
 	// SetApplied returns the statement that moves the stopped applier's position to the end of set.
 	SetApplied(set gtid.Set) string
 	// RefusedAtStart reports whether the applier has stopped because a transaction's GTID was out of order, before it

@@ -57,10 +57,24 @@ func (mariaDB) LogReaders(ctx context.Context, q flavor.Querier) ([]uint64, erro
 	return q.IDs(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE "+isDump)
 }
 
+// restartLock names the lock that RestartLog holds.
+const restartLock = "'ha_restart_log'"
+
 // RestartLog is a compound statement, so that the server completes it even if the agent dies.
 func (mariaDB) RestartLog(set gtid.Set) string {
-	return "BEGIN NOT ATOMIC RESET MASTER; SET GLOBAL gtid_binlog_state = " + flavor.Quote(gtid.List(set.State())) + "; END"
+	const release = "DO RELEASE_LOCK(" + restartLock + "); "
+	return "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN " + release + "RESIGNAL; END; DO GET_LOCK(" + restartLock + ", 0); " +
+		"RESET MASTER; SET GLOBAL gtid_binlog_state = " + flavor.Quote(gtid.List(set.State())) + "; " + release + "END"
 }
+
+func (mariaDB) AwaitRestartLog(ctx context.Context, q flavor.Querier) (err error) {
+	for free := false; !free && err == nil; {
+		err = q.One(ctx, []any{&free}, "SELECT IF(IS_FREE_LOCK("+restartLock+"), 1, 0 * SLEEP(0.01))")
+	}
+	return err
+}
+
+func (mariaDB) EnforceOrder(on bool) string { return "SET GLOBAL gtid_strict_mode = " + flavor.Bit(on) }
 
 func (mariaDB) SetApplied(set gtid.Set) string {
 	return asAdmin("SET GLOBAL gtid_slave_pos = " + flavor.Quote(gtid.List(set.Latest())))
