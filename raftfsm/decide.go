@@ -47,7 +47,7 @@ func newDecider(s *State, v *View) *decider {
 	d := &decider{planner: p, rebuilds: rebuildPlanner{p}, accounts: accountPlanner{p}, membership: membershipPlanner{p}}
 	d.acks = ackPlanner{p, d.rebuilds}
 	d.replication = replicationPlanner{p, d.rebuilds}
-	d.switchover = switchoverPlanner{p, d.accounts}
+	d.switchover = switchoverPlanner{p, d.accounts, d.replication}
 	d.failover = failoverPlanner{p, d.switchover}
 	return d
 }

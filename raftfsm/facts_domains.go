@@ -84,6 +84,32 @@ func (d *facts) mayRemoveNoOps(id NodeID) bool {
 	})
 }
 
+// levelRelaxed is the first level at which every agent accepts a replica without gtid_strict_mode, and turns that on
+// again before a promotion.
+const levelRelaxed = 4
+
+// FollowsCalmly reports whether a replica's source is the primary, and no change of primary is being prepared. Its applier
+// may then pass its own statements. order is the token of the replica's last order, which s must not be older than.
+func FollowsCalmly(s *State, order Token, sourceUUID string) bool {
+	return s.At(levelRelaxed) && s.AuthIndex >= order.Index && s.External == nil && s.Request == nil && s.Phase != PhaseRevoke &&
+		s.Primary != "" && sourceUUID == s.PrimaryUUID
+}
+
+// prepareOrder returns the order that makes a sealed member apply its relay log.
+func (d *facts) prepareOrder(x sealed) Order {
+	o := Order{To: x.m.ID, Op: OpPrepare}
+	if d.mayRemoveNoOps(x.m.ID) {
+		o.Discard, o.Keep = true, x.a.Executed
+	}
+	return o
+}
+
+// hidesErrant reports whether the promotion of a member could hide that the others lack its errant transactions. They
+// may have passed those numbers, and the member's next GTID stands for all of its earlier ones.
+func (d failoverPlanner) hidesErrant(x sealed) bool {
+	return d.isDomainReplica(x.m.ID) && !d.errantSealed(x).IsEmpty()
+}
+
 // forDisplay removes from a member's errant transactions the numbers that name no transaction.
 func (d *facts) forDisplay(errant gtid.Set, p, n *NodeView) gtid.Set {
 	if errant.State() == nil {

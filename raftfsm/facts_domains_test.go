@@ -104,3 +104,50 @@ func TestOwnTailOfACopy(t *testing.T) {
 		}
 	}
 }
+
+func TestErrantSuccessorIsUnverified(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.m.State.Request, p.v.PhaseAge = &Request{Kind: RequestFailover, AllowLoss: true}, time.Hour
+	if d := p.failOver(map[NodeID]string{"b": "0-9-100,0-2-4000,0-1-5000"}); len(d.Commit) != 1 || !d.Commit[0].Unverified {
+		t.Errorf("%+v: %s", d.Commit, d.Why)
+	}
+}
+
+func TestCandidateKeepsTheNoOpsOfItsCheckpoint(t *testing.T) {
+	for checkpoint, want := range map[string]bool{"0-1-5000": true, "0-2-5001": false} {
+		p := mariaCluster(t, "   ")
+		p.m.State.Checkpoints = []Checkpoint{{Node: "b", Set: gtid.MustParse(checkpoint)}}
+		if o := newDecider(&p.m.State, &p.v).prepareOrder(sealed{m: Member{ID: "b"}, a: &Answer{}}); o.Discard != want {
+			t.Errorf("%s: %+v", checkpoint, o)
+		}
+	}
+}
+
+func TestSwitchoverRemovesNoOpsFirst(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.m.State.Request = &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Minute}
+	r := p.v.Node("b").Report
+	r.Executed, r.Examined = r.Executed.Union(gtid.MustParse("0-2-5001")), &gtid.Set{}
+	if d := Decide(p.m.State, p.v); len(d.Do) != 1 || d.Do[0].Op != OpExamine || !d.Do[0].Discard {
+		t.Errorf("%+v", d)
+	}
+}
+
+func TestFollowsCalmly(t *testing.T) {
+	for name, change := range map[string]func(*State){
+		"":                   func(*State) {},
+		"an older agent":     func(s *State) { s.Level = levelRelaxed - 1 },
+		"a stale state":      func(s *State) { s.AuthIndex-- },
+		"a switchover":       func(s *State) { s.Request = &Request{} },
+		"a failover":         func(s *State) { s.Phase = PhaseRevoke },
+		"another source":     func(s *State) { s.PrimaryUUID = serverOf("c") },
+		"an external source": func(s *State) { s.External = &ExternalSource{} },
+	} {
+		s := mariaCluster(t, "   ").m.State
+		order := Token{Epoch: s.Epoch, Index: s.AuthIndex}
+		change(&s)
+		if got := FollowsCalmly(&s, order, serverOf("a")); got != (name == "") {
+			t.Errorf("%q: %v", name, got)
+		}
+	}
+}

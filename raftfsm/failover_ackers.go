@@ -29,7 +29,7 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 			ackers = append(ackers, a)
 		}
 	}
-	unverified := lossy && d.s.At(levelBreaks) && c.m.ID != d.s.Primary && d.reportsMissingRows(c.m.ID)
+	unverified := lossy && d.s.At(levelBreaks) && c.m.ID != d.s.Primary && (d.reportsMissingRows(c.m.ID) || d.hidesErrant(c))
 	d.commit(Command{Kind: CmdPromote, Epoch: d.s.Epoch + 1, Primary: c.m.ID, PrimaryUUID: uuid,
 		Ackers: ackers, K: k, Floor: executed, Lossy: lossy || d.recoveredWithLoss(), Unverified: unverified})
 }

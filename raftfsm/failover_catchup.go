@@ -72,7 +72,7 @@ func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.
 	if c.nothingToApply(required) {
 		return c.a.Executed, c.a.ServerUUID, prepareReady
 	}
-	o := d.send(d.withLogSource(c, Order{To: c.m.ID, Op: OpPrepare}))
+	o := d.send(d.withLogSource(c, d.prepareOrder(c)))
 	switch a := okAnswer(o); {
 	case a != nil && required.metBy(a.Executed) && a.ServerUUID == c.a.ServerUUID:
 		return a.Executed, a.ServerUUID, prepareReady
@@ -228,7 +228,7 @@ func (d failoverPlanner) withLogSource(c sealed, o Order) Order {
 		o.Source, o.Await = d.sourceFor(c.logSource.m, c.m), d.heldOfEpoch(*c.logSource)
 		// A replica can send only what is in its binary log, so it must apply its relay log first.
 		if a := c.logSource.a; !c.logSource.m.Witness && !a.Executed.Contains(a.Received) {
-			d.send(Order{To: c.logSource.m.ID, Op: OpPrepare})
+			d.send(d.prepareOrder(*c.logSource))
 		}
 	}
 	return o

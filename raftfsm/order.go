@@ -44,7 +44,7 @@ const (
 	OpReady Op = "ready"
 	// OpPrepare prepares a candidate: it starts mysqld if necessary (super_read_only, without replication),
 	// applies everything received, and returns the executed set. If Source is set, the candidate first fetches
-	// the transactions in Await from that witness or replica.
+	// the transactions in Await from that witness or replica. Discard lets it remove its own no-ops that are not in Keep.
 	OpPrepare Op = "prepare"
 	// OpPromote opens the primary for writes. It enables and verifies the semi-sync source with K
 	// acknowledgements, obtains a lease for this epoch from the coordinator (R8), turns read-only off and takes

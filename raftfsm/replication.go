@@ -182,6 +182,7 @@ func (d replicationPlanner) repointAll() {
 		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
 		case acker && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
+		case acker && d.removeNoOps(p, n):
 		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):
 		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:

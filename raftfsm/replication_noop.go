@@ -40,6 +40,11 @@ func (d replicationPlanner) examine(p, n *NodeView) bool {
 	return true
 }
 
+// removeNoOps is examine for a change of primary, which needs it only with domain GTIDs.
+func (d replicationPlanner) removeNoOps(p, n *NodeView) bool {
+	return p.Report != nil && d.running(n) && d.mayRemoveNoOps(n.ID) && d.examine(p, n)
+}
+
 // injectEmptyTransactions has the primary commit an empty transaction for each GTID that a replica has used for
 // a statement that changed no row.
 func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {

@@ -12,7 +12,8 @@ import (
 // switchoverPlanner prepares the planned replacement of a live primary.
 type switchoverPlanner struct {
 	*planner
-	accounts accountPlanner
+	accounts    accountPlanner
+	replication replicationPlanner
 }
 
 // maxSwitchoverBacklog is how many transactions the target may lack when a switchover starts.
@@ -118,6 +119,12 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 		d.explainFor(id, "is overloaded, so the switchover waits")
 		d.recheck(retryStep)
 		return true
+	}
+	for _, id := range append([]NodeID{to.ID}, r.Chain...) {
+		if d.replication.removeNoOps(p, d.v.Node(id)) {
+			d.recheck(retryStep)
+			return true
+		}
 	}
 	await := p.Report.Executed
 	if last := d.v.Node(to.ID).currentOrder(OpReady, d.s); last != nil {

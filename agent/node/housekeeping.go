@@ -39,7 +39,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 			last, _ := e.obs.LastStatus()
 			if e.tokens.Now().Role == lease.RolePrimary && e.sup.IsUp() && now-events >= eventsEvery-wait.Beat {
 				events = now
-			} else if !e.binlogIsLong() && !appliesAsSource(e.tokens.Now().Role, last) {
+			} else if !e.binlogIsLong() && !appliesAsSource(e.tokens.Now().Role, last) && !e.shouldRelax(last) {
 				continue
 			}
 		case <-ctx.Done():
@@ -117,6 +117,8 @@ func (e *executor) housekeep(ctx context.Context) error {
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		err = e.md.Binlogs.FlushBinlog(flushing)
+	case e.shouldRelax(st):
+		err = e.md.Replica.RelaxOrder(limited)
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return errSuperseded

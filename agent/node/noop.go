@@ -12,6 +12,7 @@ import (
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/internal/coded"
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -21,8 +22,9 @@ import (
 // It is short because clients are waiting, and most such transactions were examined earlier.
 const examineTimeout = 500 * time.Millisecond
 
-// removeTimeout limits how long a seal waits for the applier and for clients before it removes such transactions.
-const removeTimeout = 3 * time.Second
+// removeTimeout limits how long a seal takes to remove such transactions, which includes copying binary logs. It is
+// long, because an acker that keeps them blocks the failover.
+const removeTimeout = 20 * time.Second
 
 // examined caches what the binary log shows about this server's errant transactions.
 type examined struct {
@@ -70,7 +72,10 @@ func (e *executor) examine(ctx context.Context, o raftfsm.Order) error {
 		return nil
 	}
 	if o.Discard {
-		return e.removeNoOps(ctx, set, generation)
+		if err := e.removeNoOps(ctx, set, generation); !errors.Is(err, mysqlctl.ErrApplierBusy) {
+			return err
+		}
+		return nil // the order is repeated, and failures would end in a rebuild
 	}
 	noOps, err := e.md.Binlogs.NoOps(ctx, set)
 	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
@@ -104,7 +109,9 @@ func (e *executor) removeNoOps(ctx context.Context, set gtid.Set, generation int
 func (e *executor) answerWithoutNoOps(ctx context.Context, set gtid.Set, generation int, a *raftfsm.Answer) error {
 	limited, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	if err := e.removeNoOps(limited, set, generation); err != nil { // the failover still needs this server's position
+	if err := e.removeNoOps(limited, set, generation); errors.Is(err, mysqlctl.ErrApplierBusy) {
+		return err // the order is repeated, but an answer would be final
+	} else if err != nil { // the failover still needs this server's position
 		e.log.Warn("cannot remove errant transactions", "gtid", set, "err", err)
 	}
 	pos, err := e.md.Replica.Position(ctx)
@@ -114,6 +121,19 @@ func (e *executor) answerWithoutNoOps(ctx context.Context, set gtid.Set, generat
 	answerPosition(a, pos)
 	a.ApplierError = ""
 	return e.applierError(ctx, pos, a)
+}
+
+// drainPastNoOps applies the relay log of a candidate. If the order allows it, no-ops that the server has logged since
+// it was sealed are removed when they stop the applier.
+func (e *executor) drainPastNoOps(ctx context.Context, o raftfsm.Order) (gtid.Set, error) {
+	executed, err := e.md.Replica.Drain(ctx)
+	if !o.Discard || !errors.Is(err, mysqlctl.ErrApplier) {
+		return executed, err
+	}
+	if failed := e.md.Replica.RemoveNoOps(ctx, executed.Minus(o.Keep)); failed != nil {
+		return executed, errors.Join(err, failed)
+	}
+	return e.md.Replica.Drain(ctx)
 }
 
 // answerNoOps lists, in the answer to a seal order, this server's errant transactions that change no rows.

@@ -40,7 +40,7 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		}
 		err := e.seal(ctx, o, a)
 		if err == nil {
-			err = e.answerNoOps(ctx, o, a)
+			err = e.answerInOrder(ctx, o, a)
 		}
 		return err
 	case raftfsm.OpExamine:
@@ -53,7 +53,7 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 				return err
 			}
 		}
-		return e.prepare(ctx, a)
+		return e.prepare(ctx, o, a)
 	case raftfsm.OpPromote:
 		return e.promote(ctx, o, a)
 	case raftfsm.OpBarrier:
@@ -103,12 +103,12 @@ func (e *executor) recordDisabledEvents(ctx context.Context) {
 }
 
 // prepare makes the future primary apply all transactions that it has received.
-func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
+func (e *executor) prepare(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
 	stop := e.killBlockers(ctx, blockersAfter)
-	executed, err := e.md.Replica.Drain(ctx)
+	executed, err := e.drainPastNoOps(ctx, o)
 	stop()
 	if err != nil {
 		if errors.Is(err, mysqlctl.ErrApplier) {
@@ -367,7 +367,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password, UUID: o.Source.UUID}
 	e.sealed = false
-	if err := e.md.Replica.Follow(ctx, src, o.Ack); err != nil {
+	if err := e.followInOrder(ctx, src, o.Ack); err != nil {
 		return err
 	}
 	return e.tokens.SetRole(o.Token, lease.RoleReplica)

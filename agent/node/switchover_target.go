@@ -31,6 +31,9 @@ func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	e.reduceLag(limited)
+	if err := e.readyInOrder(ctx, o.Await); err != nil {
+		return err
+	}
 	return context.Cause(ctx)
 }
 

@@ -109,8 +109,6 @@ func (c *chaos) watchPlanned(ctx context.Context, s step) (check func() error) {
 			return fmt.Errorf("the switchover did not succeed: %w", c.switchovers[0])
 		case slices.Equal(before, after):
 			fmt.Println("    succeeded without a rebuild")
-		case strings.Contains(s.name(), flushName): // see "Statements on a MariaDB replica" in docs/guides/repair.md
-			fmt.Printf("    REBUILT after FLUSH PRIVILEGES: the server IDs were %v, and are %v\n", before, after)
 		default:
 			return fmt.Errorf("a server was rebuilt: the server IDs were %v, and are %v", before, after)
 		}

@@ -38,6 +38,14 @@ func (e *e2e) awaitSuccessor(old string) {
 	})
 }
 
+// awaitRelaxed waits until a replica has noticed that the change of primary is over.
+func (e *e2e) awaitRelaxed(replica string) {
+	e.Helper()
+	e.eventually(time.Minute, "gtid_strict_mode is off", func() (bool, string) {
+		return e.number(replica, "SELECT @@gtid_strict_mode") == 0, replica
+	})
+}
+
 func TestPrivilegedHabitsCostNoRebuild(t *testing.T) {
 	e := newMariaDB(t, "127.3.141.0")
 	primary, err := e.HealthyPrimary(e.Context())
@@ -63,15 +71,30 @@ func TestPrivilegedHabitsCostNoRebuild(t *testing.T) {
 
 	st := e.healthy()
 	for _, r := range replicasOf(st) {
-		// A statement that splits a parallel applier's group commit does cost a rebuild.
-		e.writeOnReplica(r, "STOP SLAVE", "SET GLOBAL slave_parallel_threads = 0", "START SLAVE")
-		e.asRoot(r, "FLUSH PRIVILEGES", "ANALYZE TABLE site")
+		e.awaitRelaxed(r)
+		for range 20 {
+			e.asRoot(r, "FLUSH PRIVILEGES", "ANALYZE TABLE site")
+			e.grow(3)
+		}
 	}
 	e.grow(50)
 	for _, r := range replicasOf(st) {
 		e.catchUp(r)
 	}
 	e.healthy()
+
+	t.Log("a switchover follows the statements at once")
+	for _, r := range replicasOf(st) {
+		e.asRoot(r, "FLUSH PRIVILEGES")
+	}
+	e.ha("switchover")
+	st = e.healthy()
+	if e.number(st.Primary, "SELECT @@gtid_strict_mode") != 1 {
+		t.Error("the primary is not in strict mode")
+	}
+	for _, r := range replicasOf(st) {
+		e.awaitRelaxed(r)
+	}
 
 	t.Log("the primary dies before any agent has seen the statements")
 	var thaws []func()

@@ -140,6 +140,8 @@ type Replica interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	LogPassed(ctx context.Context) error
 	Position(ctx context.Context) (mysqlctl.Position, error)
+	EnforceOrder(ctx context.Context) error
+	RelaxOrder(ctx context.Context) error
 	RemoveNoOps(ctx context.Context, errant gtid.Set) error
 	ResetReplica(ctx context.Context) error // removes the replication channel of a new primary
 	SealReplica(ctx context.Context) (mysqlctl.Position, error)

@@ -29,6 +29,12 @@ func (*Server) WasStopped() string { return "" }
 // FenceAll is Fence, because no account ignores read_only.
 func (s *Server) FenceAll(ctx context.Context) error { return s.Fence(ctx) }
 
+// EnforceOrder does nothing, as on MySQL.
+func (*Server) EnforceOrder(context.Context) error { return nil }
+
+// RelaxOrder does nothing, as on MySQL.
+func (*Server) RelaxOrder(context.Context) error { return nil }
+
 // RemoveNoOps is not supported, as on MySQL.
 func (*Server) RemoveNoOps(context.Context, gtid.Set) error { return mysqlctl.ErrUnsupported }
 
