@@ -143,10 +143,24 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	d.accounts.unlockOnReplicas(p) // the account of an acker that moves to the target may be locked there
 	d.explain("preparing to hand over to %s", to.Name)
 	d.recheck(50 * time.Millisecond)
-	if ready && !d.awaitsRouters(r) {
+	if ready && !d.awaitsRouters(r) && !d.catchesUpAgain(p) {
 		d.out.Do = nil
 		d.revoke(switchoverTo(to.Name))
 	}
+	return true
+}
+
+// readyValidFor is how long a target counts as caught up.
+const readyValidFor = 500 * time.Millisecond
+
+// catchesUpAgain repeats the order of a target that has been ready for a while, and reports whether it did. Routers wait
+// for long statements, and the target needs as long again for one that has ended meanwhile.
+func (d switchoverPlanner) catchesUpAgain(p *NodeView) bool {
+	last := d.v.Node(d.target()).currentOrder(OpReady, d.s)
+	if last == nil || d.v.paced(last.Age) <= readyValidFor || last.Order.Await.Contains(p.Report.Executed) {
+		return false
+	}
+	d.send(Order{To: d.target(), Op: OpReady, Await: p.Report.Executed, Within: max(d.s.Request.Timeout-d.v.RequestAge, 0) / 2})
 	return true
 }
 

@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"testing"
 	"time"
+
+	"ha/mysqlctl/gtid"
 )
 
 func TestSwitchoverDrainsRouters(t *testing.T) {
@@ -18,10 +20,14 @@ func TestSwitchoverDrainsRouters(t *testing.T) {
 		"draining":             {routers: RoutersDraining},
 		"drained":              {routers: RoutersDrained, revoke: true},
 		"the target is behind": {RoutersUnasked, func(_ *State, v *View) { v.Nodes[1].Orders = nil }, 0, false},
-		"another limit":        {RoutersUnasked, func(s *State, _ *View) { s.Policy.RouterDrain = time.Second }, time.Second, false},
-		"little time is left":  {RoutersUnasked, func(_ *State, v *View) { v.RequestAge = timeout - 3*time.Second }, time.Second, false},
-		"the time is over":     {RoutersDraining, func(_ *State, v *View) { v.RequestAge = timeout + time.Millisecond }, 0, true},
-		"the primary crashes":  {RoutersDraining, func(_ *State, v *View) { v.Nodes[0].Report.Mysqld = MysqldDown }, 0, true},
+		"it was ready long ago": {RoutersDrained, func(_ *State, v *View) {
+			v.Nodes[1].Orders[0].Age = time.Second
+			v.Nodes[0].Report.Executed = v.Nodes[0].Report.Executed.Union(gtid.MustParse(uuidA + ":99999"))
+		}, 0, false},
+		"another limit":       {RoutersUnasked, func(s *State, _ *View) { s.Policy.RouterDrain = time.Second }, time.Second, false},
+		"little time is left": {RoutersUnasked, func(_ *State, v *View) { v.RequestAge = timeout - 3*time.Second }, time.Second, false},
+		"the time is over":    {RoutersDraining, func(_ *State, v *View) { v.RequestAge = timeout + time.Millisecond }, 0, true},
+		"the primary crashes": {RoutersDraining, func(_ *State, v *View) { v.Nodes[0].Report.Mysqld = MysqldDown }, 0, true},
 	} {
 		s, v := healthyThree(t)
 		s.Request = &Request{Kind: RequestSwitchover, Target: "b", Index: s.AuthIndex, Timeout: timeout}
