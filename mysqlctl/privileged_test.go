@@ -59,6 +59,7 @@ func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 		testOvertaken(t, p, nodes[2].For(t), "ALTER TABLE app.m ADD INDEX (id)", "Waiting for table metadata lock")
 		testOvertaken(t, p, nodes[3].For(t), "INSERT INTO app.m VALUES (1)", "Waiting for table level lock")
 	})
+	step("a switchover waits for its lock", testSlowWriteLock)
 	step("a switchover stops them", testFenceAll)
 }
 
@@ -277,10 +278,25 @@ func testOvertaken(t *testing.T, p, r *mysqltest.Node, change, state string) {
 	mustBe(t, r.Replica.RemoveNoOps(ctx, own), binlog.ErrNotRemovable)
 }
 
+// Once the server is read-only, the limit for the clients that block that no longer applies.
+func testSlowWriteLock(t *testing.T, p, _ *mysqltest.Node) {
+	const within = 2 * time.Second
+	ctx, site, done := mysqltest.Ctx(t, enough), p.Session("site", "x"), make(chan error, 1)
+	must(t, p.Primary.Fence(ctx))
+	_, err := site.ExecContext(ctx, "LOCK TABLES app.t WRITE")
+	must(t, err)
+	go func() { done <- p.Primary.FenceAll(ctx, within) }()
+	awaitState(t, p, "Waiting for backup lock")
+	time.Sleep(within)
+	mysqltest.DiscardSession(site)
+	must(t, <-done)
+	must(t, p.Primary.OpenWrites(ctx))
+}
+
 func testFenceAll(t *testing.T, p, r *mysqltest.Node) {
 	ctx, site, done := mysqltest.Ctx(t, enough), p.Session("site", "x"), make(chan error, 1)
 	fenceAndWrite := func() gtid.Set {
-		must(t, p.Primary.FenceAll(ctx))
+		must(t, p.Primary.FenceAll(ctx, enough))
 		final := p.MustStatus().Executed
 		go func() {
 			_, err := site.ExecContext(ctx, "INSERT INTO app.t (v) VALUES ('late')")

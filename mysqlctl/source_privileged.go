@@ -30,25 +30,37 @@ func (l *writeLock) release() {
 
 // FenceAll is like Fence, but also stops the accounts that ignore read_only, so that the position is final. Their
 // writes wait for a lock. OpenWrites lets them continue, and Follow disconnects them.
-func (s *Primary) FenceAll(ctx context.Context) error {
-	if err := s.lockOutPrivileged(ctx); err != nil {
+//
+// Clients may keep the server from becoming read-only for the time within. The lock, for which the server closes
+// all its tables, may take until ctx ends.
+func (s *Primary) FenceAll(ctx context.Context, within time.Duration) error {
+	lock := s.needsWriteLock(ctx)
+	limited, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if !lock {
+		return s.Fence(limited)
+	}
+	err := s.conn.exec(limited, s.conn.flavor().Fence())
+	if err == nil {
+		err = s.lockOutPrivileged(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
 	return s.Fence(ctx)
 }
 
-func (s *Primary) lockOutPrivileged(ctx context.Context) error {
+// needsWriteLock avoids the lock if it can, because it makes the COMMIT of an ordinary account wait instead of fail at once.
+func (s *Primary) needsWriteLock(ctx context.Context) bool {
 	fl, ok := s.conn.flavor().(flavor.Privileged)
 	if !ok || s.writeLock.Load() != nil {
-		return nil
+		return false
 	}
-	// The lock would also make the COMMIT of an ordinary account wait, instead of fail at once.
-	if needed, err := fl.HasPrivileged(ctx, s.conn.read); err == nil && !needed {
-		return nil
-	}
-	if err := s.conn.exec(ctx, s.conn.flavor().Fence()); err != nil {
-		return err
-	}
+	needed, err := fl.HasPrivileged(ctx, s.conn.read)
+	return needed || err != nil
+}
+
+func (s *Primary) lockOutPrivileged(ctx context.Context) error {
 	unlock, err := s.conn.lockWrites(ctx)
 	if err != nil {
 		return err

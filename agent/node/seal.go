@@ -239,9 +239,9 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, d)
+	ctx, cancel := context.WithTimeout(ctx, readOnlyTimeout)
 	defer cancel()
-	return e.fence.StopAllWrites(ctx)
+	return e.fence.StopAllWrites(ctx, d)
 }
 
 // resumeWrites makes the primary writable again after an abandoned switchover, if it still holds its lease.

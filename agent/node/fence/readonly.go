@@ -46,8 +46,8 @@ type readOnlyState struct {
 func (f *Fence) SetReadOnly(ctx context.Context) error { return f.closeWith(ctx, f.md.Primary.Fence) }
 
 // StopAllWrites is SetReadOnly for a switchover. It also stops the accounts that ignore read_only.
-func (f *Fence) StopAllWrites(ctx context.Context) error {
-	return f.closeWith(ctx, f.md.Primary.FenceAll)
+func (f *Fence) StopAllWrites(ctx context.Context, within time.Duration) error {
+	return f.closeWith(ctx, func(ctx context.Context) error { return f.md.Primary.FenceAll(ctx, within) })
 }
 
 func (f *Fence) closeWith(ctx context.Context, fence func(context.Context) error) error {

@@ -100,9 +100,9 @@ type Primary interface {
 	Barrier(ctx context.Context, epoch, index uint64) error
 	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // sessions that block a switchover
 	ConfigureSource(ctx context.Context, k int) error
-	Fence(ctx context.Context) error               // sets super_read_only, and returns when no commit waits
-	FenceAll(ctx context.Context) error            // also stops the accounts that ignore read_only
-	FenceQueued(ctx context.Context) (bool, error) // whether the SET of Fence is waiting for its lock and blocks new writes
+	Fence(ctx context.Context) error                          // sets super_read_only, and returns when no commit waits
+	FenceAll(ctx context.Context, within time.Duration) error // also stops the accounts that ignore read_only
+	FenceQueued(ctx context.Context) (bool, error)            // whether the SET of Fence is waiting for its lock and blocks new writes
 	KillClients(ctx context.Context) error
 	KillDump(ctx context.Context, replicaUUID, account string) error
 	KillOwnSessions(ctx context.Context) error

@@ -27,7 +27,11 @@ func (*Server) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl.
 func (*Server) WasStopped() string { return "" }
 
 // FenceAll is Fence, because no account ignores read_only.
-func (s *Server) FenceAll(ctx context.Context) error { return s.Fence(ctx) }
+func (s *Server) FenceAll(ctx context.Context, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return s.Fence(ctx)
+}
 
 // EnforceOrder does nothing, as on MySQL.
 func (*Server) EnforceOrder(context.Context) error { return nil }
