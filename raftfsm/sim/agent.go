@@ -258,8 +258,8 @@ func (a *Agent) makeReport() *raftfsm.Report {
 		}
 		if a.watcher != nil {
 			a.watcher.fill(r)
-			a.compareWithReplicas(r.Integrity)
 		}
+		a.compareWithReplicas(r)
 		a.slowPoll(r)
 	}
 	return r

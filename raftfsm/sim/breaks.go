@@ -317,8 +317,12 @@ func (w *World) hasGap(id raftfsm.NodeID) bool {
 }
 
 // compareWithReplicas makes the primary report those of the recorded gaps that a comparison confirms.
-func (a *Agent) compareWithReplicas(i *raftfsm.Integrity) {
+func (a *Agent) compareWithReplicas(r *raftfsm.Report) {
 	if s := &a.w.machine.State; s.Primary == a.id && len(s.Gaps) > 0 {
+		if r.Integrity == nil {
+			r.Integrity = &raftfsm.Integrity{}
+		}
+		i := r.Integrity
 		i.Epoch = s.Epoch
 		i.Gaps = slices.DeleteFunc(slices.Clone(s.Gaps), func(g raftfsm.Gap) bool { return !a.w.differs(g.Node) })
 	}
