@@ -157,7 +157,7 @@ const readyValidFor = 500 * time.Millisecond
 // for long statements, and the target needs as long again for one that has ended meanwhile.
 func (d switchoverPlanner) catchesUpAgain(p *NodeView) bool {
 	last := d.v.Node(d.target()).currentOrder(OpReady, d.s)
-	if last == nil || d.v.paced(last.Age) <= readyValidFor || last.Order.Await.Contains(p.Report.Executed) {
+	if last == nil || last.Age <= readyValidFor || last.Order.Await.Contains(p.Report.Executed) {
 		return false
 	}
 	d.send(Order{To: d.target(), Op: OpReady, Await: p.Report.Executed, Within: max(d.s.Request.Timeout-d.v.RequestAge, 0) / 2})
