@@ -159,6 +159,8 @@ func testNoOpsUnderLoad(t *testing.T, p, r *mysqltest.Node) {
 		relax(t, r)
 		own := logOwn(t, r, slices.Repeat([]string{"FLUSH PRIVILEGES", "DO SLEEP(0.01)", "FLUSH STATUS", "FLUSH BINARY LOGS"}, 3)...)
 		ctx, err := mysqltest.Ctx(t, enough), mysqlctl.ErrApplierBusy
+		must(t, p.Insert(ctx, "behind the statements"))
+		mysqltest.CaughtUp(t, p, r)
 		for errors.Is(err, mysqlctl.ErrApplierBusy) {
 			err = r.Replica.RemoveNoOps(ctx, own)
 		}
