@@ -136,9 +136,9 @@ func (a *Agent) nodeConfig() node.Config {
 		CheckInstalled: a.early.installed.Check, Reader: a.early.vip.HoldForReaders,
 		MayRestart: a.early.restart.MayRestart, BeginShutdown: a.early.restart.BeginShutdown,
 		HangUp: func() { localdb.CloseConnections(env) },
-		FollowsCalmly: func(order raftfsm.Token, sourceUUID string) bool {
+		MayRelaxOrder: func(order raftfsm.Token, sourceUUID string) bool {
 			s := a.conn.State()
-			return raftfsm.FollowsCalmly(&s, order, sourceUUID)
+			return raftfsm.MayRelaxOrder(&s, order, sourceUUID)
 		},
 		Alone: func() bool {
 			s := a.conn.State()

@@ -88,9 +88,9 @@ func (d *facts) mayRemoveNoOps(id NodeID) bool {
 // again before a promotion.
 const levelRelaxed = 4
 
-// FollowsCalmly reports whether a replica's source is the primary, and no change of primary is being prepared. Its applier
+// MayRelaxOrder reports whether a replica's source is the primary, and no change of primary is being prepared. Its applier
 // may then pass its own statements. order is the token of the replica's last order, which s must not be older than.
-func FollowsCalmly(s *State, order Token, sourceUUID string) bool {
+func MayRelaxOrder(s *State, order Token, sourceUUID string) bool {
 	return s.At(levelRelaxed) && s.AuthIndex >= order.Index && s.External == nil && s.Request == nil && s.Phase != PhaseRevoke &&
 		s.Primary != "" && sourceUUID == s.PrimaryUUID
 }

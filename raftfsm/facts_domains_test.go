@@ -133,7 +133,7 @@ func TestSwitchoverRemovesNoOpsFirst(t *testing.T) {
 	}
 }
 
-func TestFollowsCalmly(t *testing.T) {
+func TestMayRelaxOrder(t *testing.T) {
 	for name, change := range map[string]func(*State){
 		"":                   func(*State) {},
 		"an older agent":     func(s *State) { s.Level = levelRelaxed - 1 },
@@ -146,7 +146,7 @@ func TestFollowsCalmly(t *testing.T) {
 		s := mariaCluster(t, "   ").m.State
 		order := Token{Epoch: s.Epoch, Index: s.AuthIndex}
 		change(&s)
-		if got := FollowsCalmly(&s, order, serverOf("a")); got != (name == "") {
+		if got := MayRelaxOrder(&s, order, serverOf("a")); got != (name == "") {
 			t.Errorf("%q: %v", name, got)
 		}
 	}

@@ -13,25 +13,25 @@ import (
 	"ha/raftfsm"
 )
 
-func (e *executor) followsCalmly(sourceUUID string) bool {
-	return e.cfg.FollowsCalmly != nil && e.cfg.FollowsCalmly(e.tokens.Now().Token, sourceUUID) && !e.inMaintenance()
+func (e *executor) mayRelaxOrder(sourceUUID string) bool {
+	return e.cfg.MayRelaxOrder != nil && e.cfg.MayRelaxOrder(e.tokens.Now().Token, sourceUUID) && !e.inMaintenance()
 }
 
 // shouldRelax reports whether a replica enforces the order of GTIDs although it need not.
 func (e *executor) shouldRelax(st mysqlctl.Status) bool {
 	r := st.Replica
 	return st.EnforcesOrder && st.ReadOnly && e.tokens.Now().Role == lease.RoleReplica &&
-		r != nil && r.IOState == "Yes" && r.SQLState == "Yes" && e.followsCalmly(r.SourceUUID)
+		r != nil && r.IOState == "Yes" && r.SQLState == "Yes" && e.mayRelaxOrder(r.SourceUUID)
 }
 
 // followInOrder replicates from src, and enforces the order of GTIDs unless that is the primary.
 func (e *executor) followInOrder(ctx context.Context, src mysqlctl.Source, ack bool) error {
-	if !e.followsCalmly(src.UUID) {
+	if !e.mayRelaxOrder(src.UUID) {
 		if err := e.md.Replica.EnforceOrder(ctx); err != nil {
 			return err
 		}
 	}
-	if err := e.md.Replica.Follow(ctx, src, ack); err != nil || !e.followsCalmly(src.UUID) {
+	if err := e.md.Replica.Follow(ctx, src, ack); err != nil || !e.mayRelaxOrder(src.UUID) {
 		return err
 	}
 	if err := e.md.Replica.RelaxOrder(ctx); err != nil { // housekeeping tries again

@@ -64,8 +64,8 @@ type Config struct {
 	InMaintenance func() bool
 	// Alone, if set, reports whether this node is the only member that has a mysqld or acknowledges commits.
 	Alone func() bool
-	// FollowsCalmly, if set, is raftfsm.FollowsCalmly for this node.
-	FollowsCalmly func(order raftfsm.Token, sourceUUID string) bool
+	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
+	MayRelaxOrder func(order raftfsm.Token, sourceUUID string) bool
 	// Record, if set, records a cluster event about this node.
 	Record func(ctx context.Context, text string) error
 	// CheckInstalled, if set, returns an error if the installed mysqld must not be started.
