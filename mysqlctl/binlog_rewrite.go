@@ -4,6 +4,7 @@
 package mysqlctl
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ const (
 	keptPrefix = ".ha_kept."
 	// rewriteFile holds a logRewrite while that is under way. It is in the data directory, so a rebuild leaves it behind.
 	rewriteFile = ".ha_log_rewrite"
+	// lastRewriteFile is the name that rewriteFile gets afterwards.
+	lastRewriteFile = rewriteFile + ".last"
 	// rewriteSpace is the free space that a rewrite needs, because mysqld stops logging if it cannot create a log.
 	rewriteSpace = 256 << 10
 )
@@ -60,6 +63,23 @@ func (s *Files) betweenRewrites(ctx context.Context, read func() error) error {
 
 // Rewrites returns a number that changes when RemoveNoOps begins and ends its change of the binary log.
 func (s *Binlogs) Rewrites() uint64 { return s.files.rewrites.Load() }
+
+// WatchRewrites returns a function that reports whether offsets that the server has given for its active log since this
+// call may have shifted. That works across processes. A rewrite closes all logs that it touches, so one that came before
+// the offset was read does not count. file is a name without a directory.
+func (s *Files) WatchRewrites() (shifted func(file string) bool) {
+	before, _ := os.ReadFile(s.inDir(lastRewriteFile))
+	return func(file string) bool {
+		running, _ := os.ReadFile(s.inDir(rewriteFile))
+		last, _ := os.ReadFile(s.inDir(lastRewriteFile))
+		return planCovers(running, file) || !bytes.Equal(last, before) && planCovers(last, file)
+	}
+}
+
+func planCovers(text []byte, file string) bool {
+	var plan logRewrite
+	return json.Unmarshal(text, &plan) == nil && slices.ContainsFunc(plan.Files, func(name string) bool { return filepath.Base(name) == file })
+}
 
 // logRewrite is the plan for replacing the binary logs. MariaDB forgets a GTID only when it deletes all logs, so their
 // replacements are prepared under other names, and are put back afterwards.
@@ -226,7 +246,10 @@ func (s *Files) dropRewrite(plan logRewrite) error {
 	if info, err := os.Stat(plan.Highest); err == nil && info.Size() == 0 {
 		_ = os.Remove(plan.Highest)
 	}
-	if err := errors.Join(os.RemoveAll(s.inDir(rewriteFile)), fsutil.SyncDir(s.cfg.DataDir)); err != nil {
+	if err := os.Rename(s.inDir(rewriteFile), s.inDir(lastRewriteFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := fsutil.SyncDir(s.cfg.DataDir); err != nil {
 		return err
 	}
 	removeKeptLinks(filepath.Dir(plan.Highest))

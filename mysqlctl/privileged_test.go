@@ -39,6 +39,7 @@ func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 	step("no-ops are removed", testRemoveNoOps)
 	step("a drain leaves no-ops", testDrainLeavesNoOps)
 	step("a busy applier passes them", testNoOpsUnderLoad)
+	step("a copy notices shifted offsets", testShiftedOffsets)
 	step("a long statement passes them", testNoOpDuringDDL)
 	step("a removal survives a crash", testInterruptedRemoval)
 	step("a reader of the log is ended", testRemovalEndsDump)
@@ -186,6 +187,22 @@ func testNoOpDuringDDL(t *testing.T, p, r *mysqltest.Node) {
 	wantSet(t, "executed", r.MustStatus().Executed, p.MustStatus().Executed)
 	if got, want := r.Rows("SHOW CREATE TABLE app.m"), p.Rows("SHOW CREATE TABLE app.m"); got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func testShiftedOffsets(t *testing.T, _, r *mysqltest.Node) {
+	active := func() string {
+		_, newest, err := r.Binlogs.BinlogSpan()
+		must(t, err)
+		return filepath.Base(newest.Path)
+	}
+	shifted, own, before := r.Files.WatchRewrites(), logOwn(t, r, "FLUSH PRIVILEGES"), active()
+	if shifted(before) {
+		t.Error("an offset has shifted without a rewrite")
+	}
+	must(t, r.Replica.RemoveNoOps(mysqltest.Ctx(t, enough), own))
+	if !shifted(before) || shifted(active()) {
+		t.Errorf("shifted: %v in the rewritten log, and %v in the new one", shifted(before), shifted(active()))
 	}
 }
 

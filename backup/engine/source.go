@@ -33,6 +33,8 @@ type reading struct {
 	cmd    *exec.Cmd
 	stderr tail
 	locks  locks
+	// shifted reports whether the offsets in a binary log have changed since the tool read its position.
+	shifted func(file string) bool
 }
 
 // read starts the tool, which keeps its temporary files in the existing directory dir. stop must cancel ctx: it is
@@ -45,7 +47,7 @@ func (s Source) read(ctx context.Context, stop context.CancelCauseFunc, e Engine
 	if err := optionFile(options, s.Server); err != nil {
 		return nil, err
 	}
-	r := &reading{Source: s, engine: e}
+	r := &reading{Source: s, engine: e, shifted: mysqlctl.New(s.Server, s.Log).Files.WatchRewrites()}
 	args = slices.Concat([]string{"--defaults-file=" + options, "--backup", "--tmpdir=" + dir}, e.options, args)
 	r.cmd = tool(ctx, io.MultiWriter(&r.stderr, &r.locks), e.path(e.backup), args...)
 	r.cmd.Stdout = stdout
@@ -93,7 +95,11 @@ func (r *reading) wait(ctx context.Context) (*gtid.Set, error) {
 		return nil, err
 	}
 	server := mysqlctl.New(r.Server, r.Log)
-	set, err := server.ExecutedAt(ctx, filepath.Base(string(m[1])), offset)
+	file := filepath.Base(string(m[1]))
+	set, err := server.ExecutedAt(ctx, file, offset)
+	if r.shifted(file) {
+		err = errors.New("a statement of the donor's own was removed from that log just as the copy ended, so the copy must be repeated")
+	}
 	if err = errors.Join(err, server.Connections.Close()); err != nil {
 		return nil, fmt.Errorf("find the GTIDs of the copy in the donor's binary log: %w", err)
 	}
