@@ -400,10 +400,6 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	if err := d.open(ctx, server, m); err != nil {
 		return err
 	}
-	if d.Errant != nil && !d.Errant(m.Executed).IsEmpty() {
-		return coded.Busy("%s logged a statement of its own during the backup, so no binary log could be replayed on that backup", d.Node).
-			WithHint("take the backup again")
-	}
 	if err := errors.Join(strip(d.data(), server.Cloner.Inspected().Flavor, m.Executed), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress fun
 			WithHint("install the missing tool on that host, or choose another donor with --from")
 	}
 	at := mysqlctl.CloneProgress{Estimate: d.place().DataSize()}
-	return engine.Source{Server: d.Server, Role: d.Role, Log: d.Log}.Copy(ctx, e, d.data(), func(done int64, busy bool) {
+	return engine.Source{Server: d.Server, Role: d.Role, Errant: d.Errant, Log: d.Log}.Copy(ctx, e, d.data(), func(done int64, busy bool) {
 		if at.Done = done; busy {
 			at.Work++ // only a change of the value matters
 		}

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -23,7 +24,9 @@ type Source struct {
 	Server mysqlctl.Config
 	// Role, if set, returns the server's current role, which decides how long a copy may block it.
 	Role func() Role
-	Log  *slog.Logger
+	// Errant, if set, returns those of a copy's transactions after which the cluster's binary logs cannot be replayed.
+	Errant func(executed gtid.Set) gtid.Set
+	Log    *slog.Logger
 }
 
 // reading is a tool that copies a server.
@@ -97,10 +100,12 @@ func (r *reading) wait(ctx context.Context) (*gtid.Set, error) {
 	server := mysqlctl.New(r.Server, r.Log)
 	file := filepath.Base(string(m[1]))
 	set, err := server.ExecutedAt(ctx, file, offset)
-	if r.shifted(file) {
-		err = errors.New("a statement of the donor's own was removed from that log just as the copy ended, so the copy must be repeated")
+	err = errors.Join(err, server.Connections.Close())
+	if r.shifted(file) || r.Errant != nil && !r.Errant(set).IsEmpty() {
+		return nil, coded.Busy("the donor logged a statement of its own as the copy ended, so no binary log could be replayed on that copy").
+			WithHint("try again")
 	}
-	if err = errors.Join(err, server.Connections.Close()); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("find the GTIDs of the copy in the donor's binary log: %w", err)
 	}
 	return &set, nil
