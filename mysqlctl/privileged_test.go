@@ -15,6 +15,7 @@ import (
 	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -40,6 +41,11 @@ func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 	step("a drain leaves no-ops", testDrainLeavesNoOps)
 	step("a busy applier passes them", testNoOpsUnderLoad)
 	step("a copy notices shifted offsets", testShiftedOffsets)
+	step("unverified data keep their mark", func(t *testing.T, _, r *mysqltest.Node) {
+		must(t, datadir.MarkUnverified(r.Config.DataDir, "mysqld crashed"))
+		must(t, r.Replica.RemoveNoOps(mysqltest.Ctx(t, enough), logOwn(t, r, "FLUSH PRIVILEGES")))
+		must(t, os.Remove(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile)))
+	})
 	step("a long statement passes them", testNoOpDuringDDL)
 	step("a removal survives a crash", testInterruptedRemoval)
 	step("a reader of the log is ended", testRemovalEndsDump)

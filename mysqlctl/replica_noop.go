@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
@@ -142,10 +142,12 @@ func (s *Replica) quiesce(ctx context.Context) (Status, error) {
 
 // checkRepeatable refuses a replica whose strict applier was overtaken in the middle of a change that it cannot roll back,
 // such as ALTER TABLE. That change has no GTID here, and would be applied twice. Another start of the applier
-// replaces the error that shows this, so the data are marked as unverified.
+// replaces the error that shows this, so the data are marked as unverified. Other reasons for that mark do not matter
+// here, because a comparison follows in any case.
 func (s *Replica) checkRepeatable(ctx context.Context, strict bool) error {
-	if fsutil.Exists(s.monitor.files.inDir(datadir.UnverifiedFile)) {
-		return fmt.Errorf("a statement on unverified data %w", binlog.ErrNotRemovable)
+	const overtaken = "it may have applied a change without recording its GTID"
+	if why, _ := os.ReadFile(s.monitor.files.inDir(datadir.UnverifiedFile)); strings.Contains(string(why), overtaken) {
+		return fmt.Errorf("a statement that has interrupted a nontransactional change %w", binlog.ErrNotRemovable)
 	}
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
 	if fl, ok := s.conn.flavor().(flavor.Privileged); err != nil || !strict || a.Error.Number == 0 || ok && fl.RefusedAtStart(a.Error) {
@@ -155,7 +157,7 @@ func (s *Replica) checkRepeatable(ctx context.Context, strict bool) error {
 	if err != nil || relay.NextIsRepeatable() {
 		return err
 	}
-	if _, err := s.monitor.files.markUnverified("it may have applied a change without recording its GTID"); err != nil {
+	if err := datadir.MarkUnverified(s.cfg.DataDir, overtaken); err != nil {
 		return err
 	}
 	return fmt.Errorf("a statement that has interrupted a nontransactional change %w: %s", binlog.ErrNotRemovable, a.Error.Text)
