@@ -104,6 +104,15 @@ func (d *facts) prepareOrder(x sealed) Order {
 	return o
 }
 
+// provisionalSeal returns the position of a sealed member whose busy applier delays the removal of its no-ops, or nil.
+// Another member can be promoted meanwhile. This one cannot, because it counts as errant.
+func (d failoverPlanner) provisionalSeal(m Member, o *OrderView) *Answer {
+	if o == nil || o.Answer == nil || !o.Answer.Provisional || d.errantSealed(sealed{m: m, a: o.Answer}).IsEmpty() {
+		return nil
+	}
+	return o.Answer
+}
+
 // hidesErrant reports whether the promotion of a member could hide that the others lack its errant transactions. They
 // may have passed those numbers, and the member's next GTID stands for all of its earlier ones.
 func (d failoverPlanner) hidesErrant(x sealed) bool {

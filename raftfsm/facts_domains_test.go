@@ -151,3 +151,38 @@ func TestMayRelaxOrder(t *testing.T) {
 		}
 	}
 }
+
+// A replica that cannot remove its no-op yet delays a failover only if it alone has the last rows.
+func TestProvisionalSeal(t *testing.T) {
+	for received, promoted := range map[string]bool{"0-1-5000": true, "0-1-5001": false} {
+		p := mariaCluster(t, "   ")
+		p.failOver(map[NodeID]string{"b": "0-9-100,0-1-5000", "c": "0-9-100,0-1-4999,0-3-5000"})
+		o := &p.v.Node("c").Orders[0]
+		o.Failed, o.Answer.OK, o.Answer.Provisional, o.Answer.Received = 1, false, true, gtid.MustParse(received)
+		p.v.PhaseAge = time.Minute
+		if d := Decide(p.m.State, p.v); (len(d.Commit) > 0) != promoted || promoted && d.Commit[0].Primary != "b" {
+			t.Errorf("c has received %s: %+v: %s", received, d.Commit, d.Why)
+		}
+	}
+}
+
+func TestSwitchoverOutlastsARemoval(t *testing.T) {
+	p := mariaCluster(t, "   ")
+	p.m.State.Request = &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Minute}
+	n := p.v.Node("b")
+	n.Report.Replica.SQLRunning = false
+	n.Orders = []OrderView{{Order: Order{Op: OpExamine, Discard: true}, InFlight: true}}
+	if d := Decide(p.m.State, p.v); len(d.Commit) > 0 {
+		t.Errorf("%+v", d.Commit)
+	}
+}
+
+func TestFailuresOfADeadHostDoNotCount(t *testing.T) {
+	n := NodeView{RunFor: time.Hour, Orders: []OrderView{{Order: Order{Op: OpExamine}, Failed: maxExamineFailures, Age: 10 * time.Second}}}
+	if !n.cannotExamine() {
+		t.Error("the failures of a running agent are ignored")
+	}
+	if n.RunFor = time.Second; n.cannotExamine() {
+		t.Error("failures from before the agent's start count")
+	}
+}

@@ -148,6 +148,9 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		}
 		o := d.send(ask)
 		a := okAnswer(o)
+		if a == nil && d.s.Request == nil {
+			a = d.provisionalSeal(m, o)
+		}
 		switch {
 		case a == nil:
 			n := d.v.Node(m.ID)

@@ -195,7 +195,7 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
 	}
-	if !d.replicatesFromPrimary(n) {
+	if !d.replicatesFromPrimary(n) && !n.removesNoOps() {
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	}
 	return Refusal{}

@@ -169,6 +169,9 @@ type Answer struct {
 	// Running is true if mysqld runs, so that the node could be prepared immediately. It is false for a
 	// position that was read offline.
 	Running bool `json:"running"`
+	// Provisional marks a failed OpSeal that has sealed the server, but could not remove its no-ops yet. The position is
+	// final except for those, and the order must be repeated before this server can be promoted.
+	Provisional bool `json:"provisional,omitempty"`
 	// ApplierError is set if the applier has stopped with an error.
 	ApplierError string `json:"applier_error,omitempty"`
 }

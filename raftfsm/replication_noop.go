@@ -23,9 +23,16 @@ const maxExamineFailures = 3
 // examineAgainAfter is how long those failures count. Their cause may be gone by the node's next own statement.
 const examineAgainAfter = time.Minute
 
+// cannotExamine ignores failures from before the agent's start, because all orders fail while a host is down.
 func (n *NodeView) cannotExamine() bool {
 	o := n.lastOrder(OpExamine)
-	return o != nil && !o.InFlight && o.Failed >= maxExamineFailures && o.Age < examineAgainAfter
+	return o != nil && !o.InFlight && o.Failed >= maxExamineFailures && o.Age < examineAgainAfter && o.Age <= n.RunFor
+}
+
+// removesNoOps reports whether the node's report may show an applier that its agent has stopped to remove no-ops.
+func (n *NodeView) removesNoOps() bool {
+	o := n.lastOrder(OpExamine)
+	return o != nil && o.Order.Discard && (o.InFlight || okAnswer(o) != nil && !n.reportedSince(o))
 }
 
 // examine orders a member to check whether the transactions that it wrote itself changed any rows. It reports

@@ -110,7 +110,8 @@ func (e *executor) answerWithoutNoOps(ctx context.Context, set gtid.Set, generat
 	limited, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
 	if err := e.removeNoOps(limited, set, generation); errors.Is(err, mysqlctl.ErrApplierBusy) {
-		return err // the order is repeated, but an answer would be final
+		a.Provisional = true
+		return err
 	} else if err != nil { // the failover still needs this server's position
 		e.log.Warn("cannot remove errant transactions", "gtid", set, "err", err)
 	}
