@@ -104,13 +104,28 @@ func (d *facts) prepareOrder(x sealed) Order {
 	return o
 }
 
-// provisionalSeal returns the position of a sealed member whose busy applier delays the removal of its no-ops, or nil.
-// Another member can be promoted meanwhile. This one cannot, because it counts as errant.
-func (d failoverPlanner) provisionalSeal(m Member, o *OrderView) *Answer {
-	if o == nil || o.Answer == nil || !o.Answer.Provisional || d.errantSealed(sealed{m: m, a: o.Answer}).IsEmpty() {
+// sealAnswer returns the position with which a member has answered the seal order o, or nil. In a failover, that may be
+// a provisional answer, which stays valid while the order is repeated. Another member can be promoted meanwhile.
+func (d failoverPlanner) sealAnswer(o *OrderView) *Answer {
+	if a := okAnswer(o); a != nil || o == nil || d.s.Request != nil && d.s.Request.Kind != RequestFailover {
+		return a
+	}
+	a := o.Answer
+	if o.InFlight {
+		a = o.Earlier
+	}
+	if a == nil || !a.Provisional || a.Token.Index < d.s.PhaseIndex {
 		return nil
 	}
-	return o.Answer
+	return a
+}
+
+// finishing returns a member that has the required transactions, and can be promoted once its applier has finished a
+// long transaction and its no-ops are removed.
+func (d failoverPlanner) finishing(f []sealed, required requirement) (sealed, bool) {
+	return find(f, func(x sealed) bool {
+		return x.a.Provisional && d.fresh(d.v.Node(x.m.ID)) && required.metBy(x.a.Position()) && (d.target() == "" || d.target() == x.m.ID)
+	})
 }
 
 // hidesErrant reports whether the promotion of a member could hide that the others lack its errant transactions. They

@@ -158,10 +158,21 @@ func TestProvisionalSeal(t *testing.T) {
 		p := mariaCluster(t, "   ")
 		p.failOver(map[NodeID]string{"b": "0-9-100,0-1-5000", "c": "0-9-100,0-1-4999,0-3-5000"})
 		o := &p.v.Node("c").Orders[0]
-		o.Failed, o.Answer.OK, o.Answer.Provisional, o.Answer.Received = 1, false, true, gtid.MustParse(received)
-		p.v.PhaseAge = time.Minute
-		if d := Decide(p.m.State, p.v); (len(d.Commit) > 0) != promoted || promoted && d.Commit[0].Primary != "b" {
-			t.Errorf("c has received %s: %+v: %s", received, d.Commit, d.Why)
+		o.Failed, o.Answer.OK, o.Answer.Provisional, o.Answer.Received = 5, false, true, gtid.MustParse(received)
+		o.Answer.Token.Index, p.v.PhaseAge = p.m.State.PhaseIndex, time.Minute
+		for i, change := range []func(){
+			func() {},
+			func() { p.m.State.Request = &Request{Kind: RequestFailover, AllowLoss: true} },
+			func() { o.Age = time.Minute }, // the order is due again
+			func() { o.InFlight, o.Answer, o.Earlier = true, nil, o.Answer },
+		} {
+			change()
+			if d := Decide(p.m.State, p.v); (len(d.Commit) > 0) != promoted || promoted && (d.Commit[0].Primary != "b" || d.Commit[0].Lossy) {
+				t.Errorf("step %d: c has received %s: %+v: %s", i, received, d.Commit, d.Why)
+			}
+			if im, blocked := FindImpasse(&p.m.State, &p.v, ""); blocked {
+				t.Errorf("step %d: an operator is asked to act: %+v", i, im)
+			}
 		}
 	}
 }

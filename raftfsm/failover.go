@@ -77,6 +77,11 @@ func (d failoverPlanner) closeEpoch() {
 		d.recheck(wait)
 		return
 	}
+	if x, ok := d.finishing(f, required); ok && len(cands) == 0 {
+		d.explain("epoch %d is closed; %s is finishing a long transaction", d.s.Epoch, x.m.Name)
+		d.recheck(retryStep)
+		return
+	}
 	if len(cands) == 0 {
 		d.explain("epoch %d is closed, but no member of %s may be promoted: each lacks acknowledged rows or is errant; start %s%s",
 			d.s.Epoch, names(d.s, ids(f)), cmp.Or(names(d.s, d.unsealedMembers(f)), "nobody"), d.whyUnfit(f))
@@ -147,10 +152,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			continue // the member already acknowledges to the next primary
 		}
 		o := d.send(ask)
-		a := okAnswer(o)
-		if a == nil && d.s.Request == nil {
-			a = d.provisionalSeal(m, o)
-		}
+		a := d.sealAnswer(o)
 		switch {
 		case a == nil:
 			n := d.v.Node(m.ID)

@@ -96,7 +96,7 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 		if d.s.Rebuilding(m.ID) {
 			continue
 		}
-		if a := okAnswer(o); a != nil && !d.lostData(m, a) {
+		if a := d.sealAnswer(o); a != nil && !d.lostData(m, a) {
 			f = append(f, sealed{m: m, a: a, age: o.Age})
 		}
 	}
@@ -116,7 +116,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 	var out, newer, errant, incomplete []sealed
 	first := d.s.Primary == "" && !d.s.cutsOver()
 	for _, x := range f {
-		if x.m.Witness || first && x.m.ID != d.s.Founder {
+		if x.m.Witness || x.a.Provisional || first && x.m.ID != d.s.Founder {
 			continue
 		}
 		x.logSource = d.logSourceFor(x, f, lossy)

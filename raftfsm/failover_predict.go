@@ -117,7 +117,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 		if closing {
 			o = n.lastOrder(OpSeal).inPhase(d.s)
 		}
-		a := okAnswer(o)
+		a := d.sealAnswer(o)
 		switch r := n.Report; {
 		case a != nil:
 		case !d.fresh(n):
@@ -156,6 +156,9 @@ func (d failoverPlanner) deadEnd(f []sealed) bool {
 		return false
 	}
 	required := d.required(f)
+	if _, ok := d.finishing(f, required); ok {
+		return false
+	}
 	return !slices.ContainsFunc(d.candidates(f, required, false), func(c sealed) bool {
 		why, _ := d.blocked(c, required)
 		return why == ""

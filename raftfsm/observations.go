@@ -59,6 +59,7 @@ type observedNode struct {
 type sentOrder struct {
 	order    Order
 	answer   *Answer
+	earlier  *Answer       // to the previous attempt
 	at       time.Duration // when the order was sent or, once it is answered, when the answer came
 	deadline time.Duration
 	seen     uint64
@@ -136,7 +137,7 @@ func (obs *Observations) Sent(o Order) {
 	n := obs.node(o.To)
 	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + shrink(obs.OrderTimeout(o), obs.slowdown)}
 	if old := n.orders[o.Op]; old != nil && old.order.Token.Epoch == o.Token.Epoch {
-		s.failed = old.failed
+		s.failed, s.earlier = old.failed, cmp.Or(old.answer, old.earlier)
 	}
 	n.orders[o.Op] = s
 }
@@ -248,7 +249,7 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 		nv.Orders = make([]OrderView, 0, len(n.orders))
 	}
 	for _, o := range n.orders {
-		ov := OrderView{Order: o.order, Answer: o.answer, Age: obs.clock - o.at, Seen: o.seen, Failed: o.failed}
+		ov := OrderView{Order: o.order, Answer: o.answer, Earlier: o.earlier, Age: obs.clock - o.at, Seen: o.seen, Failed: o.failed}
 		if o.answer == nil {
 			ov.InFlight = obs.clock < o.deadline
 			if !ov.InFlight {

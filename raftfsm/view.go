@@ -78,6 +78,7 @@ func (n *NodeView) reportedSince(o *OrderView) bool {
 type OrderView struct {
 	Order    Order
 	Answer   *Answer       // nil if the order is in flight or lost
+	Earlier  *Answer       // the last answer to an earlier order of this kind in this epoch, or nil
 	InFlight bool          // true if the order is unanswered and has not timed out
 	Age      time.Duration // since the order was sent or, once it is answered, since the answer
 	Seen     uint64        // the answer's sequence number; see NodeView.Seen
