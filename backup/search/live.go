@@ -24,7 +24,7 @@ const queryTimeout = 20 * time.Second
 // Live searches the binary logs of a running server, up to the transactions that it has executed now.
 func Live(ctx context.Context, binlogs *mysqlctl.Binlogs, f *Filter, report func(Progress)) (Result, error) {
 	s := newSearcher(f, report)
-	began := time.Now()
+	began, rewrites := time.Now(), binlogs.Rewrites()
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	end, purged, err := binlogs.History(limited)
@@ -55,6 +55,9 @@ func Live(ctx context.Context, binlogs *mysqlctl.Binlogs, f *Filter, report func
 			s.damaged(file.Name, err)
 		}
 		end = end.Intersect(before)
+	}
+	if binlogs.Rewrites() != rewrites {
+		return Result{}, coded.Busy("a statement of this replica's own was removed from its binary log during the search").WithHint("search again")
 	}
 	return s.finish(), nil
 }
