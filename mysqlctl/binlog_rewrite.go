@@ -64,6 +64,15 @@ func (s *Files) betweenRewrites(ctx context.Context, read func() error) error {
 // Rewrites returns a number that changes when RemoveNoOps begins and ends its change of the binary log.
 func (s *Binlogs) Rewrites() uint64 { return s.files.rewrites.Load() }
 
+// LastRewrite identifies the last rewrite that has ended, also under an earlier agent. It is 0 if there was none.
+func (s *Binlogs) LastRewrite() int64 {
+	info, err := os.Stat(s.files.inDir(lastRewriteFile))
+	if err != nil {
+		return 0
+	}
+	return info.ModTime().UnixNano()
+}
+
 // WatchRewrites returns a function that reports whether offsets that the server has given for its active log since this
 // call may have shifted. That works across processes. A rewrite closes all logs that it touches, so one that came before
 // the offset was read does not count. file is a name without a directory.

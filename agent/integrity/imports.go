@@ -59,7 +59,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	}
 	l := w.findings()
 	last, srv := l.Position, w.cfg.Server
-	now := position{Process: srv.ProcessID(), Rewrites: srv.Rewrites()}
+	now := position{Process: srv.ProcessID(), Rewrites: srv.Rewrites(), LastRewrite: srv.LastRewrite()}
 	if now.Process == "" {
 		return mysqlctl.ErrNotRunning
 	}
@@ -75,7 +75,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	if err != nil {
 		return err
 	}
-	if !exact && same && now.Rewrites == last.Rewrites && fate == mysqlctl.BinlogKept && r.Executed.Equal(last.Executed) && r.Purged.Equal(last.Purged) {
+	if !exact && same && !last.rewritten(now) && fate == mysqlctl.BinlogKept && r.Executed.Equal(last.Executed) && r.Purged.Equal(last.Purged) {
 		return nil
 	}
 
@@ -102,7 +102,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		w.update(func(l *ledger) { l.DumpLoads = new(int64) })
 	}
 	var found *raftfsm.Break
-	if same && now.Rewrites == last.Rewrites {
+	if same && !last.rewritten(now) {
 		found = findBreak(last, now, fate, oldest != last.Oldest, r)
 	}
 	if found != nil {

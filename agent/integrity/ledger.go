@@ -45,12 +45,19 @@ type position struct {
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest binary log just after the GTID sets were read
 	// Rewrites changes when this agent process cuts the binary log itself.
 	Rewrites uint64 `json:"-"`
+	// LastRewrite shows a restarted agent that its predecessor did so after it had saved this position.
+	LastRewrite int64 `json:"last_rewrite,omitempty"`
+}
+
+// rewritten reports whether an agent has rewritten the binary log between two positions.
+func (p position) rewritten(later position) bool {
+	return p.Rewrites != later.Rewrites || p.LastRewrite != later.LastRewrite
 }
 
 // equivalent reports whether two positions have the same mysqld process and the same UUIDs in gtid_executed. If not,
 // later must be saved at once, or a restarted agent could mistake a new UUID's purged transactions for an import.
 func (p position) equivalent(later position) bool {
-	return p.Process == later.Process && p.Rewrites == later.Rewrites && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
+	return p.Process == later.Process && !p.rewritten(later) && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }
 
 func readLedger(path string) (l ledger, err error) {

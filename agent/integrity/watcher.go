@@ -32,6 +32,7 @@ type Server interface {
 	BinlogSpan() (oldest string, newest mysqlctl.BinlogMark, err error)
 	FateOf(mysqlctl.BinlogMark) (mysqlctl.BinlogFate, error)
 	Rewrites() uint64
+	LastRewrite() int64
 	DoubtsRecovery() bool
 	UnloggedSessions(ctx context.Context) ([]string, error)
 	DumpLoads(ctx context.Context) (int64, error)

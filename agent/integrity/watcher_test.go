@@ -205,3 +205,13 @@ func TestWatcher(t *testing.T) {
 		t.Errorf("after a filter: %q", r.distrusted)
 	}
 }
+
+func TestRewriteIsSeenAfterARestart(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "history.json")
+	if err := writeLedger(file, ledger{Position: position{Rewrites: 2, LastRewrite: 7}}); err != nil {
+		t.Fatal(err)
+	}
+	if l, _ := readLedger(file); l.Position.rewritten(position{LastRewrite: 7}) || !l.Position.rewritten(position{LastRewrite: 8}) {
+		t.Errorf("%+v", l.Position)
+	}
+}
