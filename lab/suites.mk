@@ -47,7 +47,7 @@ sim-mutants: ## check that the simulator catches each disabled rule in MUTANT_RU
 
 ROUNDS ?= 10
 faults: deps ## inject every process fault ROUNDS=10 times; options: WITNESS, AGENTS
-	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
+	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|AllHosts|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
 
 copies-all: deps ## interrupt rebuilds, backups and restores in every way (partly root)
 	HA_COPIES=all go test ./lab/e2e -count=1 -v -timeout 1h -run 'TestCopy|TestRestore|TestBackupInterrupted'
