@@ -172,7 +172,8 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteError(w, err)
 		return
 	}
-	defer d.running.Unlock()
+	free := sync.OnceFunc(d.running.Unlock)
+	defer free()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	s, err := xtra.NewSender(stream.NewWriter(ctx, w, req.Throttle))
@@ -184,6 +185,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.Log.Info("backup begins", "dir", d.dir())
 	began := time.Now()
 	m, err := d.take(ctx, s, req)
+	free() // the client may ask for the next backup as soon as it has the result
 	if err == nil {
 		err = s.End(m)
 	}

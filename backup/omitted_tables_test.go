@@ -2,6 +2,7 @@ package backup
 
 import (
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -26,7 +27,7 @@ func TestBackupWithoutRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := &Donor{Server: n.Config, Node: "n1", Cluster: func() string { return "c" }, StartTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)}
-	served := httptest.NewTLSServer(d)
+	served := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.ServeHTTP(lingering{w}, r) }))
 	t.Cleanup(served.Close)
 	dir := t.TempDir()
 	take := func(req api.BackupRequest) (xtra.Manifest, error) {
@@ -62,4 +63,14 @@ func TestBackupWithoutRows(t *testing.T) {
 			t.Errorf("a member's %v: to be compared %v: %q, %v", member, got, text, err)
 		}
 	}
+}
+
+// lingering pauses after each flush, as a busy host can, so that the client's next request overtakes the handler.
+type lingering struct{ http.ResponseWriter }
+
+func (w lingering) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w lingering) FlushError() error {
+	defer time.Sleep(50 * time.Millisecond)
+	return http.NewResponseController(w.ResponseWriter).Flush()
 }

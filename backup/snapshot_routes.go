@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"ha/internal/api"
@@ -96,6 +97,7 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var snap *snapshot
+	free := sync.OnceFunc(d.running.Unlock)
 	d.Log.Info("backup begins", "dir", d.dir())
 	err = respond(w, r, func(s *xtra.Sender) (any, error) {
 		m, err := d.freshCopy(r.Context(), s, req.BackupRequest)
@@ -104,6 +106,7 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 		}
 		if err != nil {
 			d.remove(os.RemoveAll)
+			free() // the client may try again as soon as it has the error
 			return nil, err
 		}
 		return snap.snapshotInfo, nil
@@ -112,7 +115,7 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	if snap == nil {
 		d.Log.Warn("backup failed", "err", err)
 		d.count(err)
-		d.running.Unlock()
+		free()
 	}
 }
 

@@ -62,7 +62,8 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait until that copy has finished, or choose another donor with --from"))
 		return
 	}
-	defer d.busy.Unlock()
+	free := sync.OnceFunc(d.busy.Unlock)
+	defer free()
 	e, version, err := d.check(r.Context(), req.Engine)
 	if err != nil {
 		api.WriteError(w, err)
@@ -82,6 +83,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		end, err = d.send(ctx, e, s, req.Throttle)
 		return err
 	})
+	free() // the client may ask for the next copy as soon as it has the result
 	if err == nil {
 		end.Server = version
 		err = s.End(end)
