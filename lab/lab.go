@@ -123,9 +123,6 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld); err != nil {
 		return err
 	}
-	if (o.ByAgents || o.KeepLog) && !l.Flavor.Has(flavor.AgentAcks) {
-		return fmt.Errorf("agents and witnesses cannot acknowledge the commits of %s", l.Flavor.Product())
-	}
 	o.Progress("building ha")
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return err

@@ -39,14 +39,19 @@ func (s *Server) fetchMissing(ctx context.Context, missing gtid.Set) error {
 	if err != nil {
 		return err
 	}
-	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
-	src.User, src.Password = s.cfg.Account()
-	if err := node.Fetch(ctx, s.md.Replica, s.md.Monitor, src, missing); err != nil {
+	if err := node.Fetch(ctx, s.md.Replica, s.md.Monitor, s.ownSource(port), missing); err != nil {
 		return err
 	}
 	s.logServer.end()
-	s.log.Info("mysqld fetched missing transactions from the agent's log", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
+	s.log.Info("mysqld fetched missing transactions from the agent's log", "gtid", missing, "took", time.Since(began).Round(time.Millisecond))
 	return nil
+}
+
+// ownSource returns the agent's log on the given port as a source for mysqld.
+func (s *Server) ownSource(port int) mysqlctl.Source {
+	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
+	src.User, src.Password = s.cfg.Account()
+	return src
 }
 
 // logServer serves the agent's log to the local mysqld. It keeps serving after an order times out, so that

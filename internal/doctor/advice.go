@@ -17,7 +17,7 @@ import (
 // A syncTime of 0 means that fsync has not been measured yet.
 func Advise(s *raftfsm.State, syncTime time.Duration) []api.Finding {
 	byMysqld := s.Policy.AcksBy != raftfsm.AcksByAgent && s.Policy.AcksBy != raftfsm.AcksByAuto
-	if !byMysqld || s.Flavor.NoAgentAcks || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < mysqlctl.SlowSync {
+	if !byMysqld || !s.AgentsCanAck() || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < mysqlctl.SlowSync {
 		return nil
 	}
 	text := fmt.Sprintf("an fsync takes %s on this host: commits would be faster if the agents, instead of mysqld, sent the semisynchronous acknowledgements", syncTime.Round(10*time.Microsecond))

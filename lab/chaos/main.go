@@ -73,7 +73,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	chosen, err := chooseLayouts(fl, *only, *agents, *heavy)
+	chosen, err := chooseLayouts(*only, *agents, *heavy)
 	if err != nil {
 		return err
 	}
@@ -114,21 +114,17 @@ func run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// chooseLayouts returns the layouts whose names contain only, without those that the flavor refuses.
-func chooseLayouts(fl flavor.Flavor, only string, agents, heavy bool) ([]layout, error) {
+// chooseLayouts returns the layouts whose names contain only.
+func chooseLayouts(only string, agents, heavy bool) ([]layout, error) {
 	var chosen []layout
 	for _, l := range layouts {
 		l.agents, l.heavy = l.agents || agents, heavy
-		switch {
-		case !strings.Contains(l.name, only):
-		case (l.agents || l.keepLog) && !fl.Has(flavor.AgentAcks):
-			fmt.Printf("NOT TESTED: %s: agents and witnesses cannot acknowledge the commits of %s\n", l.name, fl.Product())
-		default:
+		if strings.Contains(l.name, only) {
 			chosen = append(chosen, l)
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no layout for %s is called %q", fl.Product(), only)
+		return nil, fmt.Errorf("no layout is called %q", only)
 	}
 	return chosen, nil
 }

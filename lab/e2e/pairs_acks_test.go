@@ -12,9 +12,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/lab/load"
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
-	"ha/raftfsm"
 )
 
 // n1 and n2 have the data, and the witness n3 keeps the log.
@@ -93,9 +91,6 @@ func witnessInSecondZone(e controlCluster) {
 func TestPairZones(t *testing.T) {
 	pairs(t)
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.152.0", Witnesses: -1})
-	if e.Flavor.Has(flavor.AgentAcks) {
-		e.must(e.AcksBy(t.Context(), raftfsm.AcksByAgent))
-	}
 	e.setZones("a", "a", "b")
 	pair := func(name string, test func(controlCluster)) {
 		e.pair(name, func(e controlCluster) {

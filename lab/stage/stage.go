@@ -158,9 +158,6 @@ func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
 		return err
 	}
-	if !st.Flavor.Has(flavor.AgentAcks) {
-		return nil
-	}
 	want := 0
 	if by == raftfsm.AcksByAgent {
 		want = len(st.Nodes) - 1

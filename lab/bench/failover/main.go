@@ -14,7 +14,6 @@ import (
 	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 )
 
@@ -107,18 +106,6 @@ func run(ctx context.Context) error {
 
 // withAgents measures a cluster whose agents acknowledge, and compares it with the gaps of one whose mysqlds do.
 func withAgents(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, byMysqld []time.Duration) error {
-	mysqld, err := sandbox.FindMysqld("", "ha")
-	if err != nil {
-		return err
-	}
-	fl, err := sandbox.FlavorOf(ctx, mysqld)
-	if err != nil {
-		return err
-	}
-	if !fl.Has(flavor.AgentAcks) {
-		fmt.Printf("NOT MEASURED: agents cannot acknowledge the commits of %s\n", fl.Product())
-		return nil
-	}
 	gaps, lost, err := measure(ctx, binary, base, rounds, has, pace, raftfsm.AcksByAgent, nil)
 	if err != nil {
 		return err

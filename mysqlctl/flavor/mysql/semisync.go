@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 const (
@@ -127,4 +128,16 @@ func (semiSyncPart) DumpSessions(ctx context.Context, q flavor.Querier, replicaU
 func (semiSyncPart) ReceivingAgents(ctx context.Context, q flavor.Querier) (n int, err error) {
 	err = q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+flavor.AcksFor+"'")
 	return n, err
+}
+
+func (semiSyncPart) DescribeSource(row func(string) ([]string, error)) (info flavor.SourceInfo, err error) {
+	values, err := row("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged, 0 /*!80014 + @@global.binlog_encryption */")
+	if err != nil {
+		return info, err
+	}
+	info.UUID, info.Encrypted = values[0], flavor.IsOn(values[3])
+	if info.Executed, err = gtid.Parse(values[1]); err == nil {
+		info.Purged, err = gtid.Parse(values[2])
+	}
+	return info, err
 }
