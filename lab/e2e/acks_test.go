@@ -13,7 +13,6 @@ import (
 // Agents start and stop acknowledging as their disks or the policy require, even during a switchover.
 func TestAckersChangeInSwitchovers(t *testing.T) {
 	needsTwoReplicas(t)
-	needsAgentAcks(t)
 	e := newE2E(t, "127.0.159.0")
 	rounds := 12
 	if os.Getenv("HA_FAULTS") == "all" {

@@ -18,7 +18,6 @@ import (
 // n1 and n2 have the data, and the witness n3 keeps the log.
 func TestPairWitness(t *testing.T) {
 	pairs(t)
-	needsAgentAcks(t)
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.151.0", Nodes: 2, Witnesses: 1, KeepLog: true})
 	e.pair("rolling", witnessLostDuringRolling)
 	e.pair("maintenance", witnessWithMaintenance)

@@ -160,7 +160,12 @@ func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	}
 	want := 0
 	if by == raftfsm.AcksByAgent {
-		want = len(st.Nodes) - 1
+		want-- // the primary
+	}
+	for _, n := range st.Nodes {
+		if n.KeepsLog || !n.Witness && by == raftfsm.AcksByAgent {
+			want++
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
