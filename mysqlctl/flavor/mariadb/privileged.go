@@ -60,11 +60,12 @@ func (mariaDB) LogReaders(ctx context.Context, q flavor.Querier) ([]uint64, erro
 // restartLock names the lock that RestartLog holds.
 const restartLock = "'ha_restart_log'"
 
-// RestartLog is a compound statement, so that the server completes it even if the agent dies.
+// RestartLog is a compound statement, so that the server completes it even if the agent dies. It flushes the redo log
+// first, because RESET MASTER would wait up to two seconds for InnoDB to do that.
 func (mariaDB) RestartLog(set gtid.Set) string {
 	const release = "DO RELEASE_LOCK(" + restartLock + "); "
 	return "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN " + release + "RESIGNAL; END; DO GET_LOCK(" + restartLock + ", 0); " +
-		"RESET MASTER; SET GLOBAL gtid_binlog_state = " + flavor.Quote(gtid.List(set.State())) + "; " + release + "END"
+		"FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS; RESET MASTER; SET GLOBAL gtid_binlog_state = " + flavor.Quote(gtid.List(set.State())) + "; " + release + "END"
 }
 
 func (mariaDB) AwaitRestartLog(ctx context.Context, q flavor.Querier) (err error) {
