@@ -116,7 +116,9 @@ func (s *Server) runProbe(ctx context.Context, version string) {
 	case err == nil:
 		s.probe.failure.Store(nil)
 		_ = s.probe.passed.set("") // without the file, the next agent repeats the test
-	case refused && ctx.Err() == nil:
+	case ctx.Err() != nil: // the next order tries again
+		s.probe.started.Store(true)
+	case refused:
 		err = fmt.Errorf("mysqld cannot connect to its agent on %s, as a failover requires: allow that in SELinux or the firewall, and restart the agent: %w", s.cfg.Log.Host, err)
 		s.probe.next.Store(new(time.Now().Add(probeFailedRetry)))
 		s.probe.failure.Store(&err)

@@ -112,7 +112,9 @@ func (r *reader) OnAuthSuccess(*server.Conn) error { return nil }
 
 // OnAuthFailure logs the rejected login.
 func (r *reader) OnAuthFailure(c *server.Conn, err error) {
-	r.l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
+	if c.GetUser() != "" && r.ctx.Err() == nil { // otherwise the connection has only ended early
+		r.l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
+	}
 }
 
 // serveConn serves one replica connection.
