@@ -300,7 +300,8 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		var thaw []func()
 		for _, n := range st.Nodes {
 			if n.Role == "replica" {
-				thaw = append(thaw, e.frozen(n.Name, "mysqld"), e.frozen(n.Name, "agent"))
+				mysqld, agent := e.frozen(n.Name, "mysqld"), e.frozen(n.Name, "agent")
+				thaw = append(thaw, func() { mysqld(); agent() })
 			}
 		}
 		e.endDumps(db) // frozen servers would still receive what is in their sockets

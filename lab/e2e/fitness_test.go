@@ -354,6 +354,9 @@ func TestImportEndsWithCompleteReplicas(t *testing.T) {
 		t.Fatalf("a rebuild during the load:\n%s", events)
 	}
 	load("INSERT INTO shop.orders VALUES (2)", "SET sql_log_bin = 1")
+	if mysqltest.OnMariaDB(t) { // it does not show that variable, so the load ends with its session
+		mysqltest.DiscardSession(loader)
+	}
 	cured := func(code string) {
 		t.Helper()
 		e.eventually(3*time.Minute, "the end of "+code, func() (bool, string) {
