@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	// file holds the record, in the agent's data_dir. An operator deletes it to clear the problem.
-	file       = "killed-commits.json"
+	// file holds the record, in the agent's data_dir. An operator deletes it to clear the problem. Names that
+	// begin with "killed-" belong to the supervisor, which deletes such files.
+	file       = "doubted-commits.json"
 	checkEvery = time.Second
 )
 

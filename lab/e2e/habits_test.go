@@ -99,10 +99,10 @@ func TestPrivilegedHabitsCostNoRebuild(t *testing.T) {
 	t.Log("the primary dies before any agent has seen the statements")
 	var thaws []func()
 	for _, r := range replicasOf(st) {
+		e.grow(10) // the last agent acknowledges rows that follow the other replica's statement
 		thaws = append(thaws, e.frozen(r, "agent"))
 		e.asRoot(r, "FLUSH PRIVILEGES")
 	}
-	e.grow(10)
 	e.kill(st.Primary, sandbox.KillHost)
 	for _, thaw := range thaws {
 		thaw()
@@ -144,7 +144,7 @@ func TestKilledCommitIsReported(t *testing.T) {
 	})
 	e.asRoot(st.Primary, "KILL QUERY "+id)
 	e.must(<-done)
-	record := e.NodeDir(st.Primary) + "/agent/killed-commits.json"
+	record := e.NodeDir(st.Primary) + "/agent/doubted-commits.json"
 	e.eventually(10*time.Second, "the agent's record", func() (bool, string) {
 		_, err := os.Stat(record)
 		return err == nil, fmt.Sprint(err)
@@ -157,6 +157,7 @@ func TestKilledCommitIsReported(t *testing.T) {
 	e.start(st.Primary)
 	e.awaitEventText(coded.CodeKilledCommit)
 	e.healthy()
+	e.wait(3 * time.Second) // nothing but the operator may clear the problem
 	e.issue(coded.CodeKilledCommit, record, true)
 	t.Log(e.ha("status"))
 	e.must(os.Remove(record))
