@@ -207,9 +207,6 @@ func (s *Store) compressFile(number int) error {
 	return err
 }
 
-// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
-var syncTakes string
-
 // Sync makes all writes durable.
 func (s *Store) Sync() error {
 	s.syncedAt = time.Now()
@@ -218,9 +215,6 @@ func (s *Store) Sync() error {
 	}
 	if err := s.last.Sync(); err != nil {
 		return err
-	}
-	if d, err := time.ParseDuration(syncTakes); err == nil {
-		time.Sleep(d)
 	}
 	if at := s.last.LastCommit(); !at.IsZero() {
 		s.at = at
