@@ -16,20 +16,27 @@ import (
 
 // Drain has mysqld apply all received transactions, including those that only the agent has.
 func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
-	pos, err := s.md.Replica.Position(ctx)
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	if missing := s.agentOnly(pos); !missing.IsEmpty() {
-		if err := s.fetchMissing(ctx, missing); err != nil {
-			return pos.Executed, fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
-		}
-	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
-		if _, err := s.md.Replica.SealReplica(ctx); err != nil {
-			return pos.Executed, err
-		}
+	if err := s.Feed(ctx); err != nil {
+		return *s.executed.Load(), err
 	}
 	return s.md.Replica.Drain(ctx)
+}
+
+// Feed has mysqld receive the transactions that only the agent has.
+func (s *Server) Feed(ctx context.Context) error {
+	pos, err := s.md.Replica.Position(ctx)
+	if err != nil {
+		return err
+	}
+	if missing := s.agentOnly(pos); !missing.IsEmpty() {
+		s.executed.Store(&pos.Executed)
+		if err := s.fetchMissing(ctx, missing); err != nil {
+			return fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
+		}
+	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
+		_, err = s.md.Replica.SealReplica(ctx)
+	}
+	return err
 }
 
 // fetchMissing has mysqld replicate the missing transactions from the agent's log.

@@ -284,6 +284,7 @@ func (t *task) fetchLogEnd(then func()) {
 			then()
 			return
 		}
+		m.fetchAgentLog()
 		m.flavor.fetchFrom(t, o.Source.Node, func() { t.awaitLogEnd(then) })
 	})
 }

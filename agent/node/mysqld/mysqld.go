@@ -33,6 +33,7 @@ type Server struct {
 // AgentLog is the log in which an agent acknowledges for its server. [Server.Replica] treats it as a part of the relay log.
 type AgentLog interface {
 	WithoutLog() Replica
+	Feed(ctx context.Context) error // has the server receive what only the log has
 	ProbeDue() bool
 	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
 	Probe(ctx context.Context) error
