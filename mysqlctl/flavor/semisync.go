@@ -68,6 +68,10 @@ type SourceStatus struct {
 	NoTx         int64 `json:"no_tx"`   // commits that finished without an acknowledgement since mysqld started
 	YesTx        int64 `json:"yes_tx"`
 	WaitSessions int   `json:"wait_sessions"` // unlike Status.Waiting, this omits commits that are queued behind a waiting commit
+	// Waits counts the finished waits for an acknowledgement, and Waited is their total time. A group of commits
+	// waits together, and one group at a time.
+	Waits  int64         `json:"-"`
+	Waited time.Duration `json:"-"`
 	// Lenient means that the semi-sync settings let a commit return or become visible without an acknowledgement.
 	Lenient bool `json:"lenient,omitempty"`
 }

@@ -62,6 +62,8 @@ func sourceStatus(globals map[string]string) flavor.SourceStatus {
 		NoTx:         number("no_tx"),
 		YesTx:        number("yes_tx"),
 		WaitSessions: int(number("wait_sessions")),
+		Waits:        number("tx_waits"),
+		Waited:       time.Duration(number("tx_wait_time")) * time.Microsecond,
 		Lenient:      len(lenient(globals)) > 0,
 	}
 }

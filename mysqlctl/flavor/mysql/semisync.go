@@ -38,6 +38,8 @@ func (d dialect) sourceStatus(globals map[string]string) flavor.SourceStatus {
 		NoTx:         flavor.Number(globals[name+"no_tx"]),
 		YesTx:        flavor.Number(globals[name+"yes_tx"]),
 		WaitSessions: int(flavor.Number(globals[name+"wait_sessions"])),
+		Waits:        flavor.Number(globals[name+"tx_waits"]),
+		Waited:       time.Duration(flavor.Number(globals[name+"tx_wait_time"])) * time.Microsecond,
 		Lenient: d.sourcePlugin && (globals[name+"timeout"] != ackTimeout ||
 			!flavor.IsOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
 	}
