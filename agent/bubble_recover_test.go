@@ -209,6 +209,9 @@ func (b *bubble) isRecovered(lost []*bubbleHost, since time.Duration) (bool, str
 	if co == nil {
 		return false, "no coordinator"
 	}
+	if len(s.Members) == 2 && len(s.DataMembers()) == 2 && co.name != s.Name(s.Primary) {
+		return false, "the vote has not moved to the primary yet" // there is no coordinator while it moves
+	}
 	rows := b.acked(since)
 	seen := fmt.Sprintf("epoch %d %s, primary %s, k %d, ackers %v, %d members, %d rows since; %s", s.Epoch, s.Phase, s.Name(s.Primary), s.K, s.Ackers, len(s.Members), len(rows), co.doing())
 	return s.Phase == raftfsm.PhaseSettled && len(s.Members) == len(b.hosts)-len(lost) && s.K == s.KPolicy() && len(s.Ackers) == len(s.DataMembers())-1 && s.Intent == nil && len(rows) > 10, seen
@@ -347,6 +350,9 @@ func TestBubbleLostHostsReturnUnreachable(t *testing.T) {
 				return now.Epoch > s.Epoch && now.Phase == raftfsm.PhaseSettled, fmt.Sprintf("epoch %d %s", now.Epoch, now.Phase)
 			})
 		}
+		b.within(time.Minute, "the old group takes writes", func() (bool, string) {
+			return slices.ContainsFunc(b.acked(began), func(r ackedRow) bool { return slices.Contains(lost, r.on) }), ""
+		})
 		_, theirs := old()
 		_, ours := b.survivors(lost)
 		if theirs.Epoch <= ours.Epoch {
