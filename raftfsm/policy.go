@@ -110,7 +110,6 @@ func DefaultPolicy() Policy {
 		RebuildDiverged: true,
 		RebuildBroken:   10 * time.Minute,
 		MaxRebuilds:     2,
-		AcksBy:          AcksByAgent,
 		SpreadZones:     true,
 	}
 }

@@ -37,7 +37,6 @@ type Store struct {
 	Before    gtid.Set       // the GTID set at which the store starts; used only while the store has no files
 	after     Extent         // where the logs end that ContinueAfter named
 	syncedAt  time.Time
-	watch     *watch    // nil unless the store is from OpenSynced
 	at        time.Time // commit time of the last durable transaction
 }
 
@@ -51,7 +50,7 @@ func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
 // It returns binlog.ErrUnreadable if the store ends before that position. It checks only the last
 // file; [Verify] checks all files.
 func OpenSynced(dir string, size int64, durable Extent, log *slog.Logger) (*Store, error) {
-	return open(&Store{dir: dir, size: size, log: log, watch: &watch{}}, durable)
+	return open(&Store{dir: dir, size: size, log: log}, durable)
 }
 
 func open(s *Store, durable Extent) (*Store, error) {
@@ -84,8 +83,8 @@ func open(s *Store, durable Extent) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	for _, n := range numbers {
-		if s.watchFile(n, false); !s.compress {
-			continue
+		if !s.compress {
+			break
 		}
 		if err := s.compressFile(n); err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -184,7 +183,6 @@ func (s *Store) rotate() error {
 	if was == nil {
 		return nil
 	}
-	s.watchFile(old, was.Touched())
 	if err := was.Close(); err != nil || !s.compress {
 		return err
 	}
@@ -207,6 +205,9 @@ func (s *Store) compressFile(number int) error {
 	return err
 }
 
+// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
+var syncTakes string
+
 // Sync makes all writes durable.
 func (s *Store) Sync() error {
 	s.syncedAt = time.Now()
@@ -215,6 +216,9 @@ func (s *Store) Sync() error {
 	}
 	if err := s.last.Sync(); err != nil {
 		return err
+	}
+	if d, err := time.ParseDuration(syncTakes); err == nil {
+		time.Sleep(d)
 	}
 	if at := s.last.LastCommit(); !at.IsZero() {
 		s.at = at

@@ -86,9 +86,6 @@ func (f Flavor) described() raftfsm.Flavor {
 }
 
 func (f Flavor) model(m *Mysqld) flavorModel {
-	if f == MariaDB && m.witness != nil {
-		return mariadbWitness{mysql{m}}
-	}
 	if f == MariaDB {
 		return &mariadb{m: m}
 	}

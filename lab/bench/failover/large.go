@@ -9,6 +9,7 @@ import (
 
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/raftfsm"
 )
 
 // size describes how large a primary is.
@@ -30,7 +31,7 @@ func compareSizes(ctx context.Context, binary, base string, rounds int, has size
 	if err := load.FilesFor(has.clients + 5*spareClients); err != nil {
 		return err
 	}
-	gaps, verdict, err := measure(ctx, binary, base, 2*rounds, has, pace, nil)
+	gaps, verdict, err := measure(ctx, binary, base, 2*rounds, has, pace, raftfsm.AcksByMysqld, nil)
 	if err != nil {
 		return err
 	}
