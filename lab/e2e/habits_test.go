@@ -99,10 +99,10 @@ func TestPrivilegedHabitsCostNoRebuild(t *testing.T) {
 	t.Log("the primary dies before any agent has seen the statements")
 	var thaws []func()
 	for _, r := range replicasOf(st) {
-		e.grow(10) // the last agent acknowledges rows that follow the other replica's statement
 		thaws = append(thaws, e.frozen(r, "agent"))
 		e.asRoot(r, "FLUSH PRIVILEGES")
 	}
+	e.grow(10)
 	e.kill(st.Primary, sandbox.KillHost)
 	for _, thaw := range thaws {
 		thaw()
