@@ -22,6 +22,7 @@ import (
 	"ha/agent/routers"
 	"ha/agent/secrets"
 	"ha/agent/transfer"
+	"ha/agent/witnessport"
 	"ha/backup/scheduler"
 	"ha/internal/api/routing"
 	"ha/internal/wire"
@@ -113,6 +114,7 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		db.pending,
 		privileged.New(env, db.admin),
 		killedcommits.New(env, db.admin),
+		witnessport.New(env, db.admin),
 		rolling.New(env, a.conn.Coordinator),
 		firststart.New(env, db.admin, a.firstStart),
 		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),

@@ -14,7 +14,7 @@ import (
 // Logs written with binlog_encryption are searched through the server. A search of their files says so.
 func TestSearchEncryptedLogs(t *testing.T) {
 	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(search.Progress) {}
-	n := mysqltest.Wrap(t, withKeyring(t, filepath.Join(t.TempDir(), "keys")))
+	n := mysqltest.Wrap(t, mysqltest.WithKeyring(t, filepath.Join(t.TempDir(), "keys")))
 	must(t, n.Initialize(ctx))
 	must(t, n.Start(ctx))
 	must(t, n.Primary.OpenWrites(ctx))

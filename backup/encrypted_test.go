@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"database/sql"
-	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
-	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )
@@ -26,39 +24,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// withKeyring configures a server for component_keyring_file. The component's manifest has to be
-// beside the binary, so the server is run through a link, which a wrapper script does not allow.
-func withKeyring(t *testing.T, keys string) mysqlctl.Config {
-	t.Helper()
-	mysqltest.SkipOnMariaDB(t, "it has no keyring components")
-	dir := t.TempDir()
-	c := mysqltest.Config(t, dir)
-	for _, mysqld := range []string{c.Mysqld, filepath.Join(os.Getenv("HA_DEPS_DIR"), "mysql-8.4", "bin", "mysqld")} {
-		base := filepath.Dir(filepath.Dir(mysqld))
-		plugins, _ := filepath.Glob(filepath.Join(base, "lib", "plugin", "*.so"))
-		if len(plugins) == 0 {
-			continue
-		}
-		c.Mysqld = filepath.Join(dir, "mysqld")
-		must(t, os.Symlink(mysqld, c.Mysqld))
-		for _, p := range plugins {
-			must(t, os.Symlink(p, filepath.Join(dir, filepath.Base(p))))
-		}
-		must(t, os.WriteFile(c.Mysqld+".my", []byte(`{"components": "file://component_keyring_file"}`), 0o400))
-		must(t, os.WriteFile(filepath.Join(dir, "component_keyring_file.cnf"), fmt.Appendf(nil, `{"path": %q, "read_only": false}`, keys), 0o600))
-		c.Options = append(c.Options, "--basedir="+base, "--plugin-dir="+dir, "--binlog-encryption=ON", "--event-scheduler=ON")
-		return c
-	}
-	t.Skip("needs a mysqld that is no wrapper script: make deps-mysql MYSQL=8.4")
-	return c
-}
-
 // An encrypted server: its log can be examined, and its backup names its key, is refused without
 // that key and opens for a rescue with it. The live keyring is never written.
 func TestEncryptedServer(t *testing.T) {
 	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
 	keys := filepath.Join(t.TempDir(), "keys")
-	n := mysqltest.Wrap(t, withKeyring(t, keys))
+	n := mysqltest.Wrap(t, mysqltest.WithKeyring(t, keys))
 	must(t, n.Initialize(ctx))
 	must(t, n.Start(ctx))
 	must(t, n.Primary.OpenWrites(ctx))
@@ -83,7 +54,7 @@ func TestEncryptedServer(t *testing.T) {
 		t.Fatalf("format %d with keys %v, want %v: %v", stored.Format, stored.Keys, want, err)
 	}
 
-	fresh := Restore{Server: withKeyring(t, filepath.Join(t.TempDir(), "empty")), StartTimeout: time.Minute, Backup: path}
+	fresh := Restore{Server: mysqltest.WithKeyring(t, filepath.Join(t.TempDir(), "empty")), StartTimeout: time.Minute, Backup: path}
 	if _, err := fresh.Run(ctx, quiet); coded.Word(err) != coded.CodeKeyring {
 		t.Errorf("a restore without the key: %v", err)
 	}

@@ -128,9 +128,9 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 			Scan(&ro, &source, &replica, &noReplica, &k, &timeout)
 		primary := server.Name == st.Primary
 		if s.byAgents && err == nil {
-			replica = !primary
+			replica = !primary && !isSpare(st, server.Name)
 			err = db.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&agents)
-			if want := len(s.Hosts) - 1; primary && agents != want {
+			if want := len(st.AckSet); primary && agents != want {
 				errs = append(errs, fmt.Errorf("(vii) %d agents acknowledge to %s, and %d are to", agents, server.Name, want))
 			}
 		}

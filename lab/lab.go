@@ -35,7 +35,7 @@ type Options struct {
 	Hosts     int    // with a mysqld
 	Witnesses int    // without
 	KeepLog   bool   // the witnesses keep the binary log and acknowledge it
-	ByAgents  bool   // agents acknowledge instead of mysqld
+	ByMysqld  bool   // mysqld acknowledges instead of its agent
 	Clients   int    // on the network
 	Dir       string // for logs and the binary; not removed
 	Mysqld    string
@@ -119,12 +119,9 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 }
 
 func (l *Lab) up(ctx context.Context, o Options) (err error) {
-	l.byAgents = o.ByAgents
+	l.byAgents = !o.ByMysqld
 	if l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld); err != nil {
 		return err
-	}
-	if (o.ByAgents || o.KeepLog) && !l.Flavor.Has(flavor.AgentAcks) {
-		return fmt.Errorf("agents and witnesses cannot acknowledge the commits of %s", l.Flavor.Product())
 	}
 	o.Progress("building ha")
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
@@ -173,9 +170,9 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	by := raftfsm.AcksByMysqld // regardless of this disk's speed
-	if o.ByAgents {
-		by = raftfsm.AcksByAgent
+	by := raftfsm.DefaultPolicy().AcksBy
+	if o.ByMysqld {
+		by = raftfsm.AcksByMysqld
 	}
 	pctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -201,7 +198,7 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 	}
 	image := func(what string) string { return fmt.Sprintf("lab-%d-%d-%s-%s", os.Getpid(), l.number, h.Name, what) }
 	room := int64(agentDiskSize)
-	if h.Witness && o.KeepLog || o.ByAgents {
+	if h.Witness && o.KeepLog || !h.Witness && !o.ByMysqld {
 		room = mysqlDiskSize
 	}
 	disk, err := newImage(ctx, image("agent"), room, "")

@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"ha/lab"
-	"ha/mysqlctl/mysqltest"
 )
 
 var (
-	all    = flag.Bool("all", false, "try every fault, not the quick ones only")
-	table  = flag.String("table", "", "write what was seen to this `file`")
-	agents = flag.Bool("agents", false, "strike hosts whose agents acknowledge")
-	keeps  = flag.Bool("witness", false, "strike two data hosts and a witness that keeps the log, not three data hosts")
+	all      = flag.Bool("all", false, "try every fault, not the quick ones only")
+	table    = flag.String("table", "", "write what was seen to this `file`")
+	byMysqld = flag.Bool("mysqld-acks", false, "strike hosts with acks_by=mysqld")
+	keeps    = flag.Bool("witness", false, "strike two data hosts and a witness that keeps the log, not three data hosts")
 )
 
 // shared is the lab that successive faults use. It is recreated after a fault that breaks it.
@@ -46,14 +45,11 @@ func newScene(t *testing.T) *scene {
 func newSceneOf(t *testing.T, faulty bool) *scene {
 	t.Helper()
 	needLab(t)
-	if *agents || *keeps {
-		mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
-	}
 	if faulty != sharedFaulty {
 		endShared()
 	}
 	if shared == nil {
-		o := lab.Options{Hosts: 3, Clients: 2, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD"), Faulty: faulty, ByAgents: *agents}
+		o := lab.Options{Hosts: 3, Clients: 2, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD"), Faulty: faulty, ByMysqld: *byMysqld}
 		if *keeps {
 			o.Hosts, o.Witnesses, o.KeepLog = 2, 1, true
 		}

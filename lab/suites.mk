@@ -1,5 +1,5 @@
 # The suites that are too long for make test-all, or that need large downloads. `make suite` lists them, and
-# `make suite NAME=x` runs the target x. With AGENTS=1 the agents acknowledge commits, and with WITNESS=1 a cluster has
+# `make suite NAME=x` runs the target x. With MYSQLD_ACKS=1 mysqld acknowledges commits, and with WITNESS=1 a cluster has
 # two data hosts and a witness.
 
 e2e: deps-tests ## run all end-to-end tests (about 2 hours)
@@ -34,8 +34,8 @@ join: deps ## add empty hosts to a cluster with SIZE=5 GB, under load
 
 # SETTING selects the settings that contain this text. SEED sets the order of events.
 SETTING ?=
-worlds: deps ## test many server settings; options: SETTING, SEED, AGENTS
-	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(ServerKnowsTheSettings|Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(AGENTS),-agents)
+worlds: deps ## test many server settings; options: SETTING, SEED, MYSQLD_ACKS
+	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(ServerKnowsTheSettings|Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(MYSQLD_ACKS),-mysqld-acks)
 
 FUZZTIME ?= 20s
 fuzz: deps ## run each fuzz target for FUZZTIME=20s
@@ -46,8 +46,8 @@ sim-mutants: ## check that the simulator catches each disabled rule in MUTANT_RU
 	go test ./raftfsm/sim -count=1 -timeout 24h -v -run 'TestMutants$$' -args -mutants=$(MUTANT_RUNS)
 
 ROUNDS ?= 10
-faults: deps ## inject every process fault ROUNDS=10 times; options: WITNESS, AGENTS
-	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|AllHosts|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
+faults: deps ## inject every process fault ROUNDS=10 times; options: WITNESS, MYSQLD_ACKS
+	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(MYSQLD_ACKS),mysqld) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|AllHosts|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
 
 copies-all: deps ## interrupt rebuilds, backups and restores in every way (partly root)
 	HA_COPIES=all go test ./lab/e2e -count=1 -v -timeout 1h -run 'TestCopy|TestRestore|TestBackupInterrupted'
@@ -62,13 +62,13 @@ lab-fast: deps ## inject a few host and network faults (root)
 zones: deps ## lose each zone of a 2+2+1 and a 1+1+1 layout (root)
 	go test ./lab -count=1 -v -timeout 1h -run '^TestZone' -args -all
 
-dns: deps ## lose hosts while DNS and other services are silent, and change their addresses (root); option: AGENTS
-	go test ./lab -count=1 -v -timeout 1h -run '^TestDNS' -args -all $(if $(AGENTS),-agents)
+dns: deps ## lose hosts while DNS and other services are silent, and change their addresses (root); option: MYSQLD_ACKS
+	go test ./lab -count=1 -v -timeout 1h -run '^TestDNS' -args -all $(if $(MYSQLD_ACKS),-mysqld-acks)
 
 # FAULT is a regular expression that selects faults by name.
 FAULT ?= .
-lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS
-	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS)$(on_mariadb),,-table $(CURDIR)/docs/design/faults.md)
+lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, MYSQLD_ACKS
+	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(MYSQLD_ACKS),-mysqld-acks) $(if $(WITNESS),-witness) $(if $(WITNESS)$(MYSQLD_ACKS)$(on_mariadb),,-table $(CURDIR)/docs/design/faults.md)
 
 pairs: deps-tests deps-older deps-mariadb ## use two features at once, and lose a host in between (partly root)
 	HA_PAIRS=1 go test ./lab/e2e -count=1 -v -timeout 2h -run '^TestPair'

@@ -75,7 +75,7 @@ func (s *Replica) Follow(ctx context.Context, src Source, ack bool) error {
 			err = s.followFirst(ctx, src, ack)
 		}
 	}
-	if err == nil || errors.Is(err, ErrNotConnected) && ctx.Err() == nil { // apply what was received even if the source is unreachable
+	if !src.Probe && (err == nil || errors.Is(err, ErrNotConnected) && ctx.Err() == nil) { // apply what was received even if the source is unreachable
 		err = errors.Join(err, s.delay(ctx, &st), s.startApplying(ctx, st))
 	}
 	if err != nil {

@@ -21,6 +21,10 @@ type Status struct {
 	OnlyReadOnly bool `json:"-"`
 	// EnforcesOrder is MariaDB's gtid_strict_mode: see [Replica.RelaxOrder].
 	EnforcesOrder bool `json:"-"`
+	// EncryptsLogs means that the server encrypts its binary log and its relay log.
+	EncryptsLogs bool `json:"-"`
+	// OnlyAgentAcks is set by an agent that acknowledges instead of this server. No commit then depends on the relay log.
+	OnlyAgentAcks bool `json:"-"`
 
 	Executed gtid.Set       `json:"executed"` // gtid_executed, which is read after Received
 	Received gtid.Set       `json:"received"` // the complete transactions that all channels have received
@@ -82,6 +86,7 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 		Source: raw.Source, Waiting: raw.Waiting, WaitingFor: raw.WaitingFor, DumpThreads: raw.DumpThreads,
 		Uptime: raw.Uptime, NoClone: fl.Has(flavor.Clone) && !fl.Has(flavor.CloneLoaded),
 		OnlyReadOnly: !fl.Has(flavor.SuperReadOnly), EnforcesOrder: flavor.IsOn(raw.Variables[strictMode]),
+		EncryptsLogs: flavor.IsOn(raw.Variables[fl.Name(flavor.BinlogEncryption)]),
 	}
 	if st.ReadOnly { // the agent turns it off on a replica, so that is no problem
 		delete(raw.Variables, strictMode)

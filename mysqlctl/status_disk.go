@@ -30,7 +30,7 @@ const (
 	fullRetry = time.Minute
 )
 
-// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
+// syncTakes is an extra delay per sync. TestSlowDisk sets it at link time to simulate a slow disk.
 var syncTakes string
 
 // diskProbe allows one probe at a time, so that hung probes do not pile up.

@@ -45,9 +45,9 @@ var checks = []check{
 	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
 }
 
-// checkedNames lists the system variables that the function problems examines.
+// checkedNames lists the system variables that Status reads.
 var checkedNames = func() []string {
-	names := []string{"replica_parallel_workers", "slave_parallel_workers", "default_storage_engine"}
+	names := []string{"replica_parallel_workers", "slave_parallel_workers", "default_storage_engine", "binlog_encryption", "encrypt_binlog"}
 	for _, c := range checks {
 		names = append(names, c.name)
 		if c.old != "" {

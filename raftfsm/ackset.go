@@ -59,7 +59,7 @@ func (d ackPlanner) addAcker(p *NodeView) bool {
 // transactions, its applier is healthy and not far behind, and its settings are correct.
 func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	n := d.v.Node(m.ID)
-	if d.fitness(m.ID, UseAck).Code != "" || d.redundant(p, m.ID) {
+	if d.fitness(m.ID, UseAck).Code != "" || d.redundant(p, m.ID) || d.skipsWaitingCommits(p, m) {
 		return false
 	}
 	r := n.Report

@@ -197,3 +197,17 @@ func TestFailuresOfADeadHostDoNotCount(t *testing.T) {
 		t.Error("failures from before the agent's start count")
 	}
 }
+
+func TestWitnessLogAfterWaitingCommits(t *testing.T) {
+	p := mariaCluster(t, "    ")
+	d, witness := &facts{s: &p.m.State, v: &p.v}, Member{ID: "d", Witness: true, KeepsLog: true}
+	primary, early := p.v.Node("a"), gtid.MustParse("0-9-100,0-1-5003")
+	primary.Report.Executed, p.v.Node("d").Report.Purged = early, early
+	if !d.skipsWaitingCommits(primary, witness) {
+		t.Error("the witness may acknowledge commits that no acker has")
+	}
+	p.v.Node("c").Report.Received = early
+	if d.skipsWaitingCommits(primary, witness) {
+		t.Error("the witness is kept out although an acker has all that precedes its log")
+	}
+}

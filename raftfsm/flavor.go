@@ -12,6 +12,9 @@ import (
 // levelFlavor is the first level at which a cluster can consist of servers other than MySQL.
 const levelFlavor = 3
 
+// levelAgentAcks is the first level at which agents and witnesses can acknowledge the commits of every flavor.
+const levelAgentAcks = 4
+
 // Flavor describes the kind of server that all data members run, by how it differs from MySQL. The zero value is
 // MySQL. The first data member determines a cluster's flavor, which never changes.
 type Flavor struct {
@@ -19,7 +22,7 @@ type Flavor struct {
 	Product string `json:"product,omitempty" level:"3"`
 	// OneAck is true if a commit cannot wait for more than one acknowledgement (ackset_limit.go).
 	OneAck bool `json:"one_ack,omitempty" level:"3"`
-	// NoAgentAcks is true if neither an agent nor a witness can acknowledge commits.
+	// NoAgentAcks is true if neither an agent nor a witness can acknowledge commits below levelAgentAcks.
 	NoAgentAcks bool `json:"no_agent_acks,omitempty" level:"3"`
 	// NoCompression is true if the binary log cannot be compressed.
 	NoCompression bool `json:"no_compression,omitempty" level:"3"`
@@ -46,14 +49,21 @@ func (f Flavor) SealDelay() time.Duration {
 	return 0
 }
 
-// CheckPolicy returns an error for each setting that the flavor does not support.
-func (f Flavor) CheckPolicy(p Policy) error {
+// AgentsCanAck reports whether the cluster's agents and witnesses can acknowledge commits.
+func (s *State) AgentsCanAck() bool { return s.agentsCanAck(s.Flavor) }
+
+func (s *State) agentsCanAck(f Flavor) bool { return !f.NoAgentAcks || s.At(levelAgentAcks) }
+
+// CheckPolicy returns an error for each setting that the cluster's flavor does not support.
+func (s *State) CheckPolicy(p Policy) error { return s.checkPolicy(s.Flavor, p) }
+
+func (s *State) checkPolicy(f Flavor, p Policy) error {
 	var errs []error
 	if f.OneAck && p.Acks > 1 {
 		errs = append(errs, fmt.Errorf("acks: %s cannot wait for more than one acknowledgement; use 0, 1 or half", f.Name()))
 	}
-	if f.NoAgentAcks && p.AcksBy != "" && p.AcksBy != AcksByMysqld {
-		errs = append(errs, fmt.Errorf("acks_by: an agent cannot acknowledge the commits of %s; use %s", f.Name(), AcksByMysqld))
+	if !s.agentsCanAck(f) && p.AcksBy != "" && p.AcksBy != AcksByMysqld {
+		errs = append(errs, fmt.Errorf("acks_by: agents can acknowledge the commits of %s only when all of them run release 0.4.0 or later; upgrade them, or use %s", f.Name(), AcksByMysqld))
 	}
 	if f.NoCompression && p.CompressLog {
 		errs = append(errs, fmt.Errorf("compress_log: %s cannot compress the transactions in its binary log; use false", f.Name()))
@@ -75,7 +85,7 @@ func (s *State) CheckServer(name string, f Flavor) Refusal {
 func (s *State) CheckFlavor(m Member, f Flavor) Refusal {
 	switch _, known := s.Member(m.ID); {
 	case m.Witness:
-		return s.Flavor.checkWitness(m)
+		return s.checkWitness(s.Flavor, m)
 	case s.Founder != "" && known: // a member whose server was exchanged keeps its vote, and reports the problem
 		return Refusal{}
 	case s.Founder != "":
@@ -84,11 +94,11 @@ func (s *State) CheckFlavor(m Member, f Flavor) Refusal {
 		return m.refusal(coded.CodeOldRelease, "runs "+f.Name()+", which the release of the cluster's agents does not support: upgrade them first")
 	}
 	for _, o := range s.Members {
-		if refusal := f.checkWitness(o); refusal.Code != "" {
+		if refusal := s.checkWitness(f, o); refusal.Code != "" {
 			return refusal
 		}
 	}
-	if err := f.CheckPolicy(s.Policy); err != nil {
+	if err := s.checkPolicy(f, s.Policy); err != nil {
 		return m.refusal(coded.CodeMySQLOnly, "cannot join until `ha config set` has changed these settings: "+err.Error())
 	}
 	return Refusal{}
@@ -100,10 +110,10 @@ func (d *facts) otherFlavor(id NodeID) bool {
 	return HasProblem(r, coded.CodeOtherFlavor) || r != nil && r.Version != "" && r.Flavor.Product != d.s.Flavor.Product
 }
 
-func (f Flavor) checkWitness(m Member) Refusal {
-	if m.KeepsLog && f.NoAgentAcks {
-		return m.refusal(coded.CodeMySQLOnly, "is a witness that acknowledges commits, which is not possible with "+f.Name()+
-			": remove `acknowledge = true` from its configuration and restart its agent")
+func (s *State) checkWitness(f Flavor, m Member) Refusal {
+	if m.KeepsLog && !s.agentsCanAck(f) {
+		return m.refusal(coded.CodeMySQLOnly, "is a witness that acknowledges commits, which with "+f.Name()+
+			" needs release 0.4.0 on all agents: upgrade them, or remove `acknowledge = true` from its configuration and restart its agent")
 	}
 	return Refusal{}
 }

@@ -164,16 +164,23 @@ func TestPromotionLimitsTheAckSet(t *testing.T) {
 
 func TestFlavorRefusals(t *testing.T) {
 	m := &tester{T: t, Machine: mariaCluster(t, "     ").m, index: 100}
+	m.State.Level, m.State.Policy.AcksBy = levelFlavor, ""
 	for _, setting := range []string{"acks=2", "acks_by=agent", "acks_by=auto", "compress_log=true"} {
-		p, _ := DefaultPolicy().With(setting)
+		p, _ := m.State.Policy.With(setting)
 		m.refused(Command{Kind: CmdPolicy, Policy: &p})
-		if err := (Flavor{}).CheckPolicy(p); err != nil {
+		if err := new(State).CheckPolicy(p); err != nil {
 			t.Errorf("MySQL refuses %s: %v", setting, err)
 		}
 	}
 	m.refused(Command{Kind: CmdMember, Member: &Member{ID: "m", Name: "m"}})
 	m.refused(Command{Kind: CmdMember, Member: &Member{ID: "w", Name: "w", Witness: true, KeepsLog: true}})
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "w", Name: "w", Witness: true}})
+	m.must(Command{Kind: CmdLevel, Level: levelAgentAcks})
+	if m.State.Policy.AcksBy != "" {
+		t.Errorf("the upgrade has changed acks_by to %s", m.State.Policy.AcksBy)
+	}
+	m.must(Command{Kind: CmdPolicy, Policy: new(DefaultPolicy())})
+	m.must(Command{Kind: CmdMember, Member: &Member{ID: "w", Name: "w", Witness: true, KeepsLog: true}})
 	if s := settledAlone(t).State; s.CheckFlavor(Member{Name: "m"}, mariaDB).Code != coded.CodeOtherFlavor {
 		t.Error("MariaDB may join a cluster of MySQL")
 	}
@@ -194,9 +201,9 @@ func TestFirstDataMemberSetsTheFlavor(t *testing.T) {
 		keepsLog bool
 		acks     int
 		want     string
-	}{{LevelCurrent, false, -1, ""}, {2, false, -1, coded.CodeOldRelease}, {LevelCurrent, true, -1, coded.CodeMySQLOnly}, {LevelCurrent, false, 2, coded.CodeMySQLOnly}} {
+	}{{LevelCurrent, false, -1, ""}, {2, false, -1, coded.CodeOldRelease}, {levelFlavor, true, -1, coded.CodeMySQLOnly}, {LevelCurrent, true, -1, ""}, {LevelCurrent, false, 2, coded.CodeMySQLOnly}} {
 		m, policy := &tester{T: t}, DefaultPolicy()
-		policy.Acks = tt.acks
+		policy.Acks, policy.AcksBy = tt.acks, ""
 		m.must(Command{Kind: CmdBootstrap, Cluster: "x", Policy: &policy, Level: tt.level, Member: &Member{ID: "w", Name: "w", Witness: true, KeepsLog: tt.keepsLog}})
 		first := Member{ID: "a", Name: "a"}
 		refusal := m.State.CheckFlavor(first, mariaDB)

@@ -200,7 +200,7 @@ func (s mutation) setPolicy(c Command) string {
 	if s.Policy == *c.Policy {
 		return "unchanged"
 	}
-	if err := s.Flavor.CheckPolicy(*c.Policy); err != nil {
+	if err := s.CheckPolicy(*c.Policy); err != nil {
 		return err.Error()
 	}
 	s.Policy = *c.Policy

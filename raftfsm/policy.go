@@ -110,6 +110,7 @@ func DefaultPolicy() Policy {
 		RebuildDiverged: true,
 		RebuildBroken:   10 * time.Minute,
 		MaxRebuilds:     2,
+		AcksBy:          AcksByAgent,
 		SpreadZones:     true,
 	}
 }

@@ -130,7 +130,7 @@ func TestInPlaceRechecksOldData(t *testing.T) {
 			v.Nodes[2].Report.Executed = gtid.MustParse(uuidC + ":1")
 		}, CmdRebuildEnd},
 		"gone already": {func(s *State, v *View) {
-			v.Nodes[2].Report.Mysqld = MysqldDown
+			v.Nodes[2].Report.Mysqld, v.Nodes[2].Report.Level = MysqldDown, LevelCurrent
 			s.updateMember("c", func(m *Member) { m.RebuildsFailed = 1 })
 			v.Nodes[2].FailedAge = time.Minute
 			s.Checkpoints = []Checkpoint{{Node: "c", Set: gtid.MustParse(uuidC + ":1")}}

@@ -1,5 +1,7 @@
 package raftfsm
 
+import "ha/internal/coded"
+
 // replicationPlanner decides the orders that keep each replica replicating from the primary.
 type replicationPlanner struct {
 	*planner
@@ -110,11 +112,20 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})
+	case surplus.IsEmpty() && needsOwnLog(p.Report, n.Report):
+		d.explainFor(m.ID, "is applying transactions from its own logs, because %s has purged them", d.name(d.s.Primary))
+		d.ensure(Order{To: m.ID, Op: OpPrepare})
 	case acker && surplus.IsEmpty() && !d.mustLeaveFirst(m):
 		d.ensure(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
 	case !acker:
 		d.ensure(d.withRefetch(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !surplus.IsEmpty()}))
 	}
+}
+
+// needsOwnLog reports whether a replica is refused although its node has received all that the primary has purged.
+// After a restart of mysqld, those transactions may be only in the agent's log.
+func needsOwnLog(primary, r *Report) bool {
+	return r.refusedBySource() && !r.Executed.Contains(primary.Purged) && r.Position().Contains(primary.Purged)
 }
 
 // mustLeaveFirst reports whether a member must leave the ack set before it replicates from the primary. A follower is
@@ -123,9 +134,10 @@ func (d replicationPlanner) mustLeaveFirst(m Member) bool { return m.Follower &&
 
 // withRefetch extends an order to replicate from the primary, for a server that must empty its relay log first. The
 // server may discard the transactions of earlier epochs instead of applying them, if the primary can send them again.
+// That begins with a seal, which a node refuses while its agent's log is lost.
 func (d replicationPlanner) withRefetch(o Order) Order {
 	p, r := d.v.Node(d.s.Primary).Report, d.v.Node(o.To).Report
-	if d.s.Flavor.DropsRelayLog && d.s.External == nil && p != nil && r != nil && r.Executed.Contains(p.Purged) {
+	if d.s.Flavor.DropsRelayLog && d.s.External == nil && p != nil && r != nil && r.Executed.Contains(p.Purged) && !HasProblem(r, coded.CodeLogLost) {
 		o.Keep = d.s.Floor
 	}
 	return o

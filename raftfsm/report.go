@@ -80,6 +80,13 @@ type Report struct {
 	// waited without any being acknowledged.
 	Waiting    int           `json:"waiting,omitempty"`
 	WaitingFor time.Duration `json:"waiting_for,omitempty"`
+	// AckWaits is set while this server's commits spend much of the time waiting for acknowledgements. It is not
+	// among the Problems, which older coordinators would show as warnings.
+	AckWaits AckWaits `json:"ack_waits,omitzero"`
+	// AgentAcks is true if the agent acknowledges commits, and mysqld does not.
+	AgentAcks bool `json:"agent_acks,omitempty"`
+	// EncryptsLogs is true if the server encrypts its binary log.
+	EncryptsLogs bool `json:"encrypts_logs,omitempty"`
 	// Accounts are the replication accounts that exist on this server and are unlocked, or nil if they were
 	// not checked.
 	Accounts []string `json:"accounts"` // an empty list means no accounts, and nil means not checked
@@ -114,6 +121,9 @@ type Report struct {
 	// Integrity reports changes that bypassed the binary log. It is nil if the agent does not watch for them.
 	Integrity *Integrity `json:"integrity,omitempty"`
 
+	// UnreachableLogs says, for each witness whose log this host keeps failing to connect to, what the error is.
+	UnreachableLogs map[NodeID]string `json:"unreachable_logs,omitempty"`
+
 	// VIPs are the virtual IPs that the node is configured with.
 	VIPs []VIPReport `json:"vips,omitempty"`
 
@@ -145,6 +155,13 @@ type Problem struct {
 	Text string `json:"text"`
 	// For is how long the problem has lasted. It is set only for problems whose duration matters.
 	For time.Duration `json:"for,omitempty"`
+}
+
+// AckWaits measures how a primary's commits have recently waited for acknowledgements.
+type AckWaits struct {
+	Percent int           `json:"percent"` // the share of the time during which commits waited
+	Rate    float64       `json:"rate"`    // commits per second
+	Mean    time.Duration `json:"mean"`    // the length of one wait
 }
 
 // VIPReport describes a virtual IP that a node is configured with, and whether the node holds it.

@@ -26,6 +26,15 @@ func (s *State) LogMembers() []Member {
 // HoldsLog reports whether the member receives the binary log, and so may acknowledge it.
 func (m Member) HoldsLog() bool { return !m.Witness || m.KeepsLog }
 
+// skipsWaitingCommits reports whether a witness's log may begin after commits that still wait. A new log can begin at the
+// primary's executed set, which with EarlyGTIDs includes them. The witness's first acknowledgement would complete those
+// commits too, although they are only on the primary's disk.
+func (d *facts) skipsWaitingCommits(p *NodeView, m Member) bool {
+	r := d.v.Node(m.ID).Report
+	return m.Witness && r != nil && d.s.Flavor.EarlyGTIDs && d.s.K > 0 &&
+		!d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged)
+}
+
 // reconcileWitness makes a witness receive the primary's binary log. If the witness has stored transactions that
 // the primary lacks, it is ordered to discard its log and start a new one.
 func (d replicationPlanner) reconcileWitness(m Member) {

@@ -6,6 +6,7 @@
 #                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
+#   deps.sh bench-writes  sysbench, for the write benchmark
 #   deps.sh bench-router  HAProxy and sysbench, for the router benchmark
 #   deps.sh clients       those two, and the MySQL drivers for Node.js, PHP, Python and Java
 #   deps.sh mariadb [SERIES]
@@ -725,10 +726,10 @@ if [[ ${1:-} == bench-backup ]]; then
 	exit 0
 fi
 
-if [[ ${1:-} == bench-router || ${1:-} == clients ]]; then
+if [[ ${1:-} == bench-writes || ${1:-} == bench-router || ${1:-} == clients ]]; then
 	exec 9>"$deps/.lock"
 	flock 9
-	get_haproxy
+	[[ $1 == bench-writes ]] || get_haproxy
 	command -v sysbench >/dev/null || install_packages sysbench
 	[[ $1 != clients ]] || get_clients
 	((${#missing[@]} == 0)) || exit 1

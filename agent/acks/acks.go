@@ -7,6 +7,7 @@
 package acks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,6 +72,7 @@ type Server struct {
 	throttle  throttle
 	failures  failures
 	logServer logServer
+	probe     probe
 
 	// The following fields are used only by Run, so they need no lock.
 	used       time.Time // when the log was last used or cleaned up
@@ -87,16 +89,17 @@ type polledStatus struct {
 func New(c Config) (*Server, error) {
 	s := &Server{md: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
-	var errs [4]error
+	var errs [5]error
 	s.owner, errs[0] = readStateFile(filepath.Join(c.Log.Dir, ownerFile), true)
 	s.source, errs[1] = readStateFile(filepath.Join(c.Log.Dir, sourceFile), false)
 	s.lost, errs[2] = readStateFile(filepath.Join(c.Log.Dir, lostFile), true)
 	s.unsynced, errs[3] = readStateFile(filepath.Join(c.Log.Dir, unsyncedFile), true)
+	s.probe.passed, errs[4] = readStateFile(filepath.Join(c.Log.Dir, probedFile), false)
 	err := errors.Join(errs[:]...)
 	if err != nil {
 		return nil, err
 	}
-	c.Log.OnLost = func() error { return s.lost.set("") }
+	c.Log.OnLost = s.markLost
 	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.Pause = s.throttle.delay
@@ -117,7 +120,7 @@ func (s *Server) agentOnly(pos mysqlctl.Position) gtid.Set {
 		return gtid.Set{}
 	}
 	has, _ := s.own.Position()
-	return has.Minus(pos.All())
+	return has.Ahead(pos.All())
 }
 
 // Position returns mysqld's position. The received set includes the transactions that only the agent has.
@@ -131,7 +134,7 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 
 // Status returns mysqld's status, adjusted to include what the agent has received and whether the agent acknowledges.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
-	changes := s.lock.stepRunning()
+	changes, probing := s.lock.stepRunning(), s.probe.channel.Load()
 	st, err := s.md.Monitor.Status(ctx)
 	if err != nil {
 		return st, err
@@ -154,8 +157,12 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		most = s.cfg.TakeoverLimit()
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
-	s.throttle.observe(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
+	s.throttle.observe(time.Now(), st.Executed.Count(), st.Executed.Union(st.Received).Beyond(st.Executed).Count(), runs, most)
 	_, connected := s.own.Receives()
+	st.OnlyAgentAcks = !st.ReplicaAckWanted
+	if before := cmp.Or(probing, s.probe.channel.Load()); before != nil && connected {
+		st.Replica = before
+	}
 	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
 	if connected && st.Replica != nil {
 		s.throttle.report(&st)
@@ -188,6 +195,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	s.logServer.end()
 	if !ack {
 		s.leave()
+		s.probeNewChannel(ctx)
 		return s.md.Replica.Follow(ctx, src, false)
 	}
 	// Keep an existing connection: a source takes up to a second to notice a new one.
@@ -199,7 +207,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		}
 		return s.follow(ctx, src)
 	}
-	err := s.unsynced.set("")
+	err := s.markUnsynced(ctx)
 	if err == nil && !attached {
 		err = s.prepareLog(ctx)
 	}
@@ -215,7 +223,10 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		}
 		return nil
 	})
-	both.Go(func() error { return s.md.Replica.Follow(ctx, src, false) })
+	both.Go(func() error {
+		s.probeNewChannel(ctx)
+		return s.md.Replica.Follow(ctx, src, false)
+	})
 	err = both.Wait()
 	switch {
 	case received == nil:
@@ -304,11 +315,14 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	if err := s.own.Verified(ctx); err != nil {
 		return mysqlctl.Position{}, err
 	}
-	if s.lost.present() {
+	from, _ := s.own.Receives()
+	if !s.lost.present() { // otherwise the agent goes on refilling its log
+		s.stop()
+	}
+	if s.lost.present() { // stop checks the files once more
 		return mysqlctl.Position{}, errLost
 	}
-	from, _ := s.own.Receives()
-	if s.stop(); from != nil {
+	if from != nil {
 		s.awaitCatchUp(ctx)
 	}
 	defer s.logServer.end()
@@ -367,6 +381,7 @@ func (s *Server) Start(ctx context.Context) error {
 	if err := s.md.Start(ctx); err != nil {
 		return err
 	}
+	s.probe.restart()
 	if err := s.dropUnsynced(ctx); err != nil {
 		s.log.Warn("cannot remove possibly damaged relay logs", "err", err)
 	}

@@ -29,6 +29,7 @@ type rig struct {
 	t                 *testing.T
 	a, b              *mysqltest.Node
 	wanted, dismissed atomic.Bool
+	refuses           atomic.Bool // the agent refuses its mysqld
 	cfg               Config
 	stop              func()
 }
@@ -41,9 +42,11 @@ func newRig(t *testing.T) *rig {
 	r.cfg = Config{Mysqld: mysqld.Of(r.b.Server), Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() time.Duration { return time.Minute },
 		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
 		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
-			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
+			Password: func(user string) (string, bool) {
+				return r.a.Source().Password, user == r.a.Source().User && !r.refuses.Load()
+			},
 			TLS: func(context.Context, string, int) (*tls.Config, error) {
-				return &tls.Config{InsecureSkipVerify: true}, nil
+				return mysqltest.ByFlavor(t, &tls.Config{InsecureSkipVerify: true}, nil), nil
 			}}}
 	r.start()
 	t.Cleanup(func() { r.stop() })

@@ -16,20 +16,27 @@ import (
 
 // Drain has mysqld apply all received transactions, including those that only the agent has.
 func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
-	pos, err := s.md.Replica.Position(ctx)
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	if missing := s.agentOnly(pos); !missing.IsEmpty() {
-		if err := s.fetchMissing(ctx, missing); err != nil {
-			return pos.Executed, fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
-		}
-	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
-		if _, err := s.md.Replica.SealReplica(ctx); err != nil {
-			return pos.Executed, err
-		}
+	if err := s.Feed(ctx); err != nil {
+		return *s.executed.Load(), err
 	}
 	return s.md.Replica.Drain(ctx)
+}
+
+// Feed has mysqld receive the transactions that only the agent has.
+func (s *Server) Feed(ctx context.Context) error {
+	pos, err := s.md.Replica.Position(ctx)
+	if err != nil {
+		return err
+	}
+	if missing := s.agentOnly(pos); !missing.IsEmpty() {
+		s.executed.Store(&pos.Executed)
+		if err := s.fetchMissing(ctx, missing); err != nil {
+			return fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)
+		}
+	} else if s.logServer.end() { // the transfer that an earlier call began has finished meanwhile
+		_, err = s.md.Replica.SealReplica(ctx)
+	}
+	return err
 }
 
 // fetchMissing has mysqld replicate the missing transactions from the agent's log.
@@ -39,14 +46,19 @@ func (s *Server) fetchMissing(ctx context.Context, missing gtid.Set) error {
 	if err != nil {
 		return err
 	}
-	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
-	src.User, src.Password = s.cfg.Account()
-	if err := node.Fetch(ctx, s.md.Replica, s.md.Monitor, src, missing); err != nil {
+	if err := node.Fetch(ctx, s.md.Replica, s.md.Monitor, s.ownSource(port), missing); err != nil {
 		return err
 	}
 	s.logServer.end()
-	s.log.Info("mysqld fetched missing transactions from the agent's log", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
+	s.log.Info("mysqld fetched missing transactions from the agent's log", "gtid", missing, "took", time.Since(began).Round(time.Millisecond))
 	return nil
+}
+
+// ownSource returns the agent's log on the given port as a source for mysqld.
+func (s *Server) ownSource(port int) mysqlctl.Source {
+	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
+	src.User, src.Password = s.cfg.Account()
+	return src
 }
 
 // logServer serves the agent's log to the local mysqld. It keeps serving after an order times out, so that

@@ -3,6 +3,7 @@
 package acks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/acks/agentlog"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -35,12 +37,21 @@ const (
 	retryMax   = time.Minute
 )
 
-var errNotWanted = errors.New("the cluster's policy is that mysqld sends the acknowledgements")
+var errNotWanted = errors.New("acks_by or the encryption of the binary log calls for mysqld to send the acknowledgements")
+
+// wanted reports whether the agent should acknowledge. Its log is not encrypted, so it never does for a server whose logs are.
+func (s *Server) wanted() bool {
+	st := s.seen.Load()
+	return s.cfg.Wanted() && (st == nil || !st.EncryptsLogs)
+}
 
 // obstacle returns the reason why the agent must not acknowledge now, or nil.
 func (s *Server) obstacle() error {
-	if !s.cfg.Wanted() {
+	if !s.wanted() {
 		return errNotWanted
+	}
+	if err := s.probe.waiting(); err != nil {
+		return err
 	}
 	if err := s.own.Unfit(); err != nil {
 		return fmt.Errorf("the agent cannot write its log: %w", err)
@@ -54,6 +65,8 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	lasted, failure := s.own.Connection()
 	switch r := st.Replica; {
 	case from == nil:
+	case s.own.SourceEncrypts():
+		return agentlog.ErrEncrypted
 	case hitConnectionLimit(r):
 		return fmt.Errorf("the source's connection limit is too low for both this agent and its mysqld to connect: %s", r.IOError.Text)
 	case !connected && lasted > connectTimeout && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout:
@@ -103,7 +116,7 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 	if err != nil || !s.catchesUp(ctx, func() bool { has, _ := s.own.Position(); return has.Contains(pos.Received.Only(st.Replica.SourceUUID)) }) {
 		return
 	}
-	if err := s.unsynced.set(""); err != nil {
+	if err := s.markUnsynced(ctx); err != nil {
 		s.failures.add(err)
 		return
 	}
@@ -212,12 +225,12 @@ func (s *Server) mysqldSilence(ctx context.Context) time.Duration {
 
 // reportObstacle adds a problem to st if the policy calls for the agent to acknowledge commits, but it cannot.
 func (s *Server) reportObstacle(st *mysqlctl.Status) {
-	if !st.ReplicaAckWanted || st.Replica == nil || !s.cfg.Wanted() {
+	if !st.ReplicaAckWanted || st.Replica == nil || !s.wanted() {
 		return
 	}
 	why := s.obstacle()
 	if why == nil {
-		why = s.failures.last()
+		why = cmp.Or(s.probe.last(), s.failures.last())
 	}
 	if why != nil {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeAgentAcks, Text: "mysqld acknowledges instead of the agent: " + why.Error()})

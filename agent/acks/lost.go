@@ -4,6 +4,7 @@ package acks
 
 import (
 	"context"
+	"errors"
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
@@ -14,6 +15,11 @@ import (
 const lostFile = "lost"
 
 var errLost = coded.Refused(coded.CodeLogLost, "the agent's log of acknowledged transactions is damaged")
+
+// markLost creates lostFile. It also writes the other state files again, because they may be gone with the log's directory.
+func (s *Server) markLost() error {
+	return errors.Join(s.lost.set(""), s.lost.rewrite(), s.owner.rewrite(), s.unsynced.rewrite())
+}
 
 func (s *Server) reportLost(st *mysqlctl.Status) {
 	if s.lost.present() {

@@ -15,8 +15,12 @@ func (s *Server) Mysqld() *mysqld.Server {
 	md.Files = files{md.Files, s}
 	md.Monitor = monitor{md.Monitor, s}
 	md.Replica = replica{md.Replica, s}
+	md.AgentLog = s
 	return &md
 }
+
+// WithoutLog returns the replica that knows only its relay log.
+func (s *Server) WithoutLog() mysqld.Replica { return s.md.Replica }
 
 type lifecycle struct {
 	mysqld.Lifecycle

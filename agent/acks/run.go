@@ -146,7 +146,7 @@ func (s *Server) next(st *mysqlctl.Status) step {
 	switch {
 	case agent && why != nil:
 		return func(ctx context.Context, st *mysqlctl.Status) { s.handBack(ctx, st, why) }
-	case agent && from != nil && st.ReplicaAckWanted && s.own.CaughtUp():
+	case agent && from != nil && st.ReplicaAckWanted && s.own.CaughtUp() && s.probe.failure.Load() == nil:
 		return s.takeOver
 	case agent && from != nil && !st.ReplicaAckWanted && receives && s.lagsBehind(st):
 		return s.askMysqld
@@ -156,7 +156,7 @@ func (s *Server) next(st *mysqlctl.Status) step {
 		return s.join
 	case from != nil && !s.lost.present():
 		return func(context.Context, *mysqlctl.Status) { s.own.Stop() }
-	case from == nil && s.lost.present() && receives && s.own.Unfit() == nil && s.failures.waiting() == nil:
+	case from == nil && s.lost.present() && receives && !st.EncryptsLogs && s.own.Unfit() == nil && s.failures.waiting() == nil:
 		return s.receiveAgain
 	case from == nil && time.Since(s.used) > idleAfter && (s.obsolete(st) || s.own.Unfit() != nil):
 		return s.cleanUp
@@ -172,7 +172,7 @@ func (s *Server) obsolete(st *mysqlctl.Status) bool {
 
 func (s *Server) stillNeeded(st *mysqlctl.Status) bool {
 	has, _ := s.own.Position()
-	return s.owner.text() == st.ServerUUID && !st.Executed.Contains(has)
+	return s.owner.text() == st.ServerUUID && !has.Ahead(st.Executed).IsEmpty()
 }
 
 // cleanUp empties the agent's log if mysqld needs none of it, so that later damage to the files is harmless.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -60,6 +61,14 @@ func (n *stateFile) set(text string) error { return n.change(stateValue{true, te
 
 func (n *stateFile) clear() error { return n.change(stateValue{}) }
 
+// rewrite writes the file although its value has not changed.
+func (n *stateFile) rewrite() error {
+	n.mu.Lock()
+	n.pending++
+	n.mu.Unlock()
+	return n.store()
+}
+
 func (n *stateFile) change(v stateValue) error {
 	n.mu.Lock()
 	if n.value == v && (n.stored || n.pending > 0) {
@@ -95,7 +104,8 @@ func (n *stateFile) store() (err error) {
 	n.disk.Lock()
 	defer n.disk.Unlock()
 	v := n.get()
-	switch {
+	switch err = os.MkdirAll(filepath.Dir(n.path), 0o750); {
+	case err != nil:
 	case !v.present:
 		if err = os.Remove(n.path); errors.Is(err, fs.ErrNotExist) {
 			err = nil

@@ -5,13 +5,29 @@ package acks
 
 import (
 	"context"
+	"errors"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
 )
 
 // unsyncedFile exists while mysqld may not have synced its relay logs, which is the case when the agent
 // acknowledges. After a power loss such relay logs can have gaps, which would block the applier forever.
+// The file lists what mysqld had received until then, and may have acknowledged itself.
 const unsyncedFile = "relay-logs-unsynced"
+
+// markUnsynced creates unsyncedFile.
+func (s *Server) markUnsynced(ctx context.Context) error {
+	if s.unsynced.present() {
+		return s.unsynced.set(s.unsynced.text()) // fails if the last write has failed
+	}
+	pos, err := s.md.Replica.Position(ctx)
+	if err != nil {
+		return err
+	}
+	return s.unsynced.set(pos.Received.String())
+}
 
 // relaySynced removes unsyncedFile. It is called when mysqld acknowledges commits, and so syncs its relay logs, again.
 func (s *Server) relaySynced() {
@@ -32,6 +48,9 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 		}
 	}
 	pos, err := s.md.Replica.Position(ctx)
+	if errors.Is(err, binlog.ErrUnreadable) && !s.lost.present() { // only what mysqld has acknowledged itself matters then
+		pos.Received, err = gtid.Parse(s.unsynced.text())
+	}
 	if err != nil {
 		return err
 	}

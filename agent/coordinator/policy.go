@@ -41,7 +41,7 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 		if err != nil {
 			return nil, coded.Usage("%w", err)
 		}
-		if err := s.Flavor.CheckPolicy(p); err != nil {
+		if err := s.CheckPolicy(p); err != nil {
 			return nil, coded.Refused(coded.CodeMySQLOnly, "%w", err)
 		}
 		out = api.Policy{Settings: Settings(p)}

@@ -10,6 +10,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/doctor"
+	"ha/internal/status"
 	"ha/mysqlctl"
 )
 
@@ -43,7 +44,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	checked := err == nil
 	if n := svc.Node(); n != nil && n.Admin != nil {
-		d.Advice = doctor.Advise(&s, n.Admin.Monitor.SyncTime())
+		d.Advice = doctor.Advise(&s, n.Admin.Monitor.SyncTime(), status.FasterAcks(&s, n.Report().EncryptsLogs))
 	}
 	svc.addDifferences(ctx, &s, &d)
 	st, err := svc.clusterStatus(ctx)
@@ -51,6 +52,10 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 		d.Skipped = append(d.Skipped, "the cluster's status: "+err.Error())
 	}
 	for _, i := range st.Issues {
+		if i.Code == coded.CodeSlowSync {
+			d.Advice = append(d.Advice, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})
+			continue
+		}
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
 		// The cluster's status may be out of date, so skip its issues about the variables that CheckServer has just read.
 		stale := checked && mysqlctl.Settable(i.Code)

@@ -33,6 +33,11 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	began := time.Now()
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	e.sealed = false
+	if e.md.AgentLog != nil { // the source's log may begin where the agent's ends
+		if err := e.md.AgentLog.Feed(ctx); err != nil {
+			return err
+		}
+	}
 	if err := Fetch(ctx, e.md.Replica, e.md.Monitor, src, o.Await); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 			last, _ := e.obs.LastStatus()
 			if e.tokens.Now().Role == lease.RolePrimary && e.sup.IsUp() && now-events >= eventsEvery-wait.Beat {
 				events = now
-			} else if !e.binlogIsLong() && !appliesAsSource(e.tokens.Now().Role, last) && !e.shouldRelax(last) {
+			} else if !e.binlogIsLong() && !appliesAsSource(e.tokens.Now().Role, last) && !e.shouldRelax(last) && !e.shouldProbe() {
 				continue
 			}
 		case <-ctx.Done():
@@ -77,6 +77,11 @@ func (e *executor) binlogIsLong() bool {
 	}
 	size, err := e.md.Binlogs.BinlogSize()
 	return err == nil && size > binlogLong
+}
+
+// shouldProbe reports whether a replica should test its connection to the agent's log.
+func (e *executor) shouldProbe() bool {
+	return e.md.AgentLog != nil && e.md.AgentLog.ProbeDue() && e.tokens.Now().Role == lease.RoleReplica && e.sup.IsUp() && !e.inMaintenance()
 }
 
 // appliesAsSource reports whether a replica has source-side semi-sync enabled, which would block its SQL thread.
@@ -117,6 +122,8 @@ func (e *executor) housekeep(ctx context.Context) error {
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		err = e.md.Binlogs.FlushBinlog(flushing)
+	case e.shouldProbe():
+		err = e.md.AgentLog.Probe(limited)
 	case e.shouldRelax(st):
 		err = e.md.Replica.RelaxOrder(limited)
 	}

@@ -31,16 +31,20 @@ func (e *executor) skipBacklog(ctx context.Context, o raftfsm.Order) error {
 	if err != nil || pos.Executed.Contains(pos.Received) || !o.Keep.Union(pos.Executed).Contains(pos.Received) {
 		return err
 	}
+	replica := e.md.Replica
+	if e.md.AgentLog != nil { // that log continues with the new source
+		replica = e.md.AgentLog.WithoutLog()
+	}
 	limited, cancel := context.WithTimeout(ctx, repointDrain)
 	defer cancel()
-	if _, err := e.md.Replica.Drain(limited); err == nil || ctx.Err() != nil {
+	if _, err := replica.Drain(limited); err == nil || ctx.Err() != nil {
 		return err
 	}
 	e.log.Info("discarding the unapplied part of the relay log, which the new source sends again", "gtid", pos.All().Beyond(pos.Executed))
 	if o.Ack { // commits wait for this server, and its applier cannot stop while it waits for a global lock or a row lock
 		defer e.killBlockers(ctx, blockersAfter)()
 	}
-	return e.md.Replica.DiscardReceived(ctx)
+	return replica.DiscardReceived(ctx)
 }
 
 func mustRepoint(c *mysqlctl.ReplicaStatus, to *raftfsm.Source) bool {

@@ -54,14 +54,17 @@ func NewService(env *component.Env, conn *cluster.Conn) component.Component {
 }
 
 // pollCluster returns the cluster's issues if this agent is the coordinator. It includes failures of a
-// notification channel only if there is another channel to report them through.
+// notification channel only if there is another channel to report them through. It omits the advice on slow
+// acknowledgements, which comes and goes with the load.
 func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bool) {
 	st, leading := svc.conn.CoordinatorStatus(ctx)
 	if !leading {
 		return Snapshot{}, false
 	}
 	s := svc.Cluster.State()
-	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNotify && !another })
+	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool {
+		return i.Code == coded.CodeNotify && !another || i.Code == coded.CodeSlowSync
+	})
 	return Snapshot{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 

@@ -165,8 +165,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A witness cannot write its log, so it acknowledges nothing. (HA-WITNESS-FAILED)'
-          description: 'Fix the cause given in the message, usually a full or hung disk. Run `ha status` for details.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A witness''s log is of no use: the witness cannot write it, the primary encrypts its binary log, or a data host cannot connect to the witness to fetch rows in a failover. (HA-WITNESS-FAILED)'
+          description: 'Fix the cause given in the message: usually a full or hung disk, or a firewall that blocks the witness''s `mysql.port`. Run `ha status` for details.'
       - alert: HaStrayAcker
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-STRAY-ACKER",severity!="info"})
         for: 30s

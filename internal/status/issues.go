@@ -221,6 +221,7 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		return
 	}
+	b.slowAcksIssue()
 	attached := b.attachedAckers()
 	if attached < want {
 		b.degraded = true
@@ -314,6 +315,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	r := seen.Report
 	b.problemIssues(m, r)
 	if m.Witness {
+		b.witnessPortIssue(m)
 		if c := r.Replica; m.KeepsLog && b.serving && c != nil && !c.IORunning && c.IOError != "" {
 			b.notReplicating(m, advice{text: "see the log of the agent on " + m.Name}, c.IOError)
 		}

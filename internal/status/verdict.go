@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -21,7 +22,7 @@ func Complete(s *raftfsm.State, st api.Status) api.Status {
 	if st.Verdict != nil {
 		return st
 	}
-	f := forecast{s: s, st: &st}
+	f := forecast{s: s, st: &st, sealDelay: s.Flavor.SealDelay()}
 	st.Verdict = f.verdict()
 	if i := f.find(func(i api.Issue) bool { return i.Code == coded.CodeNoPrimary }); i != nil {
 		st.Verdict.Reason, st.Verdict.NeedsAction = raftfsm.DecodeNoPrimary(i.Text, i.Next)
@@ -47,10 +48,12 @@ type forecast struct {
 	whyStranding string
 	// unfit names the members whose data cannot be counted on as a complete copy.
 	unfit []string
+	// sealDelay is how much longer than usual the ackers need to stop receiving from a lost host.
+	sealDelay time.Duration
 }
 
 func (b *statusBuilder) forecast() forecast {
-	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}}
+	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}, sealDelay: b.sealDelay()}
 	for _, a := range b.State.Ackers {
 		f.cannotSeal[b.name(a.Node)] = raftfsm.CannotSeal(&b.State, b.View, a)
 		if why, strands := raftfsm.StrandsCommits(&b.State, b.View, a.Node); strands {
@@ -171,7 +174,7 @@ func (f forecast) hostDies() api.Outlook {
 	if no := firstObstacle(f.noFailover(), f.noOtherData(), f.noQuorum(lost), f.noClosing(lost), next, f.noUsableCopy(lost), f.noNewAcker(lost)); no.Not != "" {
 		return no
 	}
-	next.After += (f.s.Policy.DeadAfter + f.s.Flavor.SealDelay()).Seconds()
+	next.After += (f.s.Policy.DeadAfter + f.sealDelay).Seconds()
 	return next
 }
 

@@ -24,16 +24,15 @@ var briefly = map[string][]string{
 	"backup":     {"-size 0.01", "-case files -files 20", "-case large -large 0.05"},
 	"checks":     {"-for 1s -rate 500"},
 	"clients":    {"-switchovers 2 -crashes 1"},
-	"failover":   {"-rounds 1 -bare 1 -agents 1 -hosts 1 -full-speed 1s", "-stop 1 -stop-all 1 -full-speed 1s"},
+	"failover":   {"-rounds 1 -bare 1 -hosts 1", "-stop 1 -stop-all 1"},
 	"idle":       {"-for 1s"},
 	"outage":     {"-rounds 1 -only switchover"},
-	"overhead":   {"-rounds 5 -for 1s"},
 	"peers":      {"-rounds 1 -by switchover"},
 	"rebuild":    {"-size 0.05 -rounds 1"},
 	"router":     {"-rounds 1 -sessions 50 -moves 1"},
 	"size":       {"-clients 50 -tables 50"},
 	"switchover": {"-rounds 2 -bare 1 -writers 8"},
-	"writes":     {"-rounds 1 -for 1s"},
+	"writes":     {"-rounds 1 -for 1s -clients 16 -kills 1 -kill-after 1s -columns semisync,group,ha-mysqld"},
 }
 
 // needs lists the programs that make deps-benchmarks installs only for root.
@@ -41,6 +40,7 @@ var needs = map[string][]string{
 	"backup":  {"restic", "sysbench"},
 	"clients": {"node", "php", "javac"},
 	"router":  {"sysbench"},
+	"writes":  {"sysbench"},
 }
 
 func TestEveryBenchmarkIsListed(t *testing.T) {

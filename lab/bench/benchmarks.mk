@@ -38,11 +38,12 @@ bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and res
 	@scripts/deps.sh bench-backup
 	@status=0; for name in $(or $(CASES),compare files large); do go run ./lab/bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
 
-bench-writes: deps ## write throughput in each acknowledgement mode (needs cc)
-	go run ./lab/bench/writes
+bench-writes: deps ## writes compared with stock semi-sync and Group Replication (needs cc, 25 minutes); option: FLAGS
+	@scripts/deps.sh bench-writes
+	go run ./lab/bench/writes $(FLAGS)
 
-bench-overhead: deps ## write throughput with and without the agents
-	go run ./lab/bench/overhead
+bench-overhead: deps ## inserts and CPU time per commit with ha and with stock semi-sync (needs cc)
+	go run ./lab/bench/writes -columns ha,semisync -workloads insert -clients 16 -syncs disk -rounds 20
 
 bench-idle: deps ## resource use of an idle cluster
 	go run ./lab/bench/idle

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
-
-	"ha/mysqlctl/flavor/detect"
 )
 
 // One seed gives one sequence, and every fault comes once before one comes again.
@@ -46,19 +44,12 @@ func TestSequence(t *testing.T) {
 	}
 }
 
-// No layout is drawn that the flavor refuses.
 func TestChooseLayouts(t *testing.T) {
-	for version, want := range map[string]int{"8.4.2": len(layouts), "10.11.18-MariaDB": 3} {
-		fl, err := detect.ForVersion(version)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if chosen, err := chooseLayouts(fl, "", false, false); err != nil || len(chosen) != want {
-			t.Errorf("%s: %v, %v", version, chosen, err)
-		}
-		if _, err := chooseLayouts(fl, "3 data", true, false); (err == nil) != (want == len(layouts)) {
-			t.Errorf("%s with agents that acknowledge: %v", version, err)
-		}
+	if chosen, err := chooseLayouts("", false, false); err != nil || len(chosen) != len(layouts) {
+		t.Errorf("all layouts: %v, %v", chosen, err)
+	}
+	if _, err := chooseLayouts("7 data", false, false); err == nil {
+		t.Error("an unknown layout is accepted")
 	}
 }
 

@@ -36,7 +36,7 @@ type layout struct {
 	name            string
 	data, witnesses int
 	keepLog         bool
-	agents          bool // agents acknowledge instead of mysqld
+	byMysqld        bool // mysqld acknowledges instead of its agent
 	heavy           bool // the load has large transactions and long statements
 	routers         bool // some clients connect through routers
 	privileged      bool // some accounts ignore read_only
@@ -46,14 +46,14 @@ var layouts = []layout{
 	{name: "3 data hosts", data: 3},
 	{name: "2 data hosts and a witness", data: 2, witnesses: 1},
 	{name: "2 data hosts and a witness that keeps the log", data: 2, witnesses: 1, keepLog: true},
-	{name: "3 hosts whose agents acknowledge", data: 3, agents: true},
+	{name: "3 hosts with acks_by=mysqld", data: 3, byMysqld: true},
 	{name: "5 data hosts", data: 5},
 }
 
 func run(ctx context.Context) error {
 	minutes := flag.Float64("minutes", 3, "total duration for all layouts")
 	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "seed for the choice of faults")
-	agents := flag.Bool("agents", false, "agents acknowledge in every layout")
+	byMysqld := flag.Bool("mysqld-acks", false, "set acks_by=mysqld in every layout")
 	heavy := flag.Bool("heavy", false, "add large transactions and long statements to the load")
 	routers := flag.Bool("routers", true, "add routers, with their own clients and faults")
 	onlyFaults := flag.String("faults", "", "only the faults whose names contain this")
@@ -73,7 +73,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	chosen, err := chooseLayouts(fl, *only, *agents, *heavy)
+	chosen, err := chooseLayouts(*only, *byMysqld, *heavy)
 	if err != nil {
 		return err
 	}
@@ -114,21 +114,17 @@ func run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// chooseLayouts returns the layouts whose names contain only, without those that the flavor refuses.
-func chooseLayouts(fl flavor.Flavor, only string, agents, heavy bool) ([]layout, error) {
+// chooseLayouts returns the layouts whose names contain only.
+func chooseLayouts(only string, byMysqld, heavy bool) ([]layout, error) {
 	var chosen []layout
 	for _, l := range layouts {
-		l.agents, l.heavy = l.agents || agents, heavy
-		switch {
-		case !strings.Contains(l.name, only):
-		case (l.agents || l.keepLog) && !fl.Has(flavor.AgentAcks):
-			fmt.Printf("NOT TESTED: %s: agents and witnesses cannot acknowledge the commits of %s\n", l.name, fl.Product())
-		default:
+		l.byMysqld, l.heavy = l.byMysqld || byMysqld, heavy
+		if strings.Contains(l.name, only) {
 			chosen = append(chosen, l)
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no layout for %s is called %q", fl.Product(), only)
+		return nil, fmt.Errorf("no layout is called %q", only)
 	}
 	return chosen, nil
 }

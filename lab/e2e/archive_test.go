@@ -170,10 +170,8 @@ func TestArchiveOmitsWaitingCommit(t *testing.T) {
 		checkpoints = 12 * time.Second // long enough for two checkpoints
 	)
 	needsTwoReplicas(t)
-	if os.Getenv("HA_LAYOUT") != "" {
-		t.Skip("needs acknowledgements by mysqld")
-	}
 	e := newE2E(t, "127.2.104.0")
+	e.byMysqld()
 	e.must(e.Set(t.Context(), "availability=strict", "hung_after=2m"))
 	dir := t.TempDir()
 	archiver := e.healthy().Primary

@@ -18,7 +18,6 @@ import (
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
-	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -54,9 +53,6 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	t.Helper()
 	o := sandbox.Options{Base: base, Witnesses: -1}
 	layout := os.Getenv("HA_LAYOUT")
-	if layout != "" {
-		needsAgentAcks(t)
-	}
 	if strings.Contains(layout, "witness") {
 		o.Nodes, o.Witnesses, o.KeepLog = 2, 1, true
 	}
@@ -64,11 +60,10 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	by := raftfsm.AcksByMysqld // regardless of this disk's speed
-	if strings.Contains(layout, "agents") {
-		by = raftfsm.AcksByAgent
+	if !strings.Contains(layout, "mysqld") {
+		return st
 	}
-	if err := st.Set(t.Context(), "acks_by="+string(by)); err != nil {
+	if err := st.Set(t.Context(), "acks_by=mysqld"); err != nil {
 		st.Down()
 		t.Fatal(err)
 	}
@@ -126,10 +121,10 @@ func needsTwoReplicas(t *testing.T) {
 	}
 }
 
-// needsAgentAcks skips a test in which agents or a witness acknowledge commits.
-func needsAgentAcks(t *testing.T) {
-	t.Helper()
-	mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
+// byMysqld makes the replicas' servers acknowledge, for a test that stops acknowledgements by stopping those servers.
+func (e *e2e) byMysqld() {
+	e.Helper()
+	e.must(e.AcksBy(e.Context(), raftfsm.AcksByMysqld))
 }
 
 // grow waits until n more rows are acknowledged.

@@ -13,6 +13,7 @@ import (
 	"ha/internal/coded"
 	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
 )
 
 // These tests restart servers whose logs hold more than their tables. MariaDB loses rows there unless
@@ -121,12 +122,43 @@ func TestAckersAttachInSpiteOfLocks(t *testing.T) {
 }
 
 // An operator makes the ackers discard rows that they have acknowledged, while the primary is unreachable.
-// The failover must wait for the primary, which has the only copy.
+// With acks_by=mysqld, the failover must wait for the primary, which has the only copy.
 func TestAckersDiscardTheirRelayLogs(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.225.0")
+	e.byMysqld()
 	e.ha("config", "set", "availability=strict")
 	st := e.healthy()
+	e.loseRelayLogsAndPrimary(st)
+	e.eventually(time.Minute, "the failover is blocked", func() (bool, string) {
+		now, err := e.Status(e.Context())
+		blocked := slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == coded.CodeFailoverBlocked })
+		return err == nil && blocked, fmt.Sprintf("primary %q, %+v, %v", now.Primary, now.Issues, err)
+	})
+	e.start(st.Primary)
+	e.load.Resume()
+	e.hasEveryRow(e.healthy().Primary)
+	e.check()
+}
+
+// By default the agents' logs still have those rows, so the failover succeeds.
+func TestAckersFetchDiscardedRows(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.225.0")
+	e.must(e.AcksBy(t.Context(), raftfsm.AcksByAgent))
+	e.ha("config", "set", "availability=strict")
+	st, at := e.healthy(), time.Now()
+	e.loseRelayLogsAndPrimary(st)
+	e.load.Resume()
+	e.hasEveryRow(e.takenOver(st.Primary, at, time.Minute).Server)
+	e.start(st.Primary)
+	e.healthy()
+	e.check()
+}
+
+// loseRelayLogsAndPrimary pauses the load, kills the primary's host, and discards relay logs with acknowledged rows.
+func (e *e2e) loseRelayLogsAndPrimary(st api.Status) {
+	e.Helper()
 	release := e.holdAppliers(st)
 	e.load.Pause()
 	e.wait(time.Second) // the agents poll their servers
@@ -138,7 +170,7 @@ func TestAckersDiscardTheirRelayLogs(t *testing.T) {
 	for i, r := range replicasOf(st) {
 		e.discardRelayLog(r, release[i])
 	}
-	if mysqltest.OnMariaDB(t) { // the agents restart without having seen the loss
+	if mysqltest.OnMariaDB(e) { // the agents restart without having seen the loss
 		for _, r := range replicasOf(st) {
 			e.kill(r, sandbox.KillAgent)
 		}
@@ -149,15 +181,6 @@ func TestAckersDiscardTheirRelayLogs(t *testing.T) {
 	for _, resume := range thaw {
 		resume()
 	}
-	e.eventually(time.Minute, "the failover is blocked", func() (bool, string) {
-		now, err := e.Status(e.Context())
-		blocked := slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == coded.CodeFailoverBlocked })
-		return err == nil && blocked, fmt.Sprintf("primary %q, %+v, %v", now.Primary, now.Issues, err)
-	})
-	e.start(st.Primary)
-	e.load.Resume()
-	e.hasEveryRow(e.healthy().Primary)
-	e.check()
 }
 
 // discardRelayLog runs the statements with which an operator would restart replication. release frees the applier.
@@ -243,7 +266,7 @@ func TestOldPrimaryEndsWithEqualRows(t *testing.T) {
 		db := e.root(st.Primary)
 		var thaw []func()
 		for _, r := range replicasOf(st) {
-			thaw = append(thaw, e.frozen(r, "mysqld"))
+			thaw = append(thaw, e.frozen(r, "mysqld"), e.frozen(r, "agent"))
 		}
 		e.endDumps(db) // frozen servers would still receive what is in their sockets
 		answers := make(chan error, len(tail))

@@ -26,6 +26,7 @@ import (
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
 )
 
 // faultSteps are the steps between which a coordinator, a candidate or a replica
@@ -299,7 +300,8 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		var thaw []func()
 		for _, n := range st.Nodes {
 			if n.Role == "replica" {
-				thaw = append(thaw, e.frozen(n.Name, "mysqld"))
+				mysqld, agent := e.frozen(n.Name, "mysqld"), e.frozen(n.Name, "agent")
+				thaw = append(thaw, func() { mysqld(); agent() })
 			}
 		}
 		e.endDumps(db) // frozen servers would still receive what is in their sockets
@@ -426,6 +428,7 @@ func TestAllDieAtEachPhase(t *testing.T) {
 func TestAckersFrozen(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.58.0")
+	e.byMysqld()
 	for _, availability := range []string{"available", "strict"} {
 		if availability == "strict" {
 			e.ha("config", "set", "availability=strict")
@@ -717,7 +720,7 @@ func (e *e2e) settings(st api.Status) {
 			if err != nil || ro == primary || source != primary || primary && (!noReplica || k != 1) {
 				e.Fatalf("settings of %s (primary: %v): %s", n.Name, primary, seen)
 			}
-			return replica != primary || strings.Contains(os.Getenv("HA_LAYOUT"), "agents"), seen
+			return replica == (!primary && strings.Contains(os.Getenv("HA_LAYOUT"), "mysqld")), seen
 		})
 	}
 }
@@ -725,7 +728,7 @@ func (e *e2e) settings(st api.Status) {
 // quickFaults selects the default sample, with faults of each kind. make suite NAME=faults runs all of them.
 const quickFaults = "^mysqld of the primary frozen|until another took over|one after 1 s|others purged|errant|account dropped|threads stopped by hand|switched off by hand|ack is dropped|commits wait"
 
-// replicasOnly matches the faults that require replicas to be the only ackers.
+// replicasOnly matches the faults that require the replicas' servers to be the only ackers.
 var replicasOnly = regexp.MustCompile("^an ack is dropped|^switchover while commits wait")
 
 // TestFaults injects faults under load: a sample, all of them (HA_FAULTS=all), or those whose
@@ -744,6 +747,10 @@ func TestFaults(t *testing.T) {
 		if !only.MatchString(f.name) || strings.Contains(os.Getenv("HA_LAYOUT"), "witness") && replicasOnly.MatchString(f.name) {
 			continue
 		}
+		switched := replicasOnly.MatchString(f.name) && os.Getenv("HA_LAYOUT") == ""
+		if switched {
+			e.byMysqld()
+		}
 		before := e.healthy()
 		at := time.Now()
 		f.inject(e, before)
@@ -754,6 +761,9 @@ func TestFaults(t *testing.T) {
 			load.Gap(e.load.Acks(), at, time.Now()).Round(time.Millisecond), time.Since(struck).Round(10*time.Millisecond))
 		if is := after.Primary != before.Primary; f.moves != maybe && is != (f.moves == moved) {
 			t.Errorf("%s: the primary was %s and is %s", f.name, before.Primary, after.Primary)
+		}
+		if switched {
+			e.must(e.AcksBy(t.Context(), raftfsm.AcksByAgent))
 		}
 		e.settings(after)
 	}

@@ -12,15 +12,12 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/lab/load"
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
-	"ha/raftfsm"
 )
 
 // n1 and n2 have the data, and the witness n3 keeps the log.
 func TestPairWitness(t *testing.T) {
 	pairs(t)
-	needsAgentAcks(t)
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.151.0", Nodes: 2, Witnesses: 1, KeepLog: true})
 	e.pair("rolling", witnessLostDuringRolling)
 	e.pair("maintenance", witnessWithMaintenance)
@@ -93,9 +90,6 @@ func witnessInSecondZone(e controlCluster) {
 func TestPairZones(t *testing.T) {
 	pairs(t)
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.152.0", Witnesses: -1})
-	if e.Flavor.Has(flavor.AgentAcks) {
-		e.must(e.AcksBy(t.Context(), raftfsm.AcksByAgent))
-	}
 	e.setZones("a", "a", "b")
 	pair := func(name string, test func(controlCluster)) {
 		e.pair(name, func(e controlCluster) {

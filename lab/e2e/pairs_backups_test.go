@@ -71,7 +71,6 @@ func TestPairBackups(t *testing.T) {
 // The last rows of a lost primary are only in the log of an agent or a witness, and must reach the archive from there.
 func TestPairBackupsWithAgentLogs(t *testing.T) {
 	pairs(t)
-	needsAgentAcks(t)
 	a := newArchiving(t, "", sandbox.Options{Base: "127.0.174.0", Nodes: 2, Witnesses: 1, KeepLog: true})
 	a.must(a.Set(t.Context(), "acks_by="+string(raftfsm.AcksByAgent)))
 	a.useKeyrings()

@@ -264,11 +264,15 @@ func TestAllHostsStopped(t *testing.T) {
 // not get the OK that a SIGTERM to mysqld would give them.
 func TestHostStoppedWhileCommitsWait(t *testing.T) {
 	e := newE2E(t, "127.0.76.0")
-	ways := []string{"mysqld", "host", "no agent"}
-	if os.Getenv("HA_LAYOUT") != "" {
-		ways = ways[1:] // agents acknowledge there even if the other mysqlds are frozen
+	ways := []string{"host", "no agent"}
+	if !strings.Contains(os.Getenv("HA_LAYOUT"), "witness") { // it acknowledges even if the other mysqld is frozen
+		ways = append(ways, "mysqld")
 	}
 	for _, what := range ways {
+		if what == "mysqld" {
+			e.healthy()
+			e.byMysqld()
+		}
 		before := e.healthy()
 		var others []string
 		for _, n := range before.Nodes {

@@ -22,6 +22,7 @@ func TestReplicasThatSkippedAreNotPromoted(t *testing.T) {
 		t.Skip("MySQL has no gtid_slave_pos, and refuses a skip counter with GTIDs")
 	}
 	e := newE2E(t, "127.0.247.0")
+	e.byMysqld() // rows must be acknowledged while the agents are frozen
 	c, st := copies{e}, e.healthy()
 	replicas := replicasOf(st)
 	e.asRoot(st.Primary, "CREATE TABLE skipped (id INT PRIMARY KEY)")

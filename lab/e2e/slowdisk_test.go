@@ -14,10 +14,9 @@ import (
 	"ha/raftfsm"
 )
 
-// On slow disks mysqld acknowledges in a new cluster, and ha doctor recommends the agents. With acks_by=auto
+// Where mysqld acknowledges on slow disks, ha doctor recommends the agents. With acks_by=auto
 // they take over. Writers notice nothing of that, and lose nothing when the primary's host dies.
 func TestSlowDisk(t *testing.T) {
-	needsAgentAcks(t)
 	binary := filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), binary, "-ldflags", "-X ha/mysqlctl.syncTakes=2ms", "ha"); err != nil {
 		t.Fatal(err)
@@ -27,6 +26,7 @@ func TestSlowDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := loaded(t, st)
+	e.byMysqld()
 	e.eventually(2*time.Minute, "doctor's advice", func() (bool, string) {
 		// The exit code depends on what else this machine has.
 		out, _ := exec.CommandContext(t.Context(), binary, "doctor", "--config", filepath.Join(st.NodeDir("n1"), "ha.toml")).CombinedOutput()

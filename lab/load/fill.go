@@ -50,10 +50,14 @@ func FillSum(ctx context.Context, db *sql.DB) (string, error) {
 // selected and the privilege to set global variables.
 func FillLog(ctx context.Context, mib int, primary *sql.DB, replicas ...*sql.DB) error {
 	for _, r := range replicas {
+		var was string
+		if err := r.QueryRowContext(ctx, "SELECT @@global.sync_relay_log").Scan(&was); err != nil {
+			return err
+		}
 		if _, err := r.ExecContext(ctx, "SET GLOBAL sync_relay_log = 0"); err != nil {
 			return err
 		}
-		defer func() { _, _ = r.ExecContext(context.WithoutCancel(ctx), "SET GLOBAL sync_relay_log = 1") }()
+		defer func() { _, _ = r.ExecContext(context.WithoutCancel(ctx), "SET GLOBAL sync_relay_log = "+was) }()
 	}
 	if _, err := primary.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS logged (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(9000))"); err != nil {
 		return fmt.Errorf("fill log: %w", err)

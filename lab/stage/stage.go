@@ -117,53 +117,19 @@ func (st *Stage) Set(ctx context.Context, settings ...string) error {
 	return client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: settings}, new(api.Policy))
 }
 
-// StopCompressing turns compress_log off and waits until all servers have taken that up: a client
-// that connects earlier keeps compressing.
-func (st *Stage) StopCompressing(ctx context.Context) error {
-	if !st.Flavor.Has(flavor.BinlogCompression) {
-		return nil
-	}
-	if err := st.Set(ctx, "compress_log=false"); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for _, s := range st.Servers {
-		if err := st.awaitUncompressed(ctx, s.Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (st *Stage) awaitUncompressed(ctx context.Context, node string) error {
-	db, err := st.Root(node)
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	_, err = polltest.Until(ctx, math.MaxInt64, func() error {
-		var on bool
-		err := db.QueryRowContext(ctx, "SELECT @@global.binlog_transaction_compression").Scan(&on)
-		if err == nil && !on {
-			return nil
-		}
-		return errors.Join(fmt.Errorf("%s still compresses its binary log", node), err)
-	})
-	return err
-}
-
 // AcksBy sets whether the replicas' mysqlds or their agents acknowledge, and waits until they do.
 func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
 		return err
 	}
-	if !st.Flavor.Has(flavor.AgentAcks) {
-		return nil
-	}
 	want := 0
 	if by == raftfsm.AcksByAgent {
-		want = len(st.Nodes) - 1
+		want-- // the primary
+	}
+	for _, n := range st.Nodes {
+		if n.KeepsLog || !n.Witness && by == raftfsm.AcksByAgent {
+			want++
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

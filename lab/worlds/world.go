@@ -238,8 +238,8 @@ func (w *world) form(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.options.Agents {
-		if err := w.ha(ctx, "config", "set", "acks_by=agent"); err != nil {
+	if w.options.ByMysqld {
+		if err := w.ha(ctx, "config", "set", "acks_by=mysqld"); err != nil {
 			return err
 		}
 	}

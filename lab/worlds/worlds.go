@@ -95,7 +95,7 @@ type Options struct {
 	Worlds   int           // maximum number; 0: all
 	Journeys int           // maximum per world, including its bootstrap; 0: all
 	Bound    time.Duration // for each journey; 0: 3 minutes
-	Agents   bool          // agents acknowledge, regardless of the disk's speed
+	ByMysqld bool          // mysqld acknowledges instead of its agent
 	Binary   string        // ha
 	Mysqld   string
 	Out      io.Writer // receives progress

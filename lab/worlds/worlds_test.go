@@ -21,13 +21,13 @@ import (
 )
 
 var (
-	sample = flag.Bool("sample", false, "one world and four journeys, which are others each day")
-	all    = flag.Bool("all", false, "every setting; and that a guard that is gone is missed")
-	seed   = flag.Uint64("seed", uint64(time.Now().Unix()/86400), "of how settings are packed, and of the order of what happens; by default that of the day")
-	match  = flag.String("setting", "", "only settings that contain one of these, with | between them")
-	size   = flag.Int("size", 32, "most settings in one world")
-	agents = flag.Bool("agents", false, "agents acknowledge in the place of their mysqlds")
-	binary = flag.String("ha", "", "path of ha; by default it is built")
+	sample   = flag.Bool("sample", false, "one world and four journeys, which are others each day")
+	all      = flag.Bool("all", false, "every setting; and that a guard that is gone is missed")
+	seed     = flag.Uint64("seed", uint64(time.Now().Unix()/86400), "of how settings are packed, and of the order of what happens; by default that of the day")
+	match    = flag.String("setting", "", "only settings that contain one of these, with | between them")
+	size     = flag.Int("size", 32, "most settings in one world")
+	byMysqld = flag.Bool("mysqld-acks", false, "set acks_by=mysqld")
+	binary   = flag.String("ha", "", "path of ha; by default it is built")
 )
 
 func settings(t *testing.T) []Setting {
@@ -67,10 +67,7 @@ func options(t *testing.T) Options {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
-	if *agents {
-		mysqltest.SkipOnMariaDB(t, "only its replicas can acknowledge commits")
-	}
-	o := Options{Settings: settings(t), Size: *size, Seed: *seed, Agents: *agents, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
+	o := Options{Settings: settings(t), Size: *size, Seed: *seed, ByMysqld: *byMysqld, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
 	if o.Binary == "" {
 		o.Binary = build(t, nil)
 	}

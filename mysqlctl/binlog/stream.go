@@ -52,9 +52,11 @@ type Subscription struct {
 	Have     gtid.Set
 	// ByDomain selects MariaDB's protocol, which sends the transactions after the latest GTID of each domain in Have.
 	// The source refuses the request if it has not executed those GTIDs.
-	ByDomain    bool
-	Heartbeat   time.Duration // heartbeat period of an idle source
-	ReadTimeout time.Duration // read timeout after the first event
+	ByDomain bool
+	// AllowUnlogged lets such a request name a transaction that the source has passed without logging it.
+	AllowUnlogged bool
+	Heartbeat     time.Duration // heartbeat period of an idle source
+	ReadTimeout   time.Duration // read timeout after the first event
 }
 
 // Begin asks the source to send all transactions that are not in s.Have. The connection must come from
@@ -79,12 +81,17 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	request := s.setRequest()
 	if s.ByDomain {
 		const understandsGTIDs = 4
-		settings = append(settings, fmt.Sprintf("SET @mariadb_slave_capability = %d, @slave_gtid_strict_mode = 1, @slave_connect_state = %s",
-			understandsGTIDs, flavor.Quote(gtid.List(s.Have.Latest()))))
+		settings = append(settings, fmt.Sprintf("SET @mariadb_slave_capability = %d, @slave_gtid_strict_mode = %s, @slave_connect_state = %s",
+			understandsGTIDs, flavor.Bit(!s.AllowUnlogged), flavor.Quote(gtid.List(s.Have.Latest()))))
 		request = s.domainRequest()
 	}
 	for _, statement := range settings {
 		if _, err := c.Execute(statement); err != nil {
+			return nil, err
+		}
+	}
+	if s.ByDomain && s.AcksFor != "" {
+		if err := s.register(c); err != nil {
 			return nil, err
 		}
 	}
@@ -93,6 +100,24 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 		return nil, err
 	}
 	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout), begins: true}, nil
+}
+
+// register lists the agent in SHOW SLAVE HOSTS: see [flavor.AckingAgentSuffix].
+func (s Subscription) register(c *client.Conn) error {
+	host := s.AcksFor + flavor.ReadingAgentSuffix
+	if s.Acks {
+		host = s.AcksFor + flavor.AckingAgentSuffix
+	}
+	p := append(make([]byte, 4, 128), mysql.COM_REGISTER_SLAVE)
+	p = binary.LittleEndian.AppendUint32(p, s.ServerID)
+	p = append(append(p, byte(len(host))), host...)
+	p = append(p, make([]byte, 1+1+2+4+4)...) // no user, password, port, rank or source ID
+	c.ResetSequence()
+	if err := c.WritePacket(p); err != nil {
+		return err
+	}
+	_, err := c.ReadOKPacket()
+	return err
 }
 
 // setRequest builds the packet that asks for all transactions outside a GTID set.
@@ -120,7 +145,8 @@ type Stream struct {
 	c       *client.Conn
 	acks    bool
 	timeout time.Duration
-	begins  bool // no event has arrived yet
+	begins  bool    // no event has arrived yet
+	peeked  []Piece // the first event, if Accepted has read it
 }
 
 // Piece is a complete binary log event, or one part of an event that is too large to hold in memory at once.
@@ -131,8 +157,22 @@ type Piece struct {
 	NeedsAck bool // set on the last piece of an event if the source waits for an acknowledgement
 }
 
+// Accepted waits for the first event, which Next then returns. It returns the error with which the source has refused
+// the request.
+func (s *Stream) Accepted() error {
+	return s.Next(func(p Piece) error {
+		s.peeked = append(s.peeked, p)
+		return nil
+	})
+}
+
 // Next waits for an event and calls handle for each piece. The source is blocked while handle runs.
 func (s *Stream) Next(handle func(Piece) error) error {
+	if len(s.peeked) > 0 {
+		p := s.peeked[0]
+		s.peeked = s.peeked[1:]
+		return handle(p)
+	}
 	t := &splitter{s: s, handle: handle}
 	if err := s.extendDeadline(); err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 // Writer writes the transactions received from a source, byte for byte, to a binary log file. It is not
 // safe for concurrent use.
 type Writer struct {
-	file      *os.File
+	file      *watchedFile
 	out       *bufio.Writer
 	gtids     gtidCollector
 	at        time.Time // commit time of the last complete transaction
@@ -82,7 +82,7 @@ func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	l = &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd(), checksums: r.checksums}
+	l = &Writer{file: &watchedFile{File: f}, out: bufio.NewWriterSize(nil, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd(), checksums: r.checksums}
 	if err := l.truncate(); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
@@ -192,6 +192,7 @@ func (l *Writer) truncate() error {
 	l.begun, l.current = nil, extent{}
 	l.out.Reset(l.file)
 	err := l.file.Truncate(l.end)
+	l.file.remember()
 	if err == nil {
 		_, err = l.file.Seek(l.end, io.SeekStart)
 	}

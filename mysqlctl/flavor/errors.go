@@ -118,6 +118,11 @@ func (e ReplicaError) SourceBehind() bool { return strings.Contains(e.Text, sour
 // sourceBehind is a part of MariaDB's message for that error, which has no number of its own.
 const sourceBehind = "requested to start from GTID"
 
+// SourcePurged reports whether MariaDB has refused a receiver because it has purged the transactions that come next.
+func (e ReplicaError) SourcePurged() bool {
+	return strings.Contains(e.Text, "Could not find GTID state requested by slave")
+}
+
 // UnreadableRelayLog returns the applier's error for a relay log that cannot be read.
 func UnreadableRelayLog(cause error) ReplicaError { return ReplicaError{1594, cause.Error()} }
 

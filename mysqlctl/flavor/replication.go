@@ -55,6 +55,8 @@ type Source struct {
 	Trust *Trust `json:"-"`
 	// Heartbeat is how often an idle source sends a heartbeat to the replica. 0 means 250 ms.
 	Heartbeat time.Duration
+	// Probe means that the replica only tests its connection to this source, so its applier need not start.
+	Probe bool `json:"-"`
 	// Also holds further CHANGE REPLICATION SOURCE options, by name, as read by [Replication.SavedSource].
 	Also map[string]string
 }

@@ -3,6 +3,8 @@ package flavor
 import (
 	"context"
 	"time"
+
+	"ha/mysqlctl/gtid"
 )
 
 // SemiSync controls the source side of semi-synchronous replication.
@@ -27,9 +29,27 @@ type SemiSync interface {
 	// DumpSessions returns the sessions through which the replica with this UUID reads the binary log. If
 	// account is not empty, it also returns all sessions of that account.
 	DumpSessions(ctx context.Context, q Querier, replicaUUID, account string) ([]uint64, error)
-	// ReceivingAgents counts the agents that are connected to receive the binary log. They set the variable [AcksFor].
+	// ReceivingAgents counts the agents that are connected to receive the binary log.
 	ReceivingAgents(ctx context.Context, q Querier) (int, error)
+	// DescribeSource returns what an agent must know before it receives a server's binary log. row runs a query, which
+	// needs no privilege, and returns the values of its only row.
+	DescribeSource(row func(query string) ([]string, error)) (SourceInfo, error)
 }
+
+// SourceInfo describes a server to an agent that is about to receive its binary log.
+type SourceInfo struct {
+	UUID      string
+	Executed  gtid.Set
+	Purged    gtid.Set // empty without the feature ReportsPurged
+	Encrypted bool     // the server encrypts its binary log, although it sends it in clear
+}
+
+// On MariaDB, an agent registers as a replica whose host name is the UUID for which it receives, with one of these
+// suffixes. User variables cannot serve for that, because a server without performance_schema does not show them.
+const (
+	AckingAgentSuffix  = ".acks.ha.invalid"
+	ReadingAgentSuffix = ".reads.ha.invalid"
+)
 
 // AcksFor is a MySQL user variable that an agent sets to its server's UUID when it receives the binary log on behalf
 // of that server. The agent cannot connect under that UUID, because a source allows only one connection per UUID.
@@ -48,6 +68,10 @@ type SourceStatus struct {
 	NoTx         int64 `json:"no_tx"`   // commits that finished without an acknowledgement since mysqld started
 	YesTx        int64 `json:"yes_tx"`
 	WaitSessions int   `json:"wait_sessions"` // unlike Status.Waiting, this omits commits that are queued behind a waiting commit
+	// Waits counts the finished waits for an acknowledgement, and Waited is their total time. A group of commits
+	// waits together, and one group at a time.
+	Waits  int64         `json:"-"`
+	Waited time.Duration `json:"-"`
 	// Lenient means that the semi-sync settings let a commit return or become visible without an acknowledgement.
 	Lenient bool `json:"lenient,omitempty"`
 }

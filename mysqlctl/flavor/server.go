@@ -52,7 +52,6 @@ const (
 	BinlogCompression                    // whole transactions can be compressed
 	SkipsTornRelayEvent                  // after a crash, the applier can skip a partly written event in the relay log
 	SeveralAcks                          // a commit can wait for more than one acknowledgement
-	AgentAcks                            // an agent or a witness can receive the binary log and acknowledge commits
 	SuperReadOnly                        // a read-only server also refuses the writes of administrators
 	KeepsRelayLog                        // the relay log survives when both replication threads stop and start again
 	OwnUUID                              // the server generates its own UUID; otherwise ha chooses a server_id, which replaces the UUID
@@ -67,6 +66,7 @@ const (
 	AckListenerLingers                   // turning the semi-sync source off blocks logins for a second after its last replica has left
 	LogsBehindWaiters                    // any number of commits reach the binary log while an earlier one waits for an acknowledgement
 	GaleraBuiltIn                        // options alone can make the server a node of a Galera cluster
+	SwitchesEncryption                   // a running server can begin to encrypt its binary log, which starts a new file
 	TruncatesOwnLog                      // the server must truncate its binary log itself, with Startup.Truncate
 )
 

@@ -113,6 +113,29 @@ func (s Set) Pending(executed Set) (pending Set) {
 	return pending
 }
 
+// UpTo returns the domain GTIDs of the state s that a replica at position has passed. A position, such as
+// gtid_slave_pos, names only the last transaction of each domain.
+func (s Set) UpTo(position []DomainGTID) (passed Set) {
+	for _, g := range s.State() {
+		for _, at := range position {
+			if at.Domain == g.Domain {
+				passed = passed.Union(DomainGTID{g.Domain, g.ServerID, min(g.Number, at.Number)}.Through())
+			}
+		}
+	}
+	return passed
+}
+
+// Ahead returns what a log with the transactions s can still send to a replica that has t. It equals Minus for MySQL's
+// GTIDs. For domain GTIDs it is like Pending, but omits what precedes the last shared transaction: a replica can forget
+// those GTIDs, and never asks for them again.
+func (s Set) Ahead(t Set) Set {
+	if !slices.ContainsFunc(s.sources, source.inDomain) {
+		return s.Minus(t)
+	}
+	return s.Pending(t.Union(s.UpTo(s.Intersect(t).Latest())))
+}
+
 // List formats GTIDs as the value of a variable such as gtid_slave_pos.
 func List(gtids []DomainGTID) string {
 	texts := make([]string, len(gtids))

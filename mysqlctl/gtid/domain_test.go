@@ -40,3 +40,19 @@ func TestBeyond(t *testing.T) {
 		}
 	}
 }
+
+func TestAhead(t *testing.T) {
+	const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
+	for _, tt := range []struct{ name, log, replica, want string }{
+		{"equal", "0-1-100", "0-1-100", ""},
+		{"behind by two primaries", "0-1-100,0-2-150", "0-1-90", "0-1-100,0-2-150"},
+		{"a forgotten GTID", "0-1-100,0-2-150", "0-1-99,0-2-150", ""},
+		{"a higher number of its own", "0-1-100", "0-1-99,0-3-200", "0-1-100"},
+		{"another domain", "0-1-100,1-1-5", "0-1-100", "1-1-5"},
+		{"MySQL", uuid + ":1-9", uuid + ":1-3:9", uuid + ":4-8"},
+	} {
+		if got := MustParse(tt.log).Ahead(MustParse(tt.replica)).String(); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

@@ -84,6 +84,9 @@ func (m *Marks) Durable() (Extent, error) {
 	return m.at, nil
 }
 
+// Unused reports whether nothing is known to have been synced.
+func (m *Marks) Unused() bool { return m.at == Extent{} && !m.other }
+
 // Advance records that the stored binary log has been synced to disk up to the given position.
 func (m *Marks) Advance(at Extent) {
 	if m.at.Before(at) {
@@ -95,7 +98,7 @@ func (m *Marks) Advance(at Extent) {
 // Reset durably records an earlier synced position. Call it before the store is truncated, or after the
 // store's identity changes.
 func (m *Marks) Reset(log string, at Extent) error {
-	unused := m.at == Extent{} && !m.other
+	unused := m.Unused()
 	m.log, m.at, m.other = log, at, false
 	if unused {
 		return nil

@@ -37,6 +37,7 @@ type Store struct {
 	Before    gtid.Set       // the GTID set at which the store starts; used only while the store has no files
 	after     Extent         // where the logs end that ContinueAfter named
 	syncedAt  time.Time
+	watch     *watch    // nil unless the store is from OpenSynced
 	at        time.Time // commit time of the last durable transaction
 }
 
@@ -50,7 +51,7 @@ func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
 // It returns binlog.ErrUnreadable if the store ends before that position. It checks only the last
 // file; [Verify] checks all files.
 func OpenSynced(dir string, size int64, durable Extent, log *slog.Logger) (*Store, error) {
-	return open(&Store{dir: dir, size: size, log: log}, durable)
+	return open(&Store{dir: dir, size: size, log: log, watch: &watch{}}, durable)
 }
 
 func open(s *Store, durable Extent) (*Store, error) {
@@ -83,8 +84,8 @@ func open(s *Store, durable Extent) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	for _, n := range numbers {
-		if !s.compress {
-			break
+		if s.watchFile(n, false); !s.compress {
+			continue
 		}
 		if err := s.compressFile(n); err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -183,6 +184,7 @@ func (s *Store) rotate() error {
 	if was == nil {
 		return nil
 	}
+	s.watchFile(old, was.Touched())
 	if err := was.Close(); err != nil || !s.compress {
 		return err
 	}
@@ -205,9 +207,6 @@ func (s *Store) compressFile(number int) error {
 	return err
 }
 
-// syncTakes is an extra delay per sync. `make bench NAME=writes` sets it at link time to simulate a slow disk.
-var syncTakes string
-
 // Sync makes all writes durable.
 func (s *Store) Sync() error {
 	s.syncedAt = time.Now()
@@ -216,9 +215,6 @@ func (s *Store) Sync() error {
 	}
 	if err := s.last.Sync(); err != nil {
 		return err
-	}
-	if d, err := time.ParseDuration(syncTakes); err == nil {
-		time.Sleep(d)
 	}
 	if at := s.last.LastCommit(); !at.IsZero() {
 		s.at = at

@@ -424,6 +424,7 @@ func (t *task) carryOut() {
 	case raftfsm.OpPrepare:
 		t.fetchLogEnd(func() {
 			m.flavor.applyRelayLog()
+			m.fetchAgentLog()
 			t.wait(30000, func() bool { return m.usable() && len(m.relay) == 0 || m.applierFails() }, func() {
 				t.position(true)
 				if t.ans.ApplierError = m.flavor.applierError(); t.ans.ApplierError != "" {
@@ -593,7 +594,7 @@ func (a *Agent) resetChannelLater(tok raftfsm.Token) {
 
 func (t *task) position(running bool) {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received = m.flavor.position()
+	t.ans.Executed, t.ans.Received = m.nodePosition()
 	t.ans.ServerUUID, t.ans.Running = m.uuid, running
 }
 
@@ -711,7 +712,7 @@ func (t *task) sealGently() {
 func (t *task) sealReplica() {
 	a, m := t.a, t.a.md
 	t.ensureUp(func() {
-		if m.lostLog() {
+		if m.noticeRemoval(); m.lostLog() {
 			t.fail(coded.CodeLogLost, "what the agent has acknowledged cannot be read")
 			return
 		}
@@ -848,6 +849,7 @@ func (t *task) follow() {
 			m.stopIO()
 			m.sql = false
 			m.discard()
+			m.discardAgentLog()
 		}
 		m.flavor.repoint(t, o.Source.Node, o.Ack, func() {
 			a.role, a.epoch = roleReplica, 0

@@ -148,7 +148,7 @@ func (w *World) checkLastCopy(m *Mysqld, r *Row) {
 // has reports whether the row is anywhere on the server's disk, including its logs.
 func (m *Mysqld) has(r *Row) bool {
 	same := func(t *Txn) bool { return t != nil && t.Body == r.Body }
-	if same(m.rows[r.t.key]) || same(m.logged[r.t.key]) || m.bare[r.t] {
+	if same(m.rows[r.t.key]) || same(m.logged[r.t.key]) || m.bare[r.t] || slices.Contains(m.agentTxns(), r.t) {
 		return true
 	}
 	if m.witness != nil && slices.ContainsFunc(m.witness.quarantined, same) {
@@ -179,7 +179,7 @@ func (w *World) checkHeld(r *Row) {
 	}
 	lack := 0
 	for _, a := range s.Ackers {
-		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !s.Outdated(a.Node) && (m.witness != nil || m.numbering == r.t.numbering) && !m.positionHas(r) {
+		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !m.removedLog() && !s.Outdated(a.Node) && (m.witness != nil || m.numbering == r.t.numbering) && !m.positionHas(r) {
 			lack++
 		}
 	}

@@ -49,8 +49,8 @@ var profiles = []profile{
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
 	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "exit": 4, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
-	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "witnessDown": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
-	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
+	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "removed": 2, "refilled": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "witnessDown": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
+	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "removed": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
 	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
 	{"kills", []int{3, 4, 4}, 2500, 40, map[string]int{"blocked": 8, "maintain": 1, "lead": 1, "lag": 1, "step": 1}},
 	{"steady", []int{2, 3, 4}, 5000, 40, map[string]int{"handover": 1, "throttle": 1}},
@@ -58,7 +58,7 @@ var profiles = []profile{
 }
 
 // mysqlOnly names the profiles whose subject is modeled only for MySQL.
-var mysqlOnly = []string{"log", "acks", "steady", "breaks"}
+var mysqlOnly = []string{"breaks"}
 
 // choose returns the profile and the flavor for a seed. The seed decides whichever of the two is empty.
 func choose(seed uint64, name string, flavor Flavor) (profile, Flavor) {
@@ -76,7 +76,7 @@ func choose(seed uint64, name string, flavor Flavor) (profile, Flavor) {
 	if i := slices.IndexFunc(profiles, named); i >= 0 {
 		p = profiles[i]
 	}
-	if flavor == MariaDB && slices.Contains(mysqlOnly, p.name) {
+	if flavor == MariaDB && (slices.Contains(mysqlOnly, p.name) || name == "" && seed%13 < 2) {
 		p = mariadbProfiles[seed/uint64(len(profiles)-1)%uint64(len(mariadbProfiles))]
 	}
 	return p, flavor
@@ -113,8 +113,8 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	if p.name == "log" {
 		g.s.Witness = []raftfsm.NodeID{"w"}
 	}
-	g.s.Keeps = flavor == MySQL && len(g.s.Witness) == 1 && (p.name == "log" || seed%2 == 1)
-	g.s.Agents = flavor == MySQL && (p.mix["handover"] > 0 || seed%5 == 4)
+	g.s.Keeps = len(g.s.Witness) == 1 && (p.name == "log" || seed%2 == 1)
+	g.s.Agents = p.mix["handover"] > 0 || seed%5 >= 2
 	g.s.Watched, g.s.Steady = p.mix["bypass"] > 0, p.name == "steady"
 	if p.mix["leave"] > 0 && g.chance(50) {
 		g.s.Spare = []raftfsm.NodeID{"e"}
@@ -220,12 +220,14 @@ func (g *generator) hit(who string) string {
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
 	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own", "shutdown", "exit", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
-	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted"}
+	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted", "removed", "refilled"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
 	"unmounted":   (*generator).unmounted,
 	"damaged":     (*generator).damaged,
+	"removed":     (*generator).removed,
+	"refilled":    (*generator).refilled,
 	"stalled":     (*generator).stalled,
 	"unserved":    (*generator).unserved,
 	"handover":    (*generator).handOver,

@@ -86,6 +86,9 @@ func (f Flavor) described() raftfsm.Flavor {
 }
 
 func (f Flavor) model(m *Mysqld) flavorModel {
+	if f == MariaDB && m.witness != nil {
+		return mariadbWitness{mysql{m}}
+	}
 	if f == MariaDB {
 		return &mariadb{m: m}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ha/internal/coded"
-	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -14,7 +13,7 @@ import (
 // stallAfter is how many milliseconds pass before an agent notices that its log's disk hangs.
 const stallAfter = 2000
 
-// logFault carries out an entry of a schedule: unmount, mount, damage, stall, unstall, unserve or serve.
+// logFault carries out an entry of a schedule: unmount, mount, damage, remove, stall, unstall, unserve or serve.
 func (m *Mysqld) logFault(word string) {
 	w := m.w
 	switch word {
@@ -27,6 +26,8 @@ func (m *Mysqld) logFault(word string) {
 		m.unmounted = false
 	case "damage": // the host loses power, and its log loses the last transactions
 		m.damage()
+	case "remove": // the log's directory is removed while the agent runs
+		m.removeLog()
 	case "stall":
 		if m.stalledAt == 0 {
 			m.stalledAt = w.now
@@ -48,10 +49,39 @@ func (m *Mysqld) damage() {
 	case m.witness != nil:
 		w.KillHost(m.node)
 		m.startNewLog()
-	case m.agentLog != nil && !m.agentLog.has.IsEmpty() && w.machine.State.Primary != m.node:
-		m.agentLog.has, m.agentLog.lost = gtid.Set{}, !unnoticed
+	case m.agentLog != nil && m.agentLog.owner != "" && w.machine.State.Primary != m.node:
+		m.agentLog.txns, m.agentLog.lost = nil, !unnoticed
 		w.KillHost(m.node)
 	}
+}
+
+func (m *Mysqld) removeLog() {
+	switch l := m.agentLog; {
+	case m.witness != nil:
+		m.witness.removed = true
+	case l != nil && l.owner != "" && m.w.machine.State.Primary != m.node:
+		l.txns, l.removed = nil, true
+	}
+}
+
+// removedLog reports whether the log's files are gone without the agent knowing.
+func (m *Mysqld) removedLog() bool {
+	return m.witness != nil && m.witness.removed || m.agentLog != nil && m.agentLog.removed
+}
+
+// noticeRemoval is the check of the files that follows each sync. It replaces a removed log, and reports whether it did.
+func (m *Mysqld) noticeRemoval() bool {
+	if !m.removedLog() || m.w.Mutant("removed-log-acknowledges") {
+		return false
+	}
+	if m.witness != nil {
+		m.witness.removed = false
+		m.stopIO()
+		m.startNewLog()
+		return true
+	}
+	m.agentLog.removed, m.agentLog.lost = false, true
+	return true
 }
 
 // lostLog reports whether the node knows that it may lack what its agent has acknowledged.
@@ -59,7 +89,8 @@ func (m *Mysqld) lostLog() bool { return m.agentLog != nil && m.agentLog.lost }
 
 // recoverLog clears that condition once the node has everything that its source has, or is the primary.
 func (m *Mysqld) recoverLog() {
-	if m.lostLog() && (!m.sro || m.link != nil && m.position().Contains(m.linkTo.executed)) {
+	if m.lostLog() && (!m.sro || m.link != nil && m.position().Contains(m.linkTo.executed.Union(m.linkTo.loggedS))) {
+		m.storeInAgentLog()
 		m.agentLog.lost = false
 	}
 }
@@ -159,6 +190,34 @@ func (g *generator) damaged() {
 	g.at(off, "kill host P")
 	g.at(off+g.span(50, 1000), "start %s", who)
 	g.startAll(off + g.span(4000, 9000))
+}
+
+// removed removes the log of the only acker, which then receives more rows, and often loses power with the primary.
+func (g *generator) removed() {
+	who := g.logHolder()
+	g.at(g.t, "slow %s 400", who)
+	off := g.onlyAcker(g.t, who) - 5
+	g.at(g.t+g.span(0, 30), "remove %s", who)
+	g.burst(g.t+15, 4)
+	if g.chance(50) {
+		g.host(off, who)
+		g.at(off, "kill host P")
+	}
+	g.startAll(off + g.span(4000, 9000))
+}
+
+// refilled makes the witness start a new log while commits wait for the other ackers.
+func (g *generator) refilled() {
+	g.at(g.t, "full w")
+	for i := range g.members - 1 {
+		g.on(g.t, "commit:acks", 1, 0, "lag R%d", i)
+	}
+	g.writes++
+	g.on(g.t, "commit:acks", 1, 1, "write T%d at P", g.writes)
+	g.t += g.span(2000, 6000)
+	for _, id := range g.s.Nodes {
+		g.at(g.t, "catchup %s", id)
+	}
 }
 
 // unserved leaves the last rows only on the witness, from which no replica can read for a while.

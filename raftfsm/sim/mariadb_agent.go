@@ -70,11 +70,11 @@ func (f *mariadb) unblockReadOnly() {
 }
 
 // stopReceiver takes a second if the source is silent, because a semi-synchronous replica first tries to kill its
-// session there.
+// session there. It is quick if only the agent acknowledges.
 func (f *mariadb) stopReceiver(t *task, then func()) {
 	m, w := f.m, f.m.w
 	src := w.mysqld(m.channel)
-	if !m.io || !m.flagAtStart || !src.hung && w.linked(m.node, src.node) && (src.up || w.agents[src.node].up) {
+	if !m.io || !f.semiSync() || !src.hung && w.linked(m.node, src.node) && (src.up || w.agents[src.node].up) {
 		then()
 		return
 	}
@@ -111,6 +111,10 @@ func (f *mariadb) applyRelayLog() {
 // relay log first, and fails if that is impossible.
 func (f *mariadb) repoint(t *task, source raftfsm.NodeID, ack bool, then func()) {
 	m := f.m
+	if m.lostLog() && m.channel != "" && m.channel != source && !t.order.Keep.IsEmpty() {
+		t.fail(coded.CodeLogLost, "it cannot be sealed, and so cannot skip its backlog")
+		return
+	}
 	sameSource := m.channel == source && !f.byFile
 	if sameSource && m.io && m.flagAtStart == ack && !f.applying() { // the receiver must keep running
 		m.flag = ack
@@ -147,7 +151,7 @@ func (f *mariadb) drain(t *task, source raftfsm.NodeID, then func()) {
 	m, run := f.m, f.m.run
 	died := func() bool { return !m.usable() || m.run != run }
 	discardAt := m.w.now + 2*drainTimeout
-	_, received := f.position()
+	_, received := m.nodePosition()
 	switch {
 	case m.channel == source:
 	case m.w.Mutant("repoint-without-draining"):

@@ -107,6 +107,9 @@ func (*mariadb) fillsGaps() bool { return false }
 
 func (*mariadb) waitFor(int) int { return 1 }
 
+// semiSync reports whether the server's own receiver acknowledges.
+func (f *mariadb) semiSync() bool { return f.m.flagAtStart && f.m.mysqldAcks() }
+
 // applying reports whether the applier runs.
 func (f *mariadb) applying() bool { return f.m.sql && f.applierError() == "" }
 
@@ -133,6 +136,9 @@ func (f *mariadb) resumeAt(src *Mysqld) (next int, ok bool) {
 	if pos == nil {
 		return 0, true
 	}
+	if src.witness != nil {
+		return src.serveAfter(pos)
+	}
 	for at, t := range slices.Backward(src.binlog) {
 		if t.id == pos.id {
 			return at + 1, true
@@ -145,7 +151,7 @@ func (f *mariadb) resumeAt(src *Mysqld) (next int, ok bool) {
 // skips only those whose numbers it has passed.
 func (f *mariadb) receive(t *Txn) bool {
 	f.ioPos, t.sent = t, true
-	return t.id.ServerID != f.serverID() || f.m.flagAtStart && t.number() > f.last().number()
+	return t.id.ServerID != f.serverID() || f.semiSync() && t.number() > f.last().number()
 }
 
 // applierError models gtid_strict_mode: a number that the replica has used itself stops the applier. The

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,9 @@ type mutant struct {
 
 type change struct{ file, old, new string }
 
-var mutants = []mutant{
+var mutants = slices.Concat(ruleMutants, logMutants, onMariaDB(logMutants))
+
+var ruleMutants = []mutant{
 	// R11, zones.
 	{name: "zones ignored", profile: zoneLossProfile, changes: []change{{"zones.go", "!s.Policy.SpreadZones ||", "true ||"}}},
 	{name: "zones ignored in a promotion", profile: zoneLossProfile, changes: []change{
@@ -146,33 +149,6 @@ var mutants = []mutant{
 		{"replication.go", "	case d.mayBeAcknowledged(surplus): // once", "	case false: // once"},
 		{"replication.go", "		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not", "		case false: // do not"}}},
 
-	// A witness that keeps the log.
-	{name: "the witness acknowledges before its sync", agents: "acks-before-the-sync", profile: "log"},
-	{name: "the witness serves the end of a log whose middle is missing", agents: "serves-a-gap", profile: "log", changes: []change{
-		{"failover_catchup.go", "!x.a.Position().Contains(r.Purged) || ", ""}}},
-	{name: "the witness serves quarantined transactions", agents: "serves-what-was-put-aside", profile: "log"},
-	{name: "the witness quarantines transactions for a late order of an earlier epoch", agents: "puts-aside-unasked", profile: "log"},
-	{name: "the witness purges what a host lacks", agents: "purges-what-a-host-lacks", profile: "log"},
-	{name: "an empty member replays the log of the witness", profile: "log", changes: []change{{"failover_catchup.go", "	if !d.hasData(x, n.Report) {", "	if false {"}}},
-	{name: "the witness's position does not count", profile: "log", changes: []change{
-		{"failover_catchup.go", "		if d.s.IsAcker(x.m.ID) {\n			byAckers", "		if d.s.IsAcker(x.m.ID) && !x.m.Witness {\n			byAckers"}}},
-
-	// An agent that acknowledges instead of its mysqld.
-	{name: "the agent acknowledges before its sync", agents: "agent-acks-before-the-sync", profile: "acks"},
-	{name: "nothing is received from the agent after a loss of power", agents: "relay-logs-are-all", profile: "acks"},
-	{name: "the agent's receiver outlives its mysqld", agents: "receiver-outlives-mysqld", profile: "acks"},
-	{name: "the agent's damaged log counts", agents: "damaged-log-counts", profile: "acks"},
-	{name: "the witness's damaged log counts", agents: "damaged-log-counts", profile: "log"},
-	{name: "the agent acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "acks"},
-	{name: "the witness acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "log"},
-	{name: "mysqld takes over from its agent without syncing its relay logs", agents: "hands-back-without-a-sync", profile: "acks"},
-	{name: "a candidate opens without what a log server does not serve", agents: "unserved-log-is-skipped", profile: "log", changes: []change{
-		{"failover_catchup.go", "	case a != nil && required.metBy(a.Executed) && a.ServerUUID", "	case a != nil && a.ServerUUID"}}},
-	{name: "a hand-over goes on after a seal or an exclusion", agents: "hand-over-ignores-orders", profile: "acks"},
-	{name: "a hand-over does not wait for the backlog", agents: "old-acker-stops-first", profile: "steady"},
-	{name: "an acker that throttles is mistaken for stalled", profile: "steady", changes: []change{
-		{"ackset_waitcount.go", "return waits >= d.s.Policy.AckStalled", "return waits >= d.s.Policy.AcksShort/2"}}},
-
 	// Imports and resets of GTIDs.
 	{name: "a member from before a break is promoted", profile: "breaks", changes: []change{
 		{"failover_candidates.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit,", "case false,"}}},
@@ -198,7 +174,9 @@ var mutants = []mutant{
 
 	// Behavior of MySQL.
 	{name: "a shutdown that completes unacknowledged commits is not reported", agents: "stopped-in-silence", profile: "stopped"},
-	{name: "both threads stopped for CHANGE", agents: "both-threads-stopped"},
+	{name: "both threads stopped for CHANGE", agents: "both-threads-stopped", profile: "backlog"},
+	// MariaDB refuses a witness whose log ends with such transactions, so no candidate needs that log.
+	{name: "the witness serves quarantined transactions", agents: "serves-what-was-put-aside", profile: "log"},
 
 	// Behavior of MariaDB.
 	{name: "MariaDB: START SLAVE before the relay log is applied", flavor: MariaDB, agents: "relay-log-not-applied", profile: "restarts"},
@@ -213,10 +191,52 @@ var mutants = []mutant{
 	{name: "MariaDB: truncated without a settled successor", flavor: MariaDB, agents: "cut-early", profile: "return", changes: []change{earlyTruncation}},
 	{name: "MariaDB: an acker is truncated", flavor: MariaDB, agents: "acker-truncates", profile: "restarts"},
 	{name: "MariaDB: KILL for KILL SOFT", flavor: MariaDB, agents: "hard-kill", profile: "general"},
+	{name: "MariaDB: a witness whose log begins after waiting commits acknowledges", flavor: MariaDB, profile: "log", changes: []change{
+		{"ackset.go", " || d.skipsWaitingCommits(p, m)", ""}}},
 	{name: "MariaDB: k above 1", flavor: MariaDB, profile: "members", changes: []change{
 		{"state.go", "		return min(k, 1)\n", "		return k\n"},
 		{"machine.go", "if k > 1 && s.Flavor.OneAck {", "if false {"},
 	}},
+}
+
+// logMutants are run on both flavors.
+var logMutants = []mutant{
+	// A witness that keeps the log.
+	{name: "the witness acknowledges before its sync", agents: "acks-before-the-sync", profile: "log"},
+	{name: "the witness serves the end of a log whose middle is missing", agents: "serves-a-gap", profile: "log", changes: []change{
+		{"failover_catchup.go", "!x.a.Position().Contains(r.Purged) || ", ""}}},
+	{name: "the witness quarantines transactions for a late order of an earlier epoch", agents: "puts-aside-unasked", profile: "log"},
+	{name: "the witness purges what a host lacks", agents: "purges-what-a-host-lacks", profile: "log"},
+	{name: "an empty member replays the log of the witness", profile: "log", changes: []change{{"failover_catchup.go", "	if !d.hasData(x, n.Report) {", "	if false {"}}},
+	{name: "the witness's position does not count", profile: "log", changes: []change{
+		{"failover_catchup.go", "		if d.s.IsAcker(x.m.ID) {\n			byAckers", "		if d.s.IsAcker(x.m.ID) && !x.m.Witness {\n			byAckers"}}},
+
+	// An agent that acknowledges instead of its mysqld.
+	{name: "the agent acknowledges before its sync", agents: "agent-acks-before-the-sync", profile: "acks"},
+	{name: "nothing is received from the agent after a loss of power", agents: "relay-logs-are-all", profile: "acks"},
+	{name: "the position omits the agent's log", agents: "position-omits-the-log", profile: "acks"},
+	{name: "the agent acknowledges into a removed log", agents: "removed-log-acknowledges", profile: "acks"},
+	{name: "the witness acknowledges into a removed log", agents: "removed-log-acknowledges", profile: "log"},
+	{name: "the agent's receiver outlives its mysqld", agents: "receiver-outlives-mysqld", profile: "acks"},
+	{name: "the agent's damaged log counts", agents: "damaged-log-counts", profile: "acks"},
+	{name: "the witness's damaged log counts", agents: "damaged-log-counts", profile: "log"},
+	{name: "the agent acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "acks"},
+	{name: "the witness acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "log"},
+	{name: "mysqld takes over from its agent without syncing its relay logs", agents: "hands-back-without-a-sync", profile: "acks"},
+	{name: "a candidate opens without what a log server does not serve", agents: "unserved-log-is-skipped", profile: "log", changes: []change{
+		{"failover_catchup.go", "	case a != nil && required.metBy(a.Executed) && a.ServerUUID", "	case a != nil && a.ServerUUID"}}},
+	{name: "a hand-over goes on after a seal or an exclusion", agents: "hand-over-ignores-orders", profile: "acks"},
+	{name: "a hand-over does not wait for the backlog", agents: "old-acker-stops-first", profile: "steady"},
+	{name: "an acker that throttles is mistaken for stalled", profile: "steady", changes: []change{
+		{"ackset_waitcount.go", "return waits >= d.s.Policy.AckStalled", "return waits >= d.s.Policy.AcksShort/2"}}},
+}
+
+func onMariaDB(ms []mutant) (out []mutant) {
+	for _, m := range ms {
+		m.name, m.flavor = "MariaDB: "+m.name, MariaDB
+		out = append(out, m)
+	}
+	return out
 }
 
 // earlyTruncation truncates a dead primary's binary log as soon as another member is sealed.

@@ -183,8 +183,10 @@ func (m *Mysqld) start() {
 	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
 	m.waiters, m.acked, m.dumps = nil, map[string]int{}, nil
 	m.flag, m.io, m.ioErr, m.ioErrno, m.sql = false, false, "", 0, false
+	m.noticeRemoval()
 	if m.witness == nil {
 		m.recover()
+		m.dropUnsyncedRelay()
 	}
 }
 
@@ -217,8 +219,6 @@ func (m *Mysqld) terminateProcess(host bool) {
 	switch {
 	case m.witness != nil:
 		m.loseUnsynced(host)
-	case host && m.agentLog != nil:
-		m.loseRelay()
 	case m.up && m.w.rng != nil:
 		m.loseUnflushed(m.w.rng.IntN(4))
 	}
@@ -570,7 +570,7 @@ func (m *Mysqld) connect() {
 	case !open:
 		m.ioErr, m.ioErrno = "account locked", 3118
 	case !found:
-		m.io, m.ioErr, m.ioErrno = false, "replica has more GTIDs than the source", 13114
+		m.io, m.ioErr, m.ioErrno = m.witness != nil, "replica has more GTIDs than the source", 13114 // a witness keeps trying
 	case m.witness != nil && m.restartsLog(src):
 		m.ioErr, m.ioErrno = "starting a new log", 0
 	case !m.position().Contains(src.purged) && !(src.witness != nil && m.w.Mutant("serves-a-gap")):
@@ -623,6 +623,9 @@ func (m *Mysqld) pump(n int) (busy bool) {
 				busy = true
 				break
 			}
+			if m.witness != nil && m.noticeRemoval() {
+				break
+			}
 			d.next++
 			if !m.flavor.receive(t) {
 				continue // skipped, and not acknowledged by itself
@@ -672,6 +675,7 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 		src.killDump(d.uuid)
 		return
 	}
+	m.checkDurable(src, at)
 	m.w.happened("ack", "", m.node)
 	if m.witness == nil {
 		m.w.checkOlder(m, "acknowledges")
@@ -694,7 +698,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	defer m.flavor.describe(r)
 	r.Flavor, r.ServerUUID, r.Purged = m.w.flavor.described(), m.uuid, m.purged
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
-	r.Executed, r.Received = m.flavor.position()
+	r.Executed, r.Received = m.nodePosition()
 	read := m.examined
 	r.Examined, r.NoOps = &read, m.noOps
 	if m.witness != nil && m.witness.full {

@@ -385,7 +385,7 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				m.witness.full = true
 			}
 		})
-	case "unmount", "mount", "damage", "stall", "unstall", "unserve", "serve": // NODE
+	case "unmount", "mount", "damage", "remove", "stall", "unstall", "unserve", "serve": // NODE
 		onMysqld(id(1), func(m *Mysqld) { m.logFault(f[0]) })
 	case "import": // NODE MS: load a dump that sets gtid_purged, for that long
 		onMysqld(id(1), func(m *Mysqld) { m.importDump(number(2)) })

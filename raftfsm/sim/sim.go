@@ -41,6 +41,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	if s.s.Strict {
 		p.Availability = raftfsm.Strict
 	}
+	if !s.s.Agents {
+		p.AcksBy = "" // as in a cluster from before that default
+	}
 	if s.s.RebuildsBroken {
 		p.RebuildBroken = time.Second
 	}

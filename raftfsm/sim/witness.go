@@ -13,6 +13,7 @@ import (
 type witnessLog struct {
 	quarantined []*Txn // received transactions that the next primary lacked; retained but not served
 	full        bool   // the log has reached its size limit
+	removed     bool   // its files are gone, and the agent has not noticed yet
 	late        int    // transactions that are acknowledged but not synced, in a mutant
 }
 
@@ -21,6 +22,9 @@ func (w *World) keepLog(id raftfsm.NodeID) {
 	a := w.agents[id]
 	a.md = newMysqld(w, id)
 	a.md.witness = &witnessLog{}
+	if w.flavor == MariaDB {
+		a.md.wipe() // a witness has another model and identity than a server
+	}
 	a.md.start()
 	w.as(w.mysqldOf(id), func() { w.pump(a.md) })
 }
@@ -47,9 +51,12 @@ func (m *Mysqld) truncate(n int) []*Txn {
 	cut := slices.Clone(m.binlog[n:])
 	for _, t := range cut {
 		delete(m.logged, t.key)
-		m.loggedS = m.loggedS.Minus(t.set)
-		m.executed = m.executed.Minus(t.set)
 	}
+	m.loggedS = gtid.Set{}
+	for _, t := range m.binlog[:n] { // Minus would also remove the transactions that a domain GTID stands for
+		m.loggedS = m.loggedS.Union(t.set)
+	}
+	m.executed = m.purged.Union(m.loggedS)
 	m.binlog, m.received = m.binlog[:n:n], m.executed
 	return cut
 }
@@ -118,12 +125,18 @@ func (m *Mysqld) restartsLog(src *Mysqld) bool {
 	if !m.executed.IsEmpty() && m.executed.Contains(src.purged) && !full {
 		return false
 	}
+	held := m.w.heldByAll()
+	fromEnd := full || m.w.flavor == MariaDB && !held.Contains(src.purged) // MariaDB does not say where its logs begin
+	if m.flag && (fromEnd || !m.executed.IsEmpty()) {                      // it has to leave the ack set first
+		return true
+	}
 	if !m.executed.IsEmpty() {
 		m.startNewLog()
 	}
-	m.executed = m.w.heldByAll().Union(src.purged)
-	if full {
-		m.executed, m.witness.full = src.executed, false
+	executed, _ := src.flavor.position() // on MariaDB, with the commits that wait
+	m.executed = held.Intersect(executed).Union(src.purged)
+	if fromEnd {
+		m.executed, m.witness.full = executed, false
 	}
 	m.received, m.purged = m.executed, m.executed
 	return !m.executed.IsEmpty()
@@ -209,7 +222,8 @@ func (w *World) unhealthyWitness(p *Mysqld) string {
 			continue
 		}
 		d := w.mysqld(m.ID)
-		if _, acker := s.Acker(m.ID); !acker || d.link == nil || d.linkTo != p || !d.link.ack || !d.executed.Contains(p.executed) {
+		acker := s.IsAcker(m.ID)
+		if !acker && !s.NoPlaceFor(m.ID) || d.link == nil || d.linkTo != p || d.link.ack != acker || !d.executed.Contains(p.executed) {
 			return string(m.ID) + " does not keep the log: " + d.ioErr + " " + w.lastWhy
 		}
 	}
@@ -224,6 +238,7 @@ func (t *task) runOnWitness() {
 		t.fail(coded.CodeFailed, "its disk does not answer")
 		return
 	}
+	m.noticeRemoval()
 	switch o.Op {
 	case raftfsm.OpSeal:
 		m.stopIO()
@@ -269,6 +284,7 @@ func (t *task) fetchLogEnd(then func()) {
 			then()
 			return
 		}
+		m.fetchAgentLog()
 		m.flavor.fetchFrom(t, o.Source.Node, func() { t.awaitLogEnd(then) })
 	})
 }

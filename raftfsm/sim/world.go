@@ -583,6 +583,7 @@ func (w *World) KillHost(id raftfsm.NodeID) {
 	w.agents[id].leaseEnd = 0
 	if m := w.mysqld(id); m != nil {
 		m.terminateProcess(true)
+		m.loseRelay()
 	}
 }
 

@@ -64,7 +64,7 @@ func zoneLoss(seed uint64, flavor Flavor) Schedule {
 	hosts := strings.Fields(g.of("ab cd e", "ab cd e", "a bc de", "a b c"))
 	g.s.Nodes = nodeIDs(strings.Split(strings.Join(hosts, ""), ""))
 	g.s.Zones = Zones{Hosts: hosts, Latency: 30 * g.span(0, 1), Preferred: raftfsm.ZoneList(g.of("", g.of(hosts...))), Spread: true}
-	g.s.Agents, g.s.Strict = flavor == MySQL && g.chance(20), g.chance(20)
+	g.s.Agents, g.s.Strict = g.chance(60), g.chance(20)
 	if g.chance(50) {
 		g.s.Acks = 1
 	}

@@ -2,7 +2,7 @@
 // acknowledges it, and serves it to a new primary that lacks the last transactions. A witness runs this
 // instead of a mysqld; an agent may also run it alongside its mysqld.
 //
-// Start at agentlog.go, then receive.go and serve.go. Package mysqlctl/logstore writes the files, and raftfsm decides
+// Start at agentlog.go, then attach.go, receive.go and serve.go. Package mysqlctl/logstore writes the files, and raftfsm decides
 // which source a witness follows and when it discards its log.
 package agentlog
 
@@ -49,7 +49,7 @@ type Config struct {
 	Host string // advertised host
 	Port int    // listening port
 	// ServerID returns the server_id that the receiver uses. A replica's agent uses the same as its mysqld, so
-	// that the source counts the agent and mysqld as one semi-sync replica.
+	// that MySQL counts the agent and mysqld as one semi-sync replica.
 	ServerID func() uint32
 	Limit    int64 // maximum total size of the files, in bytes
 	// Marks lists directories outside Dir in which the log saves its last synced position, to detect lost data later.
@@ -87,6 +87,7 @@ type Log struct {
 	marks     *logstore.Marks
 	space     xtra.Meter
 	oversized *binlog.TxHeader // the next transaction, if it does not fit on the disk
+	arriving  binlog.TxHeader  // the current transaction, with the length that has arrived so far
 	rewrites  int              // how often the log was truncated or replaced
 
 	mu     sync.Mutex
@@ -104,6 +105,8 @@ type target struct {
 	raftfsm.Source
 	ack bool
 	log string // the UUID that the log must have to acknowledge
+	// purged is what a source that does not list its purged transactions is assumed to have purged.
+	purged gtid.Set
 }
 
 // status is the log's state as shown in reports.
@@ -122,6 +125,7 @@ type status struct {
 	long         string    // the GTID of the long transaction in transit
 	err          string
 	errno        int
+	encrypted    bool     // err is ErrEncrypted
 	broken       string   // the write error, until the files are repaired
 	goal         gtid.Set // the source's gtid_executed at the last connect
 }
@@ -151,6 +155,11 @@ func Open(cfg Config) (*Log, error) {
 
 // Listen serves the log to replicas until end is called. at is the port to listen on; 0 picks a free port.
 func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err error) {
+	return l.listen(ctx, at, nil)
+}
+
+// listen serves the log, or only the login and the request for it if p is not nil.
+func (l *Log) listen(ctx context.Context, at int, p *Probe) (port int, end func(), err error) {
 	host, err := l.cfg.Names.AwaitLocal(ctx, l.cfg.Host, l.cfg.Log)
 	if err != nil {
 		return 0, nil, err
@@ -161,7 +170,7 @@ func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	served := make(chan struct{})
-	go func() { defer close(served); l.serve(ctx, listener) }()
+	go func() { defer close(served); l.serve(ctx, listener, p) }()
 	return listener.Addr().(*net.TCPAddr).Port, func() {
 		cancel()
 		_ = listener.Close()
@@ -221,7 +230,7 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 		return coded.Refused(coded.CodeBusy, "the agent is starting or stopping")
 	}
 	receiving, cancel := context.WithCancel(run)
-	to, ended := &target{from, ack, l.seen.uuid}, make(chan struct{})
+	to, ended := &target{Source: from, ack: ack, log: l.seen.uuid}, make(chan struct{})
 	l.to, l.cancel, l.ended, l.sealed, l.seen.since = to, cancel, ended, false, time.Now()
 	l.seen.connected, l.seen.err, l.seen.errno, l.seen.source = false, "", 0, ""
 	l.mu.Unlock()
@@ -330,6 +339,9 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	if s.broken != "" {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness log cannot be written: " + s.broken})
 	}
+	if s.encrypted {
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness does not acknowledge: " + ErrEncrypted.Error() + ". Remove `acknowledge = true` from its configuration"})
+	}
 	if l.full() {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull, Text: fmt.Sprintf("the witness log has grown to %d MB, over the keep_log limit of %d MB: a host that still needs it is down or behind", s.size>>20, l.cfg.Limit>>20)})
 	}
@@ -376,7 +388,7 @@ func (l *Log) Connection() (lasted time.Duration, failure string) {
 func (l *Log) CaughtUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.seen.connected && l.seen.has.Contains(l.seen.goal)
+	return l.seen.connected && l.seen.goal.Ahead(l.seen.has).IsEmpty()
 }
 
 // Unfit returns an error if the files cannot be written, are stalled, or have reached their size limit.

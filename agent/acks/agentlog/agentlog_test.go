@@ -41,7 +41,7 @@ func rigIn(t *testing.T, dir string) *rig {
 		Held:     func() gtid.Set { return *r.held.Load() },
 		Password: func(user string) (string, bool) { return secret, user == replicaUser },
 		TLS: func(context.Context, string, int) (*tls.Config, error) {
-			return &tls.Config{InsecureSkipVerify: true}, nil
+			return mysqltest.ByFlavor(t, &tls.Config{InsecureSkipVerify: true}, nil), nil
 		}}
 	r.start()
 	t.Cleanup(func() { r.stop() })

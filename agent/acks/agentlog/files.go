@@ -44,8 +44,13 @@ func newUUID(dir string) (string, error) {
 // reopen closes the log's files and opens them again. If synced transactions are missing or unreadable, it starts a
 // new, empty log. The caller holds l.files.
 func (l *Log) reopen() error {
-	l.closeStore()
-	err := l.open()
+	var err error
+	if l.store.Sync() == nil { // a store that is opened again cannot tell that an older file is gone
+		err = l.store.Check()
+	}
+	if l.closeStore(); !damaged(err) {
+		err = l.open()
+	}
 	if damaged(err) {
 		return l.replaceDamaged(err)
 	}
@@ -67,6 +72,9 @@ func (l *Log) open() error {
 	if l.cfg.LocalUUID != nil {
 		size = agentFileSize
 	}
+	if err := os.MkdirAll(l.cfg.Dir, 0o750); err != nil {
+		return err
+	}
 	durable, err := l.marks.Durable()
 	if err != nil {
 		return err
@@ -80,9 +88,15 @@ func (l *Log) open() error {
 	return l.publish()
 }
 
-// sync syncs all complete transactions to disk and records the new synced position. The caller holds l.files.
+// sync syncs all complete transactions to disk and records the new synced position. It replaces a log whose files
+// were removed or damaged, so that no acknowledgement and no position relies on them. The caller holds l.files.
 func (l *Log) sync() error {
 	if err := l.store.Sync(); err != nil {
+		return l.failed(err)
+	}
+	if err := l.store.Check(); damaged(err) {
+		return l.failed(l.replaceDamaged(err))
+	} else if err != nil {
 		return l.failed(err)
 	}
 	l.marks.Advance(l.store.End())
@@ -149,10 +163,10 @@ func (l *Log) purge() {
 	numbers, err := logstore.Files(l.cfg.Dir)
 	for i := 0; err == nil && i+1 < len(numbers); i++ {
 		var until gtid.Set
-		if until, err = l.before(numbers[i+1]); err != nil || !held.Contains(until) {
+		if until, err = l.before(numbers[i+1]); err != nil || !until.Ahead(held).IsEmpty() {
 			break
 		}
-		err = os.Remove(logstore.Name(l.cfg.Dir, numbers[i]))
+		err = l.store.Remove(numbers[i])
 	}
 	if err != nil {
 		l.cfg.Log.Warn("cannot purge the witness log", "err", err)
@@ -279,6 +293,9 @@ func (l *Log) reset(has gtid.Set) error {
 		return err
 	}
 	l.closeStore()
+	if err := os.MkdirAll(l.cfg.Dir, 0o750); err != nil {
+		return err
+	}
 	uuid, err := newUUID(l.cfg.Dir) // change the UUID first, so that a half-emptied log is never trusted
 	if err != nil {
 		return err

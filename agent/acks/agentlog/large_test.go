@@ -48,7 +48,7 @@ func TestLargeTransaction(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	ctx := mysqltest.Ctx(t, 10*time.Minute)
 	mysqltest.Primary(t, 0, a)
-	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=BLACKHOLE")
+	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=" + mysqltest.ByFlavor(t, "BLACKHOLE", "MyISAM"))
 	r := newRig(t)
 	r.follow(a, true)
 	must(t, a.Primary.ConfigureSource(ctx, 1))

@@ -2,24 +2,15 @@ package agentlog
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"net"
-	"strconv"
 	"time"
 
-	"github.com/go-mysql-org/go-mysql/client"
-	"github.com/go-mysql-org/go-mysql/mysql"
-	"github.com/go-mysql-org/go-mysql/replication"
 	"golang.org/x/sync/semaphore"
 
-	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
 )
 
 const (
@@ -28,6 +19,10 @@ const (
 	queryTimeout = 10 * time.Second       // for logging in to the source and querying it
 	queueBytes   = 8 << 20
 	queueEvents  = 4096
+	// sourceCatchUp is how long the receiver keeps asking a source that refuses it for being ahead, as the target of
+	// a switchover on MariaDB may do.
+	sourceCatchUp = time.Second
+	refusedPause  = 10 * time.Millisecond
 )
 
 // receive reads from the source, reconnecting until ctx is done. It sends the first attempt's result to first.
@@ -38,20 +33,27 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		default:
 		}
 	}
-	for ctx.Err() == nil {
-		c, stream, err := l.attach(ctx, to)
+	for began := time.Now(); ctx.Err() == nil; {
+		c, err := l.attach(ctx, &to)
+		if refusal(err).SourceBehind() && time.Since(began) < sourceCatchUp {
+			wait.Sleep(ctx, refusedPause)
+			continue
+		}
 		if err == nil {
 			l.mu.Lock()
 			l.seen.connected, l.seen.err, l.seen.errno = ctx.Err() == nil, "", 0
-			l.seen.lastReceived, l.seen.since = time.Now(), time.Now()
+			l.seen.lastReceived, l.seen.since, l.seen.encrypted = time.Now(), time.Now(), false
 			l.mu.Unlock()
 			report(nil)
-			err = l.consume(ctx, stream, to)
-			_ = c.Close()
+			err = l.consume(ctx, c, to)
+			c.close()
 			err = errors.Join(err, l.repair())
 		}
 		l.recordDisconnect(ctx, err)
 		report(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
+		if errors.Is(err, ErrEncrypted) {
+			wait.Sleep(ctx, encryptedPause)
+		}
 		wait.Sleep(ctx, connectPause)
 	}
 	report(ctx.Err())
@@ -70,176 +72,11 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 	if l.seen.err != err.Error() {
 		l.cfg.Log.Debug("the witness is not receiving from its source", "err", err)
 	}
-	l.seen.err, l.seen.errno = err.Error(), 0
-	if server, ok := errors.AsType[*mysql.MyError](err); ok {
-		l.seen.errno = int(server.Code)
-	}
-}
-
-// errReplaced stops acknowledgements when a damaged log has been replaced: the coordinator's order was for the old log.
-var errReplaced = errors.New("the log was damaged and has been replaced")
-
-// attach connects to the source as a replica, and enables semi-sync if to.ack is set.
-func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stream, error) {
-	if err := l.repair(); err != nil { // repair first: commits would wait for a semi-sync replica that cannot write
-		return nil, nil, err
-	}
-	if _, uuid := l.Position(); to.ack && uuid != to.log {
-		return nil, nil, errReplaced
-	}
-	tls, err := l.cfg.TLS(ctx, to.Host, to.Port)
-	if err != nil {
-		return nil, nil, err
-	}
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return l.cfg.Names.Dial(ctx, addr, func(_ context.Context, addr string) (net.Conn, error) {
-			return binlog.Dial(queryTimeout)(ctx, network, addr) // the connection ends with this context
-		})
-	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", dial,
-		func(c *client.Conn) error {
-			if tls != nil {
-				c.SetTLSConfig(tls)
-			}
-			return nil
-		})
-	if err != nil {
-		return nil, nil, err
-	}
-	stream, err := l.requestDump(c, to)
-	if err != nil {
-		return nil, nil, errors.Join(err, c.Close())
-	}
-	return c, stream, nil
-}
-
-// requestDump asks the source to send the transactions that the local log does not have yet.
-func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
-	r, err := c.Execute("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged")
-	if err != nil {
-		return nil, err
-	}
-	var texts [3]string
-	for i := range texts {
-		if texts[i], err = r.GetString(0, i); err != nil {
-			return nil, err
-		}
-	}
-	if to.UUID != "" && texts[0] != to.UUID { // a different server may lack transactions that the log already has
-		return nil, fmt.Errorf("the source has server_uuid %s, expected %s", texts[0], to.UUID)
-	}
-	executed, err := gtid.Parse(texts[1])
-	if err != nil {
-		return nil, err
-	}
-	purged, err := gtid.Parse(texts[2])
-	if err != nil {
-		return nil, err
-	}
-	var have gtid.Set
-	var uuid, acksFor string
-	if l.cfg.LocalUUID != nil {
-		have, uuid, err = l.prepareAgentLog(purged)
-		acksFor = l.cfg.LocalUUID()
-	} else {
-		have, uuid, err = l.prepareWitnessLog(executed, purged, to.ack)
-		acksFor = uuid
-	}
-	if err != nil {
-		return nil, err
-	}
-	stream, err := binlog.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
-		Heartbeat: heartbeat, ReadTimeout: readTimeout}.Begin(c)
-	if err != nil {
-		return nil, err
-	}
-	l.mu.Lock()
-	l.seen.source, l.seen.goal = texts[0], executed
-	l.mu.Unlock()
-	return stream, nil
-}
-
-// durable syncs the log and returns its GTID set. The sync is needed because a source treats the GTID set that
-// a connecting replica sends as acknowledged. The caller holds l.files.
-func (l *Log) durable() (gtid.Set, error) {
-	if err := l.sync(); err != nil {
-		return gtid.Set{}, err
-	}
-	set, err := l.store.Set()
-	if err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.seen.setDurable(set)
-	}
-	return set, err
-}
-
-// prepareWitnessLog returns the GTID set and the UUID with which a witness connects to its source. A witness that is
-// not acknowledging first empties its log if the log is too large or the source has purged the next transactions.
-func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
-	l.files.Lock()
-	defer l.files.Unlock()
-	if have, err = l.durable(); err != nil {
-		return have, "", err
-	}
-	l.mu.Lock()
-	full := l.full()
-	l.mu.Unlock()
-	if !have.IsEmpty() && (!have.Contains(purged) || full && !ack) {
-		if ack {
-			return have, "", coded.Refused(coded.CodeFailed, "the source has purged transactions that the witness log needs next")
-		}
-		l.cfg.Log.Warn("resetting the witness log", "full", full, "ends", have, "source_begins_behind", purged)
-		gone := executed
-		if full { // the witness has left the ack set
-			gone = have
-		}
-		if err := l.reset(gone); err != nil {
-			return have, "", err
-		}
-		have = gtid.Set{}
-	}
-	if have.IsEmpty() {
-		have = l.cfg.Held().Intersect(executed).Union(purged)
-		if full { // otherwise the log would fill up again immediately
-			have = executed
-		}
-		l.store.Before = have
-		if err := l.publish(); err != nil {
-			return have, "", err
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return have, l.seen.uuid, nil
-}
-
-// ErrGap means that the source has purged transactions that both the log and the local mysqld lack.
-var ErrGap = errors.New("the source has purged transactions that are still needed")
-
-// prepareAgentLog returns the GTID set and the UUID with which a replica's agent connects to the source.
-// An empty log starts from the gtid_executed of the local mysqld.
-func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err error) {
-	l.files.Lock()
-	defer l.files.Unlock()
-	if have, err = l.durable(); err != nil {
-		return have, "", err
-	}
-	if have.IsEmpty() {
-		have = l.cfg.Held()
-		l.store.Before = have
-	}
-	if !have.Contains(purged) {
-		return have, "", ErrGap
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.seen.setDurable(have)
-	return have, l.seen.uuid, nil
+	l.seen.err, l.seen.errno, l.seen.encrypted = err.Error(), refusal(err).Number, errors.Is(err, ErrEncrypted)
 }
 
 // consume writes the source's events to the log, and acknowledges them once they are synced to disk.
-func (l *Log) consume(ctx context.Context, from *binlog.Stream, to target) error {
+func (l *Log) consume(ctx context.Context, from *connection, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	in, queued := make(chan binlog.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
@@ -263,7 +100,8 @@ func (l *Log) consume(ctx context.Context, from *binlog.Stream, to target) error
 			}
 		}
 	}()
-	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewDecoder(), done: ctx.Done()}
+	a := &acker{l: l, to: from.Stream, on: to.ack, log: from.log, events: binlog.NewDecoder(), done: ctx.Done(),
+		rotated: func() error { return from.checkEncryption(ctx, cancel) }}
 	for {
 		var p binlog.Piece
 		var more bool
@@ -295,12 +133,10 @@ type acker struct {
 	l            *Log
 	to           *binlog.Stream
 	on           bool
-	log          string             // the UUID that the log must have to acknowledge
+	log          string             // the UUID that the log had when the connection began
 	unsynced     []*binlog.TxHeader // transactions written since the last sync
 	events       *binlog.Decoder
-	file         string
-	pos          uint64
-	acked        uint64 // the last acknowledged position in file
+	pos, acked   binlog.SourcePosition
 	due          bool
 	idle         bool // the source has nothing more to send
 	synced       time.Time
@@ -308,12 +144,18 @@ type acker struct {
 	lastActivity time.Time // when activity was last recorded for reports
 	begun        *binlog.TxHeader
 	began        time.Time       // when the current transaction began
+	rotated      func() error    // called when the source begins a new binary log
 	done         <-chan struct{} // closed when the connection is given up
 }
 
 func (a *acker) write(p binlog.Piece) error {
 	if p.First {
-		a.trackPosition(p.Raw)
+		file := a.pos.File
+		if a.pos.Advance(p.Raw); file != "" && a.pos.File != file {
+			if err := a.rotated(); err != nil {
+				return err
+			}
+		}
 	}
 	e, ours, err := a.events.Read(p)
 	if err != nil {
@@ -331,7 +173,7 @@ func (a *acker) write(p binlog.Piece) error {
 	a.l.files.Lock()
 	defer a.l.files.Unlock()
 	if err := a.l.reserve(e); err != nil {
-		return a.l.failed(err)
+		return a.l.writeFailed(err)
 	}
 	switch s := a.l.store; {
 	case e.Format:
@@ -342,7 +184,7 @@ func (a *acker) write(p binlog.Piece) error {
 	default:
 		err = s.Append(e.Raw)
 	}
-	return a.l.failed(err)
+	return a.l.writeFailed(err)
 }
 
 // longTransaction is how long a transaction must take to arrive before the node reports its transfer as progress.
@@ -366,29 +208,6 @@ func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 		a.l.seen.lastPart, a.l.seen.long = now, a.begun.String()
 	}
 }
-
-// trackPosition tracks the source's file and position. Events carry only 32 bits of the position.
-func (a *acker) trackPosition(raw []byte) {
-	if replication.EventType(raw[4]) == replication.ROTATE_EVENT {
-		body := raw[replication.EventHeaderSize:]
-		if n := len(raw) - checksumSize; n > replication.EventHeaderSize+8 && crc32.ChecksumIEEE(raw[:n]) == binary.LittleEndian.Uint32(raw[n:]) {
-			body = body[:len(body)-checksumSize]
-		}
-		if len(body) > 8 {
-			a.pos, a.file, a.acked = binary.LittleEndian.Uint64(body), string(body[8:]), 0
-		}
-		return
-	}
-	if low := uint64(binary.LittleEndian.Uint32(raw[13:])); low != 0 {
-		high := a.pos >> 32
-		if low < a.pos&(1<<32-1) {
-			high++
-		}
-		a.pos = high<<32 | low
-	}
-}
-
-const checksumSize = 4
 
 // syncEvery is the sync interval while the source sends continuously.
 const syncEvery = 200 * time.Millisecond
@@ -433,7 +252,7 @@ func (a *acker) acknowledge() error {
 func (a *acker) recordSynced() (wanted bool, err error) {
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
-	if a.on && a.log != a.l.seen.uuid {
+	if a.log != a.l.seen.uuid {
 		return false, errReplaced
 	}
 	select {
@@ -462,7 +281,7 @@ func (a *acker) sendAck() error {
 		}
 	}
 	a.due, a.acked = false, a.pos
-	return a.to.Acknowledge(a.file, a.pos)
+	return a.to.Acknowledge(a.pos.File, a.pos.Offset)
 }
 
 // publishSet updates the synced GTID set in the node's report. Unlike publish, it does not inspect every file.

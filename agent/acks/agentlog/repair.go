@@ -30,7 +30,20 @@ func (l *Log) reserve(e binlog.Event) error {
 			return err
 		}
 	}
+	if e.Begins != nil {
+		l.arriving, l.arriving.Length = *e.Begins, 0
+	}
+	l.arriving.Length += int64(len(e.Raw))
 	return l.space.Take(len(e.Raw))
+}
+
+// writeFailed is like failed, and also remembers a large transaction whose length the source has not announced.
+// The caller holds l.files.
+func (l *Log) writeFailed(err error) error {
+	if err != nil && l.oversized == nil && l.arriving.Length > probeSize {
+		l.oversized = new(l.arriving)
+	}
+	return l.failed(err)
 }
 
 // checkFreeSpace checks whether there is free space again after a write failure. If the next transaction is too large

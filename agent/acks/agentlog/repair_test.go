@@ -57,7 +57,8 @@ func TestFullDisk(t *testing.T) {
 	must(t, r.log.Unfit())
 
 	// A transaction that would use the reserve is not written, and is skipped when all servers have it.
-	a.Exec("CREATE TABLE app.big (b LONGBLOB)", "INSERT INTO app.big VALUES (REPEAT('x', 4000000))")
+	// MariaDB does not announce the length, so the log's write buffer can still reach the reserve.
+	a.Exec("CREATE TABLE app.big (b LONGBLOB)", "INSERT INTO app.big VALUES (REPEAT('x', "+mysqltest.ByFlavor(t, "4000000", "5000000")+"))")
 	polltest.Eventually(t, 10*time.Second, "the witness refuses the transaction", func() bool {
 		err := r.log.Unfit()
 		return err != nil && strings.Contains(err.Error(), xtra.ErrNoSpace.Error())

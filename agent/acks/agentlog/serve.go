@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"math"
 	"net"
@@ -20,6 +19,8 @@ import (
 
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
@@ -33,7 +34,7 @@ const (
 )
 
 // serve accepts connections from replicas.
-func (l *Log) serve(ctx context.Context, in net.Listener) {
+func (l *Log) serve(ctx context.Context, in net.Listener, p *Probe) {
 	slots := make(chan struct{}, maxDumps)
 	for {
 		c, err := in.Accept()
@@ -61,14 +62,14 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 				l.mu.Unlock()
 				<-slots
 			}()
-			if err := l.serveConn(ctx, c); err != nil {
+			if err := l.serveConn(ctx, c, p); err != nil {
 				l.cfg.Log.Debug("a replica of the witness disconnected", "from", c.RemoteAddr(), "err", err)
 			}
 		}()
 	}
 }
 
-// version returns the MySQL version of the source that wrote the newest file, to announce to replicas. The
+// version returns the version of the source that wrote the newest file, to announce to replicas. The
 // version matters because a replica omits its tagged GTIDs when it connects to an older source.
 func (l *Log) version() string {
 	const at, size = replication.EventHeaderSize + 2, 50 // in the format description event
@@ -80,8 +81,7 @@ func (l *Log) version() string {
 	if err != nil || len(format) < at+size {
 		return emptyVersion
 	}
-	version, _, _ := strings.Cut(strings.TrimRight(string(format[at:at+size]), "\x00"), "-")
-	return version
+	return strings.TrimRight(string(format[at:at+size]), "\x00")
 }
 
 // servedID returns the server_id shown to replicas. It must differ from theirs, or they refuse to replicate.
@@ -102,30 +102,39 @@ func (l *Log) closeDumps() {
 }
 
 // GetCredential authenticates members by the passwords of their replication accounts.
-func (l *Log) GetCredential(user string) (server.Credential, bool, error) {
-	password, known := l.cfg.Password(user)
-	return server.Credential{Passwords: []string{password}, AuthPluginName: mysql.AUTH_CACHING_SHA2_PASSWORD}, known && password != "", nil
+func (r *reader) GetCredential(user string) (server.Credential, bool, error) {
+	password, known := r.l.cfg.Password(user)
+	return server.Credential{Passwords: []string{password}, AuthPluginName: r.plugin}, known && password != "", nil
 }
 
 // OnAuthSuccess does nothing; the MySQL protocol library requires the method.
-func (l *Log) OnAuthSuccess(*server.Conn) error { return nil }
+func (r *reader) OnAuthSuccess(*server.Conn) error { return nil }
 
 // OnAuthFailure logs the rejected login.
-func (l *Log) OnAuthFailure(c *server.Conn, err error) {
-	l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
+func (r *reader) OnAuthFailure(c *server.Conn, err error) {
+	if c.GetUser() != "" && r.ctx.Err() == nil { // otherwise the connection has only ended early
+		r.l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
+	}
 }
 
 // serveConn serves one replica connection.
-func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
-	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
+func (l *Log) serveConn(ctx context.Context, raw net.Conn, p *Probe) error {
+	r, version := &reader{l: l, ctx: ctx, raw: raw, probe: p, plugin: mysql.AUTH_CACHING_SHA2_PASSWORD}, l.version()
+	if p != nil {
+		p.Connected.Store(true)
+		version = p.version
+	}
+	if fl, err := detect.ForVersion(version); err == nil && !fl.Has(flavor.SendsAnySet) {
+		r.plugin = mysql.AUTH_NATIVE_PASSWORD // the only one that MariaDB's receiver has built in
+	}
+	conf := server.NewServer(version+"-ha", mysql.DEFAULT_COLLATION_ID, r.plugin, nil,
 		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
 	// Replicas are tested with the EOF packets of the older protocol, which earlier releases spoke too.
 	if err := conf.UnsetCapability(mysql.CLIENT_DEPRECATE_EOF); err != nil {
 		return err
 	}
-	r := &reader{l: l, ctx: ctx, raw: raw}
 	_ = raw.SetDeadline(time.Now().Add(loginTimeout))
-	c, err := conf.NewCustomizedConn(raw, l, r)
+	c, err := conf.NewCustomizedConn(raw, r, r)
 	if err != nil {
 		return err
 	}
@@ -142,28 +151,43 @@ func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
 // reader answers the queries and commands of one replica, as a source mysqld would.
 type reader struct {
 	server.EmptyHandler
-	l   *Log
-	ctx context.Context
-	raw net.Conn
-	c   *server.Conn
+	l        *Log
+	ctx      context.Context
+	raw      net.Conn
+	c        *server.Conn
+	probe    *Probe    // nil if the log is really served
+	plugin   string    // the authentication plugin
+	position *gtid.Set // the value to which MariaDB has set @slave_connect_state
 }
 
 func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
 	_, uuid := r.l.Position()
-	answers := []struct{ in, name, value string }{
-		{"UNIX_TIMESTAMP", "UNIX_TIMESTAMP()", fmt.Sprint(time.Now().Unix())},
-		{"SERVER_ID", "@@GLOBAL.SERVER_ID", fmt.Sprint(r.l.servedID())},
-		{"SERVER_UUID", "@@GLOBAL.SERVER_UUID", uuid},
-		{"BINLOG_CHECKSUM", "@source_binlog_checksum", "CRC32"},
-		{"GTID_MODE", "@@GLOBAL.GTID_MODE", "ON"},
+	answers := []struct {
+		in  string
+		row []any
+	}{
+		{"UNIX_TIMESTAMP", []any{time.Now().Unix()}},
+		{"LIKE 'SERVER_ID'", []any{"server_id", r.l.servedID()}},
+		{"SERVER_ID", []any{r.l.servedID()}},
+		{"SERVER_UUID", []any{uuid}},
+		{"BINLOG_CHECKSUM", []any{"CRC32"}},
+		{"GTID_MODE", []any{"ON"}},
+		{"GTID_DOMAIN_ID", []any{0}},
 	}
 	upper := strings.ToUpper(query)
+	if value, ok := strings.CutPrefix(upper, "SET @SLAVE_CONNECT_STATE="); ok {
+		position, err := gtid.Parse(strings.Trim(value, "'"))
+		if err == nil {
+			r.position = &position
+		}
+		return nil, err
+	}
 	if strings.HasPrefix(upper, "SET ") {
 		return nil, nil
 	}
 	for _, a := range answers {
 		if strings.Contains(upper, a.in) {
-			set, err := mysql.BuildSimpleTextResultset([]string{a.name}, [][]any{{a.value}})
+			set, err := mysql.BuildSimpleTextResultset(make([]string, len(a.row)), [][]any{a.row}) // replicas ignore the columns' names
 			if err != nil {
 				return nil, err
 			}
@@ -175,18 +199,34 @@ func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
 }
 
 func (r *reader) HandleOtherCommand(cmd byte, data []byte) error {
-	switch cmd {
-	case mysql.COM_REGISTER_SLAVE:
+	switch {
+	case cmd == mysql.COM_REGISTER_SLAVE:
 		return nil
-	case mysql.COM_BINLOG_DUMP_GTID:
-		return r.dump(data)
+	case r.probe != nil:
+		return r.dumpNothing()
+	case cmd == mysql.COM_BINLOG_DUMP_GTID:
+		return r.dumpOutsideSet(data)
+	case cmd == mysql.COM_BINLOG_DUMP && r.position != nil:
+		return r.dumpAfter(*r.position)
 	}
 	return mysql.NewError(mysql.ER_UNKNOWN_ERROR, "this is a witness: it only serves its binary log to replicas")
 }
 
-// dump handles COM_BINLOG_DUMP_GTID. It sends the transactions that the replica lacks, and then new events
-// until either side disconnects.
-func (r *reader) dump(data []byte) error {
+// dumpAfter handles MariaDB's request for the transactions after one GTID in each domain.
+func (r *reader) dumpAfter(position gtid.Set) error {
+	stored, _ := r.l.Position()
+	has := stored.UpTo(position.Latest())
+	for _, g := range position.Pending(stored).Latest() {
+		// A replica that has another transaction under the number of one in the log would never get that one.
+		if numbered := stored.UpTo([]gtid.DomainGTID{g}).Latest(); len(numbered) > 0 && numbered[0].Number == g.Number {
+			return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the replica has diverged from the agent's log, which lacks "+g.String())
+		}
+	}
+	return r.dump(has.Union(position))
+}
+
+// dumpOutsideSet handles COM_BINLOG_DUMP_GTID.
+func (r *reader) dumpOutsideSet(data []byte) error {
 	const head = 2 + 4 // flags, server id
 	if len(data) < head+4 {
 		return mysql.ErrMalformPacket
@@ -199,6 +239,11 @@ func (r *reader) dump(data []byte) error {
 	if err != nil {
 		return err
 	}
+	return r.dump(has)
+}
+
+// dump sends the transactions that are not in has, and then new events until either side disconnects.
+func (r *reader) dump(has gtid.Set) error {
 	r.l.mu.Lock()
 	purged := r.l.seen.purged
 	r.l.mu.Unlock()
@@ -236,8 +281,8 @@ func (d *dump) sendNew() error {
 	if err != nil {
 		return err
 	}
-	for _, n := range numbers {
-		if n < d.number {
+	for i, n := range numbers {
+		if n < d.number || d.number == 0 && i+1 < len(numbers) && d.hasAllBefore(numbers[i+1]) {
 			continue
 		}
 		name := logstore.Name(d.l.cfg.Dir, n)
@@ -253,6 +298,12 @@ func (d *dump) sendNew() error {
 		}
 	}
 	return nil
+}
+
+// hasAllBefore reports whether the replica needs none of the files before the given one, which may be purged at any time.
+func (d *dump) hasAllBefore(number int) bool {
+	before, err := d.l.before(number)
+	return err == nil && d.has.Contains(before)
 }
 
 func (d *dump) file(number int, name string) error {

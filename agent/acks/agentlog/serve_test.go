@@ -12,6 +12,7 @@ import (
 // A replica is served although tagged transactions precede the log, stays connected while it
 // lacks nothing, and gets a tagged transaction whose number takes nine bytes.
 func TestServesTaggedGTIDs(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "its GTIDs have no tags")
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

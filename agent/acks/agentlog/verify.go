@@ -78,6 +78,9 @@ func damaged(err error) bool {
 // replaceDamaged quarantines the damaged files and starts an empty log with a new UUID, so that the cluster
 // does not count on it for transactions that the old log acknowledged. The caller holds l.files.
 func (l *Log) replaceDamaged(cause error) error {
+	if has, err := l.store.Set(); err == nil && has.IsEmpty() && l.marks.Unused() { // nothing is lost with an unused log
+		return l.reset(has)
+	}
 	l.cfg.Log.Error("acknowledged transactions cannot be read: starting a new log", "dir", l.cfg.Dir, "err", cause)
 	if l.cfg.OnLost != nil {
 		if err := l.cfg.OnLost(); err != nil {

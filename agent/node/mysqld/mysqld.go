@@ -27,6 +27,16 @@ type Server struct {
 	Events      Events
 	Cloner      Cloner
 	Tables      Tables
+	AgentLog    AgentLog // nil if the agent can keep no log for this server
+}
+
+// AgentLog is the log in which an agent acknowledges for its server. [Server.Replica] treats it as a part of the relay log.
+type AgentLog interface {
+	WithoutLog() Replica
+	Feed(ctx context.Context) error // has the server receive what only the log has
+	ProbeDue() bool
+	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
+	Probe(ctx context.Context) error
 }
 
 // Of returns the parts of a real server.

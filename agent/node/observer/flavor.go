@@ -16,7 +16,7 @@ func FlavorOf(version string) (raftfsm.Flavor, error) {
 	return raftfsm.Flavor{
 		Product:       fl.Product(),
 		OneAck:        !fl.Has(flavor.SeveralAcks),
-		NoAgentAcks:   !fl.Has(flavor.AgentAcks),
+		NoAgentAcks:   !fl.Has(flavor.SendsAnySet),
 		NoCompression: !fl.Has(flavor.BinlogCompression),
 		EarlyGTIDs:    !fl.Has(flavor.LateGTIDs),
 		DropsRelayLog: !fl.Has(flavor.KeepsRelayLog),

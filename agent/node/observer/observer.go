@@ -121,6 +121,7 @@ type Observer struct {
 	applierErrAt   time.Duration // when that error was last seen
 	disk           *raftfsm.Problem
 	diskAt         time.Duration // when the disk problem was first seen
+	acks           ackMeter
 	progress       receiving
 	received       receivedSoFar
 	run            uint64 // incremented whenever the mysqld process or its data changes
@@ -155,7 +156,7 @@ func (o *Observer) Invalidate() {
 	o.seen, o.err, o.dumping, o.slowAt = false, nil, false, 0
 	o.refused, o.timedOut = nil, false
 	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
-	o.ackedAt, o.noTx = 0, -1
+	o.ackedAt, o.noTx, o.acks = 0, -1, ackMeter{}
 	o.applierErr = ""
 	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // the problem belonged to the previous process
 		o.disk = nil
@@ -243,6 +244,7 @@ func (o *Observer) poll(ctx context.Context) {
 	if err == nil {
 		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
 		o.noteReceived(epoch, st)
+		o.acks.observe(&st, now)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
 			o.acked, o.ackedAt = st.Source.YesTx, now
 		}

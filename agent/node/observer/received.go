@@ -35,7 +35,7 @@ func (r *receivedSoFar) add(epoch uint64, st mysqlctl.Status) {
 	if c := st.Replica; c != nil && c.IOState == "Yes" {
 		r.source = c.SourceUUID
 	}
-	if r.source != "" && st.ReplicaAckWanted && !st.Executed.Contains(st.Received) {
+	if r.source != "" && st.ReplicaAckWanted && !st.OnlyAgentAcks && !st.Executed.Contains(st.Received) {
 		r.Set = r.Set.Union(st.Received.Only(r.source))
 	}
 }

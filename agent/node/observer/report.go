@@ -231,7 +231,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 			r.Unacked = uint64(unacked)
 		}
 		o.holdApplierError(r.Replica, now)
-		r.Accounts = o.accounts
+		r.Accounts, r.AckWaits = o.accounts, o.acks.reported
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 		if !r.SuperReadOnly {
 			r.DisabledEvents = o.disabledEvents
@@ -293,6 +293,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Executed, r.Received, r.Purged = st.Executed, st.Received, st.Purged
 	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
 	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
+	r.AgentAcks, r.EncryptsLogs = st.OnlyAgentAcks, st.EncryptsLogs
 	for _, p := range st.Problems {
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
 			continue // a replica that does not acknowledge need not sync its relay log

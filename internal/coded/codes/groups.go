@@ -24,7 +24,7 @@ var Groups = []Group{
 		{coded.CodeNotAcking, "A replica replicates, but its acknowledgements do not count yet.", "Wait until it has caught up."},
 		{coded.CodeWitnessFull, "The log of a witness has reached `keep_log`, because a host that still needs the log is down. The witness stops acknowledging and starts a new log.", "Start that host, or remove it: `ha remove NODE --gone`. To allow a larger log, raise `keep_log` on the witness."},
 		{coded.CodeLogLost, "The agent's log of acknowledged transactions (`log` in `data_dir`) cannot be read. Until the node has received them again, it reports no position and is not in the ack set.", "Check the disk. The issue usually clears by itself, and the old files are kept in `log/put-aside`. If the primary is permanently lost, ../design/safety.md#agents-that-acknowledge explains how to accept the data loss."},
-		{coded.CodeWitnessFailed, "A witness cannot write its log, so it acknowledges nothing.", "Fix the cause given in the message, usually a full or hung disk."},
+		{coded.CodeWitnessFailed, "A witness's log is of no use: the witness cannot write it, the primary encrypts its binary log, or a data host cannot connect to the witness to fetch rows in a failover.", "Fix the cause given in the message: usually a full or hung disk, or a firewall that blocks the witness's `mysql.port`."},
 		{coded.CodeStrayAcker, "A server that is not in the cluster acknowledges commits. A failover would lose the rows that only that server has received.", "On that server, set `rpl_semi_sync_replica_enabled=OFF` (MariaDB: `rpl_semi_sync_slave_enabled`) and restart its IO thread."},
 	}},
 	{"Nodes", []Code{
@@ -162,7 +162,7 @@ var Groups = []Group{
 		{coded.CodeOldRelease, "The agent is too old for features that its cluster already uses.", "Install the release that the other agents run."},
 		{coded.CodeOtherCluster, "The node belongs to another cluster.", "Check `join`. To move the node, first move its old `data_dir` and MySQL's data away."},
 		{coded.CodeOtherFlavor, "The node has MariaDB installed and the cluster runs MySQL, or the reverse. Its server is not started, and its data are not touched.", "Install the server that the other nodes run, or name it in `mysql.mysqld` and restart the agent."},
-		{coded.CodeMySQLOnly, "MariaDB does not support a setting: `acks` above 1, `acks_by`, `compress_log`, or `acknowledge` on a witness.", "Leave that setting at its default."},
+		{coded.CodeMySQLOnly, "MariaDB does not support `acks` above 1 or `compress_log`. It supports `acks_by` other than `mysqld`, and `acknowledge` on a witness, only when all agents run release 0.4.0 or later.", "Change the setting, or upgrade the agents, as the message says."},
 		{coded.CodeNameTaken, "A running node already has this name.", "Choose another `name`."},
 		{coded.CodeSameID, "This host is a copy of a running node's host, so both have the same node id, or their servers have the same identity (`auto.cnf`).", "For a server's identity: `ha rebuild --node NODE --from best`. For a node id: on the copied host, move the agent's `data_dir` and MySQL's data away, then start the agent with `--join` and a unique name."},
 		{coded.CodeWrongSecret, "The peer has a different cluster secret.", "Copy the secret file from a host where `ha status` works."},
@@ -207,7 +207,7 @@ var Groups = []Group{
 		{coded.CodeServerID, "Two servers have the same `server_id`.", "Change `mysql.server_id` in the configuration of one node, restart its agent, then run `ha mysqld restart` for it. A newly initialized node starts automatically once its my.cnf has a different `server_id`, or none."},
 		{coded.CodeCertificate, "mysqld's certificate expires soon.", "Replace the files that `ssl_cert` and `ssl_key` name, then run `ALTER INSTANCE RELOAD TLS` (MariaDB: `FLUSH LOCAL SSL`)."},
 		{coded.CodeCompressed, "The binary log is compressed, and some readers may not support that: a program outside the cluster (gh-ost, Maxwell, AWS DMS and others cannot read it), or a replica with a lowered `replica_max_allowed_packet`.", "Unless all readers support compression: `ha config set compress_log=false`, and remove `binlog_transaction_compression` from my.cnf."},
-		{coded.CodeSlowSync, "This host's disk has a slow fsync. That delays commits, because a replica's mysqld syncs several times before it acknowledges a transaction. This is advice: it does not change the exit code.", "For faster commits: `ha config set acks_by=agent`."},
+		{coded.CodeSlowSync, "Commits are delayed, because a replica's mysqld syncs several times before it acknowledges a transaction. `ha status` says so when commits have waited for acknowledgements at least half of the time for 30 s, and `ha doctor` also when this host's fsync is slow. This is advice: it changes no exit code and sends no notification.", "For faster commits: `ha config set acks_by=agent`. With MariaDB, first upgrade all agents to release 0.4.0. Agents never acknowledge an encrypted binary log: use faster disks or, with MySQL, `compress_log`."},
 		{coded.CodeConnections, "`max_connections` leaves too few connections for the agent and the replicas.", "Raise it: `SET PERSIST max_connections = 200` (MariaDB: `SET GLOBAL`, and the same in my.cnf)."},
 	}},
 	{"Changing the secret", []Code{
@@ -240,7 +240,7 @@ var Groups = []Group{
 	}},
 	{"Agents that acknowledge", []Code{
 		{coded.CodeThrottled, "The replica applies transactions more slowly than clients write them. Its agent delays acknowledgements, which slows commits, so that a failover stays within `max_takeover`.", "Write less, or make NODE apply faster (`replica_parallel_workers`, a faster disk). To accept a slower failover instead, raise the limit: `ha config set max_takeover=1m`."},
-		{coded.CodeAgentAcks, "According to `acks_by`, the agent should acknowledge commits. It cannot, so the replica's mysqld acknowledges them instead. No data is at risk; commits may be slower.", "Fix the cause given in the message: the disk of `data_dir` on NODE, or `max_connections` on the primary. The agent tries again by itself."},
+		{coded.CodeAgentAcks, "According to `acks_by`, the agent should acknowledge commits. It cannot, so the replica's mysqld acknowledges them instead. No data is at risk; commits may be slower.", "Fix the cause given in the message. If it is the disk of `data_dir` on NODE, or `max_connections` on the primary, the agent tries again by itself. If mysqld cannot connect to its agent on 127.0.0.1, allow that in SELinux or the firewall, and restart the agent. If the primary encrypts its binary log, encrypt that of NODE too, or run `ha config set acks_by=mysqld`."},
 	}},
 	{"Takeover and cutover", []Code{
 		{coded.CodeDataDiffer, "`ha cutover`: the data of the node that would become the primary differs from the external source.", "The source has the correct data. Repair the replica or set it up again; `ha verify --data --user ACCOUNT` lists the differences."},
@@ -251,7 +251,7 @@ var Groups = []Group{
 		{coded.CodeBackupClear, "`ha doctor`: backups or archived binary logs go to a bucket or a network file system unencrypted.", "Create a key pair with `ha backup keygen`, add the public key to `backup.recipients`, and restart the agent."},
 		{coded.CodeBackupKeyOpen, "`ha doctor`: other users can read the file with the private keys for backups.", "Make `backup.identity_file` readable only by the user that runs the agent."},
 		{coded.CodeKeyring, "A backup is encrypted with keys that this host's keyring lacks.", "Load a keyring in mysqld's configuration, and copy or migrate the donor's keys into it. See docs/guides/security.md#encryption-at-rest."},
-		{coded.CodeClearCopy, "The binary log is encrypted, but `ha` stores unencrypted copies of it.", "Put the listed locations on encrypted storage, or stop using them: set `backup.recipients`, which leaves only a spool in `data_dir`, or remove `[archive]`; and run `ha config set acks_by=mysqld`. See docs/guides/security.md#encryption-at-rest."},
+		{coded.CodeClearCopy, "The binary log is encrypted, but `ha` stores unencrypted copies of it: in the archive, or in an agent's log that predates the encryption or release 0.4.0.", "Put the listed locations on encrypted storage, or stop using them: set `backup.recipients`, which leaves only a spool in `data_dir`, or remove `[archive]`; and upgrade agents older than 0.4.0. See docs/guides/security.md#encryption-at-rest."},
 		{coded.CodeTablespace, "mysqld has started without some tablespaces: their files are missing or damaged, or the keyring lacks their key. Those tables cannot be read there, and a copy or backup of this server lacks them.", "Put the files or the keyring back and run `ha mysqld restart NODE`, or run `ha rebuild --node NODE --from best`; on the primary, switch over first. If no server has the table, restore or drop it."},
 	}},
 	{"Bootstrap and restarts", []Code{

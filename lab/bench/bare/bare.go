@@ -62,8 +62,9 @@ func (b *Cluster) Load() (servers []load.Server) {
 	return servers
 }
 
-// New starts a cluster in the network that follows base, a sandbox's base address.
-func New(ctx context.Context, base string) (*Cluster, error) {
+// New starts a cluster in the network that follows base, a sandbox's base address. The options override
+// the servers' usual ones.
+func New(ctx context.Context, base string, options ...string) (*Cluster, error) {
 	mysqld, err := findMysqld()
 	if err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func New(ctx context.Context, base string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := Replicating(ctx, base, steps.semisync())
+	b, err := Replicating(ctx, base, append(steps.semisync(), options...))
 	if err == nil {
 		err = b.Servers[0].Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON")
 	}

@@ -87,6 +87,9 @@ func (s *Server) Start(ctx context.Context, extra ...string) (err error) {
 	return s.await(ctx, startTimeout, func(ctx context.Context) bool { return s.DB.PingContext(ctx) == nil })
 }
 
+// PID returns the process ID of mysqld.
+func (s *Server) PID() int { return s.cmd.Process.Pid }
+
 // Signal sends a signal to mysqld.
 func (s *Server) Signal(sig syscall.Signal) error { return s.cmd.Process.Signal(sig) }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ha/lab/stage"
-	"ha/raftfsm"
 )
 
 // turnTimeout limits one turn: building ha, starting a cluster, a failover and the recovery from it.
@@ -26,7 +25,7 @@ func awaitTurn(ctx context.Context, turn <-chan struct{}, timeout time.Duration)
 	}
 }
 
-// compareBuilds measures two builds of ha with the same settings. Their clusters take turns, so
+// compareBuilds measures two builds of ha, each with its defaults. Their clusters take turns, so
 // that whatever else the machine does slows both.
 func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration) error {
 	first, err := netip.ParseAddr(base)
@@ -55,14 +54,14 @@ func compareBuilds(ctx context.Context, binary, other, base string, rounds int, 
 		defer close(ourTurn)
 		begun, err := awaitTurn(ctx, theirTurn, turnTimeout)
 		if begun {
-			theirs, _, err = measure(ctx, other, netip.AddrFrom4(second).String(), rounds, size{}, pace, raftfsm.AcksByMysqld, pass(ourTurn, theirTurn))
+			theirs, _, err = measure(ctx, other, netip.AddrFrom4(second).String(), rounds, size{}, pace, pass(ourTurn, theirTurn))
 		}
 		if err != nil {
 			cancel()
 		}
 		ended <- err
 	}()
-	ours, verdict, err := measure(ctx, binary, base, rounds, size{}, pace, raftfsm.AcksByMysqld, pass(theirTurn, ourTurn))
+	ours, verdict, err := measure(ctx, binary, base, rounds, size{}, pace, pass(theirTurn, ourTurn))
 	if err != nil {
 		cancel()
 	}

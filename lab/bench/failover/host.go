@@ -16,7 +16,7 @@ import (
 )
 
 // wantHostLoss is the most that clients may usually wait when the primary's host is lost.
-const wantHostLoss = 2 * time.Second
+const wantHostLoss = time.Second
 
 // loseHosts measures failovers in which the primary's host vanishes. Its processes are suspended, so that their
 // connections stay open and silent, as after a power failure.

@@ -9,7 +9,6 @@ import (
 
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/raftfsm"
 )
 
 // size describes how large a primary is.
@@ -31,7 +30,7 @@ func compareSizes(ctx context.Context, binary, base string, rounds int, has size
 	if err := load.FilesFor(has.clients + 5*spareClients); err != nil {
 		return err
 	}
-	gaps, verdict, err := measure(ctx, binary, base, 2*rounds, has, pace, raftfsm.AcksByMysqld, nil)
+	gaps, verdict, err := measure(ctx, binary, base, 2*rounds, has, pace, nil)
 	if err != nil {
 		return err
 	}

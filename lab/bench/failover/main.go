@@ -11,11 +11,8 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
-	"ha/internal/wait"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/mysqlctl/flavor"
-	"ha/raftfsm"
 )
 
 // Performance targets.
@@ -30,9 +27,6 @@ const explainAbove = 1500 * time.Millisecond
 // enough is the least number of failovers whose p95 is not their maximum.
 const enough = 20
 
-// fullSpeed is set by the flag -full-speed.
-var fullSpeed time.Duration
-
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
@@ -46,10 +40,8 @@ func run(ctx context.Context) error {
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	stop := flag.Int("stop", 0, "separate benchmark: how often the primary's mysqld is killed, and how often it is shut down without ha")
 	all := flag.Int("stop-all", 0, "how often all servers are shut down at once, after the rounds of -stop")
-	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0 skips this")
 	hosts := flag.Int("hosts", 0, "how often the primary's host is lost, in a cluster of its own")
 	against := flag.String("against", "", "separate benchmark: path of another build of ha, whose cluster takes turns with this one's")
-	flag.DurationVar(&fullSpeed, "full-speed", time.Minute, "how long the writers run at full speed before the last failover")
 	flag.Parse()
 	if *against != "" {
 		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace)
@@ -73,7 +65,7 @@ func run(ctx context.Context) error {
 	var verdict load.Verdict
 	if *rounds > 0 {
 		var err error
-		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, has, *pace, raftfsm.AcksByMysqld, s.turn); err != nil {
+		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, has, *pace, s.turn); err != nil {
 			return err
 		}
 	}
@@ -90,11 +82,6 @@ func run(ctx context.Context) error {
 	if *bareRounds > 0 {
 		report("bare semi-sync by a script", s.gaps)
 	}
-	if *agents > 0 {
-		if err := withAgents(ctx, *binary, *base, *agents, has, *pace, gaps); err != nil {
-			return err
-		}
-	}
 	var errs []error
 	if *hosts > 0 {
 		errs = append(errs, loseHosts(ctx, *binary, *base, *hosts, *pace))
@@ -103,32 +90,6 @@ func run(ctx context.Context) error {
 		errs = append(errs, judge(gaps, s.gaps))
 	}
 	return errors.Join(errs...)
-}
-
-// withAgents measures a cluster whose agents acknowledge, and compares it with the gaps of one whose mysqlds do.
-func withAgents(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, byMysqld []time.Duration) error {
-	mysqld, err := sandbox.FindMysqld("", "ha")
-	if err != nil {
-		return err
-	}
-	fl, err := sandbox.FlavorOf(ctx, mysqld)
-	if err != nil {
-		return err
-	}
-	if !fl.Has(flavor.AgentAcks) {
-		fmt.Printf("NOT MEASURED: agents cannot acknowledge the commits of %s\n", fl.Product())
-		return nil
-	}
-	gaps, lost, err := measure(ctx, binary, base, rounds, has, pace, raftfsm.AcksByAgent, nil)
-	if err != nil {
-		return err
-	}
-	report("ha, where the agents acknowledge", gaps)
-	fmt.Println(lost)
-	if byMysqld != nil {
-		fmt.Printf("ratio of p50, agents to mysqld: %s\n", stage.Compare(gaps, byMysqld))
-	}
-	return nil
 }
 
 // judge checks the targets as ratios, since a busy machine slows both sides. The ratios to the
@@ -157,17 +118,13 @@ func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) 
 
 // measure kills the primary repeatedly, with full recovery in between. After each round it calls
 // other, if not nil, to give another cluster its turn.
-func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, by raftfsm.AcksBy, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
+func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
 	var v load.Verdict
 	st, err := stage.Up(ctx, binary, base)
 	if err != nil {
 		return nil, v, err
 	}
 	defer st.Down()
-	// Releases differ in their defaults.
-	if err := errors.Join(st.StopCompressing(ctx), st.AcksBy(ctx, by)); err != nil {
-		return nil, v, err
-	}
 	began, err := st.Status(ctx)
 	if err != nil {
 		return nil, v, err
@@ -234,13 +191,6 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 		}
 	}
 	acks := l.Stop()
-	if by == raftfsm.AcksByAgent {
-		more, err := atFullSpeed(ctx, st)
-		if err != nil {
-			return nil, v, err
-		}
-		acks = append(acks, more...)
-	}
 	end, err := st.Status(ctx)
 	if err != nil {
 		return nil, v, err
@@ -250,40 +200,6 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 		err = fmt.Errorf("rows were lost, or two servers acknowledged: %s", v)
 	}
 	return gaps, v, err
-}
-
-const (
-	fullWriters = 16
-)
-
-// atFullSpeed kills the primary after a minute of writes at full speed, to check that replicas
-// whose agents acknowledge do not fall far behind.
-func atFullSpeed(ctx context.Context, st *stage.Stage) ([]load.Ack, error) {
-	l, err := load.Roam(ctx, st.Servers, fullWriters, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer l.Stop()
-	if err := wait.For(ctx, fullSpeed); err != nil {
-		return nil, err
-	}
-	rate := float64(l.Count()) / fullSpeed.Seconds()
-	old, err := st.Primary(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f, err := load.Outage(ctx, l, old, func() error { _, err := st.Kill(old, sandbox.KillMysqld); return err })
-	if err != nil {
-		return nil, fmt.Errorf("at full speed: %w", err)
-	}
-	policy := raftfsm.DefaultPolicy()
-	fmt.Printf("killed after %s at full speed (%d writers, %.0f rows/s): gap %s\n", fullSpeed, fullWriters, rate, ms(f.Gap))
-	if most := policy.TakeoverLimit(); f.Gap > most {
-		if err := stage.Missed("too slow: after %s at full speed a takeover took %s (at most %s)", fullSpeed, ms(f.Gap), most); err != nil {
-			return nil, err
-		}
-	}
-	return l.Stop(), recovered(ctx, st, l)
 }
 
 // fillLogs grows all binary logs by mb MiB.

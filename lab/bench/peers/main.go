@@ -21,7 +21,6 @@ import (
 	"ha/lab/bench/peers/xenon"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/raftfsm"
 )
 
 func main() { stage.Main(run) }
@@ -88,8 +87,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	peers := []candidate{
-		{"ha", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByMysqld) }, false},
-		{"ha, agents acknowledge", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByAgent) }, false},
+		{"ha", ofHA, false},
 		{"Group Replication as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, nil) }, false},
 		{"Group Replication, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, group.Tuned) }, false},
 		{"a script, bare semi-sync", ofScript, false},
@@ -221,13 +219,9 @@ func (p *peer) round(ctx context.Context, do fault) (time.Duration, error) {
 
 func nothing() error { return nil }
 
-func ofHA(ctx context.Context, base string, by raftfsm.AcksBy) (*peer, error) {
+func ofHA(ctx context.Context, base string) (*peer, error) {
 	st, err := stage.Up(ctx, "", base)
 	if err != nil {
-		return nil, err
-	}
-	if err := st.AcksBy(ctx, by); err != nil {
-		st.Down()
 		return nil, err
 	}
 	return &peer{servers: st.Servers, close: st.Down,

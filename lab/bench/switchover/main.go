@@ -17,7 +17,6 @@ import (
 	"ha/lab/bench/bare"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/raftfsm"
 )
 
 // Performance targets.
@@ -40,7 +39,6 @@ func run(ctx context.Context) error {
 	rate := flag.Int("rate", 200, "total rows per second with more than 8 writers; if it is too high, the target falls behind")
 	base := flag.String("base-address", "127.0.62.0", "base address of the sandbox; the bare servers use the next network")
 	binary := flag.String("ha", "", "path of ha; built if empty")
-	by := flag.String("acks-by", string(raftfsm.AcksByMysqld), "who acknowledges: mysqld, as with the script, or agent")
 	explained := flag.Duration("explain", 500*time.Millisecond, "print the agents' logs for any gap longer than this")
 	flag.Parse()
 	writers, err := numbers(*list)
@@ -57,9 +55,6 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer st.Down()
-	if err := st.AcksBy(ctx, raftfsm.AcksBy(*by)); err != nil {
-		return err
-	}
 	ha := byAgents(st, *explained)
 	if err := ha.prepare(ctx); err != nil {
 		return err

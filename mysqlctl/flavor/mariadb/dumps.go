@@ -123,18 +123,35 @@ SELECT 'again' AS kind, ID AS id FROM information_schema.PROCESSLIST WHERE `+isD
 	if err != nil || len(registered) != len(hosts) {
 		return nil, nil, err
 	}
-	acks := acknowledging(sets, known)
+	agents := make(map[uint64]bool)
 	for i := range threads {
 		t := &threads[i]
 		if at := slices.Index(registered, t.id); at >= 0 {
 			t.ReplicaUUID = gtid.ServerIDUUID(uint32(flavor.Number(hosts[at]["Server_id"])))
+			if uuid, acks := agentOf(hosts[at]); uuid != "" {
+				t.ReplicaUUID, agents[t.id] = uuid, acks
+			}
 		}
+	}
+	acks := acknowledging(sets, known, agents)
+	for i := range threads {
+		t := &threads[i]
 		if on, sure := acks[t.id]; sure {
 			t.SemiSync = on
 			settled = append(settled, *t)
 		}
 	}
 	return threads, settled, nil
+}
+
+// agentOf returns the UUID for which the agent in a row of SHOW SLAVE HOSTS receives, or "" if the row is no agent.
+func agentOf(host flavor.Row) (uuid string, acks bool) {
+	for _, suffix := range []string{flavor.AckingAgentSuffix, flavor.ReadingAgentSuffix} {
+		if uuid, ok := strings.CutSuffix(host["Host"], suffix); ok {
+			return uuid, suffix == flavor.AckingAgentSuffix
+		}
+	}
+	return "", false
 }
 
 // registeredThreads returns, in order, the dump threads that SHOW SLAVE HOSTS lists. Replicas register
@@ -160,9 +177,10 @@ func registeredThreads(ctx context.Context, q flavor.Querier, threads []dumpThre
 
 // acknowledging reports for each dump thread whether its replica acknowledges. It omits a thread if that is not
 // certain. A server that was started without performance_schema shows only how many replicas acknowledge,
-// which is enough if the new threads are all of one kind.
-func acknowledging(sets map[string][]flavor.Row, known map[uint64]dumpThread) map[uint64]bool {
+// which is enough if the new threads are all of one kind, apart from agents, which say what they do.
+func acknowledging(sets map[string][]flavor.Row, known map[uint64]dumpThread, agents map[uint64]bool) map[uint64]bool {
 	acks := make(map[uint64]bool)
+	maps.Copy(acks, agents)
 	for _, s := range sets["session"] {
 		acks[uint64(flavor.Number(s["id"]))] = flavor.IsOn(s["acks"])
 	}
@@ -173,11 +191,12 @@ func acknowledging(sets map[string][]flavor.Row, known map[uint64]dumpThread) ma
 		id := uint64(flavor.Number(r["id"]))
 		if t, ok := known[id]; ok {
 			acks[id] = t.SemiSync
+		} else {
+			started = started && strings.Contains(r["state"], "has sent all binlog")
 		}
 		switch on, sure := acks[id]; {
 		case !sure:
 			rest[id] = true
-			started = started && strings.Contains(r["state"], "has sent all binlog")
 		case on:
 			clients--
 		}

@@ -62,6 +62,8 @@ func sourceStatus(globals map[string]string) flavor.SourceStatus {
 		NoTx:         number("no_tx"),
 		YesTx:        number("yes_tx"),
 		WaitSessions: int(number("wait_sessions")),
+		Waits:        number("tx_waits"),
+		Waited:       time.Duration(number("tx_wait_time")) * time.Microsecond,
 		Lenient:      len(lenient(globals)) > 0,
 	}
 }
@@ -181,5 +183,21 @@ func (s semiSync) DumpSessions(ctx context.Context, q flavor.Querier, replicaUUI
 	return ids, err
 }
 
-// ReceivingAgents returns 0, because MariaDB lacks the feature AgentAcks.
-func (semiSync) ReceivingAgents(context.Context, flavor.Querier) (int, error) { return 0, nil }
+func (semiSync) ReceivingAgents(ctx context.Context, q flavor.Querier) (n int, err error) {
+	sets, err := q.Sets(ctx, "SHOW SLAVE HOSTS")
+	for _, host := range sets["replica"] {
+		if uuid, _ := agentOf(host); uuid != "" {
+			n++
+		}
+	}
+	return n, err
+}
+
+func (semiSync) DescribeSource(row func(string) ([]string, error)) (flavor.SourceInfo, error) {
+	values, err := row("SELECT @@global.server_id, @@global.gtid_binlog_state, @@global.encrypt_binlog")
+	if err != nil {
+		return flavor.SourceInfo{}, err
+	}
+	executed, err := gtid.Parse(values[1])
+	return flavor.SourceInfo{UUID: gtid.ServerIDUUID(uint32(flavor.Number(values[0]))), Executed: executed, Encrypted: flavor.IsOn(values[2])}, err
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 const (
@@ -37,6 +38,8 @@ func (d dialect) sourceStatus(globals map[string]string) flavor.SourceStatus {
 		NoTx:         flavor.Number(globals[name+"no_tx"]),
 		YesTx:        flavor.Number(globals[name+"yes_tx"]),
 		WaitSessions: int(flavor.Number(globals[name+"wait_sessions"])),
+		Waits:        flavor.Number(globals[name+"tx_waits"]),
+		Waited:       time.Duration(flavor.Number(globals[name+"tx_wait_time"])) * time.Microsecond,
 		Lenient: d.sourcePlugin && (globals[name+"timeout"] != ackTimeout ||
 			!flavor.IsOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
 	}
@@ -127,4 +130,16 @@ func (semiSyncPart) DumpSessions(ctx context.Context, q flavor.Querier, replicaU
 func (semiSyncPart) ReceivingAgents(ctx context.Context, q flavor.Querier) (n int, err error) {
 	err = q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+flavor.AcksFor+"'")
 	return n, err
+}
+
+func (semiSyncPart) DescribeSource(row func(string) ([]string, error)) (info flavor.SourceInfo, err error) {
+	values, err := row("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged, 0 /*!80014 + @@global.binlog_encryption */")
+	if err != nil {
+		return info, err
+	}
+	info.UUID, info.Encrypted = values[0], flavor.IsOn(values[3])
+	if info.Executed, err = gtid.Parse(values[1]); err == nil {
+		info.Purged, err = gtid.Parse(values[2])
+	}
+	return info, err
 }

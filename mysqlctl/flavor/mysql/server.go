@@ -16,7 +16,7 @@ func (serverPart) Service() string { return "mysql" }
 
 func (d serverPart) Has(f flavor.Feature) bool {
 	switch f {
-	case flavor.SeveralAcks, flavor.AgentAcks, flavor.SuperReadOnly, flavor.KeepsRelayLog, flavor.OwnUUID, flavor.GTIDsInData, flavor.EmptyTransactions, flavor.SendsAnySet, flavor.LateGTIDs:
+	case flavor.SeveralAcks, flavor.SwitchesEncryption, flavor.SuperReadOnly, flavor.KeepsRelayLog, flavor.OwnUUID, flavor.GTIDsInData, flavor.EmptyTransactions, flavor.SendsAnySet, flavor.LateGTIDs:
 		return true
 	case flavor.OwnCertificate, flavor.ReportsPurged:
 		return true
