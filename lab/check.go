@@ -12,7 +12,6 @@ import (
 	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
-	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -68,15 +67,7 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 		// A replica has a transaction before the primary has its acknowledgement.
 		_, gtidErr := polltest.Until(ctx, settleTimeout, func() error { return s.checkGTIDs(ctx, st) })
 		leftoverErr := s.checkLeftovers(ctx)
-		_, settingsErr := polltest.Until(ctx, settleTimeout, func() error {
-			// An acker that lags far behind leaves the ack set and rejoins it.
-			now, err := s.AwaitHealthy(ctx, settleTimeout)
-			if err != nil {
-				return err
-			}
-			return s.checkSettings(ctx, now)
-		})
-		errs = append(errs, gtidErr, leftoverErr, settingsErr)
+		errs = append(errs, gtidErr, leftoverErr, s.AwaitSettings(ctx))
 	}
 	errs = append(errs, s.checkKills())
 	return v, errors.Join(errs...)
@@ -113,6 +104,44 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 	return errors.Join(errs...)
 }
 
+// AwaitSettings waits until semi-sync is set up as the policy says. A cluster is healthy before that, while mysqld
+// still acknowledges for an agent that has just started.
+func (s *Scene) AwaitSettings(ctx context.Context) error {
+	_, err := polltest.Until(ctx, settleTimeout, func() error {
+		// An acker that lags far behind leaves the ack set and rejoins it.
+		st, err := s.AwaitHealthy(ctx, settleTimeout)
+		if err != nil {
+			return err
+		}
+		return errors.Join(s.checkSettings(ctx, st), s.checkAgentsAck(ctx, st))
+	})
+	return err
+}
+
+// checkAgentsAck checks that the primary has one semi-sync connection for each acker. These are the agents' if
+// checkSettings finds that no mysqld acknowledges.
+func (s *Scene) checkAgentsAck(ctx context.Context, st api.Status) error {
+	if s.byMysqld {
+		return nil
+	}
+	db, err := s.Root(st.Primary)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	var has, want int
+	for _, n := range st.Nodes {
+		if n.Acker && n.Name != st.Primary {
+			want++
+		}
+	}
+	err = db.QueryRowContext(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_clients'").Scan(new(string), &has)
+	if err != nil || has != want {
+		return fmt.Errorf("(vii) %s has %d semi-sync connections, want %d %s", st.Primary, has, want, errSuffix(err))
+	}
+	return nil
+}
+
 func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 	var errs []error
 	for _, server := range s.servers {
@@ -122,20 +151,12 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 		}
 		var ro, source, replica, noReplica bool
 		var k, timeout int64
-		var agents int
 		err = db.QueryRowContext(ctx, "SELECT @@global.super_read_only, @@global.rpl_semi_sync_source_enabled, @@global.rpl_semi_sync_replica_enabled, "+
 			"@@global.rpl_semi_sync_source_wait_no_replica, @@global.rpl_semi_sync_source_wait_for_replica_count, @@global.rpl_semi_sync_source_timeout").
 			Scan(&ro, &source, &replica, &noReplica, &k, &timeout)
 		primary := server.Name == st.Primary
-		if s.byAgents && err == nil {
-			replica = !primary && !isSpare(st, server.Name)
-			err = db.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&agents)
-			if want := len(st.AckSet); primary && agents != want {
-				errs = append(errs, fmt.Errorf("(vii) %d agents acknowledge to %s, and %d are to", agents, server.Name, want))
-			}
-		}
 		db.Close()
-		acker := !primary && !isSpare(st, server.Name)
+		acker := s.byMysqld && !primary && !isSpare(st, server.Name)
 		if err != nil || ro == primary || source != primary || replica != acker || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
 			errs = append(errs, fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
 				server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))

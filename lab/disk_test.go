@@ -3,7 +3,10 @@ package lab_test
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +17,38 @@ import (
 )
 
 func TestDisk(t *testing.T) { strikeAll(t, "Disk and machine") }
+
+// A power loss keeps what was synced, and drops what was appended or overwritten since, on both disks of a host.
+func TestPowerLossDropsUnsyncedData(t *testing.T) {
+	needLab(t)
+	endShared()
+	s := &scene{T: t}
+	l, err := lab.Up(t.Context(), lab.Options{Hosts: 1, Clients: 1, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD")})
+	s.must(err)
+	defer l.Down()
+	h, synced := l.Hosts[0], strings.Repeat("s", 8192)
+	offsets := map[string]int{}
+	for _, disk := range []string{lab.AgentDisk, lab.MySQLDisk} {
+		offsets[disk+"/overwritten"], offsets[disk+"/appended"] = 0, len(synced)
+	}
+	for path, offset := range offsets {
+		f, err := os.Create(h.Path(path))
+		s.must(err)
+		_, err = f.WriteString(synced)
+		s.must(errors.Join(err, f.Sync()))
+		_, err = f.WriteAt([]byte("unsynced"), int64(offset))
+		s.must(errors.Join(err, f.Close()))
+	}
+	s.must(h.PowerOff())
+	s.must(h.On())
+	for path := range offsets {
+		text, err := os.ReadFile(h.Path(path))
+		s.must(err)
+		if string(text) != synced {
+			t.Errorf("%s has %d bytes and begins with %.8q, want only the %d synced bytes", path, len(text), text, len(synced))
+		}
+	}
+}
 
 func init() {
 	groups["Disk and machine"] = []fault{
@@ -40,6 +75,15 @@ func init() {
 			s.seen("status reports %s", s.codes())
 			for _, r := range replicas(st) {
 				s.must(s.host(r).Free(lab.MySQLDisk))
+			}
+		}},
+		{name: "disks of all ackers' agents full", direct: 5 * time.Second, recovery: 90 * time.Second, inject: func(s *scene, st api.Status) {
+			for _, r := range replicas(st) {
+				s.must(s.host(r).Fill(lab.AgentDisk))
+			}
+			s.wait(8 * time.Second)
+			for _, r := range replicas(st) {
+				s.must(s.host(r).Free(lab.AgentDisk))
 			}
 		}},
 		{name: "file system of the primary read-only", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {

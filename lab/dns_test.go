@@ -36,9 +36,7 @@ func useNames(t *testing.T, edit func(*lab.Options)) {
 	if !*all {
 		t.Skip("make suite NAME=dns runs it")
 	}
-	endShared()
-	editOptions = func(o *lab.Options) { o.Names = true; edit(o) }
-	t.Cleanup(func() { editOptions = nil; endShared() })
+	useLab(t, func(o *lab.Options) { o.Names = true; edit(o) })
 }
 
 func skipNameResolve(o *lab.Options) { o.MysqldOptions = []string{"--skip-name-resolve"} }

@@ -144,6 +144,7 @@ func runFault(t *testing.T, group string, f fault) {
 	}()
 	before, err := s.AwaitHealthy(t.Context(), 60*time.Second)
 	s.must(err)
+	s.must(s.AwaitSettings(t.Context()))
 	if f.before != nil {
 		f.before(s, before)
 	}

@@ -99,6 +99,14 @@ func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	return thaw
 }
 
+// acking returns the kinds of processes that must hang for a replica to receive and acknowledge nothing.
+func acking() []string {
+	if *byMysqld {
+		return []string{lab.Mysqld}
+	}
+	return []string{lab.Mysqld, lab.Agent}
+}
+
 // count returns how often what occurs in the agents' logs.
 func (s *scene) count(what string) (n int) {
 	s.Helper()

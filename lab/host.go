@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -137,19 +138,43 @@ func (h *Host) Unmute() error { return h.order("unmute") }
 
 // PowerOff simulates a power failure: the host sends no more packets, all its processes die, and
 // its disks keep only what was synced.
-func (h *Host) PowerOff() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.Running() {
-		return nil
+func (h *Host) PowerOff() error { return h.lab.PowerOff(h) }
+
+// PowerOff is [Host.PowerOff] for several hosts at once. No process dies before all disks have stopped, so that
+// no host has the time to sync what it has received.
+func (l *Lab) PowerOff(which ...*Host) error {
+	var running []*Host
+	for _, h := range l.Hosts { // always lock in this order
+		if slices.Contains(which, h) {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if h.Running() {
+				running = append(running, h)
+			}
+		}
 	}
+	errs := make([]error, len(running))
+	var cut sync.WaitGroup
+	for i, h := range running {
+		cut.Go(func() { errs[i] = h.cutPower() })
+	}
+	cut.Wait()
+	for _, h := range running {
+		h.off()
+	}
+	for _, h := range running {
+		errs = append(errs, h.released())
+	}
+	return errors.Join(errs...)
+}
+
+// cutPower stops the host's network and disks.
+func (h *Host) cutPower() error {
 	errs := []error{h.lab.net.SetCarrier(hosts.Cable(h.Name), false)}
 	for _, d := range h.boot.Disks {
 		_ = h.Thaw(d) // a frozen disk keeps processes from dying
 		errs = append(errs, h.losePower(d))
 	}
-	h.off()
-	errs = append(errs, h.released())
 	return errors.Join(errs...)
 }
 

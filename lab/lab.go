@@ -35,7 +35,7 @@ type Options struct {
 	Hosts     int    // with a mysqld
 	Witnesses int    // without
 	KeepLog   bool   // the witnesses keep the binary log and acknowledge it
-	ByMysqld  bool   // mysqld acknowledges instead of its agent
+	ByMysqld  bool   // mysqld acknowledges instead of the agent
 	Clients   int    // on the network
 	Dir       string // for logs and the binary; not removed
 	Mysqld    string
@@ -65,7 +65,7 @@ type Lab struct {
 	Routers []*Router // see [Lab.AddRouter]
 	DNS     *DNS      // nil without [Options.Names]
 
-	byAgents bool // agents acknowledge
+	byMysqld bool // the policy has acks_by=mysqld
 	oneAck   bool // the policy has acks=1
 
 	number     int64
@@ -119,7 +119,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 }
 
 func (l *Lab) up(ctx context.Context, o Options) (err error) {
-	l.byAgents = !o.ByMysqld
+	l.byMysqld = o.ByMysqld
 	if l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld); err != nil {
 		return err
 	}
@@ -170,17 +170,25 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	by := raftfsm.DefaultPolicy().AcksBy
-	if o.ByMysqld {
-		by = raftfsm.AcksByMysqld
-	}
-	pctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if err := l.api.Post(pctx, api.PathPolicy, api.SetPolicy{Set: append([]string{"acks_by=" + string(by)}, o.Policy...)}, new(api.Policy)); err != nil {
+	if err := l.setPolicy(ctx, o); err != nil {
 		return err
 	}
 	l.oneAck = slices.Contains(o.Policy, "acks=1")
 	return l.createAccount(ctx, st.Primary)
+}
+
+// setPolicy changes the settings in which o differs from a new cluster.
+func (l *Lab) setPolicy(ctx context.Context, o Options) error {
+	set := slices.Clone(o.Policy)
+	if o.ByMysqld {
+		set = append(set, "acks_by="+string(raftfsm.AcksByMysqld))
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return l.api.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, new(api.Policy))
 }
 
 const (
@@ -198,7 +206,7 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 	}
 	image := func(what string) string { return fmt.Sprintf("lab-%d-%d-%s-%s", os.Getpid(), l.number, h.Name, what) }
 	room := int64(agentDiskSize)
-	if h.Witness && o.KeepLog || !h.Witness && !o.ByMysqld {
+	if !h.Witness || o.KeepLog { // the agent keeps a log
 		room = mysqlDiskSize
 	}
 	disk, err := newImage(ctx, image("agent"), room, "")

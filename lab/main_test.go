@@ -14,7 +14,7 @@ import (
 var (
 	all      = flag.Bool("all", false, "try every fault, not the quick ones only")
 	table    = flag.String("table", "", "write what was seen to this `file`")
-	byMysqld = flag.Bool("mysqld-acks", false, "strike hosts with acks_by=mysqld")
+	byMysqld = flag.Bool("mysqld-acks", false, "strike a cluster with acks_by=mysqld")
 	keeps    = flag.Bool("witness", false, "strike two data hosts and a witness that keeps the log, not three data hosts")
 )
 
@@ -74,6 +74,13 @@ func newSceneOf(t *testing.T, faulty bool) *scene {
 		t.Fatal(err)
 	}
 	return &scene{T: t, Scene: current}
+}
+
+// useLab gives the test a shared lab of its own, with other options.
+func useLab(t *testing.T, edit func(*lab.Options)) {
+	endShared()
+	editOptions = edit
+	t.Cleanup(func() { editOptions = nil; endShared() })
 }
 
 // current is the scene of the shared lab.

@@ -100,16 +100,23 @@ func init() {
 			s.wait(5 * time.Second)
 		}},
 		{name: "all hosts lose power", moves: maybe, recovery: 60 * time.Second, inject: func(s *scene, _ api.Status) {
-			done := make(chan error)
-			for _, h := range s.Hosts {
-				go func() { done <- h.PowerOff() }()
-			}
-			for range s.Hosts {
-				s.must(<-done)
-			}
+			s.must(s.PowerOff(s.Hosts...))
 			for _, h := range s.Hosts {
 				s.must(h.On())
 			}
+		}},
+		// The primary has every row on its disk. Only while it stays off do the rows depend on the ackers' syncs.
+		{name: "all hosts lose power, and the primary stays off", quick: true, moves: moved, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
+			s.must(s.PowerOff(s.Hosts...))
+			s.resumeWithout(st.Primary)
+		}},
+		{name: "the primary and its only acker lose power, and the primary stays off", moves: moved, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
+			others := s.others(st.Primary)
+			acker, rest := others[len(others)-1], others[:len(others)-1]
+			s.must(s.Lose(both(st.Primary, rest, mysqlPort)...))
+			s.must(s.Grow(50, 10*time.Second))
+			s.must(s.PowerOff(s.host(st.Primary), s.host(acker)))
+			s.resumeWithout(st.Primary)
 		}},
 		{name: "coordinator's host loses power while the epoch is being closed", moves: maybe, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			s.kill(st.Primary, lab.Mysqld)
@@ -131,6 +138,16 @@ func init() {
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
 	}, phaseFaults...)
+}
+
+// resumeWithout switches all hosts on but the old primary, and waits until one of them has taken over.
+func (s *scene) resumeWithout(old string) {
+	s.Helper()
+	at := time.Now()
+	for _, name := range s.others(old) {
+		s.must(s.host(name).On())
+	}
+	s.takenOver(old, at, time.Minute)
 }
 
 // endLoser kills the second of two mysqlds started at once: the one that is not in the PID file

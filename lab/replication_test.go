@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab"
@@ -57,7 +55,7 @@ func init() {
 			s.wait(5 * time.Second)
 		}},
 		{name: "an acker hangs for 6 s", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
-			thaw := s.freeze(s.replica(st).Name, lab.Mysqld)
+			thaw := s.freeze(s.replica(st).Name, acking()...)
 			s.wait(6 * time.Second)
 			thaw()
 		}},
@@ -80,14 +78,11 @@ func init() {
 			rs := replicas(st)
 			s.must(s.Lose(lab.Loss{From: rs[0], To: st.Primary, Port: mysqlPort}, lab.Loss{From: rs[1], To: st.Primary, Port: mysqlPort}))
 			s.wait(500 * time.Millisecond)
-			for _, r := range rs {
-				s.host(r).Signal(lab.Mysqld, unix.SIGSTOP)
-			}
+			thawFirst, thawSecond := s.freeze(rs[0], acking()...), s.freeze(rs[1], acking()...)
 			s.endDumps(st.Primary)
 			s.must(s.Lose())
-			for _, r := range rs {
-				s.host(r).Signal(lab.Mysqld, unix.SIGCONT)
-			}
+			thawFirst()
+			thawSecond()
 			s.wait(5 * time.Second)
 		}},
 		{name: "SQL thread stopped on a replica, and the primary dies", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
@@ -179,6 +174,7 @@ func init() {
 			for _, r := range replicas(st) {
 				defer s.freeze(r, lab.Mysqld)()
 			}
+			s.must(s.Lose(both(st.Primary, replicas(st), mysqlPort)...)) // or their agents would acknowledge
 			s.wait(500 * time.Millisecond)
 			code, said := s.ha("switchover", "--timeout", "10s")
 			s.seen("exit %d", code)

@@ -77,6 +77,9 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 	if c.scene, err = c.lab.NewScene(ctx); err != nil {
 		return err
 	}
+	if err := c.scene.AwaitSettings(ctx); err != nil {
+		return err
+	}
 	db, err := c.connectHot()
 	if err != nil {
 		return err

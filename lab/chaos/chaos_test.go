@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,11 +45,22 @@ func TestSequence(t *testing.T) {
 	}
 }
 
+func TestSequenceOpensWithPowerLossesAndFrozenAgents(t *testing.T) {
+	for seed := range uint64(20) {
+		next := sequence(seed, faults)
+		for range opening {
+			if s := next(); !slices.Contains(opening, s.first.name) || s.second != nil {
+				t.Errorf("seed %d opens with %s", seed, s.name())
+			}
+		}
+	}
+}
+
 func TestChooseLayouts(t *testing.T) {
-	if chosen, err := chooseLayouts("", false, false); err != nil || len(chosen) != len(layouts) {
+	if chosen, err := chooseLayouts("", false); err != nil || len(chosen) != len(layouts) {
 		t.Errorf("all layouts: %v, %v", chosen, err)
 	}
-	if _, err := chooseLayouts("7 data", false, false); err == nil {
+	if _, err := chooseLayouts("7 data", false); err == nil {
 		t.Error("an unknown layout is accepted")
 	}
 }

@@ -63,6 +63,29 @@ func off(whom func(targets) *lab.Host) injector {
 	}
 }
 
+// offWithPrimary powers the primary and other hosts off at once. The primary has every row on its disk, so it
+// returns last: its successor then has only what the ackers have synced.
+func offWithPrimary(whom func(targets) []*lab.Host) injector {
+	return func(ctx context.Context, c *chaos, t targets) (func() error, error) {
+		return func() error {
+			err := switchOn(whom(t))
+			ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+			defer cancel()
+			if _, err := c.scene.Load.AwaitOther(ctx, t.primary.Name, time.Now()); err != nil { // another fault may prevent it
+				fmt.Printf("    no host took over while %s was off\n", t.primary.Name)
+			}
+			return errors.Join(err, t.primary.On())
+		}, c.lab.PowerOff(append([]*lab.Host{t.primary}, whom(t)...)...)
+	}
+}
+
+func switchOn(hosts []*lab.Host) (err error) {
+	for _, h := range hosts {
+		err = errors.Join(err, h.On())
+	}
+	return err
+}
+
 // lose drops packets. Undoing it heals the whole network.
 func lose(losses func(targets) []lab.Loss) injector {
 	return func(_ context.Context, c *chaos, t targets) (func() error, error) {
@@ -77,11 +100,24 @@ func coordinator(t targets) *lab.Host { return t.coordinator }
 // onDisk is the prefix of the names of disk faults.
 const onDisk = "disk of the primary"
 
+// successorTimeout is how long offWithPrimary keeps the primary off after the other hosts have returned.
+const successorTimeout = 30 * time.Second
+
+const (
+	replicaAgentStopped = "agent of a replica stopped"
+	twoHostsOff         = "hosts of the primary and a replica without power"
+	allHostsOff         = "all hosts without power, the primary for longer"
+)
+
+// opening names the faults that every run begins with, each alone, because a short run does not reach all faults.
+var opening = []string{replicaAgentStopped, twoHostsOff, allHostsOff}
+
 // faults lists the faults of the cluster.
 var faults = []fault{
 	{"mysqld of the primary killed", short, kill(lab.Mysqld, primary)},
 	{"mysqld of a replica killed", short, kill(lab.Mysqld, replica)},
 	{"agent of the primary killed", short, kill(lab.Agent, primary)},
+	{"agent of a replica killed", short, kill(lab.Agent, replica)},
 	{"agent of the coordinator killed", short, kill(lab.Agent, coordinator)},
 	{"agent of the primary killed for good", while, func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		err := t.primary.HoldAgent()
@@ -89,11 +125,26 @@ var faults = []fault{
 		return t.primary.StartAgent, err
 	}},
 	{"agent of the primary stopped", while, stop(lab.Agent, primary)},
-	{"agent of a replica stopped", while, stop(lab.Agent, replica)},
+	{replicaAgentStopped, while, stop(lab.Agent, replica)},
+	{"agent of the coordinator stopped", while, stop(lab.Agent, coordinator)},
+	{"agents of all but the primary stopped", while, func(_ context.Context, _ *chaos, t targets) (func() error, error) {
+		signal := func(sig unix.Signal) {
+			for _, h := range t.others {
+				h.Signal(lab.Agent, sig)
+			}
+		}
+		signal(unix.SIGSTOP)
+		return func() error { signal(unix.SIGCONT); return nil }, nil
+	}},
 	{"mysqld of the primary stopped", while, stop(lab.Mysqld, primary)},
 	{"mysqld of a replica stopped", while, stop(lab.Mysqld, replica)},
 	{"host of the primary without power", while, off(primary)},
 	{"host of a replica without power", while, off(replica)},
+	{twoHostsOff, short, offWithPrimary(func(t targets) []*lab.Host { return []*lab.Host{t.replica} })},
+	{allHostsOff, short, offWithPrimary(func(t targets) []*lab.Host { return t.others })},
+	{"all hosts without power", short, func(_ context.Context, c *chaos, _ targets) (func() error, error) {
+		return func() error { return switchOn(c.lab.Hosts) }, c.lab.PowerOff(c.lab.Hosts...)
+	}},
 	{"primary cut off", while, func(_ context.Context, c *chaos, t targets) (func() error, error) {
 		return c.lab.Heal, c.lab.Isolate(t.primary.Name)
 	}},
@@ -184,14 +235,22 @@ func (s step) name() string {
 	return s.first.name + " + " + s.second.name
 }
 
-// sequence returns the fault generator for a seed: each fault alone in random order, then
-// random pairs, and so on.
+// sequence returns the fault generator for a seed: each fault once in random order, some overlapped by
+// another, and so on. The opening faults come first.
 func sequence(seed uint64, faults []fault) func() step {
 	r := rand.New(rand.NewPCG(seed, 1))
 	span := func(lasts [2]time.Duration) time.Duration {
 		return lasts[0] + time.Duration(r.Int64N(int64(lasts[1]-lasts[0]+1)))
 	}
-	var alone []int
+	var first, rest []int
+	for _, i := range r.Perm(len(faults)) {
+		if slices.Contains(opening, faults[i].name) {
+			first = append(first, i)
+		} else {
+			rest = append(rest, i)
+		}
+	}
+	alone, steps := slices.Concat(first, rest), 0
 	return func() step {
 		if len(alone) == 0 {
 			alone = r.Perm(len(faults))
@@ -199,7 +258,7 @@ func sequence(seed uint64, faults []fault) func() step {
 		b := &faults[alone[0]]
 		alone = alone[1:]
 		s := step{first: b, lasts: span(b.lasts)}
-		if r.IntN(5) < 2 {
+		if steps++; steps > len(first) && r.IntN(5) < 2 {
 			s.second = other(b, faults, r)
 			s.after = time.Duration(r.Int64N(int64(s.lasts)))
 			s.secondLasts = span(s.second.lasts)

@@ -36,7 +36,7 @@ type layout struct {
 	name            string
 	data, witnesses int
 	keepLog         bool
-	byMysqld        bool // mysqld acknowledges instead of its agent
+	byMysqld        bool // mysqld acknowledges instead of the agent
 	heavy           bool // the load has large transactions and long statements
 	routers         bool // some clients connect through routers
 	privileged      bool // some accounts ignore read_only
@@ -46,14 +46,13 @@ var layouts = []layout{
 	{name: "3 data hosts", data: 3},
 	{name: "2 data hosts and a witness", data: 2, witnesses: 1},
 	{name: "2 data hosts and a witness that keeps the log", data: 2, witnesses: 1, keepLog: true},
-	{name: "3 hosts with acks_by=mysqld", data: 3, byMysqld: true},
 	{name: "5 data hosts", data: 5},
+	{name: "3 hosts with acks_by=mysqld", data: 3, byMysqld: true},
 }
 
 func run(ctx context.Context) error {
 	minutes := flag.Float64("minutes", 3, "total duration for all layouts")
 	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "seed for the choice of faults")
-	byMysqld := flag.Bool("mysqld-acks", false, "set acks_by=mysqld in every layout")
 	heavy := flag.Bool("heavy", false, "add large transactions and long statements to the load")
 	routers := flag.Bool("routers", true, "add routers, with their own clients and faults")
 	onlyFaults := flag.String("faults", "", "only the faults whose names contain this")
@@ -73,7 +72,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	chosen, err := chooseLayouts(*only, *byMysqld, *heavy)
+	chosen, err := chooseLayouts(*only, *heavy)
 	if err != nil {
 		return err
 	}
@@ -115,10 +114,10 @@ func run(ctx context.Context) error {
 }
 
 // chooseLayouts returns the layouts whose names contain only.
-func chooseLayouts(only string, byMysqld, heavy bool) ([]layout, error) {
+func chooseLayouts(only string, heavy bool) ([]layout, error) {
 	var chosen []layout
 	for _, l := range layouts {
-		l.byMysqld, l.heavy = l.byMysqld || byMysqld, heavy
+		l.heavy = heavy
 		if strings.Contains(l.name, only) {
 			chosen = append(chosen, l)
 		}
