@@ -2,11 +2,9 @@ package binlog
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/go-mysql-org/go-mysql/client"
@@ -18,7 +16,6 @@ import (
 )
 
 const (
-	dialTimeout = 2 * time.Second
 	// pieceSize limits how much of an event is in memory at once. A row or a compressed transaction
 	// can be a gigabyte.
 	pieceSize = 256 << 10
@@ -28,20 +25,6 @@ const (
 	// semiMagic is the first byte of a packet's semi-sync header.
 	semiMagic = 0xef
 )
-
-// Dial returns a dialer for a [Subscription]. A connection closes when its context ends. timeout limits
-// the login and the setup queries. TCP keepalives detect a dead source host even before the first event.
-func Dial(timeout time.Duration) client.Dialer {
-	alive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAliveConfig: alive}).DialContext(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		return conn, conn.SetDeadline(time.Now().Add(timeout))
-	}
-}
 
 // Subscription holds the parameters with which a replica requests the binary log from its source.
 type Subscription struct {
@@ -62,6 +45,10 @@ type Subscription struct {
 // Begin asks the source to send all transactions that are not in s.Have. The connection must come from
 // [Dial], and go-mysql's own timeouts must not be set on it.
 func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
+	conn, err := sourceConnOf(c)
+	if err != nil {
+		return nil, err
+	}
 	uuid := "UUID()"
 	if s.UUID != "" {
 		uuid = flavor.Quote(s.UUID)
@@ -99,7 +86,8 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	if err := c.WritePacket(request); err != nil {
 		return nil, err
 	}
-	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout), begins: true}, nil
+	conn.timeout = max(s.ReadTimeout, firstEventTimeout)
+	return &Stream{c: c, conn: conn, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout)}, nil
 }
 
 // register lists the agent in SHOW SLAVE HOSTS: see [flavor.AckingAgentSuffix].
@@ -145,7 +133,7 @@ type Stream struct {
 	c       *client.Conn
 	acks    bool
 	timeout time.Duration
-	begins  bool    // no event has arrived yet
+	conn    *sourceConn
 	peeked  []Piece // the first event, if Accepted has read it
 }
 
@@ -174,12 +162,9 @@ func (s *Stream) Next(handle func(Piece) error) error {
 		return handle(p)
 	}
 	t := &splitter{s: s, handle: handle}
-	if err := s.extendDeadline(); err != nil {
-		return err
-	}
 	switch err := s.c.ReadPacketTo(t); {
-	case t.err != nil: // prefer the original error, because go-mysql keeps only its text
-		return t.err
+	case t.err != nil || s.conn.err != nil: // prefer the original error, because go-mysql keeps only its text
+		return cmp.Or(t.err, s.conn.err)
 	case err != nil:
 		return err
 	case len(t.other) > 0 && t.other[0] == mysql.ERR_HEADER:
@@ -192,18 +177,13 @@ func (s *Stream) Next(handle func(Piece) error) error {
 	if t.needsAck {
 		s.c.Sequence = 1 // the source restarts the packet sequence after requesting an acknowledgement
 	}
-	s.begins = false
+	s.conn.timeout = s.timeout
 	return nil
 }
 
-// extendDeadline sets the deadline for the next read.
-func (s *Stream) extendDeadline() error {
-	silence := s.timeout
-	if s.begins {
-		silence = max(silence, firstEventTimeout)
-	}
-	return s.c.SetReadDeadline(time.Now().Add(silence))
-}
+// OnDrained makes Next call f whenever it has handled all that it has read, before it reads or waits for more. f may call
+// Acknowledge. Its error ends the stream.
+func (s *Stream) OnDrained(f func() error) { s.conn.drained = f }
 
 // splitter splits a large binary log event into pieces while it is being received, to limit memory use.
 type splitter struct {
@@ -248,8 +228,7 @@ func (t *splitter) Write(b []byte) (int, error) {
 			return 0, t.err
 		}
 	}
-	t.err = t.s.extendDeadline()
-	return n, t.err
+	return n, nil
 }
 
 // begin parses the start of a packet and returns the bytes that belong to the event.

@@ -418,3 +418,10 @@ func (l *Log) Position() (set gtid.Set, uuid string) {
 	l.foldRecent()
 	return l.seen.has, l.seen.uuid
 }
+
+// Purged returns the part of Position that precedes the log's oldest file.
+func (l *Log) Purged() gtid.Set {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.seen.purged
+}

@@ -18,6 +18,7 @@ import (
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
 )
 
 // errReplaced stops acknowledgements when a damaged log has been replaced: the coordinator's order was for the old log.
@@ -61,17 +62,29 @@ func (l *Log) attach(ctx context.Context, to *target) (*connection, error) {
 		return nil, err
 	}
 	if s.flavor.Has(flavor.SwitchesEncryption) {
-		c.describe = func(ctx context.Context) (flavor.SourceInfo, error) {
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			s, err := l.login(ctx, to, verify)
-			if err == nil {
-				_ = s.Quit()
-			}
-			return s.SourceInfo, err
-		}
+		c.describe = func(ctx context.Context) (flavor.SourceInfo, error) { return l.describe(ctx, to, verify) }
 	}
 	return c, nil
+}
+
+// SourceExecuted asks a source which transactions it has executed.
+func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set, error) {
+	verify, err := l.cfg.TLS(ctx, from.Host, from.Port)
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	info, err := l.describe(ctx, &target{Source: from}, verify)
+	return info.Executed, err
+}
+
+func (l *Log) describe(ctx context.Context, to *target, verify *tls.Config) (flavor.SourceInfo, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s, err := l.login(ctx, to, verify)
+	if err == nil {
+		_ = s.Quit()
+	}
+	return s.SourceInfo, err
 }
 
 // login connects to the source and asks it about itself. The connection is closed when ctx ends.

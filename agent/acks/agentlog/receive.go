@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
@@ -17,8 +15,6 @@ const (
 	heartbeat    = 500 * time.Millisecond // heartbeat interval of an idle source
 	readTimeout  = 5 * time.Second        // read timeout of a connection
 	queryTimeout = 10 * time.Second       // for logging in to the source and querying it
-	queueBytes   = 8 << 20
-	queueEvents  = 4096
 	// sourceCatchUp is how long the receiver keeps asking a source that refuses it for being ahead, as the target of
 	// a switchover on MariaDB may do.
 	sourceCatchUp = time.Second
@@ -79,53 +75,22 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 func (l *Log) consume(ctx context.Context, from *connection, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	in, queued := make(chan binlog.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
-	go func() {
-		defer close(in)
-		for {
-			err := from.Next(func(p binlog.Piece) error {
-				if err := queued.Acquire(ctx, int64(len(p.Raw))); err != nil {
-					return err
-				}
-				select {
-				case in <- p:
-					return nil
-				case <-ctx.Done():
-					return ctx.Err()
-				}
-			})
-			if err != nil {
-				cancel(err)
-				return
-			}
-		}
-	}()
+	defer context.AfterFunc(ctx, from.close)()
 	a := &acker{l: l, to: from.Stream, on: to.ack, log: from.log, events: binlog.NewDecoder(), done: ctx.Done(),
 		rotated: func() error { return from.checkEncryption(ctx, cancel) }}
-	for {
-		var p binlog.Piece
-		var more bool
-		select {
-		case p, more = <-in:
-		default: // no more input is waiting, so sync now
-			if err := a.acknowledge(); err != nil {
-				return err
-			}
-			p, more = <-in
-		}
-		if !more {
-			return context.Cause(ctx)
-		}
-		if err := a.write(p); err != nil {
+	from.OnDrained(a.acknowledge) // what arrives during one sync shares the next
+	handle := func(p binlog.Piece) error {
+		if err := a.write(p); err != nil || !a.syncDue() {
 			return err
 		}
-		queued.Release(int64(len(p.Raw)))
-		if a.syncDue() {
-			if err := a.acknowledge(); err != nil {
-				return err
-			}
+		return a.acknowledge()
+	}
+	for ctx.Err() == nil {
+		if err := from.Next(handle); err != nil {
+			cancel(err)
 		}
 	}
+	return context.Cause(ctx)
 }
 
 // acker writes the events of one connection to the log, and acknowledges them by the source's file and position.
