@@ -14,13 +14,18 @@ import (
 
 const (
 	// throttleFrom is the fraction of max_takeover above which the time to apply the backlog triggers throttling.
-	throttleFrom = 0.25
+	throttleFrom = 0.05
+	// firstPause is the delay with which throttling begins. It doubles with each poll that finds it too short, so that a
+	// burst or a wrong estimate of the applier's speed costs clients only milliseconds.
+	firstPause = 2 * time.Millisecond
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
 	// blockedAfter is how long the applier may go without finishing a transaction before it counts as blocked.
 	blockedAfter = 2 * time.Second
 	// shownPause is the shortest delay of acknowledgements that is reported as a problem.
 	shownPause = 5 * time.Millisecond
+	// shownAfter is how long such delays must recur before they are reported, and be absent before the report ends.
+	shownAfter = 3 * time.Second
 	// yieldFor is how long the agent delays its acknowledgements to let mysqld catch up.
 	yieldFor = 2 * time.Second
 )
@@ -29,13 +34,15 @@ const (
 // that the takeover time stays short. It adds no delay while the applier is blocked by a long statement or a lock,
 // because fewer writes would not help then.
 type throttle struct {
-	mu       sync.Mutex
-	began    time.Time
-	meter    raftfsm.ApplyMeter
-	executed uint64
-	moved    time.Time // when the applier last finished a transaction or was idle
-	pause    time.Duration
-	yields   time.Time // until this time, acknowledgements are delayed so that mysqld can catch up
+	mu                  sync.Mutex
+	began               time.Time
+	meter               raftfsm.ApplyMeter
+	executed            uint64
+	moved               time.Time // when the applier last finished a transaction or was idle
+	pause               time.Duration
+	ceiling             time.Duration // the current limit of pause
+	slowFrom, slowUntil time.Time     // the first and the last of a series of noticeable delays
+	yields              time.Time     // until this time, acknowledgements are delayed so that mysqld can catch up
 }
 
 func (p *throttle) delay() time.Duration {
@@ -58,7 +65,7 @@ func (p *throttle) yield(now time.Time) {
 func (p *throttle) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pause, p.yields = 0, time.Time{}
+	p.pause, p.ceiling, p.yields, p.slowFrom = 0, 0, time.Time{}, p.slowUntil
 }
 
 // observe measures the applier's speed while it is making progress, and computes the delay of acknowledgements.
@@ -69,18 +76,31 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 	if p.began.IsZero() {
 		p.began, p.moved = now, now
 	}
+	var latest float64 // the applier's speed since the last poll, which the meter ignores if the applier may have been idle
+	if executed > p.executed && now.After(p.moved) {
+		latest = float64(executed-p.executed) / now.Sub(p.moved).Seconds()
+	}
 	if executed != p.executed || backlog == 0 {
 		p.executed, p.moved = executed, now
 	}
-	moves := runs && now.Sub(p.moved) < blockedAfter
+	moves, shrinks := runs && now.Sub(p.moved) < blockedAfter, backlog < p.meter.Backlog*9/10
 	p.meter.Update(now.Sub(p.began), executed, backlog, moves)
-	p.pause = 0
-	if most == 0 || !moves || backlog < raftfsm.NegligibleBacklog || p.meter.Rate == 0 {
-		return
+	var needed time.Duration
+	if most > 0 && moves && backlog >= raftfsm.NegligibleBacklog && p.meter.Rate > 0 {
+		late := float64(backlog)/max(p.meter.Rate, latest)/most.Seconds() - throttleFrom
+		needed = time.Duration(min(max(0, late/(1-throttleFrom)), 1) * float64(maxPause))
 	}
-	if late := float64(backlog)/p.meter.Rate/most.Seconds() - throttleFrom; late > 0 {
-		part := min(1, late/(1-throttleFrom))
-		p.pause = time.Duration(part * part * float64(maxPause))
+	if needed <= p.ceiling {
+		p.ceiling = max(needed, p.ceiling*9/10)
+	} else if latest > 0 && !shrinks {
+		p.ceiling = min(needed, max(2*p.ceiling, firstPause))
+	}
+	p.pause = min(needed, p.ceiling)
+	if now.Sub(p.slowUntil) > shownAfter {
+		p.slowFrom = now
+	}
+	if p.pause >= shownPause {
+		p.slowUntil = now
 	}
 }
 
@@ -88,9 +108,9 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 func (p *throttle) report(st *mysqlctl.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.pause >= shownPause {
+	if p.slowUntil.Sub(p.slowFrom) >= shownAfter {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
-			"acknowledgements are delayed by %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
-			p.pause.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
+			"acknowledgements are delayed by up to %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
+			p.ceiling.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
 	}
 }

@@ -51,12 +51,12 @@ func TestPace(t *testing.T) {
 	var p throttle
 	now := time.Now()
 	var executed, backlog float64
-	for range 5 * 60 {
+	for i := range 5 * 60 {
 		commits := writers / (0.013 + p.delay().Seconds()) * step.Seconds()
 		applied := min(backlog+commits, applies*step.Seconds())
 		executed, backlog, now = executed+applied, backlog+commits-applied, now.Add(step)
 		p.observe(now, uint64(executed), uint64(backlog), true, most)
-		if drain := backlog / applies; drain > most.Seconds() {
+		if drain := backlog / applies; drain > most.Seconds() || i > 50 && drain > 0.7 {
 			t.Fatalf("a takeover would take %.1f s", drain)
 		}
 	}
@@ -88,7 +88,7 @@ func TestThrottleWithLongStatement(t *testing.T) {
 		return len(st.Problems) == 1 && st.Problems[0].Code == coded.CodeThrottled
 	}
 	for range 20 {
-		look(100, 200)
+		look(100, 110)
 	}
 	for i := range uint64(225) {
 		if look(0, 200+20*i); p.delay() != 0 || said() {
@@ -96,9 +96,31 @@ func TestThrottleWithLongStatement(t *testing.T) {
 		}
 	}
 	if look(100, 500); p.delay() != 0 {
-		t.Errorf("held back by %s for what takes a second to apply", p.delay())
+		t.Errorf("held back by %s while the backlog shrinks", p.delay())
 	}
-	if look(100, 5000); p.delay() == 0 || !said() {
+	if look(100, 5000); p.delay() != firstPause || said() {
+		t.Errorf("held back by %s at the start of a burst; reported: %t", p.delay(), said())
+	}
+	for range 20 {
+		look(100, 5000)
+	}
+	if p.delay() != maxPause || !said() {
 		t.Errorf("held back by %s for what takes ten seconds to apply; reported: %t", p.delay(), said())
+	}
+}
+
+// The speed at which large transactions were applied says nothing about the small ones that follow.
+func TestThrottleAfterLargeTransactions(t *testing.T) {
+	var p throttle
+	now, executed := time.Now(), uint64(0)
+	for i := range 100 {
+		applied, backlog := uint64(1), uint64(10)
+		if i > 20 {
+			applied, backlog = 300, 100
+		}
+		now, executed = now.Add(200*time.Millisecond), executed+applied
+		if p.observe(now, executed, backlog, true, 5*time.Second); p.delay() != 0 {
+			t.Fatalf("acknowledgements are delayed by %s", p.delay())
+		}
 	}
 }
