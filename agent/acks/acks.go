@@ -63,9 +63,10 @@ type Server struct {
 
 	lock orderLock // held while acknowledging is switched between the agent and mysqld
 
-	owner, source, lost, unsynced *stateFile // see ownerFile, sourceFile, lostFile and unsyncedFile
+	owner, source, lost, unsynced *stateFile // see ownerFile, sourceFile, lostSuffix and unsyncedFile
 
 	executed  atomic.Pointer[gtid.Set] // mysqld's gtid_executed at the last poll
+	refillTo  atomic.Pointer[gtid.Set] // what the source had executed after the log was lost; nil if it was not asked
 	acking    atomic.Bool              // the agent is supposed to acknowledge
 	seen      atomic.Pointer[polledStatus]
 	polled    chan struct{} // wakes Run after each status poll, several times a second
@@ -89,12 +90,13 @@ type polledStatus struct {
 func New(c Config) (*Server, error) {
 	s := &Server{md: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
-	var errs [5]error
+	var errs [6]error
 	s.owner, errs[0] = readStateFile(filepath.Join(c.Log.Dir, ownerFile), true)
 	s.source, errs[1] = readStateFile(filepath.Join(c.Log.Dir, sourceFile), false)
-	s.lost, errs[2] = readStateFile(filepath.Join(c.Log.Dir, lostFile), true)
+	s.lost, errs[2] = readLost(c.Log.Dir)
 	s.unsynced, errs[3] = readStateFile(filepath.Join(c.Log.Dir, unsyncedFile), true)
 	s.probe.passed, errs[4] = readStateFile(filepath.Join(c.Log.Dir, probedFile), false)
+	s.probe.refused, errs[5] = readStateFile(filepath.Join(c.Log.Dir, refusedFile), false)
 	err := errors.Join(errs[:]...)
 	if err != nil {
 		return nil, err
@@ -107,7 +109,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s.acking.Store(s.source.text() != "") // a restarted agent resumes acknowledging only if mysqld still has that source
-	return s, nil
+	return s, s.checkOwner()
 }
 
 func (s *Server) wake() {

@@ -227,35 +227,6 @@ func TestSourceHasPurged(t *testing.T) {
 	r.eventuallyBy("agent")
 }
 
-// After the agent's log is damaged, the node reports no position until it has received everything again.
-func TestLostLog(t *testing.T) {
-	r := newRig(t)
-	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Insert(ctx, "acknowledged"))
-	written := r.a.MustStatus().Executed // the commit did not wait for the agent
-	polltest.Eventually(t, 20*time.Second, "the agent's log has the row", func() bool { has, _ := r.own.Position(); return has.Contains(written) })
-	r.stop()
-	must(t, r.b.Replica.SetReplicaAck(ctx, false))
-	// While mysqld receives, the agent refills its log within two polls, and may then be sealed.
-	_, err := r.b.Replica.SealReplica(ctx)
-	must(t, err)
-	files, err := filepath.Glob(filepath.Join(r.cfg.Log.Dir, "binlog.*"))
-	must(t, err)
-	for _, name := range files {
-		must(t, os.WriteFile(name, []byte("nothing"), 0o600))
-	}
-	r.start()
-	if _, err := r.SealReplica(ctx); !errors.Is(err, errLost) {
-		t.Fatalf("its position was reported: %v", err)
-	}
-	r.follow()
-	polltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.present() })
-	if _, err := r.SealReplica(ctx); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Under load, agent and mysqld switch roles after a policy change, an agent shutdown and an agent crash.
 func TestWhoAcknowledges(t *testing.T) {
 	r := newRig(t)

@@ -5,20 +5,74 @@ package acks
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
 )
 
-// lostFile is created when the agent's log is found damaged, and removed when the node has received all
+// The mark of a lost log is created when the log is found damaged, and removed when the node has received all
 // transactions again. Until then the node may lack rows that it acknowledged, so it refuses to be sealed.
-const lostFile = "lost"
+const (
+	// lostSuffix is appended to the name of the log's directory, so that the mark outlives its removal.
+	lostSuffix = ".lost"
+	// oldLostFile is the mark of releases 0.2.0 and 0.3.0, inside that directory.
+	oldLostFile = "lost"
+)
 
 var errLost = coded.Refused(coded.CodeLogLost, "the agent's log of acknowledged transactions is damaged")
 
-// markLost creates lostFile. It also writes the other state files again, because they may be gone with the log's directory.
+// readLost reads the mark of the log in dir, and moves that of an earlier release.
+func readLost(dir string) (*stateFile, error) {
+	lost, err := readStateFile(dir+lostSuffix, true)
+	if err != nil {
+		return nil, err
+	}
+	old, err := readStateFile(filepath.Join(dir, oldLostFile), true)
+	if err == nil && old.present() && lost.set("") == nil { // on a full disk the old mark stays
+		_ = old.clear() // otherwise the log is refilled once more after the next start
+	}
+	return lost, err
+}
+
+// markLost creates the mark. It also writes the other state files again, because they may be gone with the log's directory.
 func (s *Server) markLost() error {
+	s.refillTo.Store(nil)
 	return errors.Join(s.lost.set(""), s.lost.rewrite(), s.owner.rewrite(), s.unsynced.rewrite())
+}
+
+// checkOwner marks the log as lost if it has transactions, but no longer says for which server it acknowledged them.
+func (s *Server) checkOwner() error {
+	if has, _ := s.own.Position(); has.IsEmpty() || s.owner.text() != "" {
+		return nil
+	}
+	s.log.Error("the agent's log cannot be used, because one of its files is missing", "file", s.owner.path)
+	return s.markLost()
+}
+
+// leavesGap reports whether mysqld lacks transactions that precede the agent's log, as when its data directory was put
+// back from a copy. It returns false unless a source answers, because until then the log may have the only copy of its rows.
+func (s *Server) leavesGap(st *mysqlctl.Status) bool {
+	r := st.Replica
+	return r != nil && (r.IOState == "Yes" || r.IOState == "No" && r.IOError.Number != 0) &&
+		s.owner.text() == st.ServerUUID && !s.own.Purged().Ahead(st.Executed.Union(st.Received)).IsEmpty()
+}
+
+// abandonLog replaces a log from which mysqld could not continue.
+func (s *Server) abandonLog(ctx context.Context, _ *mysqlctl.Status) {
+	purged := s.own.Purged() // read first, because it follows mysqld's position
+	pos, err := s.md.Replica.Position(ctx)
+	if err != nil || purged.Ahead(pos.All()).IsEmpty() {
+		return
+	}
+	s.log.Warn("mysqld lacks transactions that precede the agent's log: starting a new log", "gtid", purged.Ahead(pos.All()))
+	s.leave()
+	if err = s.markLost(); err == nil {
+		err = s.own.Reset(pos.Executed)
+	}
+	if err != nil {
+		s.failures.add(err)
+	}
 }
 
 func (s *Server) reportLost(st *mysqlctl.Status) {
@@ -27,11 +81,26 @@ func (s *Server) reportLost(st *mysqlctl.Status) {
 	}
 }
 
-// recovered reports whether a node that lost its log has recovered: the new log has caught up
+// recovered reports whether a node that lost its log has recovered: the new log or mysqld has caught up
 // with the source, or the node is the primary.
 func (s *Server) recovered(st *mysqlctl.Status) bool {
+	if goal := s.refillTo.Load(); goal != nil && goal.Ahead(st.Executed).IsEmpty() {
+		return true
+	}
 	has, _ := s.own.Position()
 	return s.own.CaughtUp() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
+}
+
+// mayRefill reports whether the agent can store the source's transactions.
+func (s *Server) mayRefill(st *mysqlctl.Status) bool {
+	return !st.EncryptsLogs && s.own.Unfit() == nil && s.failures.waiting() == nil
+}
+
+// askSource records what mysqld must execute for the node to recover without the agent's log.
+func (s *Server) askSource(ctx context.Context, st *mysqlctl.Status) {
+	if goal, err := s.own.SourceExecuted(ctx, source(s.sourceOf(st.Replica))); err == nil {
+		s.refillTo.Store(&goal)
+	}
 }
 
 // receiveAgain refills the agent's log from the source after damage, without sending acknowledgements.

@@ -16,11 +16,13 @@ import (
 // after each of its starts, its receiver connects to the agent, and then to its source.
 const (
 	// probedFile exists if the running mysqld has passed the test.
-	probedFile   = "probed"
+	probedFile = "probed"
+	// refusedFile holds the error of the last test, until one passes.
+	refusedFile  = "refused"
 	probeTimeout = 3 * time.Second
 	// probeRetry is the delay after a test without a result, and probeFailedRetry after a failed one.
 	probeRetry       = time.Minute
-	probeFailedRetry = 10 * time.Minute
+	probeFailedRetry = time.Hour
 	// probeBacklog is the number of unapplied transactions at which a test is put off.
 	probeBacklog = 1000
 	// returnGrace is how long an order may have to wait while mysqld returns to its source.
@@ -30,9 +32,9 @@ const (
 // probe is the state of the test.
 type probe struct {
 	passed  *stateFile
+	refused *stateFile
 	started atomic.Bool // mysqld has not replicated since its start
 	next    atomic.Pointer[time.Time]
-	failure atomic.Pointer[error]
 	channel atomic.Pointer[mysqlctl.ReplicaStatus] // the channel that a test has interrupted
 }
 
@@ -45,13 +47,13 @@ func (p *probe) restart() {
 
 func (p *probe) due() bool {
 	next := p.next.Load()
-	return !p.passed.present() && (next == nil || time.Now().After(*next))
+	return (!p.passed.present() || p.refused.present()) && (next == nil || time.Now().After(*next))
 }
 
 // last returns why the last test has failed, or nil.
 func (p *probe) last() error {
-	if err := p.failure.Load(); err != nil {
-		return *err
+	if text := p.refused.text(); text != "" {
+		return errors.New(text)
 	}
 	return nil
 }
@@ -114,16 +116,15 @@ func (s *Server) runProbe(ctx context.Context, version string) {
 	refused, err := s.connectMysqld(ctx, version)
 	switch {
 	case err == nil:
-		s.probe.failure.Store(nil)
-		_ = s.probe.passed.set("") // without the file, the next agent repeats the test
+		_ = errors.Join(s.probe.refused.clear(), s.probe.passed.set("")) // after an error, the next agent repeats the test
 	case ctx.Err() != nil: // the next order tries again
 		s.probe.started.Store(true)
 	case refused:
 		err = fmt.Errorf("mysqld cannot connect to its agent on %s, as a failover requires: allow that in SELinux or the firewall, and restart the agent: %w", s.cfg.Log.Host, err)
 		s.probe.next.Store(new(time.Now().Add(probeFailedRetry)))
-		s.probe.failure.Store(&err)
+		_ = s.probe.refused.set(err.Error()) // this agent remembers it even without the file
 	default:
-		s.log.Debug("cannot test yet whether mysqld can connect to its agent", "err", err)
+		s.log.Info("cannot test yet whether mysqld can connect to its agent", "err", err)
 		s.probe.next.Store(new(time.Now().Add(probeRetry)))
 	}
 }

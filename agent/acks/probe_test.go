@@ -28,7 +28,11 @@ func TestRefusedFetchShowsBeforeAFailover(t *testing.T) {
 	polltest.Eventually(t, 20*time.Second, "mysqld acknowledges, and the status says why", func() bool { return r.by() == "mysqld" && reported() })
 
 	r.refuses.Store(false)
-	r.probe.next.Store(nil)
+	r.stop()
+	r.start()
+	if !reported() {
+		t.Error("the restarted agent has forgotten the refusal")
+	}
 	polltest.Eventually(t, 20*time.Second, "the test is due", r.ProbeDue)
 	if who := r.by(); who != "both" {
 		t.Errorf("before the test has passed, %s acknowledges", who)

@@ -144,9 +144,11 @@ func (s *Server) next(st *mysqlctl.Status) step {
 		}
 	}
 	switch {
+	case s.leavesGap(st) && s.own.Unfit() == nil:
+		return s.abandonLog
 	case agent && why != nil:
 		return func(ctx context.Context, st *mysqlctl.Status) { s.handBack(ctx, st, why) }
-	case agent && from != nil && st.ReplicaAckWanted && s.own.CaughtUp() && s.probe.failure.Load() == nil:
+	case agent && from != nil && st.ReplicaAckWanted && s.own.CaughtUp() && s.probe.last() == nil:
 		return s.takeOver
 	case agent && from != nil && !st.ReplicaAckWanted && receives && s.lagsBehind(st):
 		return s.askMysqld
@@ -156,10 +158,12 @@ func (s *Server) next(st *mysqlctl.Status) step {
 		return s.join
 	case from != nil && !s.lost.present():
 		return func(context.Context, *mysqlctl.Status) { s.own.Stop() }
-	case from == nil && s.lost.present() && receives && !st.EncryptsLogs && s.own.Unfit() == nil && s.failures.waiting() == nil:
+	case from == nil && s.lost.present() && receives && s.mayRefill(st):
 		return s.receiveAgain
 	case from == nil && time.Since(s.used) > idleAfter && (s.obsolete(st) || s.own.Unfit() != nil):
 		return s.cleanUp
+	case from == nil && s.lost.present() && receives && s.refillTo.Load() == nil:
+		return s.askSource
 	}
 	return nil
 }
