@@ -34,6 +34,24 @@ func TestStartArgsOrder(t *testing.T) {
 	}
 }
 
+func TestParallelApplierUnlessConfigured(t *testing.T) {
+	for _, version := range []string{"8.4.2", "10.11.6-MariaDB"} {
+		fl, err := detect.ForVersion(version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf"}, nil).Options
+		for own, want := range map[string]bool{
+			"--max-connections=500": true, "--replica_preserve_commit_order=ON": true, "--slave-preserve-commit-order=0": false,
+			"--slave-parallel-threads=0": false, "--loose-slave_parallel_workers=2": false, "--replica-parallel-type=database": false,
+		} {
+			if args := s.userArgs(fl, []string{own}, nil); slices.Contains(args, fl.ApplierOptions()[0]) != want {
+				t.Errorf("%s with %s: %q", version, own, args)
+			}
+		}
+	}
+}
+
 // Of the persisted settings only those are lost that ha sets.
 func TestPersisted(t *testing.T) {
 	s := New(Config{DataDir: t.TempDir()}, nil)

@@ -56,11 +56,11 @@ func (server) VolatileState(ctx context.Context, q flavor.Querier) (v flavor.Vol
 
 func (server) UnblockHosts() string { return "FLUSH LOCAL HOSTS" }
 
-// TuningOptions enables a parallel applier, which shares the syncs of the binary log among transactions. It also sets
-// MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
-func (server) TuningOptions() []string {
-	return []string{"--slave-parallel-threads=8", "--binlog-expire-logs-seconds=2592000"}
-}
+// TuningOptions sets MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
+func (server) TuningOptions() []string { return []string{"--binlog-expire-logs-seconds=2592000"} }
+
+// ApplierOptions enables a parallel applier, which shares the syncs of the binary log among transactions.
+func (server) ApplierOptions() []string { return []string{"--slave-parallel-threads=8"} }
 
 func (server) PluginOptions(map[string]string) []string { return nil }
 
