@@ -91,8 +91,8 @@ sim: ## simulate RUNS=10000 random histories, starting at SEED=1
 
 # LAYOUT selects the cluster layouts whose name contains this text. The report goes to artifacts/.
 MINUTES ?= 30
-chaos: deps ## inject random faults for MINUTES=30 (root); options: SEED, LAYOUT, MYSQLD_ACKS
-	go run ./lab/chaos -heavy -minutes $(MINUTES) -seed $(SEED) -layout '$(LAYOUT)' $(if $(MYSQLD_ACKS),-mysqld-acks) -report artifacts/chaos-$(SEED).md
+chaos: deps ## inject random faults for MINUTES=30 (root); options: SEED, LAYOUT
+	go run ./lab/chaos -heavy -minutes $(MINUTES) -seed $(SEED) -layout '$(LAYOUT)' -report artifacts/chaos-$(SEED).md
 
 ##@ Clusters to try by hand (root; stop them with Ctrl-C)
 

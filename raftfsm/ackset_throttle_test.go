@@ -6,25 +6,26 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-func TestThrottleHelps(t *testing.T) {
+func TestThrottling(t *testing.T) {
 	all, some := gtid.MustParse(uuidA+":1-1000"), gtid.MustParse(uuidA+":1-10")
 	for name, c := range map[string]struct {
-		k     int
-		other Member
-		has   gtid.Set
-		want  bool
+		k             int
+		other         Member
+		has           gtid.Set
+		delays, slows bool
 	}{
-		"both replicas are behind":        {1, Member{}, some, true},
-		"the other one could take over":   {1, Member{}, all, false},
-		"the other one is never promoted": {1, Member{NoPromote: true}, all, true},
-		"a witness releases the commits":  {1, Member{Witness: true}, gtid.Set{}, false},
-		"commits wait for no replica":     {0, Member{}, some, false},
+		"both replicas are behind":        {1, Member{}, some, true, true},
+		"the other one could take over":   {1, Member{}, all, true, false},
+		"commits wait for both":           {2, Member{}, all, false, false},
+		"the other one is never promoted": {1, Member{NoPromote: true}, all, true, true},
+		"a witness releases the commits":  {1, Member{Witness: true}, gtid.Set{}, false, false},
+		"commits wait for no replica":     {0, Member{}, some, false, false},
 	} {
 		c.other.ID = "c"
 		s := State{Primary: "a", K: c.k, Members: []Member{{ID: "a"}, {ID: "b"}, c.other}, Ackers: []Acker{{Node: "b"}, {Node: "c"}},
 			Checkpoints: []Checkpoint{{Node: "a", Set: all}, {Node: "b", Set: some}, {Node: "c", Set: c.has}}}
-		if got := s.ThrottleHelps("b"); got != c.want {
-			t.Errorf("%s: %t", name, got)
+		if delays, slows := s.Throttling("b"); delays != c.delays || slows != c.slows {
+			t.Errorf("%s: delays %t, slows %t", name, delays, slows)
 		}
 	}
 }

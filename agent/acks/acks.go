@@ -49,7 +49,8 @@ type Config struct {
 	Dismissed func() bool
 	// TakeoverLimit returns the limit on this replica's takeover time, or 0 if slowing the primary would not help.
 	// The closer the replica's backlog comes to that limit, the longer the agent delays each acknowledgement.
-	TakeoverLimit func() time.Duration
+	// slows is false if other replicas release the commits meanwhile.
+	TakeoverLimit func() (limit time.Duration, slows bool)
 	// Account returns this node's replication account.
 	Account func() (user, password string)
 }
@@ -154,9 +155,9 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if !s.acking.Load() {
 		return st, nil
 	}
-	var most time.Duration
-	if !st.ReplicaAckWanted { // if mysqld acknowledges too, delaying the agent would not slow the commits
-		most = s.cfg.TakeoverLimit()
+	most, slows := s.cfg.TakeoverLimit()
+	if st.ReplicaAckWanted { // if mysqld acknowledges too, delaying the agent would not slow the commits
+		most = 0
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
 	s.throttle.observe(time.Now(), st.Executed.Count(), st.Executed.Union(st.Received).Beyond(st.Executed).Count(), runs, most)
@@ -167,7 +168,9 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
 	if connected && st.Replica != nil {
-		s.throttle.report(&st)
+		if slows {
+			s.throttle.report(&st)
+		}
 		st.Replica = s.withAgentStatus(*st.Replica)
 		if changes || s.lock.stepRunning() { // the agent keeps receiving while mysqld reconnects
 			st.Replica.IOState = "Yes"

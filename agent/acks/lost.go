@@ -54,8 +54,10 @@ func (s *Server) checkOwner() error {
 // back from a copy. It returns false unless a source answers, because until then the log may have the only copy of its rows.
 func (s *Server) leavesGap(st *mysqlctl.Status) bool {
 	r := st.Replica
-	return r != nil && (r.IOState == "Yes" || r.IOState == "No" && r.IOError.Number != 0) &&
-		s.owner.text() == st.ServerUUID && !s.own.Purged().Ahead(st.Executed.Union(st.Received)).IsEmpty()
+	if r == nil || s.owner.text() != st.ServerUUID {
+		return false
+	}
+	return (r.IOState == "Yes" || r.IOError.SourceRefused()) && !s.own.Purged().Ahead(st.Executed.Union(st.Received)).IsEmpty()
 }
 
 // abandonLog replaces a log from which mysqld could not continue.

@@ -89,12 +89,12 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 			s, n := env.Cluster.State(), env.Node()
 			return n != nil && s.Dismissed(env.ID, n.Report().Token)
 		},
-		TakeoverLimit: func() time.Duration {
+		TakeoverLimit: func() (time.Duration, bool) {
 			s := env.Cluster.State()
-			if !s.ThrottleHelps(env.ID) {
-				return 0
+			if delays, slows := s.Throttling(env.ID); delays {
+				return s.Policy.TakeoverLimit(), slows
 			}
-			return s.Policy.TakeoverLimit()
+			return 0, false
 		},
 		Account: func() (user, password string) {
 			s := env.Cluster.State()

@@ -80,10 +80,11 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 	if executed > p.executed && now.After(p.moved) {
 		latest = float64(executed-p.executed) / now.Sub(p.moved).Seconds()
 	}
+	shrinks := backlog+(executed-p.executed)/4 < p.meter.Backlog // clients write a quarter less than is applied
 	if executed != p.executed || backlog == 0 {
 		p.executed, p.moved = executed, now
 	}
-	moves, shrinks := runs && now.Sub(p.moved) < blockedAfter, backlog < p.meter.Backlog*9/10
+	moves := runs && now.Sub(p.moved) < blockedAfter
 	p.meter.Update(now.Sub(p.began), executed, backlog, moves)
 	var needed time.Duration
 	if most > 0 && moves && backlog >= raftfsm.NegligibleBacklog && p.meter.Rate > 0 {

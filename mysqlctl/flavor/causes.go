@@ -21,7 +21,7 @@ func StartCause(text string) (cause Cause, subject string) { return matchError(s
 func ReceiveCause(e ReplicaError) (cause, detail Cause) {
 	detail, _ = matchError(receiveErrors, strconv.Itoa(e.Number)+" "+e.Text)
 	switch class := e.Class(); {
-	case e.Number == 1236, e.Number == 13114: // fatal error reading the source's binary log
+	case e.SourceRefused():
 		return "refused", detail
 	case class == AccessDenied, class == PasswordExpired, class == PasswordMustChange: // but not a locked account
 		return "login_denied", detail

@@ -112,6 +112,9 @@ type ReplicaError struct {
 // Class returns the class of the error.
 func (e ReplicaError) Class() Class { return ClassifyNumber(e.Number) }
 
+// SourceRefused reports whether the source has answered, but cannot send its binary log.
+func (e ReplicaError) SourceRefused() bool { return e.Number == 1236 || e.Number == 13114 }
+
 // SourceBehind reports whether the source has refused a receiver because it lacks the replica's last transaction.
 func (e ReplicaError) SourceBehind() bool { return strings.Contains(e.Text, sourceBehind) }
 

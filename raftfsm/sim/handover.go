@@ -21,8 +21,10 @@ func (m *Mysqld) ackDelay() (delay int64, acks bool) {
 		return 0, false
 	case l.byMysqld:
 		return yieldPause, true
-	case l.pause > 0 && m.w.machine.State.ThrottleHelps(m.node):
-		return l.pause, true
+	case l.pause > 0:
+		if delays, _ := m.w.machine.State.Throttling(m.node); delays {
+			return l.pause, true
+		}
 	}
 	return 0, true
 }
