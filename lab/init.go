@@ -26,7 +26,7 @@ const (
 )
 
 // restartDelay is RestartSec of deploy/systemd/ha.service.
-const restartDelay = 500 * time.Millisecond
+const restartDelay = 200 * time.Millisecond
 
 // boot is the configuration that a host receives at power-on.
 type boot struct {
