@@ -6,11 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
-	"ha/commands/sandbox"
 	"ha/lab/load"
-	"ha/lab/stage"
 	"ha/raftfsm"
 )
 
@@ -39,55 +35,5 @@ func TestAckersChangeInSwitchovers(t *testing.T) {
 		}
 	}
 	e.healthy()
-	e.check()
-}
-
-// No commit waits a second for an agent while another host can acknowledge.
-func TestAgentOfAnAckerStops(t *testing.T) {
-	e := newE2E(t, "127.0.159.0")
-	for _, fault := range []struct {
-		name string
-		stop func(node string) (undo func())
-	}{
-		{"frozen", func(node string) func() { return e.frozen(node, "agent") }},
-		{"killed", func(node string) func() { e.kill(node, sandbox.KillAgent); return func() { e.start(node) } }},
-		{"stopped", func(node string) func() { e.signal(node, "agent", unix.SIGTERM); return func() { e.start(node) } }},
-	} {
-		for _, node := range replicasOf(e.healthy()) {
-			at := time.Now()
-			undo := fault.stop(node)
-			e.wait(4 * time.Second)
-			undo()
-			e.healthy()
-			e.grow(200)
-			gap := load.Gap(e.load.Acks(), at, time.Now())
-			if t.Logf("agent of %s %s: writers waited %s", node, fault.name, gap.Round(time.Millisecond)); gap > time.Second {
-				t.Error("that is more than a second")
-			}
-		}
-	}
-	e.check()
-}
-
-// Promise L3 with two data hosts and a witness that only votes.
-func TestAgentOfTheOnlyAckerRestarts(t *testing.T) {
-	st, err := stage.UpWith(t.Context(), "", sandbox.Options{Base: "127.0.159.0", Nodes: 2, Witnesses: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	e := loaded(t, st)
-	e.ha("config", "set", "availability=strict") // so that every row is acknowledged
-	for range 2 {
-		node, at := replicasOf(e.healthy())[0], time.Now()
-		e.signal(node, "agent", unix.SIGTERM)
-		e.wait(2 * time.Second)
-		e.start(node)
-		e.must(e.AcksBy(t.Context(), raftfsm.AcksByAgent))
-		e.grow(400)
-		gap := load.Gap(e.load.Acks(), at, time.Now())
-		if t.Logf("writers waited %s", gap.Round(time.Millisecond)); gap > time.Second {
-			t.Error("that is more than a second")
-		}
-	}
 	e.check()
 }

@@ -97,6 +97,7 @@ func TestPrivilegedHabitsCostNoRebuild(t *testing.T) {
 	}
 
 	t.Log("the primary dies before any agent has seen the statements")
+	e.byMysqld() // both agents are frozen
 	var thaws []func()
 	for _, r := range replicasOf(st) {
 		thaws = append(thaws, e.frozen(r, "agent"))
