@@ -42,7 +42,7 @@ const (
 // Config configures a Server.
 type Config struct {
 	Mysqld *mysqld.Server
-	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held and Pause
+	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held, AwaitReceived and Pause
 	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
@@ -105,6 +105,7 @@ func New(c Config) (*Server, error) {
 	c.Log.OnLost = s.markLost
 	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
+	c.Log.AwaitReceived = s.awaitReceived
 	c.Log.Pause = s.throttle.delay
 	if s.own, err = agentlog.Open(c.Log); err != nil {
 		return nil, err

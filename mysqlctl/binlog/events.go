@@ -19,6 +19,8 @@ type Event struct {
 	Idle   bool      // a heartbeat: the server has nothing to send
 	Begins *TxHeader // set for the first event of a transaction
 	Ends   bool      // this event or piece completes a transaction
+	// Nontransactional is set with Ends if the transaction has changed a table that cannot roll back, such as one of MyISAM.
+	Nontransactional bool
 }
 
 // TxHeader holds what a GTID event records about its transaction.
@@ -57,6 +59,7 @@ type Decoder struct {
 	wanted    bool   // the caller needs the current event
 	sum       uint32 // CRC32 of the current event so far
 	current   extent // the transaction that is being received
+	changes   bool   // that transaction is not empty
 }
 
 // NewDecoder returns a decoder for a new binary log stream.
@@ -82,6 +85,12 @@ func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	}
 	if e.wanted && !sent.Idle && !sent.Format {
 		sent.Ends, _ = e.current.add(sent.Raw) // an event outside a transaction ends none
+		var query string
+		if p.First && p.Last && replication.EventType(p.Raw[4]) == replication.QUERY_EVENT {
+			query = shortQuery(p.Raw, e.checksums)
+		}
+		sent.Nontransactional = sent.Ends && e.changes && (query == "COMMIT" || query == "ROLLBACK") // and not an Xid event
+		e.changes = sent.Begins == nil && query != "BEGIN"
 	}
 	return sent, e.wanted, nil
 }

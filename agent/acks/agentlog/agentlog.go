@@ -62,6 +62,9 @@ type Config struct {
 	LocalUUID func() string
 	// Held returns the transactions that the log need not keep, because every replica that it serves has them.
 	Held func() gtid.Set
+	// AwaitReceived, if set, is called before the log completes a change to a nontransactional table. It waits until the local
+	// mysqld has received that transaction, and returns all that it has received.
+	AwaitReceived func(context.Context, *binlog.TxHeader) (gtid.Set, error)
 	// Pause, if set, returns how long to delay an acknowledgement.
 	Pause func() time.Duration
 	// Password returns the password of a member's replication account.

@@ -9,6 +9,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
 )
 
 const (
@@ -80,7 +81,7 @@ func (l *Log) consume(ctx context.Context, from *connection, to target) error {
 		rotated: func() error { return from.checkEncryption(ctx, cancel) }}
 	from.OnDrained(a.acknowledge) // what arrives during one sync shares the next
 	handle := func(p binlog.Piece) error {
-		if err := a.write(p); err != nil || !a.syncDue() {
+		if err := a.write(ctx, p); err != nil || !a.syncDue() {
 			return err
 		}
 		return a.acknowledge()
@@ -109,11 +110,12 @@ type acker struct {
 	lastActivity time.Time // when activity was last recorded for reports
 	begun        *binlog.TxHeader
 	began        time.Time       // when the current transaction began
+	received     gtid.Set        // the last result of Config.AwaitReceived
 	rotated      func() error    // called when the source begins a new binary log
 	done         <-chan struct{} // closed when the connection is given up
 }
 
-func (a *acker) write(p binlog.Piece) error {
+func (a *acker) write(ctx context.Context, p binlog.Piece) error {
 	if p.First {
 		file := a.pos.File
 		if a.pos.Advance(p.Raw); file != "" && a.pos.File != file {
@@ -134,6 +136,11 @@ func (a *acker) write(p binlog.Piece) error {
 	a.recordActivity(e.Begins, ours && !e.Idle && !e.Format)
 	if !ours || e.Idle {
 		return nil
+	}
+	if await := a.l.cfg.AwaitReceived; e.Nontransactional && await != nil && !a.received.Has(a.begun.UUID, a.begun.Tag, a.begun.Number) {
+		if a.received, err = await(ctx, a.begun); err != nil {
+			return err
+		}
 	}
 	a.l.files.Lock()
 	defer a.l.files.Unlock()
