@@ -140,6 +140,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	})
 	group.Go(func() error { // close the port first, so that no caller waits for a reply that cannot come
 		<-gctx.Done()
+		a.conn.Raft.Halt() // components may take seconds to stop, and a leader renews no lease meanwhile
 		return server.Close()
 	})
 	if err := group.Wait(); !errors.Is(err, context.Canceled) {

@@ -32,6 +32,8 @@ type Node struct {
 	notify    chan bool     // Raft's NotifyCh
 	started   chan struct{} // closed once the raft field has been set
 	stop      chan struct{} // closed to stop the node's goroutines
+	haltOnce  sync.Once
+	halted    raft.Future // the result of Halt
 	stopOnce  sync.Once
 	wg        sync.WaitGroup
 }
@@ -127,12 +129,19 @@ func (n *Node) Bootstrap() error {
 	}}}).Error()
 }
 
+// Halt makes the node stop taking part, so that the others can elect a leader. It does not wait, and the store stays
+// open and locked until Shutdown.
+func (n *Node) Halt() {
+	n.haltOnce.Do(func() { n.halted = n.raft.Shutdown() })
+}
+
 // Shutdown stops the node and closes its listener and store. If ctx is done first, the disk is probably
 // hanging. The store then stays open, and the process must exit.
 func (n *Node) Shutdown(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() {
-		err := n.raft.Shutdown().Error() // waits, and closes the transport
+		n.Halt()
+		err := n.halted.Error() // waits, and closes the transport
 		n.stopOnce.Do(func() { close(n.stop) })
 		n.wg.Wait()
 		n.store.saveCommit(n.raft.CommitIndex())

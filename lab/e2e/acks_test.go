@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"ha/internal/api"
 	"ha/lab/load"
 	"ha/raftfsm"
 )
@@ -35,5 +38,27 @@ func TestAckersChangeInSwitchovers(t *testing.T) {
 		}
 	}
 	e.healthy()
+	e.check()
+}
+
+// An agent may need seconds to hand over to mysqld. It must not stay the Raft leader meanwhile, or the primary's lease expires.
+func TestCoordinatorStopsSlowly(t *testing.T) {
+	e := newE2E(t, "127.0.159.0")
+	var st api.Status
+	e.eventually(30*time.Second, "a replica coordinates", func() (bool, string) {
+		st = e.healthy()
+		return st.Coordinator != st.Primary, st.Coordinator
+	})
+	// With locked accounts the agent stays connected, but mysqld cannot connect again to take over.
+	var accounts string
+	e.must(e.root(st.Primary).QueryRowContext(t.Context(),
+		"SELECT GROUP_CONCAT(QUOTE(user), '@', QUOTE(host)) FROM mysql.user WHERE user RLIKE '^ha_r_'").Scan(&accounts))
+	e.asRoot(st.Primary, "ALTER USER "+accounts+" ACCOUNT LOCK")
+	e.signal(st.Coordinator, "agent", unix.SIGTERM)
+	e.wait(10 * time.Second)
+	e.start(st.Coordinator)
+	if now := e.healthy(); now.Epoch != st.Epoch {
+		t.Errorf("epoch %d became %d", st.Epoch, now.Epoch)
+	}
 	e.check()
 }

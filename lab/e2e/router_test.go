@@ -132,6 +132,7 @@ func TestRouterWithoutAgents(t *testing.T) {
 	e := newE2E(t, "127.0.231.0")
 	r := e.router(1)
 	e.ha("config", "set", "lease=1m") // outlasts the absence of the agents
+	e.byMysqld()                      // so that commits need no agent
 	stop := r.writers(2)
 	before := e.healthy()
 	for _, node := range []string{before.Coordinator, before.Primary} {
