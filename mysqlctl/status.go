@@ -102,6 +102,7 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 			}
 		}
 		s.progress.update(r, raw.Progress)
+		r.ReadTo = raw.Progress.Position
 		s.adjustNetTimeout(ctx, fl, r)
 	}
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)

@@ -52,7 +52,7 @@ func Fetch(ctx context.Context, replica mysqld.Replica, monitor mysqld.Monitor, 
 	if err := replica.Follow(ctx, src, false); err != nil {
 		return err
 	}
-	left := set.Count()
+	left, readTo := set.Count(), ""
 	began := time.Now()
 	for moved, checked := began, began; ; {
 		pos, err := replica.Position(ctx)
@@ -74,8 +74,8 @@ func Fetch(ctx context.Context, replica mysqld.Replica, monitor mysqld.Monitor, 
 			}
 			checked = time.Now()
 			r := st.Replica
-			if r != nil && r.IOState == "Yes" && r.QueueingGTID != "" && r.HeartbeatAge < fetchPause {
-				moved = checked
+			if r != nil && r.IOState == "Yes" && (r.ReadTo != readTo || r.QueueingGTID != "" && r.HeartbeatAge < fetchPause) {
+				moved, readTo = checked, r.ReadTo
 			}
 			if r == nil || r.IOState == "No" || checked.Sub(moved) > fetchStall {
 				return notSent(missing, r)

@@ -58,6 +58,7 @@ type ReplicaStatus struct {
 	SQLError ReplicaError `json:"sql_error"`
 
 	QueueingGTID string `json:"queueing_gtid,omitempty"` // the transaction that is partly received
+	ReadTo       string `json:"-"`                       // the receiver's position in the source's binary log
 	// HeartbeatAge is the time since the replica last received any event or heartbeat from its source. It is
 	// negative if nothing has been received yet.
 	HeartbeatAge time.Duration `json:"heartbeat_age"`
