@@ -100,7 +100,7 @@ func missing(nodes []Node, st api.Status) string {
 		if st.Nodes[i].Role == config.RoleFollower || st.Nodes[i].Maintenance != "" || st.Nodes[i].Spare {
 			continue
 		}
-		if !n.Witness {
+		if !n.Witness || n.KeepsLog {
 			data++
 		}
 		if ns := st.Nodes[i]; (!n.Witness || n.KeepsLog) && n.Name != st.Primary && !(ns.Acker && ns.Attached) {
