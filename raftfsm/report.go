@@ -248,3 +248,9 @@ type RecoveryPoint struct {
 	// NeedsBackup says why no backup in Place can be rolled forward to the present, and is empty if one can.
 	NeedsBackup string `json:"needs_backup,omitempty"`
 }
+
+// Informed is false until a starting agent has polled its running mysqld. Such a report would wrongly show the server as
+// writable and without semi-sync, so it must not be passed on.
+func (r *Report) Informed() bool {
+	return r.Mysqld != "" && (r.Mysqld != MysqldRunning || r.ServerUUID != "")
+}

@@ -33,9 +33,10 @@ func (cn *Conn) Self(context.Context) (api.Self, error) {
 	leader, _ := cn.Raft.Leader()
 	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State()), Raft: cn.apiServers()}
 	if n := cn.Node(); n != nil {
-		r := n.Report()
-		r.Level = raftfsm.LevelCurrent
-		self.Report = &r
+		if r := n.Report(); r.Informed() {
+			r.Level = raftfsm.LevelCurrent
+			self.Report = &r
+		}
 	}
 	return self, nil
 }

@@ -100,9 +100,7 @@ func (o *Observer) push(ctx context.Context) {
 		return // the next heartbeat tries again
 	}
 	r, at := o.report()
-	if r.Mysqld == raftfsm.MysqldRunning && r.ServerUUID == "" {
-		// Skip this report. Without a successful poll of mysqld, it would wrongly show semi-sync as disabled.
-		// If the polls keep failing, a later report shows mysqld as hung.
+	if !r.Informed() { // if the polls keep failing, a later report shows mysqld as hung
 		<-o.slots
 		return
 	}
