@@ -78,9 +78,12 @@ func TestLogThatBeginsAfterMysqld(t *testing.T) {
 	must(t, r.a.Insert(ctx, "purged"))
 	purged := r.a.MustStatus().Executed
 	r.a.Exec("FLUSH BINARY LOGS", "DO SLEEP(2)", "PURGE BINARY LOGS BEFORE NOW()")
-	r.executed.Store(&purged) // as if mysqld had once executed it
-	must(t, r.own.Follow(ctx, source(r.a.Source()), false))
+	r.executed.Store(&purged)   // as if mysqld had once executed it
+	release := r.lock.acquire() // otherwise Run stops a receiver that it has not started
+	err = r.own.Follow(ctx, source(r.a.Source()), false)
 	r.own.Stop()
+	release()
+	must(t, err)
 	must(t, r.owner.set(r.b.MustStatus().ServerUUID))
 	position := func() gtid.Set {
 		pos, err := r.Position(ctx)
