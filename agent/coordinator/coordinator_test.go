@@ -296,5 +296,6 @@ func TestLeaseRenewalIsRateLimited(t *testing.T) {
 func firstLevelPolicy() raftfsm.Policy {
 	p := raftfsm.DefaultPolicy()
 	p.SpreadZones = false
+	p.AcksBy = ""
 	return p
 }
