@@ -52,7 +52,7 @@ func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	r.follow()
 	must(t, r.a.Primary.ConfigureSource(ctx, 1))
 	r.b.Exec("STOP REPLICA SQL_THREAD")
-	r.a.Exec("CREATE TABLE app.big (b LONGBLOB) ENGINE=" + mysqltest.ByFlavor(t, "BLACKHOLE", "MyISAM"))
+	r.a.Exec("CREATE TABLE app.big (b LONGBLOB)")
 	for range 50 {
 		r.a.Exec("INSERT INTO app.big VALUES (REPEAT('x', 2 << 20))")
 	}
