@@ -51,7 +51,7 @@ func (s *Server) checkOwner() error {
 }
 
 // leavesGap reports whether mysqld lacks transactions that precede the agent's log, as when its data directory was put
-// back from a copy. It returns false unless a source answers, because until then the log may have the only copy of its rows.
+// back from a copy. It waits until a source sends to mysqld or has refused it; that source may be the agent itself.
 func (s *Server) leavesGap(st *mysqlctl.Status) bool {
 	r := st.Replica
 	if r == nil || s.owner.text() != st.ServerUUID {

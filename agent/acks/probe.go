@@ -3,9 +3,11 @@
 package acks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -122,7 +124,7 @@ func (s *Server) runProbe(ctx context.Context, version string) {
 	case refused:
 		err = fmt.Errorf("mysqld cannot connect to its agent on %s, as a failover requires: allow that in SELinux or the firewall, and restart the agent: %w", s.cfg.Log.Host, err)
 		s.probe.next.Store(new(time.Now().Add(probeFailedRetry)))
-		_ = s.probe.refused.set(err.Error()) // this agent remembers it even without the file
+		_ = s.probe.refused.set(strings.ReplaceAll(err.Error(), "\n", ": ")) // this agent remembers it even without the file
 	default:
 		s.log.Info("cannot test yet whether mysqld can connect to its agent", "err", err)
 		s.probe.next.Store(new(time.Now().Add(probeRetry)))
@@ -149,5 +151,5 @@ func (s *Server) connectMysqld(ctx context.Context, version string) (refused boo
 	}
 	refused = errors.Is(err, mysqlctl.ErrNotConnected) && (limited.Err() == nil || !p.Connected.Load())
 	_, stopErr := s.md.Replica.SealReplica(ctx)
-	return refused, errors.Join(err, stopErr)
+	return refused, cmp.Or(err, stopErr)
 }
