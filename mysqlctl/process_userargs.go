@@ -135,19 +135,21 @@ func (s *StartOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inhe
 	if startsPaused(fl, all) {
 		args = append(args, "--event-scheduler=OFF")
 	}
-	return slices.Concat(applierArgs(fl, all), args, s.certificateArgs(fl, all), fl.PluginOptions(all))
+	return slices.Concat(s.applierArgs(fl, all), args, s.certificateArgs(fl, all), fl.PluginOptions(all))
 }
 
 // applierArgs returns the options for a parallel applier, unless the user has chosen the number of its threads or let them
 // commit in any order. Writes are throttled to the speed of the applier, so a slow one would limit the primary.
-func applierArgs(fl flavor.Flavor, configured map[string]string) []string {
+func (s *StartOptions) applierArgs(fl flavor.Flavor, configured map[string]string) []string {
 	for name, value := range configured {
-		if strings.HasSuffix(name, "_parallel_workers") || name == "slave_parallel_threads" || strings.HasSuffix(name, "_parallel_type") && strings.EqualFold(value, "DATABASE") ||
-			strings.HasSuffix(name, "_preserve_commit_order") && value != "1" && !strings.EqualFold(value, "ON") {
+		switch {
+		case strings.HasSuffix(name, "_parallel_workers"), name == "slave_parallel_threads", name == "gtid_domain_id",
+			strings.HasSuffix(name, "_parallel_type") && strings.EqualFold(value, "DATABASE"),
+			strings.HasSuffix(name, "_preserve_commit_order") && value != "1" && !strings.EqualFold(value, "ON"):
 			return nil
 		}
 	}
-	return fl.ApplierOptions()
+	return fl.ApplierOptions(s.cfg.DefaultsFile != "")
 }
 
 // userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its

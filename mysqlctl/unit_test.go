@@ -35,19 +35,27 @@ func TestStartArgsOrder(t *testing.T) {
 }
 
 func TestParallelApplierUnlessConfigured(t *testing.T) {
-	for _, version := range []string{"8.4.2", "10.11.6-MariaDB"} {
-		fl, err := detect.ForVersion(version)
+	const mysql, mariadb = "8.4.2", "10.11.6-MariaDB"
+	for _, c := range []struct {
+		version, file, option string
+		want                  bool
+	}{
+		{mysql, "/my.cnf", "--replica_preserve_commit_order=ON", true},
+		{mysql, "/my.cnf", "--slave-preserve-commit-order=0", false},
+		{mysql, "/my.cnf", "--loose-slave_parallel_workers=2", false},
+		{mysql, "", "--replica-parallel-type=database", false},
+		{mariadb, "", "--max-connections=500", true},
+		{mariadb, "", "--slave-parallel-threads=0", false},
+		{mariadb, "", "--gtid-domain-id=2", false},
+		{mariadb, "/my.cnf", "--max-connections=500", false},
+	} {
+		fl, err := detect.ForVersion(c.version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf"}, nil).Options
-		for own, want := range map[string]bool{
-			"--max-connections=500": true, "--replica_preserve_commit_order=ON": true, "--slave-preserve-commit-order=0": false,
-			"--slave-parallel-threads=0": false, "--loose-slave_parallel_workers=2": false, "--replica-parallel-type=database": false,
-		} {
-			if args := s.userArgs(fl, []string{own}, nil); slices.Contains(args, fl.ApplierOptions()[0]) != want {
-				t.Errorf("%s with %s: %q", version, own, args)
-			}
+		args := New(Config{DataDir: "/none", DefaultsFile: c.file}, nil).Options.userArgs(fl, []string{c.option}, nil)
+		if slices.Contains(args, fl.ApplierOptions(false)[0]) != c.want {
+			t.Errorf("%+v: %q", c, args)
 		}
 	}
 }

@@ -30,7 +30,7 @@ type Server interface {
 	// TuningOptions returns the options for a server that has no my.cnf.
 	TuningOptions() []string
 	// ApplierOptions returns the options for a server whose configuration says nothing about parallel replication.
-	ApplierOptions() []string
+	ApplierOptions(hasMyCnf bool) []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
 	PluginOptions(configured map[string]string) []string
 	// Initializer describes how to fill an empty data directory.

@@ -239,7 +239,7 @@ var Groups = []Group{
 		{coded.CodeSlowDisconnect, "The kernel is older than Linux 5.6, so the agent kills client sessions one by one. With thousands of clients that takes many seconds.", "Upgrade the kernel, or let clients connect through a virtual IP or a balancer."},
 	}},
 	{"Agents that acknowledge", []Code{
-		{coded.CodeThrottled, "The replica applies transactions more slowly than clients write them. Its agent delays acknowledgements, which slows commits, so that a failover stays within `max_takeover`.", "Write less, or make NODE apply faster (`replica_parallel_workers` or `slave_parallel_threads`, a faster disk). To accept a slower failover instead, raise the limit: `ha config set max_takeover=1m`."},
+		{coded.CodeThrottled, "The replica applies transactions more slowly than clients write them. Its agent delays acknowledgements, which slows commits, so that a failover stays within `max_takeover`.", "Write less, or make NODE apply faster (`replica_parallel_workers`, `slave_parallel_threads` on MariaDB with one GTID domain, a faster disk). To accept a slower failover instead, raise the limit: `ha config set max_takeover=1m`."},
 		{coded.CodeAgentAcks, "According to `acks_by`, the agent should acknowledge commits. It cannot, so the replica's mysqld acknowledges them instead. No data is at risk; commits may be slower.", "Fix the cause given in the message. If it is the disk of `data_dir` on NODE, or `max_connections` on the primary, the agent tries again by itself. If mysqld cannot connect to its agent on 127.0.0.1, allow that in SELinux or the firewall, and restart the agent. If the primary encrypts its binary log, encrypt that of NODE too, or run `ha config set acks_by=mysqld`."},
 	}},
 	{"Takeover and cutover", []Code{

@@ -59,8 +59,14 @@ func (server) UnblockHosts() string { return "FLUSH LOCAL HOSTS" }
 // TuningOptions sets MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
 func (server) TuningOptions() []string { return []string{"--binlog-expire-logs-seconds=2592000"} }
 
-// ApplierOptions enables a parallel applier, which shares the syncs of the binary log among transactions.
-func (server) ApplierOptions() []string { return []string{"--slave-parallel-threads=8"} }
+// ApplierOptions enables a parallel applier, which shares the syncs of the binary log among transactions. It applies GTID
+// domains in any order, and only the user knows whether the domains of an existing server change the same rows.
+func (server) ApplierOptions(hasMyCnf bool) []string {
+	if hasMyCnf {
+		return nil
+	}
+	return []string{"--slave-parallel-threads=8"}
+}
 
 func (server) PluginOptions(map[string]string) []string { return nil }
 

@@ -103,7 +103,7 @@ func (d serverPart) TuningOptions() []string {
 
 // ApplierOptions raises the number of workers where a parallel applier preserves the commit order by default. While all
 // workers wait for the disk, the applier spins looking for a free one. With the default of 4, that uses most of a processor.
-func (d serverPart) ApplierOptions() []string {
+func (d serverPart) ApplierOptions(bool) []string {
 	if !d.atLeast(8, 0, 27) {
 		return nil
 	}
