@@ -14,7 +14,9 @@ import (
 
 const (
 	// throttleFrom is the fraction of max_takeover above which the time to apply the backlog triggers throttling.
-	throttleFrom = 0.05
+	throttleFrom = 0.03
+	// throttleFull is the fraction at which the delay may reach maxPause.
+	throttleFull = 0.5
 	// firstPause is the delay with which throttling begins. It doubles with each poll that finds it too short, so that a
 	// burst or a wrong estimate of the applier's speed costs clients only milliseconds.
 	firstPause = 2 * time.Millisecond
@@ -89,7 +91,7 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 	var needed time.Duration
 	if most > 0 && moves && backlog >= raftfsm.NegligibleBacklog && p.meter.Rate > 0 {
 		late := float64(backlog)/max(p.meter.Rate, latest)/most.Seconds() - throttleFrom
-		needed = time.Duration(min(max(0, late/(1-throttleFrom)), 1) * float64(maxPause))
+		needed = time.Duration(min(max(0, late/(throttleFull-throttleFrom)), 1) * float64(maxPause))
 	}
 	if needed <= p.ceiling {
 		p.ceiling = max(needed, p.ceiling*9/10)

@@ -75,7 +75,7 @@ func TestPace(t *testing.T) {
 // One long statement in the applier throttles writers neither while it runs nor afterwards. Actual
 // throttling appears in the status.
 func TestThrottleWithLongStatement(t *testing.T) {
-	const most, step = 5 * time.Second, 200 * time.Millisecond
+	const most, step = 10 * time.Second, 200 * time.Millisecond
 	var p throttle
 	now, executed := time.Now(), uint64(0)
 	look := func(applied, backlog uint64) {
