@@ -91,12 +91,12 @@ func (c Cluster) Protects(id raftfsm.NodeID) bool { return raftfsm.Protects(&c.S
 func (c Cluster) OutOfService(id raftfsm.NodeID, acknowledge bool) string {
 	name := c.State.Name(id)
 	m, _ := c.State.Member(id)
-	switch r := c.Reports[id]; {
+	switch r, answered := c.Reports[id]; {
 	case m.Maintained():
 		return name + " is under maintenance"
-	case r == nil:
+	case !answered:
 		return "the agent of " + name + " does not answer"
-	case r.Mysqld == "":
+	case r == nil || r.Mysqld == "": // older agents send an empty report
 		return "the agent of " + name + " is starting"
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "mysqld of " + name + " is " + string(r.Mysqld)
