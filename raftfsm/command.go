@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 )
 
@@ -94,6 +95,9 @@ type Command struct {
 	Unverified bool `json:"unverified,omitempty" level:"3"`
 	// Flavor is the flavor of Member. It becomes the cluster's if Member is the first data member.
 	Flavor Flavor `json:"flavor,omitzero" level:"3"`
+	// Histories and Records are what a cluster that is bootstrapped on restored data begins with.
+	Histories history.Line   `json:"histories,omitempty" level:"4"`
+	Records   []SharedRecord `json:"records,omitempty" level:"4"`
 	// Level is the level that CmdLevel enables, or that a new cluster starts with.
 	Level int `json:"level,omitempty" level:"2"`
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 )
 
@@ -95,6 +96,9 @@ func (s mutation) setBreak(index uint64, c Command) string {
 		b.Reset, b.Lost = s.Break.Reset, s.Break.Lost && len(s.Break.Outdated) > 0
 	}
 	if b.Code == coded.CodeGTIDReset {
+		if b.Reset != b.ID {
+			s.fork(history.Reset, c.At, gtid.Set{})
+		}
 		b.Reset, s.Floor = b.ID, c.Floor
 		s.dropCheckpoint(s.Primary)
 	}

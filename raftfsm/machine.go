@@ -53,7 +53,7 @@ type mutation struct{ *State }
 func (s mutation) apply(index uint64, c Command) string {
 	switch c.Kind {
 	case CmdBootstrap:
-		return s.bootstrap(c)
+		return s.bootstrap(index, c)
 	case CmdMember:
 		if c.On != 0 && c.On != s.Version { // On is 0 when a node updates its own member record
 			return fmt.Sprintf("decided on version %d, state is at %d", c.On, s.Version)
@@ -129,12 +129,17 @@ func (s mutation) apply(index uint64, c Command) string {
 	return ""
 }
 
-func (s mutation) bootstrap(c Command) string {
+func (s mutation) bootstrap(index uint64, c Command) string {
 	if s.Cluster != "" {
 		return "already founded"
 	}
 	s.Cluster, s.Policy, s.AgentPassword, s.Level = c.Cluster, *c.Policy, c.AgentPassword, c.Level
-	s.External = c.External
+	s.External, s.Histories = c.External, c.Histories
+	for _, r := range c.Records {
+		if why := s.putRecord(index, Command{SharedRecord: &r}); why != "" {
+			return why
+		}
+	}
 	s.Version++
 	if c.Member != nil { // add the first member in the same log entry, so that no joining node can become a member before it
 		return s.putMember(c)
@@ -245,6 +250,7 @@ func (s mutation) promote(index uint64, c Command) string {
 	if !c.Lossy && !c.Floor.Contains(s.Floor) {
 		return "the candidate lacks transactions that the last primary had at its promotion"
 	}
+	s.forkAtPromotion(c)
 	if n := len(s.History); n > 0 {
 		s.History[n-1].Why, s.History[n-1].Cause, s.History[n-1].Lossy = s.Why, s.Cause, c.Lossy
 		s.History[n-1].Target = s.switchoverTarget()

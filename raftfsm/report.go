@@ -132,6 +132,8 @@ type Report struct {
 	Archived time.Time `json:"archived,omitzero"`
 	// RecoveryPoint is nil unless the node has an archive and a place for backups.
 	RecoveryPoint *RecoveryPoint `json:"recovery_point,omitempty"`
+	// Backups is nil if neither the node nor the cluster has backup settings, and before release 0.4.0.
+	Backups *BackupReport `json:"backups,omitempty"`
 
 	// LeaseEpoch is the epoch of the lease that the node holds, or 0.
 	LeaseEpoch uint64 `json:"lease_epoch,omitempty"`
@@ -234,19 +236,6 @@ type Grant struct {
 	IdleInterval time.Duration `json:"rest,omitempty"`
 	// Slowdown is the factor by which the node should extend its timeouts at least. It does not apply to the leases.
 	Slowdown int `json:"slowdown,omitempty"`
-}
-
-// RecoveryPoint is the newest moment that could be restored from one place if all hosts were lost.
-type RecoveryPoint struct {
-	Time time.Time `json:"time,omitzero"` // zero if no backup is known
-	// Behind is the period whose writes would be lost, and 0 if there were none. If Time is zero, it is how long
-	// the agent has been running. More than Limit is a problem.
-	Behind  time.Duration `json:"behind,omitempty"`
-	Limit   time.Duration `json:"limit"`
-	Place   string        `json:"place"`
-	OffHost bool          `json:"off_host,omitempty"` // Place is a bucket
-	// NeedsBackup says why no backup in Place can be rolled forward to the present, and is empty if one can.
-	NeedsBackup string `json:"needs_backup,omitempty"`
 }
 
 // Informed is false until a starting agent has polled its running mysqld. Such a report would wrongly show the server as

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 )
 
@@ -192,6 +193,8 @@ type State struct {
 	// LossAt is when the last failover that may have lost data chose its primary, in Unix milliseconds. An earlier
 	// backup may have transactions that the cluster has abandoned.
 	LossAt int64 `json:"loss_at,omitempty" level:"3"`
+	// Histories is empty until the data are restored or their history forks. Use [State.Line].
+	Histories history.Line `json:"histories,omitempty" level:"4"`
 	// Repairs holds the last repair of each replica whose rows differed, oldest first.
 	Repairs []Repair `json:"repairs,omitempty" level:"3"`
 

@@ -35,6 +35,7 @@ var rules = map[string]rule{
 	"internal/fsutil":      {layer: 0, also: "internal/platform"},
 	"internal/hostnames":   {layer: 0, also: "internal/fsutil internal/wait"},
 	"internal/schedule":    {layer: 0, also: "mysqlctl/gtid"},
+	"internal/history":     {layer: 0, also: "mysqlctl/gtid"},
 	"internal/coded":       {layer: 0},
 	"internal/coded/codes": {layer: 0, also: "internal/coded"},
 	"mysqlctl/gtid":        {layer: 0},
