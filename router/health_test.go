@@ -1,14 +1,19 @@
 package router
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ha/router/link"
 )
 
 func TestHealth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &health{grace: 10 * time.Second}
+		h := &health{grace: 10 * time.Second, obstacle: func() link.Obstacle { return link.Obstacle{} }}
 		want := func(status int, when string) {
 			t.Helper()
 			if got, text := h.check(); got != status {
@@ -31,4 +36,27 @@ func TestHealth(t *testing.T) {
 		h.stop()
 		want(503, "while stopping")
 	})
+}
+
+func TestHealthWithAnObstacle(t *testing.T) {
+	other, gone := link.Obstacle{Summary: "cause", Advice: "fix"}, errors.New("gone")
+	for want, c := range map[string]struct {
+		obstacle link.Obstacle
+		primary  bool
+		probe    error
+	}{
+		"200 ok":                    {link.Obstacle{}, true, gone},
+		"200 degraded: cause":       {other, true, nil},
+		"503 no primary: gone; fix": {other, true, gone},
+		"503 no primary: fix":       {other, false, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := &health{primary: c.primary, obstacle: func() link.Obstacle { return c.obstacle }}
+			go h.watch(t.Context(), func(context.Context) error { return c.probe })
+			time.Sleep(probeInterval)
+			if status, text := h.check(); fmt.Sprint(status, " ", text) != want {
+				t.Errorf("%d %s, want %s", status, text, want)
+			}
+		})
+	}
 }

@@ -89,7 +89,7 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &router{options: o, version: version, log: log, link: l, proxy: p, health: &health{grace: o.Wait, lockedOut: l.LockedOut}}, nil
+	return &router{options: o, version: version, log: log, link: l, proxy: p, health: &health{grace: o.Wait, obstacle: l.Obstacle}}, nil
 }
 
 func newLink(o Options, names *hostnames.Book, log *slog.Logger, version string) (*link.Link, error) {
@@ -117,6 +117,7 @@ func (r *router) serve(ctx context.Context, listeners []listener) error {
 	for _, l := range listeners {
 		if l.port == "" {
 			parts.Go(func() error { return except(http.ErrServerClosed, web.Serve(l.Listener)) })
+			parts.Go(func() error { r.health.watch(ctx, r.proxy.ProbePrimary); return nil })
 			continue
 		}
 		clients = append(clients, l)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/monitor/web"
 	"ha/internal/api/routing"
+	"ha/internal/history"
 	"ha/internal/hostnames"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -117,6 +119,7 @@ func (v *Viewer) awaitChange(ctx context.Context, state <-chan struct{}) {
 
 func clusterOf(s *raftfsm.State) routing.Cluster {
 	c := routing.Cluster{ID: s.Cluster, Index: s.AuthIndex, Version: s.Version, Epoch: s.Epoch, Phase: s.Phase, Primary: s.Primary, Why: s.Why}
+	c.Replaces, c.Copy = origin(s.Line())
 	if r := s.Request; r != nil && (r.Kind == raftfsm.RequestSwitchover || r.Kind == raftfsm.RequestHandBack) {
 		c.Planned, c.Target = r.Index, r.Target
 	}
@@ -131,4 +134,17 @@ func clusterOf(s *raftfsm.State) routing.Cluster {
 		c.Members = append(c.Members, member)
 	}
 	return c
+}
+
+// origin returns the clusters that a line's cluster has replaced, directly or through others, and whether it is a copy.
+func origin(line history.Line) (replaces []string, isCopy bool) {
+	for _, h := range slices.Backward(line) {
+		replaces = append(replaces, h.Replaces...)
+		if h.Cause == history.Restore && len(h.Replaces) == 0 { // a copy inherits no routers
+			isCopy = len(replaces) == 0
+			break
+		}
+	}
+	slices.Sort(replaces)
+	return slices.Compact(replaces), isCopy
 }

@@ -24,8 +24,6 @@ const (
 	credentialHint = "write the output of `ha router credential`, from an agent's host, to the file"
 )
 
-var errOtherCluster = errors.New("the agent belongs to another cluster: to use that cluster, stop the router, delete its state file and start it again")
-
 // event is a message from an agent, or the error that ended a connection or an attempt to connect.
 type event struct {
 	routing.FromAgent

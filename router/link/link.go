@@ -1,12 +1,13 @@
 // Package link connects a router to the agents of its cluster. It gives the proxy its routes, announces switchovers to
-// it, and reports its sessions. Start at link.go. topology.go merges the agents' views, and routes.go chooses the
-// primary and the replicas. The agent's side is in agent/routers.
+// it, and reports its sessions. Start at link.go. identity.go chooses the cluster, topology.go merges its agents' views,
+// and routes.go chooses the primary and the replicas. The agent's side is in agent/routers.
 package link
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -23,7 +24,8 @@ import (
 )
 
 const (
-	// firstContact is how long a starting router waits for an agent before it uses the routes in its state file.
+	// firstContact is how long a starting router waits for an agent before it uses the routes in its state file. It
+	// waits as long for configured agents outside the cluster, which may belong to its replacement.
 	firstContact = time.Second
 	// movingInterval is how often the sessions are reported while some are being moved.
 	movingInterval = 50 * time.Millisecond
@@ -70,9 +72,9 @@ type Link struct {
 	routes   proxy.Routes
 	agents   map[string]*agent // by address
 
-	mu      sync.Mutex
-	reached map[string]*agent // by member name
-	refused bool              // an agent has refused the credential since the last view
+	mu       sync.Mutex
+	reached  map[string]*agent // by member name
+	obstacle Obstacle
 }
 
 // New reads the credential and the state file. It connects to nothing.
@@ -88,7 +90,7 @@ func New(cfg Config) (*Link, error) {
 		return nil, err
 	}
 	file := newStateFile(cfg.StateFile, cfg.Agents, cfg.Log)
-	return &Link{cfg: cfg, events: make(chan event), file: file, topology: newTopology(file.load(), cfg.ServerTLS), agents: map[string]*agent{}}, nil
+	return &Link{cfg: cfg, events: make(chan event), file: file, topology: newTopology(file.load(), cfg.ServerTLS, cfg.Agents...), agents: map[string]*agent{}}, nil
 }
 
 // Agents returns how many members' agents are reached now.
@@ -120,11 +122,11 @@ func (l *Link) Survey(ctx context.Context, server string, sessions []uint32) (ma
 	return hidden, nil
 }
 
-// LockedOut reports whether no agent is reached because the credential is not valid.
-func (l *Link) LockedOut() bool {
+// Obstacle returns what keeps the router from following its cluster.
+func (l *Link) Obstacle() Obstacle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.refused && len(l.reached) == 0
+	return l.obstacle
 }
 
 // Run controls p until ctx ends, and then returns nil.
@@ -155,7 +157,7 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 			status = l.status(p)
 			report.Reset(l.report(status))
 		}
-		if len(l.topology.views) == 0 && time.Since(began) < firstContact {
+		if t := l.topology; time.Since(began) < firstContact && (len(t.views) == 0 || !t.triedSeedsOutside(t.Cluster)) {
 			continue
 		}
 		if l.setRoutes(p, l.topology.routes(time.Now())) {
@@ -171,10 +173,11 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 
 // connect keeps one connection to each configured address and each member.
 func (l *Link) connect(ctx context.Context, wg *sync.WaitGroup, status *api.RouterStatus) {
-	wanted := l.topology.addresses(l.cfg.Agents)
+	wanted := l.topology.addresses()
 	for addr, a := range l.agents {
 		if !slices.Contains(wanted, addr) {
 			a.stop()
+			delete(l.topology.contacts, addr)
 			l.learn(event{from: a, err: context.Canceled})
 			delete(l.agents, addr)
 		}
@@ -197,13 +200,7 @@ func (l *Link) learn(e event) {
 	case e.err != nil:
 		l.topology.disconnected(e.from.addr, e.err)
 	case e.View != nil:
-		if !l.topology.update(e.from.addr, *e.View, time.Now()) {
-			e.from.refuse(errOtherCluster)
-		} else if l.topology.misdirected(e.from.addr) {
-			e.from.refuse(wire.ErrOtherNode)
-		} else {
-			l.learnAddresses(e.View)
-		}
+		l.learnView(e.from, e.View)
 	default:
 		l.topology.confirm(e.from.addr, time.Now())
 		return
@@ -216,8 +213,25 @@ func (l *Link) learn(e event) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reached = reached
-	l.refused = e.View == nil && (l.refused || badCredential(e.err))
+	l.reached, l.obstacle = reached, l.topology.obstacle()
+}
+
+// learnView merges a view, and ends the connections that it shows to be wrong.
+func (l *Link) learnView(from *agent, v *routing.View) {
+	was, connected := l.topology.Cluster.ID, slices.Collect(maps.Keys(l.topology.views))
+	if err := l.topology.update(from.addr, *v, time.Now()); err != nil {
+		from.refuse(err)
+	} else if l.topology.misdirected(from.addr) {
+		from.refuse(wire.ErrOtherNode)
+	} else {
+		l.learnAddresses(v)
+	}
+	if now := l.topology.Cluster.ID; was != "" && now != was {
+		l.cfg.Log.Warn("following a restored cluster that replaces the former one", "cluster", now, "former", was, "agent", from.addr)
+		for _, addr := range connected {
+			l.agents[addr].refuse(errReplaced)
+		}
+	}
 }
 
 // learnAddresses lets the router reach the members in a view even if it has never resolved their names.
@@ -239,7 +253,7 @@ func (l *Link) hosts() []string {
 
 func (l *Link) setRoutes(p Proxy, now proxy.Routes) (changed bool) {
 	was := l.routes
-	samePrimary := was.Epoch == now.Epoch && was.Why == now.Why && reflect.DeepEqual(was.Primary, now.Primary)
+	samePrimary := was.Cluster == now.Cluster && was.Epoch == now.Epoch && was.Why == now.Why && reflect.DeepEqual(was.Primary, now.Primary)
 	if samePrimary && slices.Equal(was.Replicas, now.Replicas) {
 		return false
 	}

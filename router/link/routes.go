@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ const replicaGrace = routing.Silence + 2*time.Second
 
 // routes returns where sessions belong now.
 func (t *topology) routes(now time.Time) proxy.Routes {
-	var r proxy.Routes
+	r := proxy.Routes{Cluster: t.Cluster.ID}
 	p, why := t.primary()
 	if r.Why = why; why == "" {
 		m, _ := t.member(p.Node)
@@ -36,7 +37,7 @@ func (t *topology) routes(now time.Time) proxy.Routes {
 			known.Readable = false // recorded, so that it stays out when the other agents are lost too
 			t.Servers[m.ID] = known
 		}
-		if !known.Readable || m.ID == p.Node {
+		if !known.Readable || m.ID == p.Node || t.displaced(m) {
 			continue
 		}
 		if s, err := t.server(m); err == nil {
@@ -57,7 +58,9 @@ func (t *topology) primary() (p primary, why string) {
 	m, member := t.member(p.Node)
 	switch {
 	case c.ID == "":
-		return p, t.unreached
+		return p, cmp.Or(t.obstacle().Advice, t.unreached)
+	case t.displaced(m):
+		return p, t.whyForeign(m.Agent)
 	case ahead && member:
 	case c.External != "":
 		return p, "the cluster follows the external source " + c.External + ", and accepts writes only after `ha cutover`"

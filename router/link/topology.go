@@ -18,6 +18,8 @@ type knowledge struct {
 	// Lost lists the nodes that `ha recover` has given up. They may still run, with an earlier state.
 	Lost    []raftfsm.NodeID                  `json:"lost,omitempty"`
 	Servers map[raftfsm.NodeID]routing.Server `json:"servers"`
+	// Replaced lists the clusters that restores have replaced. They may come back, and are never used again.
+	Replaced []string `json:"replaced,omitempty"`
 }
 
 type primary struct {
@@ -28,7 +30,9 @@ type primary struct {
 // topology merges the views of the agents, so that a stale view never undoes a newer one. It does no I/O.
 type topology struct {
 	knowledge
-	views map[string]routing.View // of the connected agents, by address
+	seeds    []string                // the configured agents
+	contacts map[string]contact      // by address, for those that have been tried
+	views    map[string]routing.View // of the connected agents, by address
 	// confirmed is when an agent that knew the current epoch last vouched for its server.
 	confirmed map[raftfsm.NodeID]time.Time
 	// aliases maps addresses to the nodes that answered there.
@@ -38,8 +42,9 @@ type topology struct {
 	verifiers verifiers // nil without TLS
 }
 
-func newTopology(k knowledge, serverTLS bool) *topology {
-	t := &topology{knowledge: k, views: map[string]routing.View{}, confirmed: map[raftfsm.NodeID]time.Time{},
+func newTopology(k knowledge, serverTLS bool, seeds ...string) *topology {
+	t := &topology{knowledge: k, seeds: seeds, contacts: map[string]contact{},
+		views: map[string]routing.View{}, confirmed: map[raftfsm.NodeID]time.Time{},
 		aliases: map[string]raftfsm.NodeID{}, unreached: "the router has not reached an agent yet"}
 	if t.Servers == nil {
 		t.Servers = map[raftfsm.NodeID]routing.Server{}
@@ -50,16 +55,21 @@ func newTopology(k knowledge, serverTLS bool) *topology {
 	return t
 }
 
-// update merges the view of the agent at addr. It returns false if that agent belongs to another cluster.
-func (t *topology) update(addr string, v routing.View, now time.Time) bool {
-	switch {
-	case v.Cluster.ID == "":
+// update merges the view of the agent at addr. It returns an error if that agent belongs to another cluster.
+func (t *topology) update(addr string, v routing.View, now time.Time) error {
+	if v.Cluster.ID == "" {
 		t.unreached = "the agent at " + addr + " has not joined a cluster yet"
-		return true
-	case t.Cluster.ID != "" && v.Cluster.ID != t.Cluster.ID:
-		return false
-	case t.isLost(v.Node):
-		return true
+		c := t.contacts[addr]
+		c.lockedOut = false
+		t.contacts[addr] = c
+		return nil
+	}
+	if err := t.admit(addr, v.Cluster); err != nil || t.isLost(v.Node) {
+		return err
+	}
+	for other, c := range t.contacts { // the credential is valid for this cluster
+		c.lockedOut = false
+		t.contacts[other] = c
 	}
 	if len(t.views) == 0 { // give the other agents time to be reached too
 		for id := range t.Servers {
@@ -76,7 +86,7 @@ func (t *topology) update(addr string, v routing.View, now time.Time) bool {
 	}
 	t.updateServers(v)
 	t.confirm(addr, now)
-	return true
+	return nil
 }
 
 func (t *topology) giveUp(lost []raftfsm.NodeID) {
@@ -127,18 +137,21 @@ func (t *topology) confirm(addr string, now time.Time) {
 
 func (t *topology) disconnected(addr string, why error) {
 	delete(t.views, addr)
+	c := t.contacts[addr]
+	c.lockedOut = c.lockedOut || badCredential(why)
+	t.contacts[addr] = c
 	if t.Cluster.ID == "" {
 		t.unreached = "the router cannot reach any agent: " + why.Error()
 	}
 }
 
 // addresses returns the agents to connect to: all members, and the seeds that are not another name of a reached one.
-func (t *topology) addresses(seeds []string) []string {
+func (t *topology) addresses() []string {
 	var out []string
 	for _, m := range t.Cluster.Members {
 		out = append(out, m.Agent)
 	}
-	for _, addr := range seeds {
+	for _, addr := range t.seeds {
 		if m, ok := t.member(t.aliases[addr]); !ok || t.views[m.Agent].Node != m.ID {
 			out = append(out, addr)
 		}
@@ -156,7 +169,7 @@ func (t *topology) awaits(addr string, step routing.Step) bool {
 func (t *topology) misdirected(addr string) bool {
 	v, connected := t.views[addr]
 	m, isMember := t.member(v.Node)
-	return connected && isMember && m.Agent != addr && slices.ContainsFunc(t.Cluster.Members, func(o routing.Member) bool { return o.Agent == addr })
+	return connected && isMember && m.Agent != addr && hasAgent(t.Cluster, addr)
 }
 
 func (t *topology) knowsEpoch(v routing.View) bool { return v.Cluster.Epoch >= t.Cluster.Epoch }

@@ -68,7 +68,7 @@ func TestPrimary(t *testing.T) {
 	} {
 		top, now := newTopology(knowledge{}, false), time.Now()
 		for _, v := range append(views{from("a", onA, 1)}, c.views...) {
-			top.update(string(v.Node), v, now)
+			_ = top.update(string(v.Node), v, now)
 		}
 		for addr := range top.views {
 			if c.cutOff {
@@ -94,18 +94,18 @@ func TestReplicas(t *testing.T) {
 			t.Errorf("%s: %q, want %q", what, got, want)
 		}
 	}
-	top.update("b", from("b", onA, 0), now)
-	top.update("c", from("c", onA, 0), now)
+	_ = top.update("b", from("b", onA, 0), now)
+	_ = top.update("c", from("c", onA, 0), now)
 	top.disconnected("b", io.EOF)
 	top.disconnected("c", io.EOF)
 	after(time.Hour, "no agent", "bc")
-	top.update("c", from("c", onA, 0), now)
+	_ = top.update("c", from("c", onA, 0), now)
 	after(time.Second, "one agent is back", "bc")
 	after(replicaGrace, "the other stays away", "c")
-	top.update("b", from("b", onB, 2), now)
+	_ = top.update("b", from("b", onB, 2), now)
 	after(time.Second, "a promotion", "c")
 	after(replicaGrace, "c has missed the promotion", "")
-	top.update("c", from("c", onB, 0), now)
+	_ = top.update("c", from("c", onB, 0), now)
 	after(0, "c has caught up", "c")
 }
 
@@ -113,7 +113,7 @@ func TestUnverifiableServerIsNotUsed(t *testing.T) {
 	for want, trust := range map[string]routing.Trust{"no agent has sent": {}, "--server-tls off": {Why: "it has no TLS"}, "cannot be read": {CA: "?"}} {
 		top, v := newTopology(knowledge{}, true), from("b", onA, 0)
 		v.Server.Trust, v.PrimaryTrust = trust, trust
-		top.update("b", v, time.Now())
+		_ = top.update("b", v, time.Now())
 		if r := top.routes(time.Now()); r.Primary != nil || len(r.Replicas) > 0 || !strings.Contains(r.Why, want) {
 			t.Errorf("%+v: %+v", trust, r)
 		}
@@ -124,7 +124,7 @@ func TestStateFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
 	open := func(seed string) *stateFile { return newStateFile(path, []string{seed}, slog.New(slog.DiscardHandler)) }
 	top, f := newTopology(knowledge{}, false), open("alias")
-	top.update("a", from("a", onA, 1), time.Now())
+	_ = top.update("a", from("a", onA, 1), time.Now())
 	f.save(top.knowledge)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
@@ -142,7 +142,7 @@ func TestStateFile(t *testing.T) {
 func TestMisdirected(t *testing.T) {
 	top := newTopology(knowledge{}, false)
 	for addr, want := range map[string]bool{"a": false, "a load balancer": false, "b": true} {
-		if top.update(addr, from("a", onA, 1), time.Now()); top.misdirected(addr) != want {
+		if _ = top.update(addr, from("a", onA, 1), time.Now()); top.misdirected(addr) != want {
 			t.Errorf("the agent of a answers at %q: misdirected is %t", addr, !want)
 		}
 	}

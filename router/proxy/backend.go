@@ -27,6 +27,7 @@ const (
 // backend is a session's connection to a server.
 type backend struct {
 	target
+	cluster  string
 	socket   *socket
 	conn     *protocol.Conn
 	greeting protocol.Greeting
@@ -68,7 +69,7 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 		return nil, err
 	}
 	addr, peer := t.Address, conn.RemoteAddr()
-	b := &backend{target: t, reject: func() bool { return p.config.Names.Reject(addr, peer) }}
+	b := &backend{target: t, cluster: v.Cluster, reject: func() bool { return p.config.Names.Reject(addr, peer) }}
 	if b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) }); err != nil {
 		return nil, err
 	}
@@ -128,6 +129,7 @@ func (b *backend) negotiate(login protocol.Login) (protocol.Login, error) {
 		}
 		return login, err
 	}
+	b.distrust.Store(nil)
 	return login, nil
 }
 
@@ -166,9 +168,9 @@ func (b *backend) fromEarlierTerm(v *view) bool {
 	return term != 0 && term < v.term
 }
 
-// replaced reports whether the server was the primary, and another one has been promoted since.
+// replaced reports whether the server's cluster was replaced, or it was the primary and another one has been promoted since.
 func (b *backend) replaced(v *view) bool {
-	return b.fromEarlierTerm(v) && b.Address != v.primaryAddress
+	return b.cluster != v.Cluster || b.fromEarlierTerm(v) && b.Address != v.primaryAddress
 }
 
 // Error numbers that the library lacks.

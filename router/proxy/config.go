@@ -61,6 +61,8 @@ type Server struct {
 
 // Routes lists the servers that sessions are sent to.
 type Routes struct {
+	// Cluster changes when a restored cluster replaces a lost one. Epochs then start again, and all sessions are closed.
+	Cluster string
 	// Epoch changes with every promotion.
 	Epoch uint64
 	// Primary is the server that accepts writes, or nil.

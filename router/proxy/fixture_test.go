@@ -36,7 +36,7 @@ func TestOnServers(t *testing.T) {
 	}{
 		{"State", testState}, {"Switches", testSwitches}, {"PreparedStatements", testPreparedStatements}, {"RandomSessions", testRandomSessions},
 		{"Packets", testPackets}, {"Kill", testKill}, {"Logins", testLogins}, {"Switchover", testSwitchover},
-		{"Limits", testLimits}, {"ReadPort", testReadPort},
+		{"Limits", testLimits}, {"ReadPort", testReadPort}, {"Replacement", testReplacement}, {"Probe", testProbe},
 		{"Crash", testCrash}, // kills a server
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, servers) })

@@ -29,7 +29,7 @@ func (s *session) logIn() error {
 	_ = s.socket.SetDeadline(time.Now().Add(loginTimeout - time.Second)) // give up before the server does
 	login, err := s.greet(b.greeting, dialect)
 	if err != nil {
-		b.abandon()
+		b.abandon(failingLogin("ha_router_client_left"))
 		return err
 	}
 	exchange := s.proxy.vault.Begin(s.client, login, b.greeting.Nonce)
@@ -143,13 +143,17 @@ func (s *session) greet(g protocol.Greeting, dialect *flavor.ClientSession) (log
 
 // abandon ends a handshake that the client has left, with a login that fails. A server blocks a host after
 // max_connect_errors unfinished handshakes, which a port check would otherwise cause for all of the router's clients.
-func (b *backend) abandon() {
-	const utf8mb4 = 45
+func (b *backend) abandon(login protocol.Login) {
 	_ = b.timed(func() error {
-		login := protocol.Login{Capabilities: protocol.LoginCapabilities, Collation: utf8mb4, User: "ha_router_client_left"}
 		_, err := auth.NoPassword().LogIn(b.conn, login, b.greeting.Nonce)
 		return err
 	})
+}
+
+// failingLogin returns the login of a user that does not exist. The name explains it in the server's log.
+func failingLogin(user string) protocol.Login {
+	const utf8mb4 = 45
+	return protocol.Login{Capabilities: protocol.LoginCapabilities, Collation: utf8mb4, User: user}
 }
 
 func (s *session) loginError(err error) error {

@@ -26,6 +26,9 @@ func (s *session) obstacle() state.Reason {
 // must be closed.
 func (s *session) relocate(v *view) error {
 	old := s.backend.Load()
+	if old.cluster != v.Cluster { // the restored data may lack what the session has written or read
+		return clusterReplaced
+	}
 	t, stillListed := findTarget(v.targets(s.port), old.Address)
 	unexplained := stillListed && !old.fromEarlierTerm(v)
 	if why := s.obstacle(); why != "" {

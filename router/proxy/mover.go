@@ -33,7 +33,9 @@ func (p *Proxy) runMover(ctx context.Context) {
 		case <-retry:
 		}
 		v := p.routing.view()
-		stranded := p.sessions.filter(func(_ *session, b *backend) bool { return b.socket.gone.Load() || b.fromEarlierTerm(v) })
+		stranded := p.sessions.filter(func(_ *session, b *backend) bool {
+			return b.socket.gone.Load() || b.fromEarlierTerm(v) || b.replaced(v)
+		})
 		for _, s := range activeFirst(stranded) {
 			if waitedIn != v.term && s.idleFor() >= longIdle {
 				waitedIn = v.term

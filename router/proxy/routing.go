@@ -90,10 +90,13 @@ func (r *routing) update(change func(*view)) {
 func (r *routing) setRoutes(routes Routes) bool {
 	old := r.view().Routes
 	samePrimary := old.Primary == routes.Primary || old.Primary != nil && routes.Primary != nil && *old.Primary == *routes.Primary
-	if samePrimary && old.Epoch == routes.Epoch && old.Why == routes.Why && slices.Equal(old.Replicas, routes.Replicas) {
+	if samePrimary && old.Cluster == routes.Cluster && old.Epoch == routes.Epoch && old.Why == routes.Why && slices.Equal(old.Replicas, routes.Replicas) {
 		return false
 	}
 	r.update(func(v *view) {
+		if routes.Cluster != v.Cluster { // the same address and epoch no longer mean the same server
+			v.primaryAddress, v.writers, v.readers = "", relist(v.writers, nil), relist(v.readers, nil)
+		}
 		var primary []Server
 		if p := routes.Primary; p != nil {
 			primary = []Server{*p}

@@ -17,9 +17,10 @@ import (
 
 // The reasons for closing a session that have nothing to do with its state.
 const (
-	inFlight     state.Reason = "statement in flight"
-	noPassword   state.Reason = "password unknown"
-	loginRefused state.Reason = "login refused"
+	inFlight        state.Reason = "statement in flight"
+	noPassword      state.Reason = "password unknown"
+	loginRefused    state.Reason = "login refused"
+	clusterReplaced state.Reason = "cluster replaced"
 )
 
 // lingerTime is how long a command may go on after its client has disconnected.

@@ -67,6 +67,10 @@ type Cluster struct {
 	// External is the address of the external source that the cluster follows.
 	External string   `json:"external,omitempty"`
 	Members  []Member `json:"members"`
+	// Replaces lists the lost clusters whose routers are to follow this one.
+	Replaces []string `json:"replaces,omitempty"`
+	// Copy is true if the cluster was restored from another's backup and does not replace it.
+	Copy bool `json:"copy,omitempty"`
 }
 
 // After reports whether c is a later state than o. The index comes first, because it also grows at a recovery.
