@@ -170,7 +170,7 @@ func checkDrillSafe(st api.Status) error {
 	refuse := func(code, format string, args ...any) error {
 		return coded.Refused(code, "ha drill: "+format, args...).WithHint("`ha status` shows what to do.")
 	}
-	if st.Health != api.HealthOK {
+	if !st.HealthyApartFromBackups() {
 		if len(st.Issues) == 0 {
 			return refuse("", "the cluster is not healthy: %s", st.Health)
 		}
@@ -248,7 +248,7 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 			why = "no agent answers"
 		case st.Primary != "" && st.Primary != to:
 			return movedTo(st.Primary)
-		case st.Health == api.HealthOK && couldTakeOver(st, from):
+		case st.HealthyApartFromBackups() && couldTakeOver(st, from):
 			return nil
 		case len(st.Issues) > 0:
 			why = st.Issues[0].Text

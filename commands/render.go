@@ -25,7 +25,9 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	b.WriteString(nodeTable(st, wide, p))
 	b.WriteString("\n")
 	b.WriteString(takeovers(st))
-	if v := st.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not != "" && st.Health == api.HealthDegraded {
+	if v := st.Verdict; v != nil && v.OnlyBackups {
+		b.WriteString("only the backups are degraded: writes and failover are not affected\n")
+	} else if v != nil && v.HostDies != nil && v.HostDies.Not != "" && st.Health == api.HealthDegraded {
 		b.WriteString(v.Summary + "\n")
 	}
 	if st.Verdict != nil {

@@ -152,7 +152,7 @@ func (l *Lab) missing(st api.Status) string {
 		return fmt.Sprintf("%d acks", st.Acks)
 	case voters < want:
 		return fmt.Sprintf("%d of %d voters", voters, want)
-	case st.Health != api.HealthOK:
+	case !st.HealthyApartFromBackups():
 		return fmt.Sprint("health is ", st.Health, " ", st.Issues)
 	}
 	return ""

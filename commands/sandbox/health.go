@@ -116,9 +116,9 @@ func missing(nodes []Node, st api.Status) string {
 		return fmt.Sprintf("primary %s, %d of %d replicas acknowledge; %s", st.Primary, data-1-len(waits), data-1, strings.Join(waits, ", "))
 	case voters < want:
 		return fmt.Sprintf("for agents to become Raft voters (%d of %d so far)", voters, want)
-	case st.Health != api.HealthOK && len(st.Issues) > 0:
+	case !st.HealthyApartFromBackups() && len(st.Issues) > 0:
 		return st.Issues[0].Text
-	case st.Health != api.HealthOK:
+	case !st.HealthyApartFromBackups():
 		return "health is " + string(st.Health)
 	}
 	return ""

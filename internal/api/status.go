@@ -13,7 +13,7 @@ type Health string
 // Health values, worst last. They determine the exit code of `ha status`.
 const (
 	HealthOK        Health = "ok"
-	HealthDegraded  Health = "degraded"   // a member is down or does not replicate, or the loss of the primary's host would not be survived
+	HealthDegraded  Health = "degraded"   // a member is down or does not replicate, the loss of the primary's host would not be survived, or backups have stopped
 	HealthNoPrimary Health = "no_primary" // no server accepts writes
 	HealthNoQuorum  Health = "no_quorum"  // no majority of agents, so the cluster cannot make changes
 )
@@ -65,6 +65,12 @@ type Status struct {
 	Source string `json:"source"`
 }
 
+// HealthyApartFromBackups reports whether the health is ok, or would be if backups worked. Operations that need a healthy
+// cluster ask this, because stopped backups must not block them.
+func (s Status) HealthyApartFromBackups() bool {
+	return s.Health == HealthOK || s.Verdict != nil && s.Verdict.OnlyBackups
+}
+
 // RecoveryPoint is the newest moment that could be restored if all hosts were lost now.
 type RecoveryPoint struct {
 	Time *time.Time `json:"time"` // null if no backup is known
@@ -73,6 +79,10 @@ type RecoveryPoint struct {
 	Place         string   `json:"place"`    // the bucket or directory with the backups
 	OffHost       bool     `json:"off_host"` // false for a directory, which may be lost with its host
 	Node          string   `json:"node"`     // the name of the node that archives the logs
+	// Ranges are the newest periods that can be restored, oldest first.
+	Ranges []raftfsm.TimeRange `json:"ranges,omitempty"`
+	// LastTest is the last restore test that passed, if any.
+	LastTest *raftfsm.RestoreTest `json:"last_test,omitempty"`
 }
 
 // VIPStatus is a virtual IP and the node that holds it.

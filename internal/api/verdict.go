@@ -14,6 +14,8 @@ type Verdict struct {
 	Zones []ZoneOutlook `json:"zones,omitempty"`
 	// Summary describes in one sentence what would happen if the primary's host failed.
 	Summary string `json:"summary,omitempty"`
+	// OnlyBackups is true if the health is degraded only because of the backups or the archive.
+	OnlyBackups bool `json:"only_backups,omitempty"`
 	// Blocked is true if there is no primary and automatic failover cannot proceed.
 	Blocked bool `json:"blocked,omitempty"`
 	// NeedsAction is true if there is no primary and the operator has to act, because waiting will not help.

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"ha/internal/api"
@@ -31,7 +30,8 @@ func (b *statusBuilder) recoveryPoint() {
 	if best == nil {
 		return
 	}
-	b.st.RecoveryPoint = &api.RecoveryPoint{Place: best.Place, OffHost: best.OffHost, Node: node}
+	b.st.RecoveryPoint = &api.RecoveryPoint{Place: best.Place, OffHost: best.OffHost, Node: node, Ranges: best.Ranges, LastTest: best.LastTest}
+	b.backupsBehind = b.backupsBehind || best.Behind > best.Limit
 	if !best.Time.IsZero() {
 		b.st.RecoveryPoint.Time, b.st.RecoveryPoint.BehindSeconds = &best.Time, new(best.Behind.Seconds())
 	}
@@ -62,25 +62,4 @@ func comparePoints(a, b *raftfsm.RecoveryPoint) int {
 	}
 	stuck := func(p *raftfsm.RecoveryPoint) int { return min(len(p.NeedsBackup), 1) }
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(stuck(a), stuck(b)), cmp.Compare(a.Behind, b.Behind))
-}
-
-// RemovalWarnings warns if no other node archives the binary logs, or has backups with them, once a member is removed.
-// The status cannot report that afterwards, because the cluster then resembles one that never had backups.
-func RemovalWarnings(s *raftfsm.State, v *raftfsm.View, removed raftfsm.Member) []api.Issue {
-	isLast := func(has func(*raftfsm.Report) bool) bool {
-		provides := func(m raftfsm.Member) bool { r := v.Node(m.ID).Report; return r != nil && has(r) }
-		return provides(removed) && !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return m.ID != removed.ID && !m.Leaving && provides(m) })
-	}
-	var duty string
-	switch {
-	case isLast(func(r *raftfsm.Report) bool { return r.RecoveryPoint != nil }):
-		duty = "has both backups and an archive"
-	case isLast(func(r *raftfsm.Report) bool { return !r.Archived.IsZero() }):
-		duty = "archives the binary logs"
-	default:
-		return nil
-	}
-	return []api.Issue{{Code: coded.CodeRecoveryPoint, Severity: api.Warning, Node: removed.Name,
-		Text: removed.Name + " is the only node that " + duty,
-		Next: "copy its [archive] and [backup] sections to another node, or later writes cannot be restored"}}
 }

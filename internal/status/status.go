@@ -45,7 +45,7 @@ type Seen struct {
 //     left, the epoch could not be closed, the last commits could be only on unfit replicas, or no node
 //     could take over within seconds), fewer ackers are attached than the policy wants, a member is down,
 //     not replicating, writable or errant, clients may not reach the primary, commits stay in one zone
-//     against the policy, or the epoch is not settled.
+//     against the policy, the epoch is not settled, or backups have stopped or are behind.
 //   - ok: none of the above. This includes clusters that are not set up for failover: one data node, two
 //     nodes without a witness, one voter, no replica that may be promoted, acks=0, or paused failover.
 func Build(in Input) api.Status {
@@ -70,8 +70,9 @@ func Build(in Input) api.Status {
 	for _, m := range b.members {
 		b.memberIssues(m)
 	}
-	b.recoveryPoint()
 	b.survivalIssue()
+	b.backupIssues()
+	b.recoveryPoint()
 	return b.finish()
 }
 
@@ -87,6 +88,8 @@ type statusBuilder struct {
 	external  *raftfsm.ExternalSource // the external source, if any; primary is then the node that replicates from it
 	impasse   *raftfsm.Impasse        // why the failover is blocked; nil if it is not
 	degraded  bool
+	// backupsBehind also degrades the health, but says nothing about availability.
+	backupsBehind bool
 	// needsAction is true if there is no primary and the advice is not to wait.
 	needsAction bool
 }
@@ -355,6 +358,9 @@ func (b *statusBuilder) finish() api.Status {
 	})
 	b.st.Verdict = b.forecast().verdict()
 	b.st.Verdict.NeedsAction = b.needsAction
+	if b.st.Health == api.HealthOK && b.backupsBehind {
+		b.st.Health, b.st.Verdict.OnlyBackups = api.HealthDegraded, true
+	}
 	if b.st.Health == api.HealthNoPrimary && b.State.Phase == raftfsm.PhaseRevoke {
 		b.st.Verdict.Reason = b.State.Why
 	}

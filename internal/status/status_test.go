@@ -265,7 +265,7 @@ func TestStatus(t *testing.T) {
 		}, api.HealthDegraded, []string{"HA-DISK-FULL"}},
 		{"a recovery point that is far behind", func(in *Input) {
 			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Hour, Limit: time.Minute}
-		}, api.HealthOK, []string{"HA-RECOVERY-POINT"}},
+		}, api.HealthDegraded, []string{"HA-RECOVERY-POINT"}},
 		{"one of two recovery points is far behind", func(in *Input) {
 			in.Reports["a2"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Limit: time.Minute}
 			in.Reports["a3"].Report.RecoveryPoint = &raftfsm.RecoveryPoint{Time: time.Unix(1, 0), Behind: time.Hour, Limit: time.Minute}
@@ -286,7 +286,7 @@ func TestStatus(t *testing.T) {
 		}, api.HealthOK, []string{coded.CodeUnverified, coded.CodeNotAcking}},
 		{"an archive that is stopped", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
-		}, api.HealthOK, []string{"HA-ARCHIVE-GAP"}},
+		}, api.HealthDegraded, []string{"HA-ARCHIVE-GAP", "HA-RECOVERY-POINT"}},
 		{"binary logs that are kept", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-BINLOGS-KEPT", Text: "n2 lacks some"}}
 		}, api.HealthOK, []string{"HA-BINLOGS-KEPT"}},
@@ -399,7 +399,7 @@ func TestProblemsHaveAdvice(t *testing.T) {
 		if len(st.Issues) == 0 || st.Issues[0].Next == "" || strings.Contains(st.Issues[0].Next, "NODE") {
 			t.Errorf("%s: %+v", code, st.Issues)
 		}
-		if slices.Contains(raftfsm.DiskProblems, code) != (st.Health == api.HealthDegraded) {
+		if slices.Contains(raftfsm.DiskProblems, code) == st.HealthyApartFromBackups() {
 			t.Errorf("%s: %s", code, st.Health)
 		}
 	}

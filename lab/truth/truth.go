@@ -107,7 +107,7 @@ func Start(c Cluster) *Watch {
 			asked := time.Now()
 			var failed map[claim]string
 			st, err := c.Status(ctx)
-			if err == nil && st.Health == api.HealthOK && st.Follows == nil {
+			if err == nil && st.HealthyApartFromBackups() && st.Follows == nil {
 				failed = check(st, p.poll(ctx, st))
 			}
 			w.mu.Lock()
