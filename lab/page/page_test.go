@@ -49,6 +49,7 @@ func situations(t *testing.T) []situation {
 		{"no-quorum", recorded(t, "no_quorum"), old, "bad", "Unclear whether clients can write", "1 of 3 voting agents answer and 2 are needed. If n1 or n3 runs, open this page there."},
 		{"behind", recorded(t, "behind"), old, "warn", "Clients can write, but no replica could take over soon", "If the host of n1 is lost, n2 takes over within 5 min."},
 		{"blocked", judged(blocked), failing(old, time.Minute), "bad", "Clients cannot write", "No server can take over by itself. To do: bring back n1."},
+		{"backups", stoppedBackups(t), old, "warn", "Clients can write, but the backups need attention", "No node archives the binary logs. If the host of n1 is lost, n2"},
 		{"writes-wait", judged(waits), old, "bad", "Writes are blocked", "3 commits wait on n1 for acknowledgements"},
 	}
 }

@@ -88,6 +88,8 @@ function draw() {
   issues(st);
   underway(st);
   servers(st);
+  routers(st);
+  backups(st.recovery_point, now);
   changes(st, seen.events, now);
   eventList(st, seen.events, now);
   addresses(st);
@@ -158,6 +160,45 @@ function servers(st) {
       text(d.querySelector("dd"), f[1]);
     });
   });
+}
+
+function routers(st) {
+  const all = st.routers || [];
+  show($("routers"), all.length > 0);
+  list($("routers").querySelector("ul"), all, r => r.name + " " + r.host, () => copy("router"), (e, r) => {
+    const about = words.router(r, st);
+    tone(e, about.tone);
+    text(e.querySelector("b"), r.name);
+    text(e.querySelector(".role"), `${r.host}, version ${r.version}`);
+    text(e.querySelector(".does"), about.does);
+    text(e.querySelector(".detail"), about.sessions);
+  });
+}
+
+function backups(point, now) {
+  show($("backups"), !!point);
+  if (!point) return;
+  text($("point"), words.recoveryPoint(point));
+  text($("place"), words.place(point));
+  text($("tested"), words.restoreTest(point.last_test, now));
+  text($("tested-backup"), point.last_test ? "Backup " + point.last_test.backup : "");
+  timeline(point, now);
+}
+
+// timeline draws the restorable ranges, from the oldest one until now.
+function timeline(point, now) {
+  const all = (point.ranges || []).map(r => ({ from: Date.parse(r.from), to: Date.parse(r.to) }));
+  show($("restorable"), all.length > 0);
+  if (!all.length) return;
+  const start = all[0].from, last = all.at(-1), end = Math.max(now, last.to, start + 1);
+  const percent = ms => (100 * ms / (end - start)).toFixed(2) + "%";
+  text($("oldest"), words.ago(now - start) + " ago");
+  list($("timeline"), all, r => r.from, () => document.createElement("span"), (e, r) => {
+    const to = r === last && point.behind_seconds === 0 ? end : r.to; // nothing has been written since
+    e.style.setProperty("--from", percent(r.from - start));
+    e.style.setProperty("--length", percent(to - r.from));
+  });
+  list($("ranges"), all, r => r.from, () => document.createElement("li"), (e, r) => text(e, words.range(r)));
 }
 
 // when shows a time by this device's clock, and how long ago it was.

@@ -22,6 +22,7 @@ export function headline(st, events, now) {
   if (writes === "elsewhere") return following(st, said);
   if (st.health === "no_quorum") return said("bad", st.cluster ? title : "No cluster yet", wrong(st), writes === "unknown" && elsewhere(st));
   if (writes !== "yes") return said("bad", title, ...replacing(st, events, now));
+  if (st.verdict.only_backups) return said("warn", "Clients can write, but the backups need attention", wrong(st), summary);
   if (st.health !== "ok") {
     const but = trouble(st), more = st.issues.filter(i => i.severity !== "info").length > 1;
     return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || st.doing), summary);
@@ -47,7 +48,7 @@ function trouble(st) {
 function following(st, said) {
   const f = st.follows, receives = f.lag_seconds != null;
   return said(receives && st.health === "ok" ? "ok" : "warn", "Clients write to " + f.address,
-    "this cluster only follows that server" + (receives ? `, ${f.lag_seconds.toFixed(1)} s behind` : ""), !receives && wrong(st));
+    "this cluster only follows that server" + (receives ? `, ${f.lag_seconds.toFixed(1)} s behind` : ""), (!receives || st.verdict.only_backups) && wrong(st));
 }
 
 // replacing explains why no server accepts writes, for how long, and what happens next.
@@ -146,6 +147,32 @@ export function facts(n) {
     ["Maintenance", n.maintenance], ["Leaving", n.leaving ? "being removed from the cluster" : ""],
     ["Executed", n.gtid_executed],
   ].filter(f => f[1]);
+}
+
+// router describes where a router sends its clients, and how many it has.
+export function router(r, st) {
+  const n = r.sessions + r.read_sessions;
+  return {
+    tone: !r.primary ? (st.follows ? "note" : "bad") : r.primary === st.primary ? "ok" : "warn",
+    does: r.primary ? "sends writes to " + r.primary : "has no primary" + (r.why ? ": " + r.why : ""),
+    sessions: [`${n} session${n === 1 ? "" : "s"}`, r.read_sessions && `${r.read_sessions} for reads`,
+      r.without_password && `${r.without_password} cannot be moved`].filter(Boolean).join(", "),
+  };
+}
+
+export function recoveryPoint(p) {
+  if (!p.time) return "There is no backup to restore yet";
+  return p.behind_seconds ? `A restore would lack the last ${span(p.behind_seconds)} of writes` : "A restore would have all writes";
+}
+
+export const place = p => "In " + p.place + (p.off_host ? "" : `, if it and the archive survive ${p.node}`);
+
+export const range = r => r.from === r.to ? "only " + clock(r.from) : `${clock(r.from)} to ${clock(r.to)}`;
+
+export function restoreTest(test, now) {
+  if (!test) return "No restore test is known to have passed";
+  const when = ago(now - Date.parse(test.at)) + " ago";
+  return test.checksums_only ? `Checksums were verified ${when}, without a restore` : "A restore test passed " + when;
 }
 
 // underway returns the running operations: a text, a detail and, if known, the progress in percent.
