@@ -40,7 +40,7 @@ func (b bucket) Put(ctx context.Context, name string, r io.Reader, size int64) e
 func (b bucket) Delete(ctx context.Context, name string) error { return b.s.remove(ctx, name) }
 
 func (b bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	if err := b.s.checkCredentials(); err != nil {
+	if err := b.s.checkCredentials(ctx); err != nil {
 		return nil, err
 	}
 	d := &download{ctx: ctx, s: b.s, name: name}

@@ -1,11 +1,10 @@
 // Package s3 stores backups and binary logs in S3-compatible storage. A backup exists when its manifest does: the
-// manifest is written last and removed first. Start at store.go, which has the client and its credentials.
+// manifest is written last and removed first. Start at store.go, which has the client.
 // backup/scheduler decides what to upload and when.
 package s3
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -42,13 +41,14 @@ type Config struct {
 	Endpoint        string // URL of the server
 	Region          string // if empty, the region is requested from the server
 	CredentialsFile string // in AWS format; "" uses the environment or the default file
+
+	Credentials *Credentials // if not nil, used instead of the file and the environment
 }
 
 // Store holds backups and binary logs under one prefix of an S3 bucket.
 type Store struct {
 	client         *minio.Client
 	creds          *credentials.Credentials
-	file           string // credentials file; "" for the environment
 	bucket, prefix string // a non-empty prefix ends with a slash
 }
 
@@ -69,14 +69,14 @@ func open(c Config, transport http.RoundTripper) (*Store, error) {
 	if err != nil || at.Host == "" {
 		return nil, coded.Usage("%q is not a valid S3 endpoint", c.Endpoint).WithHint(`set backup.endpoint to something like "https://s3.example.com"`)
 	}
-	creds := credentialsOf(c.CredentialsFile)
+	creds := credentials.New(&provider{given: c.Credentials, file: c.CredentialsFile})
 	client, err := minio.New(at.Host, &minio.Options{Creds: creds, Secure: at.Scheme == "https", Region: c.Region, MaxRetries: tries, Transport: transport})
 	if err != nil {
 		return nil, coded.Usage("store %s: %w", c.Endpoint, err)
 	}
 	client.SetS3EnableDualstack(strings.Contains(at.Host, ".dualstack.")) // by default the library would replace the configured host with a dual-stack endpoint
 	client.SetAppInfo("ha", "1")
-	s := &Store{client: client, creds: creds, file: c.CredentialsFile}
+	s := &Store{client: client, creds: creds}
 	s.bucket, s.prefix, _ = strings.Cut(strings.Trim(strings.TrimPrefix(c.Place, Scheme), "/"), "/")
 	if s.prefix != "" {
 		s.prefix += "/"
@@ -84,22 +84,10 @@ func open(c Config, transport http.RoundTripper) (*Store, error) {
 	return s, nil
 }
 
-// credentialsOf reads credentials from a file or the environment, never from a metadata server.
-func credentialsOf(file string) *credentials.Credentials {
-	from := []credentials.Provider{&credentials.FileAWSCredentials{Filename: file}}
-	if file == "" {
-		from = append([]credentials.Provider{&credentials.EnvAWS{}, &credentials.EnvMinio{}}, from...)
-	}
-	return credentials.NewChainCredentials(from)
-}
-
 // checkCredentials fails if no S3 credentials are found. It runs for every listing, as they may be added later.
-func (s *Store) checkCredentials() error {
-	if v, err := s.creds.GetWithContext(nil); err == nil && v.AccessKeyID != "" {
-		return nil
-	}
-	return coded.Usage("%s has no credentials for the backup store", cmp.Or(s.file, "the environment")).
-		WithHint("set backup.credentials_file to a file like ~/.aws/credentials, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+func (s *Store) checkCredentials(ctx context.Context) error {
+	_, err := s.creds.GetWithContext(&credentials.CredContext{Context: ctx})
+	return err
 }
 
 // String returns the store's s3:// location.
@@ -131,7 +119,7 @@ type object struct {
 
 // list returns all objects below dir.
 func (s *Store) list(ctx context.Context, dir string) ([]object, error) {
-	if err := s.checkCredentials(); err != nil {
+	if err := s.checkCredentials(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
