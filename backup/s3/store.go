@@ -167,8 +167,13 @@ func (s *Store) putJSON(ctx context.Context, name string, v any) error {
 	return s.put(ctx, name, bytes.NewReader(text), int64(len(text)), nil)
 }
 
+// remove deletes an object, if it exists.
 func (s *Store) remove(ctx context.Context, name string) error {
-	return s.failed("delete in", s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	err := s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // from Google Cloud Storage; Amazon reports success
+		return nil
+	}
+	return s.failed("delete in", err)
 }
 
 // metadata returns one value of an object's user metadata, or "".
