@@ -39,8 +39,6 @@ type Engine struct {
 	recordsGTIDs bool
 	// checksStream means that the unpacker verifies checksums that the tool puts into its stream.
 	checksStream bool
-	// settings, if set, names the option file in the copy that --prepare must be told to read.
-	settings string
 	// packages, if set, names the packages of a tool that is released together with the server.
 	packages string
 	// mysqld, if set, is the server binary whose installation is searched for the programs before PATH.
@@ -63,7 +61,7 @@ var MariaDBBackup = Engine{
 	checksStream: true,
 	// The tool waits for its next pass over the redo log while it blocks commits. The default interval is 1 s.
 	options:  []string{"--log-copy-interval=50"},
-	settings: "backup-my.cnf", packages: "mariadb-backup (MariaDB-backup in MariaDB's RPM repositories)",
+	packages: "mariadb-backup (MariaDB-backup in MariaDB's RPM repositories)",
 }
 
 // All lists the supported copy tools.
@@ -143,7 +141,7 @@ var (
 )
 
 // fits returns why a tool cannot read a server's data, or "" if it can. The format of
-// the redo log changes between series, and between patch releases of MySQL 8.0.
+// the redo log changes between series, and between patch releases of MySQL 8.0 up to 8.0.34.
 func (e Engine) fits(tool, server string) string {
 	is := productOf(server)
 	if is != e.Server {
@@ -155,7 +153,7 @@ func (e Engine) fits(tool, server string) string {
 	}
 	patch, _ := strconv.Atoi(t[4])
 	need, _ := strconv.Atoi(s[3])
-	if t[2] != s[1] || t[3] != s[2] || s[1]+"."+s[2] == "8.0" && patch < need {
+	if t[2] != s[1] || t[3] != s[2] || s[1]+"."+s[2] == "8.0" && patch < min(need, 34) {
 		return fmt.Sprintf("%s was built for %s %s.%s.%s, but the server is %s", e.backup, is, t[2], t[3], t[4], server) + e.advice(server)
 	}
 	return ""

@@ -18,7 +18,8 @@ func TestFits(t *testing.T) {
 	}{
 		"same":               {XtraBackup, pxb80, "8.0.35", ""},
 		"older server":       {XtraBackup, pxb80, "8.0.30-log", ""},
-		"newer 8.0":          {XtraBackup, pxb80, "8.0.36", "was built for MySQL 8.0.35, but the server is 8.0.36"},
+		"newer 8.0":          {XtraBackup, pxb80, "8.0.44-35", ""},
+		"tool before 8.0.34": {XtraBackup, "based on MySQL server 8.0.33", "8.0.36", "was built for MySQL 8.0.33, but the server is 8.0.36"},
 		"8.4 is one format":  {XtraBackup, pxb84, "8.4.6", ""},
 		"another release":    {XtraBackup, pxb84, "9.7.4-2", "was built for MySQL 8.4.0, but the server is 9.7.4-2"},
 		"MariaDB":            {XtraBackup, pxb84, "10.11.19-MariaDB", "copies MySQL, and the server is MariaDB"},

@@ -48,6 +48,7 @@ case "$*" in
 	case "$*" in *--use-memory=*) ;; *) exit 6 ;; esac
 	for last; do :; done
 	dir=${last#--target-dir=}
+	[ "$1" = "--defaults-file=$dir/backup-my.cnf" ] || exit 5
 	[ "$FAKE" != prepare-hangs ] || exec sleep 60
 	[ "$FAKE" != prepare-fails ] || { echo "corrupt page" >&2; exit 1; }
 	echo "backup_type = ${STATE:-full-prepared}" >"$dir/xtrabackup_checkpoints"

@@ -41,16 +41,17 @@ const (
 	blocksCommits
 )
 
-// stageMarks are the messages with which mariadb-backup announces a stage, before it asks for the lock.
+// stageMarks are parts of the messages about a stage. mariadb-backup prints the first before it asks for the lock.
 var stageMarks = map[string]stage{
-	"Started BACKUP STAGE BLOCK_DDL":     blocksDDL,
-	"Starting BACKUP STAGE BLOCK_COMMIT": blocksCommits,
-	"All tables unlocked":                unlocked,
+	"BACKUP STAGE BLOCK_DDL":    blocksDDL,
+	"BACKUP STAGE BLOCK_COMMIT": blocksCommits,
+	"All tables unlocked":       unlocked,
 }
 
 // locks follows a tool's messages to learn what it blocks. The tool's own timeouts do not cover these stages.
 type locks struct {
-	line []byte // the unfinished line
+	line   []byte // the unfinished line
+	staged bool   // the tool announces each stage
 
 	mu    sync.Mutex
 	stage stage
@@ -61,6 +62,12 @@ func (l *locks) Write(p []byte) (int, error) {
 	for part := range bytes.Lines(p) {
 		if l.line = append(l.line, part...); !bytes.HasSuffix(part, []byte("\n")) {
 			break
+		}
+		// Before 10.11.8 and 11.4.2 the tool takes all locks at once. Later releases print the same message
+		// in their first stage, which blocks nothing.
+		l.staged = l.staged || bytes.Contains(l.line, []byte("BACKUP STAGE START"))
+		if !l.staged && bytes.Contains(l.line, []byte("Acquiring BACKUP LOCKS")) {
+			l.enter(blocksCommits)
 		}
 		for mark, s := range stageMarks {
 			if bytes.Contains(l.line, []byte(mark)) {
@@ -75,7 +82,9 @@ func (l *locks) Write(p []byte) (int, error) {
 func (l *locks) enter(s stage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.stage, l.since = s, time.Now()
+	if s != l.stage {
+		l.stage, l.since = s, time.Now()
+	}
 }
 
 func (l *locks) now() (stage, time.Duration) {

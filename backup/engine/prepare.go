@@ -26,10 +26,7 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	defer cancel(nil)
 	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
-	defaults := "--no-defaults" // xtrabackup still reads the InnoDB settings from a file in the copy, but mariadb-backup does not
-	if e.settings != "" {
-		defaults = "--defaults-file=" + filepath.Join(dir, e.settings)
-	}
+	defaults := "--defaults-file=" + filepath.Join(dir, "backup-my.cnf") // the donor's InnoDB settings, which --no-defaults would skip
 	cmd := tool(ctx, stderr, e.path(e.backup), defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
