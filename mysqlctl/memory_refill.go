@@ -114,7 +114,7 @@ func (s *Tables) LogEmptiedTables(ctx context.Context) error {
 		return nil
 	}
 	var closed bool
-	if err := s.conn.readOne(ctx, []any{&closed}, "SELECT @@global.read_only"); err != nil || closed && fl.Has(flavor.SuperReadOnly) {
+	if err := s.conn.readOne(ctx, []any{&closed}, flavor.ReadOnlyQuery); err != nil || closed && fl.Has(flavor.SuperReadOnly) {
 		return err
 	}
 	for ; ; n.Tables = n.Tables[1:] {

@@ -14,6 +14,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 )
 
@@ -87,7 +88,7 @@ func (s *Sandbox) writable(ctx context.Context) string {
 			continue
 		}
 		var readOnly bool
-		err = db.QueryRowContext(ctx, "SELECT @@global.read_only").Scan(&readOnly)
+		err = db.QueryRowContext(ctx, flavor.ReadOnlyQuery).Scan(&readOnly)
 		db.Close()
 		if err == nil && !readOnly {
 			return p.node

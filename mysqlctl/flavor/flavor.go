@@ -46,3 +46,6 @@ type Info struct {
 	UUID    string
 	Version string
 }
+
+// ReadOnlyQuery returns read_only as 0 or 1 on every server. From MariaDB 12 on, the variable itself is a word.
+const ReadOnlyQuery = "SELECT CONCAT(@@global.read_only) NOT IN ('0', 'OFF')"

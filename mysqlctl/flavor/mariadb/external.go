@@ -64,10 +64,9 @@ func (external) DisableAcks(ctx context.Context, _ flavor.Querier, exec flavor.E
 	return exec(ctx, "SET GLOBAL rpl_semi_sync_slave_enabled = OFF")
 }
 
-func (external) IsReadOnly(ctx context.Context, q flavor.Querier) (bool, error) {
-	var value string
-	err := q.One(ctx, []any{&value}, "SELECT @@global.read_only")
-	return err == nil && value != "0" && value != "OFF", err
+func (external) IsReadOnly(ctx context.Context, q flavor.Querier) (is bool, err error) {
+	err = q.One(ctx, []any{&is}, flavor.ReadOnlyQuery)
+	return is, err
 }
 
 // These statements set the default access mode of the sessions that begin afterwards.
