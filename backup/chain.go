@@ -31,7 +31,7 @@ func basesOf(b *Stored, index map[string]*Stored) (names []string) {
 	return names
 }
 
-// CheckChains marks each incremental backup as broken that needs a missing or damaged backup. A Store calls it on its list.
+// CheckChains marks each incremental backup as broken that needs a missing, damaged or replaced backup. A Store calls it on its list.
 func CheckChains(all []Stored) {
 	index := byName(slices.Clone(all)) // a copy, so that the reason names the backup that has the damage itself
 	for i := range all {
@@ -39,6 +39,7 @@ func CheckChains(all []Stored) {
 		if b.State != xtra.BackupWhole {
 			continue
 		}
+		increment := b
 		for _, name := range basesOf(b, index) {
 			switch base := index[name]; {
 			case base == nil || base.State == xtra.BackupPartial:
@@ -48,7 +49,10 @@ func CheckChains(all []Stored) {
 				if base.Why != "" {
 					b.Why += ": " + base.Why
 				}
+			case !increment.Packed.BuildsOn(base.Packed):
+				b.State, b.Why = xtra.BackupBroken, "it needs the backup "+name+", which another backup of that name has replaced"
 			}
+			increment = index[name]
 		}
 	}
 }

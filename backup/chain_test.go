@@ -76,3 +76,14 @@ func TestBaseOfTheNextBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacedBaseBreaksItsIncrements(t *testing.T) {
+	for recorded, want := range map[string]string{"own": "1 2 3", "": "1 2 3", "other": "1"} {
+		all := chainOf("1 2<1 3<2")
+		all[0].Packed.SumsSHA256, all[1].Packed.BaseSums = "own", recorded
+		CheckChains(all)
+		if got := names(Own(all, "c")); got != want {
+			t.Errorf("with the checksum %q, %q are whole, want %q", recorded, got, want)
+		}
+	}
+}

@@ -139,7 +139,7 @@ func (t *transfer) chooseBase(ctx context.Context, base *Stored) error {
 		t.Note("taking a full backup, because the last backup is damaged: " + damage.Error())
 		return nil
 	}
-	m.Packed.Base = base.Name
+	m.Packed.Base, m.Packed.BaseSums = base.Name, base.Packed.SumsSHA256
 	return err
 }
 

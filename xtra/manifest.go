@@ -54,12 +54,19 @@ var ErrNewerFormat = errors.New("upgrade ha to read it")
 type Packed struct {
 	// Base is the name of the backup that an incremental backup builds on. It is empty in a full backup.
 	Base string `json:"base,omitempty"`
+	// BaseSums is the SumsSHA256 of that backup, which identifies its contents. Earlier releases did not record it.
+	BaseSums string `json:"base_sha256sums_sha256,omitempty"`
 	// Recipients are the public keys that the data are encrypted to.
 	Recipients []string `json:"recipients,omitempty"`
 	Files      int      `json:"files"`
 	Parts      int      `json:"parts"`
 	Stored     int64    `json:"stored_bytes"` // the size of all objects except the manifest
 	SumsSHA256 string   `json:"sha256sums_sha256"`
+}
+
+// BuildsOn reports whether base can be the backup that p was compared with, and not another one of the same name.
+func (p *Packed) BuildsOn(base *Packed) bool {
+	return base != nil && (p.BaseSums == "" || p.BaseSums == base.SumsSHA256)
 }
 
 // Manifest describes the contents of a backup. Fields are only ever added.

@@ -57,12 +57,12 @@ func ReadManifest(ctx context.Context, store objects.Store, name string) (xtra.M
 func OpenChain(ctx context.Context, store objects.Store, name string, m xtra.Manifest) (c Chain, err error) {
 	for {
 		c = append(c, NewMember(store, name, m))
-		base := m.Packed.Base
+		increment, base := m.Packed, m.Packed.Base
 		if base == "" {
 			return c, nil
 		}
 		m, err = ReadManifest(ctx, store, base)
-		if err == nil && (m.Packed == nil || slices.ContainsFunc(c, func(b *Member) bool { return b.Dir == base })) {
+		if err == nil && (!increment.BuildsOn(m.Packed) || slices.ContainsFunc(c, func(b *Member) bool { return b.Dir == base })) {
 			err = &DamageError{name, fmt.Errorf("it %w from the backup that had this name", xtra.ErrDiffers)}
 		}
 		if err != nil {

@@ -262,3 +262,20 @@ func TestWrongKeyWritesNothing(t *testing.T) {
 		t.Errorf("the restore ended with %v", err)
 	}
 }
+
+func TestReplacedBaseIsFoundWithoutTheKey(t *testing.T) {
+	f := newFixture(t, true)
+	f.write("t.ibd", 0, 100)
+	base := f.take("full", "")
+	m := xtra.Manifest{Packed: f.take("increment", "full")}
+	m.Packed.BaseSums = base.SumsSHA256
+	_, err := OpenChain(t.Context(), f.store, "increment", m)
+	must(t, err)
+	must(t, os.RemoveAll(filepath.Join(string(f.store), "full")))
+	f.write("t.ibd", 0, 100)
+	f.take("full", "")
+	_, err = OpenChain(t.Context(), f.store, "increment", m)
+	if damage, ok := errors.AsType[*DamageError](err); !ok || damage.Backup != "increment" {
+		t.Errorf("got %v, want damage of the increment", err)
+	}
+}
