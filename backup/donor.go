@@ -362,26 +362,18 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	}
 	d.cloning.Store(true)
 	defer d.cloning.Store(false)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	ctx, watch := wait.NewWatchdog(ctx, copyStall, fmt.Errorf("mysqld has copied nothing for %s", copyStall))
+	defer watch.Cancel(nil)
 	var last mysqlctl.CloneProgress
-	moved := time.Now()
 	err = xtra.WithWriteback(ctx, d.data(), func() error {
 		return d.copy(ctx, live, func(p mysqlctl.CloneProgress) {
-			if p.Stage != last.Stage || p.Done != last.Done || p.Work != last.Work {
-				last, moved = p, time.Now()
-			}
-			if time.Since(moved) > copyStall {
-				cancel(fmt.Errorf("mysqld has copied nothing for %s", copyStall))
-			}
+			watch.Observe(p.Stage != last.Stage || p.Done != last.Done || p.Work != last.Work)
+			last = p
 			report(p.Done, p.Estimate)
 		})
 	})
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		return nil, fmt.Errorf("%w: %w", cause, err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, watch.Because(err)
 	}
 	return d.omittedTables(ctx, live.Files, withoutRows) // a non-InnoDB table may have gained rows meanwhile
 }

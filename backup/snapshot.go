@@ -39,7 +39,7 @@ type snapshot struct {
 	snapshotInfo
 	dir    string
 	packer *pack.Packer
-	pace   sharedPace
+	pace   stream.Pace
 
 	held     atomic.Bool  // a client has a hold request open
 	requests atomic.Int32 // the other requests that are running
@@ -64,7 +64,7 @@ func (d *Donor) newSnapshot(m xtra.Manifest, req api.SnapshotRequest) (*snapshot
 	m.Packed, m.Tree = &xtra.Packed{Recipients: req.Recipients}, xtra.Tree{Dirs: []string{}, Files: []xtra.File{}}
 	m.Packed.Files, m.Bytes = packer.Size()
 	s := &snapshot{snapshotInfo: snapshotInfo{ID: rand.Text(), Manifest: m}, dir: d.dir(), packer: packer, gone: make(chan struct{})}
-	s.pace.pace.Limit = req.Throttle
+	s.pace.Limit = req.Throttle
 	s.touch()
 	gently, hurry := context.WithCancel(context.Background())
 	s.hurry = hurry
@@ -174,16 +174,4 @@ func serialized(progress func(n int64)) func(n int64) {
 		defer mu.Unlock()
 		progress(n)
 	}
-}
-
-// sharedPace applies one rate limit to concurrent responses.
-type sharedPace struct {
-	mu   sync.Mutex
-	pace stream.Pace
-}
-
-func (p *sharedPace) wait(ctx context.Context, n int) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pace.Wait(ctx, n)
 }

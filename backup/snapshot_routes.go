@@ -182,7 +182,8 @@ func (s *snapshot) serveObject(w http.ResponseWriter, r *http.Request, ref api.S
 	if plan == nil || ref.Object < 0 || ref.Object > plan.Parts+1 {
 		return coded.Usage("the snapshot has no object %d", ref.Object)
 	}
-	out := pacedWriter{r.Context(), stream.NewWriter(r.Context(), w, 0), &s.pace}
+	out := stream.NewWriter(r.Context(), w, 0)
+	out.Pace = &s.pace
 	switch ref.Object {
 	case plan.Parts:
 		err = s.packer.WriteContents(out)
@@ -204,17 +205,4 @@ func (s *snapshot) serveRelease(_ http.ResponseWriter, _ *http.Request, ref api.
 	s.stored.Store(ref.Done)
 	s.release()
 	return nil
-}
-
-type pacedWriter struct {
-	ctx  context.Context
-	w    io.Writer
-	pace *sharedPace
-}
-
-func (p pacedWriter) Write(b []byte) (int, error) {
-	if err := p.pace.wait(p.ctx, len(b)); err != nil {
-		return 0, err
-	}
-	return p.w.Write(b)
 }

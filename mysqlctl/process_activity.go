@@ -21,20 +21,12 @@ func (s *Process) Starting(ctx context.Context, d time.Duration) (context.Contex
 	if !s.cfg.ExtendStartTimeout {
 		return context.WithTimeout(ctx, d)
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	go func() {
-		pid, work, logSize := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
-		for idle := 0; idle < startChecks; idle++ {
-			if !wait.Sleep(ctx, d/startChecks) {
-				return
-			}
-			newPID, now, newLogSize := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
-			if newPID != pid || newLogSize != logSize || now.Busy(work, d/startChecks) {
-				idle = -1
-			}
-			pid, work, logSize = newPID, now, newLogSize
-		}
-		cancel(fmt.Errorf("mysqld has done nothing for %s: %w", d, context.DeadlineExceeded))
-	}()
-	return ctx, func() { cancel(nil) }
+	ctx, watch := wait.NewWatchdog(ctx, d, fmt.Errorf("mysqld has done nothing for %s: %w", d, context.DeadlineExceeded))
+	pid, work, logSize := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
+	go watch.Poll(d/startChecks, func() bool {
+		oldPID, oldWork, oldLogSize := pid, work, logSize
+		pid, work, logSize = s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
+		return pid != oldPID || logSize != oldLogSize || work.Busy(oldWork, d/startChecks)
+	})
+	return ctx, func() { watch.Cancel(nil) }
 }

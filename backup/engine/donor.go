@@ -13,6 +13,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
+	"ha/internal/wait"
 	"ha/xtra"
 )
 
@@ -121,8 +122,9 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 
 // send runs the tool and streams its output. The process and its files are gone when send returns.
 func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int64) (api.CopyEnd, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	timeout := cmp.Or(d.timeout, outputTimeout)
+	ctx, watch := wait.NewWatchdog(ctx, timeout, fmt.Errorf("%s has written nothing for %s", e.backup, timeout))
+	defer watch.Cancel(nil)
 	d.remove()
 	defer d.remove()
 	if _, err := (xtra.Place{DataDir: d.Server.DataDir}).MakeWorkParent(); err != nil {
@@ -144,12 +146,12 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		return api.CopyEnd{}, err
 	}
 	defer output.Close()
-	r, err := d.read(ctx, cancel, e, d.Dir, stdout, "--stream=xbstream", "--target-dir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
+	r, err := d.read(ctx, watch.Cancel, e, d.Dir, stdout, "--stream=xbstream", "--target-dir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
 	_ = stdout.Close()
 	if err != nil {
 		return api.CopyEnd{}, err
 	}
-	result, blocks := r.result(ctx), readBlocks(ctx, cancel, output, size)
+	result, blocks := r.result(ctx), readBlocks(ctx, watch.Cancel, output, size)
 	var done <-chan outcome // set once all output has been sent
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
@@ -157,13 +159,12 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	// Throttle the tool's uncompressed output, as CLONE does. The limit is meant to protect the donor's disk;
 	// the network may carry far fewer bytes.
 	pace := stream.Pace{Limit: throttle}
-	timeout := cmp.Or(d.timeout, outputTimeout)
-	moved := time.Now()
+	watch.Observe(true) // the time counts from the start of the tool
 	opening := work{pid: r.cmd.Process.Pid, every: min(timeout/4, pollEvery)}
 	lost := s.Note(stream.NoteProgress, at)
 	for {
 		if lost != nil {
-			cancel(fmt.Errorf("lost the connection to the recipient: %w", lost))
+			watch.Cancel(fmt.Errorf("lost the connection to the recipient: %w", lost))
 		}
 		select {
 		case p, more := <-blocks:
@@ -177,13 +178,10 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			_, _ = sum.Write(p)
 			lost = s.Block(p)
 			at.Done += int64(len(p))
-			moved = time.Now()
+			watch.Observe(true)
 		case <-tick.C:
-			if at.Done == 0 && opening.progressed() {
-				moved = time.Now()
-			}
-			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > timeout {
-				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, timeout))
+			if lost = s.Note(stream.NoteProgress, at); lost == nil {
+				watch.Observe(at.Done == 0 && opening.progressed())
 			}
 		case end := <-done:
 			d.remove() // clean up before the recipient learns that the copy is done

@@ -22,8 +22,8 @@ const (
 
 // prepare applies the redo log to the copy in dir.
 func (e Engine) prepare(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	ctx, watch := wait.NewWatchdog(ctx, prepareIdle, fmt.Errorf("killed because it used neither CPU nor disk for %s", prepareIdle))
+	defer watch.Cancel(nil)
 	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
 	defaults := "--defaults-file=" + filepath.Join(dir, "backup-my.cnf") // the donor's InnoDB settings, which --no-defaults would skip
@@ -31,7 +31,7 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
 	}
-	go stopWhenIdle(ctx, cmd.Process.Pid, cancel)
+	go watch.Poll(pollEvery, (&work{pid: cmd.Process.Pid}).progressed)
 	return awaitSuccess(ctx, cmd, stderr)
 }
 
@@ -42,18 +42,4 @@ func prepareMemory(meminfo string) int64 {
 	_, rest, _ := strings.Cut(meminfo, "MemAvailable:")
 	_, _ = fmt.Sscan(rest, &kB)
 	return min(max(kB<<10/4, minPrepareMemory), maxPrepareMemory)
-}
-
-// stopWhenIdle calls stop once the process has used neither CPU nor disk for prepareIdle.
-func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
-	w := work{pid: pid}
-	for moved := time.Now(); time.Since(moved) < prepareIdle; {
-		if !wait.Sleep(ctx, pollEvery) {
-			return
-		}
-		if w.progressed() {
-			moved = time.Now()
-		}
-	}
-	stop(fmt.Errorf("killed because it used neither CPU nor disk for %s", prepareIdle))
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"golang.org/x/time/rate"
+	"ha/internal/api/stream"
 )
 
 // maxBurst is the most that a throttled transfer moves without a pause.
@@ -15,12 +15,12 @@ func Throttled(s Store, bytesPerSecond int64) Store {
 	if bytesPerSecond <= 0 {
 		return s
 	}
-	return throttled{s, rate.NewLimiter(rate.Limit(bytesPerSecond), int(min(bytesPerSecond, maxBurst)))}
+	return throttled{s, &stream.Pace{Limit: bytesPerSecond}}
 }
 
 type throttled struct {
 	Store
-	limit *rate.Limiter
+	pace *stream.Pace
 }
 
 func (t throttled) Open(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -31,22 +31,22 @@ func (t throttled) Open(ctx context.Context, name string) (io.ReadCloser, error)
 	return struct {
 		io.Reader
 		io.Closer
-	}{throttledReader{ctx, in, t.limit}, in}, nil
+	}{throttledReader{ctx, in, t.pace}, in}, nil
 }
 
 func (t throttled) Put(ctx context.Context, name string, r io.Reader, size int64) error {
-	return t.Store.Put(ctx, name, throttledReader{ctx, r, t.limit}, size)
+	return t.Store.Put(ctx, name, throttledReader{ctx, r, t.pace}, size)
 }
 
 type throttledReader struct {
-	ctx   context.Context
-	r     io.Reader
-	limit *rate.Limiter
+	ctx  context.Context
+	r    io.Reader
+	pace *stream.Pace
 }
 
 func (t throttledReader) Read(p []byte) (int, error) {
-	n, err := t.r.Read(p[:min(len(p), t.limit.Burst())])
-	if waited := t.limit.WaitN(t.ctx, n); waited != nil {
+	n, err := t.r.Read(p[:min(int64(len(p)), t.pace.Limit, maxBurst)])
+	if waited := t.pace.Wait(t.ctx, n); waited != nil {
 		return n, waited
 	}
 	return n, err

@@ -59,7 +59,7 @@ type download struct {
 	size   int64
 	offset int64
 	body   io.ReadCloser // nil between connections
-	watch  *watchdog
+	watch  *wait.Watchdog
 }
 
 func (d *download) connect() error {
@@ -75,11 +75,11 @@ func (d *download) connect() error {
 		err = errors.Join(fmt.Errorf("%s was replaced during the download", d.name), body.Close())
 	}
 	if err != nil {
-		defer watch.stop()
+		defer watch.Cancel(nil)
 		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 			return &fs.PathError{Op: "open", Path: d.s.where(d.name), Err: fs.ErrNotExist}
 		}
-		return d.s.failed("read", watch.because(err))
+		return d.s.failed("read", watch.Because(err))
 	}
 	if d.offset == 0 {
 		d.etag, d.size = info.ETag, info.Size
@@ -101,12 +101,12 @@ func (d *download) Read(p []byte) (n int, err error) {
 				continue
 			}
 		}
-		n, err = d.watch.reader(d.body).Read(p)
+		n, err = d.watch.Reader(d.body).Read(p)
 		d.offset += int64(n)
 		if err == nil || errors.Is(err, io.EOF) && d.size < 0 { // the server did not state the size
 			return n, err
 		}
-		err = d.s.failed("read", d.watch.because(err))
+		err = d.s.failed("read", d.watch.Because(err))
 		_ = d.Close()
 		if n > 0 {
 			return n, nil
@@ -120,7 +120,7 @@ func (d *download) Close() error {
 		return nil
 	}
 	err := d.body.Close()
-	d.watch.stop()
+	d.watch.Cancel(nil)
 	d.body = nil
 	return err
 }

@@ -147,15 +147,15 @@ func (s *Store) get(ctx context.Context, name string) (io.ReadCloser, error) {
 // put uploads the contents of r as the named object. The server verifies the MD5 checksum of each part.
 func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, metadata map[string]string) error {
 	ctx, watch := withWatchdog(ctx)
-	defer watch.stop()
+	defer watch.Cancel(nil)
 	opts := minio.PutObjectOptions{UserMetadata: metadata, SendContentMd5: true}
 	var err error
 	if size > minPart && s3utils.IsGoogleEndpoint(*s.client.EndpointURL()) {
-		err = s.putParts(ctx, s.prefix+name, watch.reader(r), size, opts)
+		err = s.putParts(ctx, s.prefix+name, watch.Reader(r), size, opts)
 	} else {
-		_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, watch.reader(r), size, opts)
+		_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, watch.Reader(r), size, opts)
 	}
-	return s.failed("write to", watch.because(err))
+	return s.failed("write to", watch.Because(err))
 }
 
 // putJSON uploads the JSON encoding of v.

@@ -12,9 +12,9 @@ import (
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, alive := withWatchdog(t.Context())
-		defer alive.stop()
+		defer alive.Cancel(nil)
 		<-ctx.Done()
-		if err := alive.because(ctx.Err()); errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "no data transferred") {
+		if err := alive.Because(ctx.Err()); errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "no data transferred") {
 			t.Errorf("%v", err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -14,9 +15,8 @@ import (
 // copyWatch monitors the transfer of a donor's data: its rate, whether it has stalled, and whether it fits on the disk.
 type copyWatch struct {
 	rb       *Rebuilder
-	cancel   context.CancelCauseFunc
+	watchdog *wait.Watchdog
 	reported time.Duration // time of the last report
-	moved    time.Duration // when data last arrived
 	at       time.Duration // when the rate was last computed
 	bytes    int64         // bytes copied at that time
 	last     mysqlctl.CloneProgress
@@ -26,10 +26,10 @@ type copyWatch struct {
 func (rb *Rebuilder) watched(transfer func(ctx context.Context, dir string, watch *copyWatch) error) xtra.CloneFunc {
 	return func(ctx context.Context, dir string) error {
 		rb.phase(raftfsm.CopyRunning)
-		ctx, cancel := context.WithCancelCause(ctx)
-		defer cancel(nil)
+		ctx, watchdog := wait.NewWatchdog(ctx, copyStall, fmt.Errorf("no data received from the donor for %s", copyStall))
+		defer watchdog.Cancel(nil)
 		now := rb.clock.Boottime()
-		err := transfer(ctx, dir, &copyWatch{rb: rb, cancel: cancel, reported: now, moved: now, at: now})
+		err := transfer(ctx, dir, &copyWatch{rb: rb, watchdog: watchdog, reported: now, at: now})
 		if ctx.Err() != nil && err != nil {
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}
@@ -40,9 +40,8 @@ func (rb *Rebuilder) watched(transfer func(ctx context.Context, dir string, watc
 
 func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	now := w.rb.clock.Boottime()
-	if p.Stage != w.last.Stage || p.Done != w.last.Done || p.Network != w.last.Network {
-		w.moved = now
-	}
+	// Work by the threads of CLONE counts as progress even if no data arrive.
+	w.watchdog.Observe(p.Stage != w.last.Stage || p.Done != w.last.Done || p.Network != w.last.Network || p.Work != w.last.Work)
 	w.last = p
 	first := w.bytes == 0
 	var rate int64 = -1
@@ -66,20 +65,9 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	}
 	w.reported = now
 	w.rb.cfg.Trigger()
-	if now-w.moved > copyStall {
-		w.cancel(fmt.Errorf("no data received from the donor for %s", copyStall))
-	}
 	if first { // fail early if the estimated size does not fit; xtra.Place.Take checks the free space later
 		if err := w.rb.place.CheckSpace(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoSpace) {
-			w.cancel(fmt.Errorf("the donor's data do not fit on this node's disk: %w", err))
+			w.watchdog.Cancel(fmt.Errorf("the donor's data do not fit on this node's disk: %w", err))
 		}
 	}
-}
-
-// cloned records the progress of CLONE. Work by its threads counts as progress even if no data arrive.
-func (w *copyWatch) cloned(p mysqlctl.CloneProgress) {
-	if p.Work != w.last.Work {
-		w.moved = w.rb.clock.Boottime()
-	}
-	w.progress(p)
 }

@@ -13,6 +13,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/wait"
 	"ha/internal/wire"
 )
 
@@ -39,10 +40,9 @@ func Failure(text []byte) error {
 
 // Reader is an incoming stream. The caller must close it.
 type Reader struct {
-	ctx        context.Context
-	cancel     context.CancelCauseFunc
-	body       io.ReadCloser
-	stallTimer *time.Timer
+	ctx   context.Context
+	watch *wait.Watchdog
+	body  io.ReadCloser
 }
 
 // Open posts req as JSON to path on the agent at addr (host:port) and returns the response stream.
@@ -53,8 +53,8 @@ func Open(ctx context.Context, client *http.Client, addr, path string, req any) 
 		return nil, err
 	}
 	r := &Reader{}
-	r.ctx, r.cancel = context.WithCancelCause(ctx)
-	r.stallTimer = time.AfterFunc(Stall, func() { r.cancel(fmt.Errorf("no data received from %s for %s", addr, Stall)) })
+	r.ctx, r.watch = wait.NewWatchdog(ctx, Stall, fmt.Errorf("no data received from %s for %s", addr, Stall))
+	r.watch.Arm()
 	if err := r.open(client, addr, path, body); err != nil {
 		err = r.Because(err)
 		r.Close()
@@ -89,25 +89,17 @@ func (r *Reader) Context() context.Context { return r.ctx }
 // Read implements io.Reader. Any received data resets the stall timer.
 func (r *Reader) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
-	if n > 0 {
-		r.stallTimer.Reset(Stall)
-	}
+	r.watch.Observe(n > 0)
 	return n, err
 }
 
 // Close ends the stream and closes the connection, which makes the sending agent stop.
 func (r *Reader) Close() {
-	r.stallTimer.Stop()
-	r.cancel(nil)
+	r.watch.Cancel(nil)
 	if r.body != nil {
 		_ = r.body.Close()
 	}
 }
 
 // Because returns err, preceded by the cause of the cancellation if the stream was canceled.
-func (r *Reader) Because(err error) error {
-	if cause := context.Cause(r.ctx); cause != nil {
-		return fmt.Errorf("%w (%w)", cause, err)
-	}
-	return err
-}
+func (r *Reader) Because(err error) error { return r.watch.Because(err) }
