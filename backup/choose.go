@@ -14,6 +14,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -23,6 +24,12 @@ const Best = "best"
 // surveyTimeout limits how long an agent may take to report its node's state.
 const surveyTimeout = 3 * time.Second
 
+const (
+	// rebuildTimeout limits the wait for a rebuild that has its copy. Until it ends, its donor cannot be backed up.
+	rebuildTimeout = 30 * time.Second
+	rebuildPoll    = 250 * time.Millisecond
+)
+
 // usualLag is the lag up to which the donor of the last backup is chosen again.
 const usualLag = time.Minute
 
@@ -31,15 +38,35 @@ const usualLag = time.Minute
 // The replica named usual, if any, is preferred while it keeps up, because an incremental backup needs the donor of its base.
 // It asks the agents at addrs directly, so it works without a coordinator.
 func Choose(ctx context.Context, client *http.Client, addrs []string, from, usual string) (donor raftfsm.Member, why string, err error) {
-	s, v := survey(ctx, client, addrs)
-	if len(v.Nodes) == 0 {
-		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` shows what is wrong")
+	for end, waited := time.Now().Add(rebuildTimeout), false; ; waited = true {
+		s, v := survey(ctx, client, addrs)
+		if len(v.Nodes) == 0 {
+			return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` shows what is wrong")
+		}
+		s = s.WithReceiverAsPrimary()
+		if from != Best && from != "" {
+			donor, why, err = chooseNamed(&s, &v, from)
+		} else {
+			donor, why, err = chooseBest(&s, &v, usual)
+		}
+		switch {
+		case err == nil && waited: // the donor may learn of the rebuild's end a moment after the other agents
+			return donor, why, wait.For(ctx, rebuildPoll)
+		case err == nil, coded.ExitCode(err) == coded.ExitUsage, !rebuildEnding(&s, &v, donor.ID), time.Now().After(end):
+			return donor, why, err
+		case !wait.Sleep(ctx, rebuildPoll):
+			return donor, "", ctx.Err()
+		}
 	}
-	s = s.WithReceiverAsPrimary()
-	if from != Best && from != "" {
-		return chooseNamed(&s, &v, from)
-	}
-	return chooseBest(&s, &v, usual)
+}
+
+// rebuildEnding reports whether a rebuild from donor, or from any node if that is "", has finished its transfer.
+func rebuildEnding(s *raftfsm.State, v *raftfsm.View, donor raftfsm.NodeID) bool {
+	return slices.ContainsFunc(s.Rebuilds, func(r raftfsm.Rebuild) bool {
+		to := v.Node(r.Recipient).Report
+		return (donor == "" || donor == r.Donor) && to != nil && to.Rebuild != nil && to.Rebuild.Index == r.Index &&
+			to.Rebuild.Phase != raftfsm.CopyPreparing && to.Rebuild.Phase != raftfsm.CopyRunning
+	})
 }
 
 // survey queries every agent. It returns the newest cluster state among the responses, and each node's report.

@@ -2,10 +2,14 @@ package backup
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -74,5 +78,32 @@ func TestChoose(t *testing.T) {
 				t.Errorf("chose %s (%s), want %s", donor.Name, why, c.want)
 			}
 		})
+	}
+}
+
+// A backup waits for a rebuild that has its copy, but not for one that is still copying.
+func TestChooseWaitsForTheEndOfARebuild(t *testing.T) {
+	for phase, waits := range map[string]bool{"start": true, raftfsm.CopyRunning: false} {
+		var addrs []string
+		var client *http.Client
+		for _, id := range []raftfsm.NodeID{"n1", "n2"} {
+			var asked atomic.Int32
+			agent := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				self := api.Self{Node: id, Report: &raftfsm.Report{Node: id, Mysqld: raftfsm.MysqldRunning}, State: raftfsm.State{
+					Version: 1, Primary: "n1", Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "n1", Name: "n1"}, {ID: "n2", Name: "n2"}}}}
+				if asked.Add(1) == 1 {
+					self.State.Rebuilds = []raftfsm.Rebuild{{Recipient: "n2", Donor: "n1", Index: 7}}
+				}
+				if id == "n2" {
+					self.Report.Rebuild = &raftfsm.RebuildReport{Index: 7, Phase: phase}
+				}
+				api.WriteJSON(w, self)
+			}))
+			t.Cleanup(agent.Close)
+			addrs, client = append(addrs, agent.Listener.Addr().String()), agent.Client()
+		}
+		if _, _, err := Choose(t.Context(), client, addrs, "n1", ""); (err == nil) != waits {
+			t.Errorf("in the phase %s: %v", phase, err)
+		}
 	}
 }

@@ -211,7 +211,7 @@ func (d *judge) fitToCopy(m Member, use Use) Refusal {
 		return refusal
 	}
 	if d.isDonor(m.ID) {
-		return m.refusal(coded.CodeDonorBusy, "is already a donor, and a server can serve only one rebuild or backup at a time")
+		return m.refusal(coded.CodeDonorBusy, "is already a donor for a rebuild, and a server can serve only one rebuild or backup at a time")
 	}
 	return d.checkNotErrant(m)
 }

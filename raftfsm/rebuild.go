@@ -261,6 +261,9 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 	d.endIfOrderFailed(lease, n, OpRebuild)
 }
 
+// CopyPreparing is the RebuildReport.Phase before CopyRunning.
+const CopyPreparing = "prepare"
+
 // CopyRunning is the RebuildReport.Phase in which data are transferred from the donor.
 const CopyRunning = "copy"
 

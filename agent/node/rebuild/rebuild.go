@@ -39,10 +39,9 @@ const (
 
 // Phases of a rebuild, in addition to those in raftfsm.
 const (
-	phasePrepare = "prepare"
-	PhaseVerify  = "verify"
-	phaseSwap    = "swap"
-	phaseStart   = "start"
+	PhaseVerify = "verify"
+	phaseSwap   = "swap"
+	phaseStart  = "start"
 )
 
 // Recipient is a server that can receive a clone: the node's own, or a temporary one.
@@ -188,7 +187,7 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	copying, cancel := context.WithCancelCause(run)
 	done := make(chan struct{})
 	rb.mu.Lock()
-	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: phasePrepare}
+	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: raftfsm.CopyPreparing}
 	rb.floor, rb.unlogged = o.Keep, o.Unlogged
 	rb.running, rb.cancel, rb.done, rb.swapped = true, cancel, done, make(chan struct{})
 	rb.mu.Unlock()
