@@ -20,7 +20,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/gtid"
 )
 
@@ -133,9 +132,9 @@ func (s *archiveSearcher) check(name string, file scanned, next *gtid.Set, err e
 	if next != nil {
 		missing = next.Beyond(file.end)
 	}
-	switch torn := errors.Is(err, summary.ErrTorn); {
+	switch torn := errors.Is(err, binlog.ErrIncomplete); {
 	case errors.Is(err, errLate):
-	case errors.Is(err, summary.ErrEncrypted):
+	case errors.Is(err, binlog.ErrServerEncrypted):
 		s.damaged(name, fmt.Errorf("%w; search it with --live", err))
 	case torn && !missing.IsEmpty():
 		s.damaged(name, fmt.Errorf("the log is truncated, and lacks %s", missing))

@@ -91,13 +91,6 @@ func (d domainStart) endsWith(raw []byte, checksums bool) bool {
 	return false
 }
 
-// EndsDomainTransaction reports whether an event is the last of the transaction that began with MariaDB's GTID
-// event first. The event's header is enough, unless it is a Query event that may hold COMMIT or ROLLBACK.
-func EndsDomainTransaction(first, event []byte, checksums bool) bool {
-	start, err := parseDomainStart(first)
-	return err == nil && start.endsWith(event, checksums)
-}
-
 // precedesStatement reports whether events of this type only provide context for the next statement.
 func precedesStatement(kind replication.EventType) bool {
 	switch kind {

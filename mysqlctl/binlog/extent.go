@@ -62,3 +62,12 @@ func (x *extent) add(raw []byte) (complete bool, err error) {
 	x.size, x.open = x.size+n, !complete
 	return complete, nil
 }
+
+// addEnded adds the transaction that x has followed to its end.
+func (c *gtidCollector) addEnded(b *TxHeader, x *extent) {
+	if x.domain != nil {
+		c.addThrough(x.domain.id)
+	} else {
+		c.addText(b.UUID, b.Tag, b.Number, b.Number)
+	}
+}

@@ -226,11 +226,7 @@ func (l *Writer) Append(event []byte) error {
 		return err
 	}
 	b := l.begun
-	if start := l.current.domain; start != nil {
-		l.gtids.addThrough(start.id)
-	} else {
-		l.gtids.addText(b.UUID, b.Tag, b.Number, b.Number)
-	}
+	l.gtids.addEnded(b, &l.current)
 	l.end, l.at, l.begun = l.end+l.current.size, b.At, nil
 	return nil
 }

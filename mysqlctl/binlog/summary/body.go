@@ -3,8 +3,9 @@ package summary
 import (
 	"bufio"
 	"errors"
-	"hash/crc32"
 	"io"
+
+	"ha/mysqlctl/binlog"
 )
 
 // bufferSize is the size of a read buffer.
@@ -12,12 +13,12 @@ const bufferSize = 128 << 10
 
 var errMalformed = errors.New("malformed event")
 
-// body reads the fields of one event and computes its checksum. After an error, all reads return zeros.
+// body reads the fields of one event. After an error, all reads return zeros.
 type body struct {
-	in     *bufio.Reader
-	window []byte // buffered bytes of the event that are already included in sum
-	unread int64  // bytes of the event after window
-	sum    uint32
+	log    *binlog.Sequence // the input, unless in is set
+	in     *bufio.Reader    // decompressed data
+	window []byte           // the next bytes of the event
+	unread int64            // bytes of the event after window
 	// compressed is true for one of MariaDB's compressed events.
 	compressed bool
 	err        error // an error of the input
@@ -37,14 +38,21 @@ func (b *body) fill() bool {
 		b.bad = true
 		return false
 	}
-	if _, b.err = b.in.Peek(1); b.err != nil {
-		return false
+	var next []byte
+	if b.in == nil {
+		next, b.err = b.log.More()
+	} else if _, b.err = b.in.Peek(1); b.err == nil {
+		next, _ = b.in.Peek(int(min(b.unread, int64(b.in.Buffered()))))
+		_, _ = b.in.Discard(len(next)) // the bytes stay valid until the next Peek
 	}
-	b.window, _ = b.in.Peek(int(min(b.unread, int64(b.in.Buffered()))))
-	_, _ = b.in.Discard(len(b.window)) // the bytes stay valid until the next Peek
+	b.show(next)
+	return b.err == nil
+}
+
+// show puts the next bytes of the event into the window, without the checksum.
+func (b *body) show(next []byte) {
+	b.window = next[:min(b.unread, int64(len(next)))]
 	b.unread -= int64(len(b.window))
-	b.sum = crc32.Update(b.sum, crc32.IEEETable, b.window)
-	return true
 }
 
 // Read implements io.Reader.
