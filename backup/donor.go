@@ -23,18 +23,16 @@ import (
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
 
 const (
-	// stopTimeout limits the shutdown of a temporary server.
-	stopTimeout = 30 * time.Second
 	// tidyTries limits the attempts to remove the files of an interrupted backup.
 	tidyTries = 120
 	// copyStall is how long a clone may make no progress before mysqld or the disk is considered hung.
@@ -100,35 +98,7 @@ func (d *Donor) dir() string  { return d.place().WorkDir(".backup") }
 func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
 
 func (d *Donor) temporaryServer(data string, more ...string) *mysqlctl.Server {
-	return TemporaryServer(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
-}
-
-// TemporaryServer returns a mysqld, not yet started, for a copy of the data. It has no network port.
-// suffix is added to its socket and pid file names, so that they differ from the live server's.
-func TemporaryServer(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
-	inside := mysqlctl.InsideOptions(data)
-	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // this is the real data directory, so the configured paths apply
-		inside = []string{"--init-file=/dev/null"}
-	}
-	c.DataDir, c.Host, c.Port = data, "", 0
-	c.Socket, c.PidFile, c.LogFile = PrivateSocket(c.Socket, suffix), c.PidFile+suffix, log
-	c = c.WithOptions(slices.Concat(ThrowawayOptions, inside, more)...)
-	c.DieWithParent, c.InspectOnly = true, true
-	return mysqlctl.New(c, to)
-}
-
-// PrivateSocket returns a socket path next to that of the live server.
-func PrivateSocket(socket, suffix string) string {
-	if len(socket)+len(suffix) > config.MaxSocket {
-		return filepath.Join(filepath.Dir(socket), ".ha"+suffix)
-	}
-	return socket + suffix
-}
-
-// ThrowawayOptions are the mysqld options that keep a temporary server from disturbing the live server on its host.
-var ThrowawayOptions = []string{
-	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
-	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // binary log encryption would create keys for logs that are discarded
+	return temporary.New(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
 // Tidy cleans up after a backup that an agent restart interrupted: it stops temporary servers and removes their files.
@@ -145,7 +115,7 @@ func (d *Donor) Tidy(ctx context.Context) {
 func (d *Donor) tidy(ctx context.Context, dir string) {
 	d.Log.Info("removing an unfinished backup", "dir", dir)
 	for _, data := range []string{"data", filepath.Base(d.recipient())} {
-		if err := StopTemporary(d.temporaryServer(filepath.Join(dir, data)), true); err != nil {
+		if err := temporary.Stop(d.temporaryServer(filepath.Join(dir, data)), true); err != nil {
 			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
@@ -402,13 +372,8 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 }
 
 // open starts the temporary server, records its GTID set, version and options in the manifest, and stops it.
-func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manifest) (err error) {
-	ctx, cancel := server.Process.Starting(ctx, d.StartTimeout)
-	defer cancel()
-	if err := server.Start(ctx); err != nil {
-		return errors.Join(fmt.Errorf("start a temporary mysqld on the cloned data: %w", err), StopTemporary(server, true))
-	}
-	err = func() error {
+func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manifest) error {
+	err := temporary.Run(ctx, server, d.StartTimeout, func(ctx context.Context) error {
 		if err := server.Replica.ResetReplica(ctx); err != nil {
 			return err
 		}
@@ -420,29 +385,11 @@ func (d *Donor) open(ctx context.Context, server *mysqlctl.Server, m *xtra.Manif
 		m.SetServer(server.Cloner.Inspected().Flavor.Product(), st.Version)
 		m.Options, err = server.Cloner.CopyOptions(ctx)
 		return err
-	}()
-	if err = errors.Join(err, StopTemporary(server, err != nil || ctx.Err() != nil)); err != nil {
-		return fmt.Errorf("prepare the cloned data for the backup: %w", err)
+	})
+	if err != nil {
+		return fmt.Errorf("prepare the cloned data with a temporary mysqld: %w", err)
 	}
 	return nil
-}
-
-// StopTemporary shuts down or kills a temporary server.
-func StopTemporary(server *mysqlctl.Server, kill bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	if kill {
-		if !server.Process.Alive() {
-			if found, _ := server.Adopt(ctx); !found {
-				return server.Connections.Close()
-			}
-		}
-		return errors.Join(server.Kill(ctx), server.Connections.Close())
-	}
-	if err := server.Stop(ctx); err != nil {
-		return errors.Join(err, server.Kill(context.WithoutCancel(ctx)), server.Connections.Close())
-	}
-	return server.Connections.Close()
 }
 
 // strip removes the server UUID, TLS keys and logs from a stopped server's data directory. The
@@ -479,3 +426,6 @@ func matchesAny(patterns []string, name string) bool {
 		return ok
 	})
 }
+
+// Former names, for the callers that restore.
+var TemporaryServer, StopTemporary, PrivateSocket = temporary.New, temporary.Stop, temporary.Socket

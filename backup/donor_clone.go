@@ -11,12 +11,9 @@ import (
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
-
-// RecipientOptions turn off redo and undo log encryption for the empty temporary server that runs CLONE.
-// Otherwise it would need a keyring to initialize, and would create a master key. The cloned data stays encrypted.
-var RecipientOptions = []string{"--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF"}
 
 // recipient returns the data directory of the temporary server that runs CLONE.
 func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") }
@@ -57,8 +54,8 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	if err != nil {
 		return err
 	}
-	server := d.temporaryServer(d.recipient(), append(ring.Options, RecipientOptions...)...)
-	defer func() { err = errors.Join(err, StopTemporary(server, true), os.RemoveAll(d.recipient())) }()
+	server := d.temporaryServer(d.recipient(), append(ring.Options, temporary.RecipientOptions...)...)
+	defer func() { err = errors.Join(err, temporary.Stop(server, true), os.RemoveAll(d.recipient())) }()
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()
 	if err := server.Initialize(limited); err != nil {

@@ -61,6 +61,7 @@ var rules = map[string]rule{
 	"mysqlctl/conn":           {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
 	"mysqlctl/compare":        {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
 	"backup/tables/tablecopy": {layer: 1, also: "mysqlctl/flavor mysqlctl/flavor/detect mysqlctl/conn"},
+	"mysqlctl/temporary":      {layer: 1, also: "mysqlctl"},
 	"mysqlctl/mysqltest":      {layer: 1, also: "mysqlctl mysqlctl/*"},
 	"internal/raftnode":       {layer: 1, also: "raftfsm internal/wire"},
 

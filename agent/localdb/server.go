@@ -14,15 +14,14 @@ import (
 	"net/netip"
 	"os"
 	"os/user"
-	"slices"
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/backup"
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
+	"ha/mysqlctl/temporary"
 	"ha/vip"
 )
 
@@ -119,10 +118,7 @@ func (s ownServer) Start(ctx context.Context) error {
 
 // ScratchConfig returns the configuration for a temporary server in dir that only this agent can connect to.
 func ScratchConfig(env *component.Env, dir, password string) mysqlctl.Config {
-	c := env.MysqldConfig(password)
-	c.DataDir, c.Host, c.Port = dir, "", 0
-	c.Socket, c.PidFile = backup.PrivateSocket(c.Socket, ".scratch"), c.PidFile+".scratch"
-	return c.WithOptions(slices.Concat(mysqlctl.InsideOptions(dir), backup.ThrowawayOptions, backup.RecipientOptions)...)
+	return temporary.Config(env.MysqldConfig(password), dir, ".scratch", temporary.RecipientOptions...)
 }
 
 // CloseConnections resets the clients' TCP connections to a dead mysqld. They would otherwise stay open until

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -24,6 +23,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/process"
+	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
 )
 
@@ -200,22 +200,20 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	}
 	svc.Log.Info("starting mysqld briefly to check whether the existing server is a replica", "dir", svc.Config.MySQL.DataDir)
 	c := svc.MysqldConfig(host.RandomHex(16))
-	md := backup.TemporaryServer(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
-	ctx, cancel := md.Process.Starting(ctx, svc.Config.MySQL.StartTimeout)
-	defer cancel()
-	err := md.Start(ctx)
+	md := temporary.New(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
 	var st mysqlctl.Status
 	var src mysqlctl.Source
-	if err == nil {
+	var replicates bool
+	err := temporary.Run(ctx, md, svc.Config.MySQL.StartTimeout, func(ctx context.Context) (err error) {
 		st, err = md.Monitor.Status(ctx)
-	}
-	replicates := st.Replica != nil && st.Replica.SourceHost != ""
-	if err == nil && replicates && svc.Config.Follow {
-		if src, err = md.Replica.Origin(ctx); err == nil {
-			err = md.Replica.CheckGTIDs(ctx, src)
+		replicates = st.Replica != nil && st.Replica.SourceHost != ""
+		if err == nil && replicates && svc.Config.Follow {
+			if src, err = md.Replica.Origin(ctx); err == nil {
+				err = md.Replica.CheckGTIDs(ctx, src)
+			}
 		}
-	}
-	err = errors.Join(err, backup.StopTemporary(md, err != nil))
+		return err
+	})
 	svc.inspected = err == nil
 	switch {
 	case host.IsSourceRefusal(err):
@@ -225,6 +223,8 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	}
 	switch r := st.Replica; {
 	case replicates && svc.Config.Follow:
+		ctx, cancel := context.WithTimeout(ctx, svc.Config.MySQL.StartTimeout)
+		defer cancel()
 		waits, err := sourceWaits(ctx, src)
 		if err != nil {
 			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or check that it accepts this replica's replication user and password")

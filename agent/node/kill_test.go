@@ -31,7 +31,8 @@ var mayKill = []string{
 	"mysqlctl/process.go", "mysqlctl/process/process.go", // what the gate calls
 	"mysqlctl/process/dead.go",                 // reads pending signals
 	"mysqlctl/process_start.go",                // processes that never opened the data
-	"backup/",                                  // temporary servers on copies, and copy tools
+	"mysqlctl/temporary/",                      // servers without clients
+	"backup/",                                  // copy tools
 	"internal/program/",                        // programs other than mysqld
 	"commands/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
 	"internal/wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests

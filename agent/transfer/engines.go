@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ha/agent/localdb"
-	"ha/backup"
 	"ha/backup/engine"
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -22,6 +21,7 @@ import (
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -162,14 +162,9 @@ func (svc *Service) StreamCopy(ctx context.Context, o raftfsm.Order, dir string,
 // the correct GTIDs.
 func (svc *Service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)
-	md := backup.TemporaryServer(c, dir, c.LogFile, ".scratch", svc.Log)
-	limited, cancel := md.Process.Starting(ctx, svc.Config.MySQL.StartTimeout)
-	defer cancel()
-	err := md.Start(limited)
-	if err == nil {
-		err = md.Replica.AddExecuted(limited, set)
-	}
-	if err = errors.Join(err, backup.StopTemporary(md, err != nil)); err != nil {
+	md := temporary.New(c, dir, c.LogFile, ".scratch", svc.Log)
+	err := temporary.Run(ctx, md, svc.Config.MySQL.StartTimeout, func(ctx context.Context) error { return md.Replica.AddExecuted(ctx, set) })
+	if err != nil {
 		return fmt.Errorf("open the copy: %w", err)
 	}
 	return nil

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"log/slog"
 
-	"ha/backup"
 	"ha/internal/coded"
 	"ha/internal/config/host"
 	"ha/mysqlctl"
+	"ha/mysqlctl/temporary"
 )
 
 // discardLogs is the name with which --discard accepts the deletion of a replica's binary logs.
@@ -60,11 +60,11 @@ func (t *Takeover) RepairGTIDs(ctx context.Context) error {
 	}
 	run := host.StoredMysqldConfig(t.cfg)
 	run.Account.Password = host.RandomHex(16)
-	s := backup.TemporaryServer(run, run.DataDir, run.LogFile, ".scratch", nil)
+	s := temporary.New(run, run.DataDir, run.LogFile, ".scratch", nil)
 	if err = s.Start(ctx); err == nil {
 		err = s.Replica.RepairGTIDs(ctx, source)
 	}
-	if err = errors.Join(err, backup.StopTemporary(s, !s.Process.Alive())); err != nil {
+	if err = errors.Join(err, temporary.Stop(s, !s.Process.Alive())); err != nil {
 		return coded.Failed("record the replica's GTIDs: %w", err).WithHint("mysqld is stopped: see %s, and run `ha takeover` again", run.LogFile)
 	}
 	t.before.RepairGTIDs = false

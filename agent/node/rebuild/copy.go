@@ -9,6 +9,7 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -93,7 +94,7 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, ownRuns bool)
 	dir := rb.place.Scratch()
 	md := rb.cfg.Scratch(dir)
 	end := func() {
-		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Connections.Close(), os.RemoveAll(dir))
+		err := errors.Join(temporary.Discard(context.Background(), md, true, md.Connections), os.RemoveAll(dir))
 		if err != nil {
 			rb.log.Warn("cannot kill the temporary server", "err", err)
 		}
@@ -146,11 +147,7 @@ func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
 		}
 		md := rb.cfg.Scratch(dir)
 		limited, cancel := context.WithTimeout(ctx, supervisor.KillTimeout)
-		found, _ := md.Adopt(limited)
-		err := md.Connections.Close()
-		if found {
-			err = errors.Join(supervisor.KillTemporary(limited, md), err)
-		}
+		err := temporary.Discard(limited, md, false, md.Connections)
 		cancel()
 		if err != nil {
 			rb.log.Warn("cannot kill a temporary mysqld that was left running before the agent restarted", "err", err)

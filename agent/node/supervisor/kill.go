@@ -120,9 +120,6 @@ func KillWithoutAgent(ctx context.Context, md Killable, pid int, dataDir string,
 	return nil
 }
 
-// KillTemporary kills a temporary server, which has no clients and whose data are deleted. It records no event.
-func KillTemporary(ctx context.Context, md Killable) error { return sendKill(ctx, md) }
-
 func sendKill(ctx context.Context, md Killable) error {
 	ctx, cancel := context.WithTimeout(ctx, KillTimeout)
 	defer cancel()
