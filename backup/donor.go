@@ -426,6 +426,3 @@ func matchesAny(patterns []string, name string) bool {
 		return ok
 	})
 }
-
-// Former names, for the callers that restore.
-var TemporaryServer, StopTemporary, PrivateSocket = temporary.New, temporary.Stop, temporary.Socket

@@ -14,6 +14,7 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/temporary"
 )
 
 // The server was taken over with event_scheduler=OFF in its configuration, and ON by SET GLOBAL.
@@ -22,7 +23,7 @@ func TestInheritedSettingsDoNotOverrideThrowawayOptions(t *testing.T) {
 	c, off := mysqltest.Config(t, dir), "OFF"
 	c.Options = append(c.Options, "--event-scheduler=OFF")
 	c.Inherited = []mysqlctl.Inherited{{Option: "--loose-event_scheduler=ON", Configured: &off, Dynamic: true}, {Option: "--wait-timeout=33"}}
-	started, err := TemporaryServer(c, filepath.Join(dir, "copy"), filepath.Join(dir, "log"), ".trial", nil).Options.Started(t.Context())
+	started, err := temporary.New(c, filepath.Join(dir, "copy"), filepath.Join(dir, "log"), ".trial", nil).Options.Started(t.Context())
 	must(t, err)
 	if slices.ContainsFunc(started.Args, func(arg string) bool { return strings.HasSuffix(arg, "scheduler=ON") }) || !slices.Contains(started.Args, "--wait-timeout=33") {
 		t.Errorf("mysqld %s", started.Args)
@@ -31,7 +32,7 @@ func TestInheritedSettingsDoNotOverrideThrowawayOptions(t *testing.T) {
 
 // rescueFiles returns the files that the server of a rescue creates next to those of the live server.
 func rescueFiles(c mysqlctl.Config) []string {
-	socket := PrivateSocket(c.Socket, ".rescue")
+	socket := temporary.Socket(c.Socket, ".rescue")
 	return []string{socket, socket + ".lock", c.PidFile + ".rescue"}
 }
 

@@ -15,6 +15,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/process"
+	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
 
@@ -49,7 +50,7 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	}
 	defer release()
 	// The server of a killed rescue survives if it runs as another user.
-	if err := StopTemporary(TemporaryServer(r.Server, r.data(), os.DevNull, r.suffix(), r.Log), true); err != nil {
+	if err := temporary.Stop(temporary.New(r.Server, r.data(), os.DevNull, r.suffix(), r.Log), true); err != nil {
 		return out, coded.Failed("stop the temporary server of an earlier restore: %w", err)
 	}
 	if err := r.clear(); err != nil {
@@ -69,7 +70,7 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 // removeServerFiles removes the socket, its lock file and the pid file, which a killed mysqld leaves behind.
 // It keeps them if they belong to a running mysqld, which is that of another rescue.
 func (r *Restore) removeServerFiles() {
-	socket := PrivateSocket(r.Server.Socket, r.suffix())
+	socket := temporary.Socket(r.Server.Socket, r.suffix())
 	lock, pidFile := socket+".lock", r.Server.PidFile+r.suffix()
 	if process.IsServer(process.ReadPIDFile(lock), "") || process.IsServer(process.ReadPIDFile(pidFile), "") {
 		return
@@ -84,7 +85,7 @@ type Work func(ctx context.Context, m Restored, account mysqlctl.Account) error
 
 // keepOpen runs r.Work, or else waits until ctx is done or the server exits.
 func (r *Restore) keepOpen(ctx context.Context, process *mysqlctl.Process, m *Restored) error {
-	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
+	m.Socket = temporary.Socket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ import (
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/osuser"
+	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
 
@@ -391,7 +392,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err == nil && r.Opened != nil {
 		err = r.keepOpen(ctx, server.Process, m)
 	}
-	return cmp.Or(errors.Join(blameKeys(m, err), StopTemporary(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+	return cmp.Or(errors.Join(blameKeys(m, err), temporary.Stop(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
 // temporaryServer returns the temporary mysqld for the restored files. A permanent restore uses the host's own
@@ -406,7 +407,7 @@ func (r *Restore) temporaryServer(ctx context.Context) (*mysqlctl.Server, error)
 	}
 	c := r.Server
 	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
-	return TemporaryServer(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
+	return temporary.New(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
 // mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.

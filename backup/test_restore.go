@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"ha/internal/coded"
+	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
 
@@ -59,6 +60,6 @@ func (r *Restore) CleanUpTest() error {
 	if _, err := os.Lstat(r.dir()); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	server := TemporaryServer(r.Server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
-	return errors.Join(StopTemporary(server, true), os.RemoveAll(r.dir()))
+	server := temporary.New(r.Server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
+	return errors.Join(temporary.Stop(server, true), os.RemoveAll(r.dir()))
 }
