@@ -3,6 +3,7 @@ package agent
 import (
 	"slices"
 
+	"ha/agent/backups"
 	"ha/agent/binlogs"
 	"ha/agent/component"
 	"ha/agent/container/firststart"
@@ -23,7 +24,6 @@ import (
 	"ha/agent/secrets"
 	"ha/agent/transfer"
 	"ha/agent/witnessport"
-	"ha/backup/scheduler"
 	"ha/internal/api/routing"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -89,10 +89,8 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	if db.admin != nil {
 		logs = db.admin.Binlogs
 	}
-	archive := binlogs.NewArchive(env, db.admin)
-	if archive != nil {
-		c.AwaitArchived = archive.AwaitArchived
-	}
+	stored := backups.New(env, db.admin, e.secrets.Valid, a.conn.Coordinator.Snapshot)
+	c.AwaitArchived = stored.AwaitArchived
 	addresses := endpoint.NewAddresses(env)
 	if addresses != nil {
 		c.Lead, c.Leave = addresses.Lead, addresses.Leave
@@ -102,8 +100,8 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		c.Stream, c.NoCopy, c.Refill, c.BackingUp = copies.StreamCopy, copies.NoCopy, copies.RefillRows, copies.BackingUp
 	}
 	return configured(
-		optional(archive),
-		binlogs.NewPurger(env, logs, archive),
+		stored,
+		binlogs.NewPurger(env, logs, stored.Holders),
 		binlogs.NewSearch(env, logs),
 		binlogs.NewCopy(env, logs),
 		db.certs,
@@ -117,7 +115,6 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		witnessport.New(env, db.admin),
 		rolling.New(env, a.conn.Coordinator),
 		firststart.New(env, db.admin, a.firstStart),
-		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
 		component.Loop(e.members.RunAsMember),
 		optional(copies),
 		integrity.NewService(e.comparer, db.admin, e.members.Announce),

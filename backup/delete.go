@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -23,24 +24,29 @@ type Deleted struct {
 // AbandonedAfter is the idle time after which an unfinished backup in a bucket counts as interrupted. A bucket has no locks.
 const AbandonedAfter = 48 * time.Hour
 
-// Delete removes interrupted and old backups from a store. keep is the number of complete backups to retain for each
-// cluster (at least one); the backups that those need stay too. Damaged backups are left for an operator to inspect.
-func Delete(ctx context.Context, store Store, keep int) ([]Deleted, error) {
+// Delete removes a cluster's interrupted and old backups from a store. cluster may be "" if the store has only one.
+// keep is the number of complete backups to retain (at least one); the backups that those need stay too. Damaged
+// backups are left for an operator to inspect.
+func Delete(ctx context.Context, store Store, keep int, cluster string) ([]Deleted, error) {
 	all, err := store.Backups(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if cluster, err = oneCluster(all, cluster); err != nil {
 		return nil, err
 	}
 	// Sort by time, because an operator may have renamed a backup.
 	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
 	dir, isDir := store.(Dir)
 	why := map[string]string{}
-	whole := map[string]int{} // number of complete backups seen for each cluster
+	whole := 0
 	for _, b := range all {
 		switch {
+		case cluster != "" && cmp.Or(b.Owner(), cluster) != cluster:
 		case b.State == xtra.BackupPartial && (isDir && !xtra.DirLocked(b.Where) || !isDir && time.Since(b.At) > AbandonedAfter):
 			why[b.Name] = "it was never finished"
 		case b.State == xtra.BackupWhole:
-			if whole[b.Cluster]++; whole[b.Cluster] > max(keep, 1) {
+			if whole++; whole > max(keep, 1) {
 				why[b.Name] = "it is older than the backups that --keep retains"
 			}
 		}
@@ -58,6 +64,27 @@ func Delete(ctx context.Context, store Store, keep int) ([]Deleted, error) {
 		out = append(out, Deleted{b.Name, why[b.Name]})
 	}
 	return out, nil
+}
+
+// ErrWhichCluster means that a store has the backups of several clusters, and none was named.
+var ErrWhichCluster = errors.New("the store has backups of several clusters")
+
+// oneCluster returns the cluster of the given cluster or history. If that is "", it fails unless there is only one.
+func oneCluster(all []Stored, named string) (string, error) {
+	var clusters []string
+	for _, b := range all {
+		if b.State == xtra.BackupWhole && !slices.Contains(clusters, b.Cluster) {
+			clusters = append(clusters, b.Cluster)
+		}
+	}
+	cluster, _, _ := strings.Cut(named, "-")
+	switch {
+	case named == "" && len(clusters) > 1:
+		return "", coded.Refused(coded.CodeNoBackup, "%w: %s", ErrWhichCluster, strings.Join(clusters, ", ")).WithHint("name one with --history")
+	case named != "" && !slices.Contains(clusters, cluster):
+		return "", coded.Refused(coded.CodeNoBackup, "the store has no backup of the cluster %s, only of: %s", cluster, strings.Join(clusters, ", ")).WithHint("name one with --history")
+	}
+	return cluster, nil
 }
 
 // remove renames a backup before deleting it, so that a half-deleted backup never looks complete.

@@ -7,9 +7,13 @@
 //
 //	job, choose, fetch*         the client's side of a backup: choosing the donor, and receiving the files
 //	donor*, snapshot*           the donor's side, for plain and for packed backups
-//	store, list, chain, delete  stored backups
-//	restore*, rescue, plan      the steps of a restore, and its dry run
-//	find, replay, until         choosing the backup and the binary logs for a point in time
+//	store, list, chain          stored backups
+//	catalog, cluster_record     what the stores contain, as package plan needs it
+//	prune, delete               retention, and `ha backup delete`
+//	restore*, rescue, dry_run   the steps of a restore
+//	fetch_logs, replay, origin  replaying the logs of a plan, and what the new cluster inherits
+//
+// Package plan chooses every backup and log that is restored or deleted.
 //
 // The packages below this one have the schedule (scheduler), the binary log archive (archive) and its search (search),
 // the restore of single tables (tables), the copy tools (engine), the packed format (pack) and the stores (objects,

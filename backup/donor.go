@@ -5,6 +5,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,6 +47,8 @@ type Donor struct {
 	Node    string // name of this node
 	Cluster func() string
 	Version string // version of the agent
+	// Record, if set, describes the cluster for the manifest.
+	Record func() ClusterRecord
 	// StartTimeout limits how long the temporary server may take to start on the cloned data.
 	StartTimeout time.Duration
 	// Self returns the address and account that a temporary server on this host uses to clone the agent's mysqld.
@@ -56,8 +59,8 @@ type Donor struct {
 	Busy func() string
 	// Errant, if set, returns those of a copy's transactions after which the cluster's binary logs cannot be replayed.
 	Errant func(executed gtid.Set) gtid.Set
-	// MustEncrypt makes the donor refuse backups that are not encrypted.
-	MustEncrypt bool
+	// MustEncrypt, if set, reports whether the donor must refuse backups that are not encrypted.
+	MustEncrypt func() bool
 	Log         *slog.Logger
 
 	running sync.Mutex // held during a backup or its cleanup
@@ -173,7 +176,7 @@ func (d *Donor) Cloning() bool { return d.cloning.Load() }
 
 // begin locks d.running unless it refuses the backup. It first deletes a snapshot that no client uses.
 func (d *Donor) begin(ctx context.Context, to crypt.Recipients) error {
-	if d.MustEncrypt && len(to) == 0 {
+	if d.MustEncrypt != nil && d.MustEncrypt() && len(to) == 0 {
 		return coded.Refused(coded.CodeNoDonor, "%s has backup.recipients, and does not send its data unencrypted", d.Node).
 			WithHint("add --recipient, or set backup.recipients on the host that takes the backup")
 	}
@@ -275,6 +278,7 @@ func (d *Donor) freshCopy(ctx context.Context, s *xtra.Sender, req api.BackupReq
 
 // makeCopy clones the data and prepares the cloned files for sending.
 func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
+	before := d.clusterRecord()
 	err := runPhase(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
 		m.Without, err = d.clone(ctx, req.WithoutRows, report)
 		return err
@@ -283,7 +287,20 @@ func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequ
 		return err
 	}
 	m.Copied = time.Now().UTC()
+	if now := d.clusterRecord().Line.Current(); now.ID != before.Line.Current().ID {
+		return coded.Failed("the copy may belong to either of two histories, because the cluster's current one %s", now.Origin()).WithHint("take the backup again")
+	}
+	if m.ClusterRecord, err = json.Marshal(before); err != nil {
+		return err
+	}
 	return runPhase(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
+}
+
+func (d *Donor) clusterRecord() ClusterRecord {
+	if d.Record == nil {
+		return ClusterRecord{}
+	}
+	return d.Record()
 }
 
 func (d *Donor) remove(all func(dir string) error) {

@@ -14,6 +14,7 @@ type Entry struct {
 	State    string    `json:"state"` // whole, partial, being made, broken
 	Why      string    `json:"why,omitempty"`
 	Cluster  string    `json:"cluster,omitempty"`
+	History  string    `json:"history,omitempty"`
 	Donor    string    `json:"donor,omitempty"`
 	MySQL    string    `json:"mysql,omitempty"`
 	Executed string    `json:"gtid_executed,omitempty"`
@@ -56,6 +57,7 @@ func Entries(all []Stored) []Entry {
 		case xtra.BackupWhole:
 			e.Cluster, e.Donor, e.MySQL, e.Executed = b.Cluster, b.Donor, b.MySQL, b.Executed.String()
 			e.Began, e.Ended, e.Bytes, e.Files, e.Keys = b.Began, b.Ended, b.Bytes, b.FileCount(), b.Keys
+			e.History = b.History().ID
 			if b.LastTest != nil {
 				e.Verified, e.ChecksumsOnly = b.LastTest.At, b.LastTest.ChecksumsOnly
 			}

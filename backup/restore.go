@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -15,19 +14,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/backup/archive"
-	"ha/backup/objects"
-	"ha/backup/pack"
+	"ha/backup/plan"
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/osuser"
 	"ha/mysqlctl/temporary"
+	"ha/raftfsm"
 	"ha/xtra"
 )
 
@@ -43,23 +41,32 @@ type Restore struct {
 	Server mysqlctl.Config
 	// StartTimeout limits how long the temporary server may take to start, and how long a binary log replay may stall.
 	StartTimeout time.Duration
-	Backup       string // directory of the backup
+	// From has the backups and logs to choose from, and History names the history if there is a choice.
+	From    Locations
+	History string
+	// Backup and Logs, if set, name the backup, and the archive or the directory of binary logs. One in a bucket must be in From.
+	Backup, Logs string
+	// Until is where the replay stops. Without it, logs are replayed only with Logs or ToEnd.
+	Until binlog.Until
+	ToEnd bool
+	// Await is how long to wait for the archive to reach Until, because a mistake is often undone before it is archived.
+	Await time.Duration
 	// Member is true if the node will rejoin the cluster that the backup came from. Otherwise the
 	// restored data is used to bootstrap a new cluster.
 	Member bool
-	// Logs is a directory of binary logs to replay on top of the backup, or "".
-	Logs  string
-	Until binlog.Until
-	Log   *slog.Logger
-	// From, if set, is the location of the backup. Otherwise Backup is read as a directory.
-	From objects.Store
+	// Replace, if set, makes that new cluster the replacement of the original instead of a copy. It gets the original's
+	// record, which may be zero, and the restored backup with its store. It returns the new cluster's settings.
+	Replace func(ClusterRecord, Store, xtra.Manifest) ([]raftfsm.SharedRecord, error)
+	// Answers, if set, reports whether an agent at addr may belong to one of the clusters.
+	Answers func(ctx context.Context, addr string, clusters []string) bool
+	Log     *slog.Logger
+	// Note, if set, receives remarks for the operator.
+	Note func(text string)
 	// Throttle limits how fast the backup is read, in bytes per second. 0 means no limit.
 	Throttle int64
-	// Archive, if set, supplies the binary logs from a remote store instead of a local directory.
-	Archive *archive.Stored
 	// Identities has the private keys for encrypted backups and logs.
 	Identities crypt.IdentityFile
-	// Fallback accepts an earlier moment than the requested one if a backup or a log is damaged.
+	// Fallback accepts data that end early, lack unlogged rows or mix two histories.
 	Fallback bool
 	// Planned, if set, makes the restore a dry run, and receives its plan.
 	Planned func(Plan) error
@@ -69,21 +76,24 @@ type Restore struct {
 	Work Work
 
 	isTest bool // true for a restore test, whose data is discarded and during which the live server may be running
-	end    logsEnd
-}
 
-func (r *Restore) source() Source {
-	s := Source{r.From, path.Base(r.Backup), r.Identities}
-	if r.From == nil {
-		s = SourceAt(r.Backup, r.Identities)
-	}
-	s.Store = objects.Throttled(s.Store, r.Throttle)
-	return s
+	catalog *Catalog
+	chosen  plan.Plan
+	staged  [][]string // the paths of the logs of each stage
+
+	// checkOriginal sets these fields.
+	checked, beside bool
+	replaces        []string
 }
 
 // Restored is the result of a restore.
 type Restored struct {
 	xtra.Manifest
+	// Where is the location of the backup, and History the history that the restored data belong to.
+	Where   string `json:"backup"`
+	History string `json:"history"`
+	// Replaces lists the clusters that a cluster on these data replaces.
+	Replaces []string `json:"replaces,omitempty"`
 	// Set is the GTID set of the backup plus the replayed transactions.
 	Set gtid.Set `json:"restored_gtid_executed"`
 	// Reached is true if the replay found the stopping point given by --until in the binary logs.
@@ -130,6 +140,10 @@ func (r *Restore) temporary() bool { return r.isTest || r.Opened != nil }
 // Run restores the backup. The data directory stays empty or missing until the data are copied,
 // verified against the manifest, opened once by a temporary mysqld and synced.
 func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, error) {
+	return r.untilUsable(ctx, func() (Restored, error) { return r.runOnce(ctx, progress) })
+}
+
+func (r *Restore) runOnce(ctx context.Context, progress func(Progress)) (Restored, error) {
 	out, need, err := r.plan(ctx)
 	if err != nil {
 		return out, err
@@ -143,38 +157,12 @@ func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, e
 	return out, errors.Join(err, r.remove())
 }
 
-// plan reads the manifest, checks that the target r.Until can be reached, and estimates the disk space needed.
-func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error) {
-	var chain pack.Chain
-	if out.Manifest, chain, err = r.source().open(ctx); err != nil {
-		return out, 0, unusable(r.Backup, err)
-	}
-	if err := chain.CheckKeys(r.Identities); err != nil {
-		return out, 0, err
-	}
-	if err := r.checkProduct(ctx, out.Manifest); err != nil {
-		return out, 0, err
-	}
-	out.Moment = cmp.Or(out.Copied, out.Ended)
-	_, size, err := r.logsNeeded(ctx, out.Executed)
-	if err == nil {
-		err = r.checkUnlogged(ctx, &out)
-	}
-	if err != nil {
-		return out, 0, err
-	}
-	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out) // twice the logs' size, because the server writes the replayed transactions to its own binary log
-}
-
 // checkProduct refuses a backup of another kind of server than the installed one. If mysqld does not run at all,
 // its start reports that.
 func (r *Restore) checkProduct(ctx context.Context, m xtra.Manifest) error {
-	if r.Until.GTID.State() != nil && detect.ForProduct(m.Server()).Has(flavor.OwnUUID) { // perhaps a date, such as 27-12-2026
-		return coded.Usage("--until is neither a time nor a GTID of %s", m.Server()).WithHint("use a time with its zone, like 2026-01-31T12:00:00Z")
-	}
 	version, _ := mysqlctl.InstalledVersion(ctx, r.Server.Mysqld)
 	if fl, err := detect.ForVersion(version); err == nil && fl.Product() != m.Server() {
-		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files", r.Backup, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).
+		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files", r.chosen.Backup.Where, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).
 			WithHint("set mysql.mysqld to a server of %s; to move the data to %s, restore them there first and load a dump", m.Server(), fl.Product())
 	}
 	return nil
@@ -296,14 +284,10 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	if err != nil {
 		return err
 	}
-	fl, err := detect.ForVersion(m.MySQL)
-	if err == nil {
-		err = strip(r.data(), fl, m.Set)
+	if err := r.stripServer(m); err != nil {
+		return err
 	}
-	if err != nil {
-		return coded.Failed("remove the temporary server's files: %w", err)
-	}
-	if err := r.mark(m.Manifest); err != nil {
+	if err := r.mark(m); err != nil {
 		return coded.Failed("write the marker file into the restored data: %w", err)
 	}
 	if err := xtra.Sync(r.data()); err != nil {
@@ -315,8 +299,23 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	return nil
 }
 
-// copy copies the backup's files to the work directory, and gives them to the user that runs mysqld.
+// stripServer removes the logs and the identity that the temporary server has left in the data.
+func (r *Restore) stripServer(m *Restored) error {
+	fl, err := detect.ForVersion(m.MySQL)
+	if err == nil {
+		err = strip(r.data(), fl, m.Set)
+	}
+	if err != nil {
+		return coded.Failed("remove the temporary server's files: %w", err)
+	}
+	return nil
+}
+
+// copy copies the logs and the backup's files to the work directory, and gives them to the user that runs mysqld.
 func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progress)) error {
+	if err := r.fetchLogs(ctx, progress); err != nil { // first, so that a damaged log is found early
+		return err
+	}
 	at := Progress{Phase: "copy", Total: m.Bytes}
 	progress(at)
 	if err := os.Mkdir(r.data(), 0o750); err != nil {
@@ -327,7 +326,7 @@ func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progr
 		progress(at)
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return unusable(r.Backup, err)
+		return unusable(r.chosen.Backup.Where, err)
 	}
 	if err := chownTo(r.dir(), r.Server.User, fsutil.Chown); err != nil {
 		return coded.Failed("change the owner of the data to %s: %w", r.Server.User, err)
@@ -340,34 +339,35 @@ func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progr
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
 	moved, err := xtra.UnlinkTablespaces(r.data())
 	if err != nil {
-		return unusable(r.Backup, err)
+		return unusable(r.chosen.Backup.Where, err)
 	}
 	m.Moved = moved
-	logs, err := r.stageLogs(ctx, m, progress)
-	if err != nil {
-		return err
+	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
+		return coded.Failed("check the restored files for encryption: %w", err)
 	}
 	server, err := r.temporaryServer(ctx)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
-	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
-		return coded.Failed("check the restored files for encryption: %w", err)
-	}
 	m.Set = m.Executed
-	replay := false
-	if len(logs) > 0 {
-		progress(Progress{Phase: "read logs"})
-		found, err := r.prepare(ctx, server.Binlogs, m, logs)
-		if err != nil {
+	for stage := 0; ; stage++ {
+		if err := r.openStage(ctx, server, m, stage, progress); err != nil || stage >= len(r.staged)-1 {
 			return err
 		}
-		m.Set, m.Reached, m.Torn, replay = found.Set, found.Reached, found.Torn, found.Files > 0
-		if replay {
-			m.Moment, m.Abandoned = found.Last.UTC(), divergedFromLogs(m.Manifest, found).String()
+		if err := r.stripServer(m); err != nil {
+			return err
 		}
-		if m.Unlogged != nil && m.Reached && m.Moment.Before(m.Unlogged.From) {
-			m.Unlogged = nil // the replay ends before any data bypassed the binary log
+	}
+}
+
+// openStage runs the temporary mysqld for one stage of the plan. Each stage but the last ends as the restore did with
+// which the next history began.
+func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Restored, stage int, progress func(Progress)) (err error) {
+	last, replay := stage >= len(r.staged)-1, false
+	if stage < len(r.staged) {
+		progress(Progress{Phase: "read logs"})
+		if replay, err = r.prepare(ctx, server.Binlogs, m, stage); err != nil {
+			return err
 		}
 	}
 	progress(Progress{Phase: "open"})
@@ -383,16 +383,16 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err == nil && replay {
 		err = r.replay(ctx, server.Binlogs, m, progress)
 	}
-	if err == nil && !r.Member {
+	if err == nil && !r.Member && last {
 		m.UnknownEvents, err = saveEventStates(ctx, server.Events)
 	}
-	if err == nil && !r.Member {
+	if err == nil && (!r.Member || !last) {
 		err = server.Cloner.ForgetCluster(ctx)
 	}
-	if err == nil && r.Opened != nil {
+	if err == nil && r.Opened != nil && last {
 		err = r.keepOpen(ctx, server.Process, m)
 	}
-	return cmp.Or(errors.Join(blameKeys(m, err), temporary.Stop(server, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+	return cmp.Or(errors.Join(blameKeys(m, err), temporary.Stop(server, err != nil || ctx.Err() != nil || r.Opened != nil && last)), ctx.Err())
 }
 
 // temporaryServer returns the temporary mysqld for the restored files. A permanent restore uses the host's own
@@ -411,11 +411,11 @@ func (r *Restore) temporaryServer(ctx context.Context) (*mysqlctl.Server, error)
 }
 
 // mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.
-func (r *Restore) mark(m xtra.Manifest) error {
+func (r *Restore) mark(m *Restored) error {
 	if err := datadir.PersistReadOnly(r.data()); err != nil { // the server must be read-only even if it is started without an agent
 		return err
 	}
-	name, text := RestoredFile, filepath.Base(filepath.Clean(r.Backup))
+	name, text := RestoredFile, filepath.Base(filepath.Clean(r.chosen.Backup.Where))
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
 		if len(m.Without) > 0 { // replication will not send the omitted rows, because their transactions are already in the GTID set
@@ -423,6 +423,8 @@ func (r *Restore) mark(m xtra.Manifest) error {
 				return err
 			}
 		}
+	} else if err := r.writeOrigin(m); err != nil {
+		return err
 	}
 	return r.writeMarker(name, text+"\n")
 }

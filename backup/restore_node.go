@@ -31,6 +31,7 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 		}
 	}
 	r.Server, r.StartTimeout, r.Identities = host.MysqldConfig(&cfg, 1, host.RandomHex(16)), cfg.MySQL.StartTimeout, cfg.Backup.Identities()
+	r.Member = cfg.OnlyJoins()
 	if r.Planned != nil {
 		p, err := r.dryRun(ctx)
 		if p.Seconds > 0 { // show the plan even if there is not enough space
@@ -42,9 +43,8 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 		return Restored{}, coded.Failed("prepare the directories that mysqld writes to: %w", err)
 	}
 	if r.Opened != nil {
-		return r.Rescue(ctx, progress)
+		return r.untilUsable(ctx, func() (Restored, error) { return r.Rescue(ctx, progress) })
 	}
-	r.Member = cfg.OnlyJoins()
 	return r.Run(ctx, progress)
 }
 
@@ -57,7 +57,10 @@ func checkFresh(cfg *config.Config, r *Restore) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return coded.Failed("check whether this node already belongs to a cluster: %w", err)
 	}
-	if cfg.OnlyJoins() && r.Logs != "" {
+	if cfg.OnlyJoins() && r.Replace != nil {
+		return coded.Usage("--replace starts a new cluster, but the configuration sets join").WithHint("remove join from the configuration, or add --found if it sets bootstrap_expect")
+	}
+	if cfg.OnlyJoins() && r.replays() {
 		return coded.Usage("binary logs can be replayed only for a new cluster, but the configuration sets join").
 			WithHint("a node that joins a cluster replicates missing transactions from the primary, so omit --binlogs and --until. To start a new cluster instead, remove join from the configuration, or add --found if it sets bootstrap_expect")
 	}

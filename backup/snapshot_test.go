@@ -49,7 +49,7 @@ func TestSnapshotOfAHungClientIsDeleted(t *testing.T) {
 }
 
 func TestDonorWithRecipientsRefusesUnencryptedBackups(t *testing.T) {
-	d := &Donor{MustEncrypt: true}
+	d := &Donor{MustEncrypt: func() bool { return true }}
 	for _, serve := range []http.HandlerFunc{d.ServeHTTP, d.serveSnapshot} {
 		w := httptest.NewRecorder()
 		serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader("{}")))

@@ -11,9 +11,11 @@ import (
 	"slices"
 	"time"
 
+	"ha/backup/archive"
 	"ha/backup/objects"
 	"ha/backup/pack"
 	"ha/internal/coded"
+	"ha/internal/crypt"
 	"ha/internal/schedule"
 	"ha/xtra"
 )
@@ -26,6 +28,9 @@ type Store interface {
 	Remove(ctx context.Context, name string) error
 	// Mark records the result of a restore test.
 	Mark(ctx context.Context, name string, t RestoreTest) error
+	// Archives returns the archives of binary logs in the store, and Logs the one with the given ID.
+	Archives(ctx context.Context, keys crypt.IdentityFile) ([]archive.Logs, error)
+	Logs(id string, keys crypt.IdentityFile) *archive.Stored
 	// Objects returns the store's files. Each backup is a directory in it.
 	Objects() objects.Store
 }
@@ -111,6 +116,25 @@ func (d Dir) Backups(ctx context.Context) ([]Stored, error) {
 	return out, nil
 }
 
+// Archives returns the archives that cluster-wide settings have put next to the backups.
+func (d Dir) Archives(_ context.Context, keys crypt.IdentityFile) (all []archive.Logs, err error) {
+	entries, err := os.ReadDir(d.Path(archive.PiecesDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			all = append(all, d.Logs(e.Name(), keys))
+		}
+	}
+	return all, err
+}
+
+// Logs returns the archive with the given ID.
+func (d Dir) Logs(id string, keys crypt.IdentityFile) *archive.Stored {
+	return archive.InStore(string(d), id, keys)
+}
+
 // Remove deletes a backup gradually, so that the deletion does not stall other I/O on the disk.
 func (d Dir) Remove(ctx context.Context, name string) error {
 	return remove(d.Path(name), func(path string) error { return xtra.RemoveGently(ctx, path) })
@@ -154,45 +178,4 @@ func Copies(all []Stored) []schedule.Backup {
 		out[i] = schedule.Backup{Name: k.Backup.Name, Set: k.Executed, At: k.At}
 	}
 	return out
-}
-
-// Prune removes the cluster's backups that are not needed for point-in-time recovery within the retention period keep.
-// left lists the backups whose binary logs must be kept: those that have not expired, and those that ancestors returns.
-func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Backup, err error) {
-	all, err := s.Backups(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	left = Copies(Own(all, cluster))
-	before := ancestors(all, left, now, keep)
-	expired := schedule.Expired(left, now, keep)
-	isExpired := func(b *Stored) bool {
-		return slices.ContainsFunc(expired, func(c schedule.Backup) bool { return c.Name == b.Name })
-	}
-	for _, c := range Copies(deletable(all, isExpired)) {
-		if err := s.Remove(ctx, c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return removed, nil, coded.Failed("delete %s: %w", c.Name, err)
-		}
-		removed = append(removed, c)
-	}
-	return removed, append(except(left, expired), before...), nil
-}
-
-// ancestors returns the unexpired backups of the cluster from which this cluster was restored. They
-// are still useful, because the operator may have restored to the wrong point in time.
-func ancestors(all []Stored, own []schedule.Backup, now time.Time, keep time.Duration) []schedule.Backup {
-	complete := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool { return k.State != xtra.BackupWhole })
-	out := slices.DeleteFunc(Copies(complete), func(c schedule.Backup) bool {
-		later := func(o schedule.Backup) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups
-		related := func(o schedule.Backup) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
-		return slices.ContainsFunc(own, later) || !slices.ContainsFunc(own, related)
-	})
-	return except(out, schedule.Expired(slices.Concat(own, out), now, keep))
-}
-
-// except filters the slice all, removing each backup whose name appears in drop.
-func except(all, drop []schedule.Backup) []schedule.Backup {
-	return slices.DeleteFunc(all, func(c schedule.Backup) bool {
-		return slices.ContainsFunc(drop, func(d schedule.Backup) bool { return d.Name == c.Name })
-	})
 }

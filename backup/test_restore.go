@@ -7,7 +7,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"ha/backup/archive"
 	"ha/internal/coded"
 	"ha/mysqlctl/temporary"
 	"ha/xtra"
@@ -17,6 +19,10 @@ import (
 // temporary server there, and deletes the directory. It returns the same result as Run.
 func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.isTest, r.Member = true, true
+	return r.untilUsable(ctx, func() (Restored, error) { return r.tryOnce(ctx, progress) })
+}
+
+func (r *Restore) tryOnce(ctx context.Context, progress func(Progress)) (Restored, error) {
 	out, need, err := r.plan(ctx)
 	if err != nil {
 		return out, err
@@ -62,4 +68,19 @@ func (r *Restore) CleanUpTest() error {
 	}
 	server := temporary.New(r.Server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
 	return errors.Join(temporary.Stop(server, true), os.RemoveAll(r.dir()))
+}
+
+// VerifyLogs compares the checksums of the pieces that a restore would replay. It needs neither a key nor a mysqld.
+func (r *Restore) VerifyLogs(ctx context.Context) error {
+	if err := r.choose(ctx); err != nil {
+		return err
+	}
+	for _, step := range slices.Concat(r.chosen.Stages...) {
+		if stored, ok := r.catalog.logs[step.Archive].(*archive.Stored); ok {
+			if err := stored.Verify(ctx, step.Name); err != nil {
+				return blameLog(step, err)
+			}
+		}
+	}
+	return nil
 }

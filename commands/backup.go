@@ -26,7 +26,7 @@ import (
 func backupCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "backup",
-		Usage: "take a backup, or list, verify and delete backups",
+		Usage: "take a backup, or configure, list, verify and delete backups",
 		Description: "A backup is a data directory that mysqld can start on, plus a manifest with checksums.\n" +
 			"With --compress, --recipient or --incremental, or their settings in the configuration, it is\n" +
 			"stored in compressed parts instead. A backup is listed only when it is complete, and is\n" +
@@ -34,7 +34,7 @@ func backupCommand() *cli.Command {
 			"Exit codes: 0 done, 1 failed, 3 refused, 6 no agent answers, 9 the donor is busy, 130\n" +
 			"interrupted. A failed backup leaves no files behind, unless --resume can complete it.",
 		Flags: clientFlags(
-			&cli.StringFlag{Name: "to", Usage: "`DIR` or s3://BUCKET/PREFIX to store the backup in (default: backup.to, or else backup.s3)"},
+			&cli.StringFlag{Name: "to", Usage: "`DIR` or s3://BUCKET/PREFIX to store the backup in (default: the configured store)"},
 			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` to back up, or \"best\" to choose a replica with little lag"},
 			&cli.StringFlag{Name: "throttle", Usage: "network `RATE` limit in bytes per second, like 100MB"},
 			&cli.BoolFlag{Name: "without-rows", Usage: "take the backup even if non-InnoDB tables will be empty in it"},
@@ -46,9 +46,10 @@ func backupCommand() *cli.Command {
 		),
 		Action: takeBackup,
 		Subcommands: []*cli.Command{
+			backupConfigCommand(),
 			{
 				Name: "list", Usage: "list the backups in DIR, or the scheduled backups", ArgsUsage: "[DIR]",
-				Description: "Without DIR, lists the locations in the configuration and shows the time range\n" +
+				Description: "Without DIR, lists the stores of this host and of the cluster, and shows the time ranges\n" +
 					"available for point-in-time recovery.",
 				Flags: []cli.Flag{
 					agentConfigFlag(),
@@ -65,10 +66,11 @@ func backupCommand() *cli.Command {
 				Action: verifyBackup,
 			},
 			{
-				Name: "delete", Usage: "delete all but the newest backups of each cluster", ArgsUsage: "DIR",
+				Name: "delete", Usage: "delete all but the newest backups", ArgsUsage: "DIR",
 				Description: "DIR may be s3://BUCKET/PREFIX. Also deletes the leftovers of interrupted backups. Damaged\n" +
-					"backups are kept, and so is every backup that a kept incremental backup builds on.",
-				Flags:  []cli.Flag{&cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}, agentConfigFlag()},
+					"backups are kept, and so is every backup that a kept incremental backup builds on. Of several\n" +
+					"clusters in one store, only the backups of this host's cluster or of --history are deleted.",
+				Flags:  []cli.Flag{historyFlag(), &cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}, agentConfigFlag()},
 				Action: deleteBackups,
 			},
 			{
@@ -132,7 +134,7 @@ func meter(prog *progress) func(backup.Progress) {
 
 func listBackups(c *cli.Context) error {
 	if c.NArg() == 0 || strings.HasPrefix(c.Args().First(), s3.Scheme) {
-		return listScheduled(c)
+		return listStores(c)
 	}
 	list, err := backup.List(c.Args().First())
 	if err != nil {
@@ -178,13 +180,13 @@ func verifyBackup(c *cli.Context) error {
 	where := strings.TrimSuffix(c.Args().First(), "/")
 	cfg, err := hostConfig(c)
 	inBucket := strings.HasPrefix(where, s3.Scheme)
-	if err != nil && (inBucket || c.IsSet("config")) { // a directory can be verified without the configuration
+	if err != nil && (inBucket || c.IsSet("config") && c.String("config") != os.Getenv("HA_CONFIG")) { // a directory can be verified without the configuration
 		return err
 	}
 	keys := crypt.IdentityFile(cmp.Or(c.String("identity"), cfg.Backup.IdentityFile))
 	source := backup.SourceAt(where, keys)
 	if inBucket {
-		store, err := openStore(&cfg, backup.LocationOf(where))
+		store, err := findBackups(c, &cfg).open(backup.LocationOf(where))
 		if err != nil {
 			return err
 		}
@@ -227,13 +229,16 @@ func deleteBackups(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		if store, err = openStore(&cfg, where); err != nil {
+		if store, err = findBackups(c, &cfg).open(where); err != nil {
 			return err
 		}
 	} else if _, err := os.Stat(where); errors.Is(err, os.ErrNotExist) {
 		return coded.Usage("there is no directory %s", where)
 	}
-	deleted, err := backup.Delete(c.Context, store, c.Int("keep"))
+	deleted, err := backup.Delete(c.Context, store, c.Int("keep"), c.String("history"))
+	if cfg, unread := hostConfig(c); errors.Is(err, backup.ErrWhichCluster) && unread == nil {
+		deleted, err = backup.Delete(c.Context, store, c.Int("keep"), findBackups(c, &cfg).cluster())
+	}
 	for _, d := range deleted {
 		fmt.Fprintf(c.App.Writer, "deleted %s: %s\n", d.Name, d.Why)
 	}
@@ -261,7 +266,7 @@ func createBackupKey(c *cli.Context) error {
 		return errors.Join(coded.Failed("write the key file: %w", err), os.Remove(name))
 	}
 	fmt.Fprintf(c.App.ErrWriter, "The private key is in %s. Keep a copy away from the cluster: no backup can be restored without it.\n"+
-		"Add the public key to backup.recipients:\n", name)
+		"Give the public key to `ha backup config recipients=KEY`:\n", name)
 	_, err = fmt.Fprintln(c.App.Writer, public)
 	return err
 }

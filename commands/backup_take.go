@@ -27,14 +27,18 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 	if err != nil && (configPath(c) != "" || !errors.Is(err, fs.ErrPermission)) { // the configuration may ask for encryption, so the backup cannot go ahead without it
 		return job, err
 	}
-	to := cmp.Or(c.String("to"), cfg.Backup.To)
-	if to == "" && cfg.Backup.S3 != "" {
-		to = s3.Scheme + cfg.Backup.S3
+	setup := findBackups(c, new(cfg))
+	if cfg.Backup = *setup.own(); setup.shared != nil && cfg.Backup.Place() == "" && !c.IsSet("to") {
+		cfg.Backup = setup.shared.Backup
 	}
+	to := cmp.Or(c.String("to"), cfg.Backup.To, cfg.Backup.Place())
 	if to == "" {
-		return job, coded.Usage("ha backup: --to is missing").WithHint("Name the backup directory: ha backup --to DIR")
+		return job, setup.noStore("ha backup", "--to")
 	}
 	recipients := cfg.Backup.Recipients
+	if setup.shared != nil && len(recipients) == 0 {
+		recipients = setup.shared.Backup.Recipients
+	}
 	if c.IsSet("recipient") {
 		recipients = crypt.Recipients(c.StringSlice("recipient"))
 	}
@@ -47,7 +51,7 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 	}
 	job.Incremental = c.Bool("incremental")
 	job.Packed = c.Bool("compress") || job.Incremental || len(recipients) > 0 || cfg.Backup.Packed()
-	job.To, err = openStore(&cfg, to)
+	job.To, err = setup.open(to)
 	return job, err
 }
 

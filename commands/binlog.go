@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -10,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/backup/archive"
-	"ha/backup/s3"
+	"ha/backup"
+	"ha/backup/plan"
 	"ha/backup/search"
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -44,6 +45,7 @@ func binlogCommand() *cli.Command {
 				&cli.StringFlag{Name: "node", Usage: "`NODE` whose binary logs to search (default: the primary); implies --live"},
 				&cli.StringFlag{Name: "binlogs", Usage: "search only `DIR`: an archive, or one server's binary logs"},
 				&cli.StringFlag{Name: "identity", Usage: "`FILE` with the key of an encrypted archive (default: backup.identity_file)"},
+				historyFlag(),
 				outputFlag("table", "json"),
 			),
 			Action: searchBinlogs,
@@ -104,7 +106,7 @@ func searchFilter(c *cli.Context, now time.Time) (f *search.Filter, err error) {
 }
 
 // searchedArchives returns the archives to search, or none if only a server is to be searched.
-func searchedArchives(c *cli.Context) (logs []archive.Logs, warnings []string, err error) {
+func searchedArchives(c *cli.Context) (logs []search.Source, warnings []string, err error) {
 	switch live := c.Bool("live") || c.IsSet("node"); {
 	case live && c.IsSet("binlogs"):
 		return nil, nil, coded.Usage("--binlogs cannot be combined with --live or --node").WithHint("Search either a directory or a running server.")
@@ -116,27 +118,59 @@ func searchedArchives(c *cli.Context) (logs []archive.Logs, warnings []string, e
 		return nil, nil, err
 	}
 	cfg.Backup.IdentityFile = cmp.Or(c.String("identity"), cfg.Backup.IdentityFile)
+	from, id := backup.Locations{ArchiveDir: c.String("binlogs"), Keys: cfg.Backup.Identities()}, c.String("history")
 	if c.IsSet("binlogs") {
-		dir, err := search.OpenDir(c.String("binlogs"), cfg.Backup.Identities())
-		return []archive.Logs{dir}, nil, err
+		from.Stores = []backup.Store{backup.Dir(from.ArchiveDir)}
+		logs, err = searchedDir(c.Context, &from, id)
+		return logs, nil, err
 	}
-	if _, err := os.Stat(cfg.Archive.Dir); err != nil && cfg.Archive.Dir != "" {
-		warnings = append(warnings, "the archive was not searched: "+err.Error())
+	setup := findBackups(c, &cfg)
+	if from, err = setup.locations(""); err != nil {
+		return nil, nil, err
 	}
-	if logs, err = s3.ArchivesOf(c.Context, &cfg); err != nil {
-		warnings = append(warnings, "the archive in object storage was not searched: "+err.Error())
+	all := from.Read(c.Context)
+	if all.Unread != nil {
+		warnings = append(warnings, "the archive was not searched: "+all.Unread.Error())
 	}
-	return logs, warnings, nil
+	if len(all.Archives) > 0 {
+		logs, err = searchSources(all, cmp.Or(id, setup.cluster()))
+	}
+	return logs, warnings, err
+}
+
+// searchedDir returns the logs in the directory that --binlogs names.
+func searchedDir(ctx context.Context, from *backup.Locations, id string) ([]search.Source, error) {
+	if _, err := os.Stat(from.ArchiveDir); err != nil {
+		return nil, coded.Usage("binary logs: %w", err)
+	}
+	all := from.Read(ctx)
+	if len(all.Archives) == 1 && id == "" {
+		return []search.Source{{Logs: all.Logs(all.Archives[0].Where)}}, nil
+	}
+	logs, err := searchSources(all, id)
+	if len(all.Archives) == 0 || err == nil && len(logs) == 0 {
+		return nil, cmp.Or(all.Unread, error(coded.Usage("%s has no binary logs", from.ArchiveDir).WithHint("Name the directory with files like binlog.000001.")))
+	}
+	return logs, err
+}
+
+// searchSources returns the archives of one history and of its ancestors.
+func searchSources(all *backup.Catalog, id string) (out []search.Source, err error) {
+	steps, err := plan.Searchable(&all.Contents, id)
+	for _, s := range steps {
+		out = append(out, search.Source{Logs: all.Logs(s.Archive), Within: s.Within})
+	}
+	return out, err
 }
 
 // searchArchives searches the archives, and then a server for the transactions that are not archived yet.
-func searchArchives(c *cli.Context, logs []archive.Logs, f *search.Filter, report func(search.Progress)) (search.Result, error) {
+func searchArchives(c *cli.Context, logs []search.Source, f *search.Filter, report func(search.Progress)) (search.Result, error) {
 	result, err := search.Archives(c.Context, logs, f, report)
 	if coded.Word(err) == coded.CodeBackupKey {
 		e := coded.From(err)
 		return result, e.WithHint("%s; a search with --live needs no key", e.Hint)
 	}
-	if err != nil || c.IsSet("binlogs") || result.End == nil || !f.Until.IsZero() && !result.To.Before(f.Until) {
+	if err != nil || c.IsSet("binlogs") || c.IsSet("history") || result.End == nil || !f.Until.IsZero() && !result.To.Before(f.Until) {
 		return result, err
 	}
 	q := f.Query
@@ -196,7 +230,7 @@ func searchMeter(prog *progress) func(search.Progress) {
 
 // restoreFlags returns the flags of this command line that `ha restore` needs too.
 func restoreFlags(c *cli.Context) (flags string) {
-	for _, name := range []string{"config", "binlogs", "identity"} {
+	for _, name := range []string{"config", "binlogs", "identity", "history"} {
 		if value := c.String(name); value != "" {
 			flags += " --" + name + " " + shellArgument(value)
 		}

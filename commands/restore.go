@@ -2,7 +2,6 @@ package commands
 
 import (
 	"fmt"
-	"io"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -11,14 +10,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/backup"
-	"ha/backup/archive"
+	"ha/backup/plan"
 	"ha/internal/config"
 	"ha/internal/size"
 	"ha/xtra"
 )
-
-// archiveDelay is how long a transaction may take to reach the archive, in addition to archive.interval.
-const archiveDelay = 10 * time.Second
 
 func restoreCommand() *cli.Command {
 	return &cli.Command{
@@ -27,9 +23,10 @@ func restoreCommand() *cli.Command {
 		ArgsUsage: "[DIR/NAME]",
 		Description: "Run it on the node's host, as the agent's user, before starting the agent. Without `join`\n" +
 			"in the configuration the data becomes a new cluster; with it the node rejoins the\n" +
-			"backup's cluster. --binlogs also replays binary logs, up to --until. Without DIR/NAME, the\n" +
-			"backup and its logs are chosen from the locations in the configuration.\n" +
-			"Fails if the logs end before --until. --rescue replaces nothing: it serves the backup\n" +
+			"backup's cluster. A new cluster is a copy, unless --replace makes it the successor of a lost one.\n" +
+			"The argument names a backup or a store. Unless it names a backup, the backup and its logs\n" +
+			"are chosen, up to --until or to their end. Data that would be incomplete are refused.\n" +
+			"--rescue replaces nothing: it serves the backup\n" +
 			"read-only on a socket, even next to a running node, until you interrupt it.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 9 another restore is running, 130 interrupted.\n" +
 			"A failed restore leaves no files behind.",
@@ -47,7 +44,9 @@ func restoreCommand() *cli.Command {
 			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
 			identityFlag(),
 			&cli.StringFlag{Name: "throttle", Usage: "`RATE` limit for reading the backup, in bytes per second, like 100MB"},
-			&cli.BoolFlag{Name: "fallback", Usage: "if a backup or a log is damaged, restore the newest moment that is intact"},
+			&cli.BoolFlag{Name: "fallback", Usage: "accept data that end early, lack unlogged rows or mix two histories"},
+			&cli.BoolFlag{Name: "replace", Usage: "replace the lost cluster: go on with its backups, and attract its routers"},
+			historyFlag(),
 			&cli.BoolFlag{Name: "dry-run", Usage: "show the backup, the logs, the space and the time needed, and change nothing"},
 			outputFlag("text", "json"),
 		},
@@ -68,10 +67,11 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r, found, err := planRestore(c, &cfg)
+	r, err := restoreRequest(c, &cfg, c.Args().First(), c.Bool("rescue") || c.IsSet("table") || c.IsSet("schema"))
 	if err != nil {
 		return err
 	}
+	r.Note = prog.line
 	job, err := planTables(c, r.Until, prog)
 	if err != nil {
 		return err
@@ -82,18 +82,11 @@ func restore(c *cli.Context) error {
 			return printJSON(c.App.Writer, m)
 		}
 		printGaps(prog, m)
-		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
+		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, m.Where, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
 	}
-	if job != nil || c.Bool("rescue") { // both run alongside a cluster that may still be archiving
-		logs := archive.Open(r.Logs, "")
-		if len(found) > 0 && found[0].logs != nil {
-			logs = found[0].logs
-		}
-		backup.AwaitLogs(c.Context, logs, r.Until, cfg.Archive.Every()+archiveDelay, meter(prog))
-	}
 	if job != nil {
-		return restoreTables(c, cfg, r, found, job, prog)
+		return restoreTables(c, cfg, r, job, prog)
 	}
 	if c.Bool("rescue") {
 		if !signal.Ignored(syscall.SIGHUP) { // handle SIGHUP, so that the temporary data is removed if the terminal closes
@@ -107,13 +100,18 @@ func restore(c *cli.Context) error {
 		}
 	}
 	if c.Bool("dry-run") {
-		return printPlan(c, cfg, r, found)
+		return printPlan(c, cfg, r)
 	}
-	m, err := restoreFirst(c, cfg, &r, found, prog)
+	m, err := backup.RestoreNode(c.Context, cfg, r, meter(prog))
 	if err != nil || r.Opened != nil {
 		return err
 	}
 	next := "`ha agent` bootstraps a new cluster on this data; start the other nodes with --join and empty directories"
+	if len(m.Replaces) > 0 {
+		next += "\nit replaces the lost cluster, with its settings and its routers; `ha backup config` then shows how the backups go on"
+	} else {
+		next += "\nit is a copy: the original's backup settings and routers stay with the original, unless you restore with --replace"
+	}
 	if cfg.OnlyJoins() {
 		next = "start `ha agent`, and the node rejoins cluster " + m.Cluster
 		if cfg.BootstrapExpect > 0 {
@@ -124,9 +122,9 @@ func restore(c *cli.Context) error {
 }
 
 // printPlan prints what the restore would do. It fails if the restore would be refused.
-func printPlan(c *cli.Context, cfg config.Config, r backup.Restore, found []backupChoice) error {
+func printPlan(c *cli.Context, cfg config.Config, r backup.Restore) error {
 	r.Planned = func(p backup.Plan) error { return printResult(c, p, planText(p)) }
-	_, err := restoreFirst(c, cfg, &r, found, newProgress(io.Discard))
+	_, err := backup.RestoreNode(c.Context, cfg, r, func(backup.Progress) {})
 	return err
 }
 
@@ -136,6 +134,12 @@ func planText(p backup.Plan) string {
 		text += fmt.Sprintf("chain:  %d backups, beginning with the full backup %s\n", len(p.Bases)+1, p.Bases[len(p.Bases)-1])
 	}
 	text += fmt.Sprintf("data:   %s, from %s in the store\n", size.Text(p.Bytes), size.Text(p.ReadBytes))
+	if p.Short != "" {
+		text += "short:  " + p.Short + "\n"
+	}
+	if p.Unlogged != nil {
+		text += "lacks:  " + plan.DescribeLoad(*p.Unlogged) + "\n"
+	}
 	logs := "none"
 	if p.Logs != "" {
 		logs = fmt.Sprintf("%s in %d files from %s", size.Text(p.LogBytes), p.LogFiles, p.Logs)
@@ -171,7 +175,7 @@ func printGaps(prog *progress, m backup.Restored) {
 		prog.line("warning: the restore stopped early, because " + m.LogDamage)
 	}
 	if m.Unlogged != nil {
-		prog.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
+		prog.line("warning: the restored data are incomplete: " + plan.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
 	if m.Abandoned != "" {
 		prog.line("warning: the restored data mix two histories: " + backup.DescribeDivergence(m))

@@ -149,7 +149,7 @@ type tablesReport struct {
 }
 
 // restoreTables opens the backup in a temporary server, and runs the job on it.
-func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, found []backupChoice, job *tables.Job, prog *progress) error {
+func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, job *tables.Job, prog *progress) error {
 	if !signal.Ignored(syscall.SIGHUP) { // clean up if the terminal closes
 		var stop func()
 		c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
@@ -161,7 +161,7 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, found []
 		return nil
 	}
 	if c.Bool("dry-run") {
-		return printPlan(c, cfg, r, found)
+		return printPlan(c, cfg, r)
 	}
 	var result tables.Result
 	var failed error
@@ -175,12 +175,12 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, found []
 		result, failed = job.Run(ctx, source)
 		return failed
 	}
-	m, err := restoreFirst(c, cfg, &r, found, prog)
+	m, err := backup.RestoreNode(c.Context, cfg, r, meter(prog))
 	prog.done()
 	if len(result.Tables) == 0 {
 		return cmp.Or(err, failed, c.Context.Err()) // a rescue does not count an interrupt as an error
 	}
-	return cmp.Or(reportTables(c, tablesReport{result, r.Backup, m.Moment}), err, failed)
+	return cmp.Or(reportTables(c, tablesReport{result, m.Where, m.Moment}), err, failed)
 }
 
 // reportTables prints the result, and writes the file that --sql names.

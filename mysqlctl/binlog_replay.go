@@ -22,6 +22,7 @@ type Replayed struct {
 	Set     gtid.Set  // the executed set after the replay
 	Files   int       // number of logs to replay
 	Reached bool      // the stop point was found
+	Stop    time.Time // when the transaction at the stop point was committed
 	Last    time.Time // when the last wanted transaction was committed
 	Torn    string    // the name of the last log if it ends in a partial transaction; that transaction is skipped
 	Known   gtid.Set  // the GTIDs in the logs and in their Previous_gtids events
@@ -52,7 +53,7 @@ func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []strin
 		if gap := binlog.MissingBefore(have, log.Found, log.Filled, logged); gap != "" {
 			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrGap, gap)
 		}
-		r.Reached, r.Torn = log.Reached, ""
+		r.Reached, r.Stop, r.Torn = log.Reached, log.Stop, ""
 		if log.Torn {
 			r.Torn = filepath.Base(name)
 		}

@@ -266,3 +266,11 @@ func (p Policy) With(settings ...string) (Policy, error) {
 func PolicyNames() []string {
 	return collect(PolicyFields, func(f PolicyField) string { return f.Name })
 }
+
+// ForNewHosts returns the policy of a cluster that is restored from this one's backup. Its hosts may be in other zones,
+// and nobody has paused its failover.
+func (p Policy) ForNewHosts() Policy {
+	d := DefaultPolicy()
+	p.Paused, p.PrimaryZones = d.Paused, d.PrimaryZones
+	return p
+}

@@ -7,6 +7,8 @@ type BackupReport struct {
 	// Schedules and Archives name the stores or directories for which the node now takes backups and archives logs.
 	Schedules []string `json:"schedules,omitempty"`
 	Archives  []string `json:"archives,omitempty"`
+	// Shared is true if the last of them are those of the cluster's settings.
+	Shared bool `json:"shared,omitempty"`
 	// Late is true if two scheduled backups in a row were missed.
 	Late bool `json:"late,omitempty"`
 	// Able is true if the node can reach the store in the cluster's settings. Otherwise Unable may say why not.

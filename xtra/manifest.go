@@ -93,6 +93,8 @@ type Manifest struct {
 	Keys []string `json:"keys,omitempty"`
 	// Packed is set if the backup is not a plain data directory. Tree is then empty.
 	Packed *Packed `json:"packed,omitempty"`
+	// ClusterRecord has the history and the settings of the cluster, from release 0.4.0 on. Package backup defines it.
+	ClusterRecord json.RawMessage `json:"cluster_record,omitempty"`
 	// Sum is the SHA-256 of the manifest, computed with this field empty.
 	Sum string `json:"manifest_sha256"`
 	Tree

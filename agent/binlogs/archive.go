@@ -7,18 +7,18 @@
 package binlogs
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
-	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/agent/monitor/metrics"
 	"ha/backup"
 	"ha/backup/archive"
-	"ha/backup/s3"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/coded"
@@ -29,95 +29,102 @@ import (
 	"ha/raftfsm"
 )
 
-// Archiver is the component that archives the binary logs.
+// Target says where an Archiver stores the logs, and of which history.
+type Target struct {
+	Config *config.Config
+	// Store, if set, receives the logs.
+	Store backup.Store
+	// Work, if set, is a directory that holds the logs until Store has them. Otherwise they are kept in archive.dir.
+	Work string
+	// Stored has what was archived before, and the line of the history to archive.
+	Stored backup.Locations
+}
+
+// Archiver archives this server's binary logs for one history.
 type Archiver struct {
 	*component.Env
-	archive  *archive.Archive
-	point    *recoveryPoint // nil if the node knows of no place for backups
-	storeErr error          // why the configured bucket cannot be used
+	admin   *mysqlctl.Server
+	to      Target
+	archive atomic.Pointer[archive.Archive] // nil until its directory is known
+	dirErr  atomic.Pointer[error]
 }
 
-// NewArchive returns the component that archives this server's binary logs, or nil if no archive is configured.
-func NewArchive(env *component.Env, admin *mysqlctl.Server) *Archiver {
-	if admin == nil || env.Config.Archive.Dir == "" {
-		return nil
+// NewArchiver returns an Archiver without accessing the disk.
+func NewArchiver(env *component.Env, admin *mysqlctl.Server, to Target) *Archiver {
+	return &Archiver{Env: env, admin: admin, to: to}
+}
+
+// Run archives the binary logs until ctx is done.
+func (svc *Archiver) Run(ctx context.Context) {
+	for ; ctx.Err() == nil; wait.Sleep(ctx, time.Second) {
+		dir, spool, err := svc.dirs(ctx)
+		if err == nil {
+			a := archive.New(svc.archiveConfig(dir, spool))
+			svc.archive.Store(a)
+			a.Run(ctx)
+			return
+		}
+		svc.dirErr.Store(&err)
 	}
-	svc := &Archiver{Env: env}
+}
+
+func (svc *Archiver) archiveConfig(dir, spool string) archive.Config {
+	c := svc.to.Config
 	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
-	source := fitSource{Source: admin.Binlogs, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
-	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
-	origins := logOrigins{dir: svc.Config.Archive.Dir, self: svc.ID}
-	cfg := archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Fill: otherLogs{env, admin.Monitor, origins}.fill, Safe: svc.safe, Primary: primary, Log: svc.Log,
-		Spool: filepath.Join(svc.Config.DataDir, config.SpoolDir), Recipients: svc.Config.Backup.Recipients, Interval: svc.Config.Archive.Every(),
+	origins := logOrigins{dir: dir, self: svc.ID}
+	cfg := archive.Config{Dir: dir, Spool: spool, Line: svc.to.Stored.Running, Temporary: svc.to.Work != "", Start: svc.start, Safe: svc.safe,
+		Source: fitSource{Source: svc.admin.Binlogs, dir: cmp.Or(c.Archive.Dir, c.Backup.Place()), fitness: fitness},
+		Fill:   otherLogs{svc.Env, svc.admin.Monitor, origins}.fill, Recipients: c.Backup.Recipients, Interval: c.Archive.Every(), Log: svc.Log,
+		Primary:  func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) },
 		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
-	var store *s3.Store
-	if store, svc.storeErr = s3.OpenConfigured(&svc.Config.Backup); store != nil {
+	if store := svc.to.Store; store != nil {
 		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
 	}
-	svc.archive = archive.New(cfg)
-	svc.point = svc.newRecoveryPoint(store)
-	return svc
+	return cfg
 }
 
-// newRecoveryPoint tracks the recovery point of the bucket or, if none is configured, of the directories.
-func (svc *Archiver) newRecoveryPoint(store *s3.Store) *recoveryPoint {
-	var place backup.Store
-	switch c := &svc.Config.Backup; {
-	case store != nil:
-		place = store
-	case c.To != "" && c.S3 == "":
-		place = backup.Dir(c.To)
-	default:
-		return nil
+// Status returns the state of the archive.
+func (svc *Archiver) Status() archive.Status {
+	if a := svc.archive.Load(); a != nil {
+		return a.Status()
 	}
-	return &recoveryPoint{logs: svc.archive.Reach, log: svc.Log, began: time.Now(),
-		point: raftfsm.RecoveryPoint{Place: place.String(), OffHost: store != nil, Limit: svc.Config.Archive.Every() + pointGrace},
-		backups: func(ctx context.Context) ([]backup.Stored, error) {
-			all, err := place.Backups(ctx)
-			return backup.Own(all, svc.Cluster.ClusterID()), err
-		},
-		primary: func(ctx context.Context) *raftfsm.Report {
-			s := svc.Cluster.State()
-			if s.External == nil {
-				return primaryReport(ctx, svc.HTTP, s)
-			}
-			if m, ok := s.Member(s.WithReceiverAsPrimary().Primary); ok {
-				return reportOf(ctx, svc.HTTP, m)
-			}
-			return nil
-		}}
+	if err := svc.dirErr.Load(); err != nil && !errors.Is(*err, archive.ErrNotYet) {
+		return archive.Status{Code: coded.CodeArchiveFailed, Problem: (*err).Error()}
+	}
+	return archive.Status{}
 }
 
-// Run archives the binary logs and tracks the recovery point.
-func (svc *Archiver) Run(ctx context.Context) error {
-	if svc.point != nil {
-		done := make(chan struct{})
-		defer component.AwaitStop(done)
-		go func() {
-			defer close(done)
-			svc.point.run(ctx)
-		}()
+// Reach returns how far the stored logs reach.
+func (svc *Archiver) Reach(ctx context.Context) (archive.Reach, error) {
+	if a := svc.archive.Load(); a != nil {
+		return a.Reach(ctx)
 	}
-	svc.archive.Run(ctx)
+	return archive.Reach{}, archive.ErrNotYet
+}
+
+// Location returns the archive's directory and ID. They are empty until they are known.
+func (svc *Archiver) Location() (dir, id string) {
+	if a := svc.archive.Load(); a != nil {
+		return a.Location()
+	}
+	return "", ""
+}
+
+// Source returns the report of the server whose transactions the archive should have, or nil.
+func (svc *Archiver) Source(ctx context.Context) *raftfsm.Report {
+	s := svc.Cluster.State()
+	if s.External == nil {
+		return primaryReport(ctx, svc.HTTP, s)
+	}
+	if m, ok := s.Member(s.WithReceiverAsPrimary().Primary); ok {
+		return reportOf(ctx, svc.HTTP, m)
+	}
 	return nil
-}
-
-// Measure adds the archive's metrics.
-func (svc *Archiver) Measure(in *metrics.Input) {
-	in.Archive, in.ArchiveFails = true, svc.archive.Status().Code != ""
-}
-
-// FillReport adds how far the archive and the recovery point reach.
-func (svc *Archiver) FillReport(r *raftfsm.Report) {
-	r.Archived = svc.archive.Status().UpTo
-	if svc.point != nil {
-		r.RecoveryPoint = svc.point.report()
-	}
 }
 
 // AwaitArchived waits until the archive has the transactions in set, or cannot get them.
 func (svc *Archiver) AwaitArchived(ctx context.Context, set gtid.Set) {
-	awaitArchived(ctx, svc.archive.Status, set, svc.Log)
+	awaitArchived(ctx, svc.Status, set, svc.Log)
 }
 
 // primaryReport returns the primary's last report, or nil unless the primary answers and accepts writes.
@@ -191,6 +198,9 @@ const archivedPause = 100 * time.Millisecond
 // the member that replicates from the external source counts as the primary.
 func (svc *Archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
+	if s.Line().Current().ID != svc.to.Stored.Running.Current().ID { // the new history's transactions need a new archive
+		return set, false, changed
+	}
 	if s = s.WithReceiverAsPrimary(); s.Phase != raftfsm.PhaseSettled {
 		return s.Floor, false, changed
 	}
@@ -200,12 +210,12 @@ func (svc *Archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}
 // Problems reports why the archive or its bucket is behind.
 func (svc *Archiver) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
-	if s := svc.archive.Status(); s.Code != "" {
+	if s := svc.Status(); s.Code != "" {
 		out = append(out, raftfsm.Problem{Code: s.Code, Text: s.Problem})
 	}
-	text := svc.archive.UploadProblem()
-	if svc.storeErr != nil {
-		text = svc.storeErr.Error()
+	text := ""
+	if a := svc.archive.Load(); a != nil {
+		text = a.UploadProblem()
 	}
 	if text != "" {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied to the object store: " + text})

@@ -1,27 +1,21 @@
-// This file suspends archiving from an unfit server, and notices imports and GTID resets on it.
+// This file suspends archiving from an unfit server, and notices imports on it.
 
 package binlogs
 
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"ha/backup/archive"
 	"ha/internal/api/local"
 	"ha/internal/coded"
-	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
 const (
-	// archiveResetFile, in the archive directory, identifies the last reset of the GTIDs before the archive began.
-	archiveResetFile = "archive-reset"
 	// archiveCheckEvery is how often the server's fitness for archiving is rechecked while binary log events arrive.
 	archiveCheckEvery = 200 * time.Millisecond
 )
@@ -30,7 +24,6 @@ const (
 type fitSource struct {
 	archive.Source
 	dir     string
-	state   func() raftfsm.State
 	fitness func(raftfsm.Use) raftfsm.Refusal
 }
 
@@ -82,33 +75,6 @@ func (f fitSource) check(needsReport bool) error {
 		return errors.New(no.Text)
 	case no.Code != "" && no.Code != coded.CodeSilent:
 		return coded.Coded(coded.CodeArchiveUnfit, "archiving to %s is suspended: %s", f.dir, no.Text)
-	}
-	if b := f.state().Break; b != nil && b.Reset != "" {
-		return beganAfterReset(f.dir, b.Reset)
-	}
-	return nil
-}
-
-// beganAfterReset returns an error if the archive holds logs from before the server's GTIDs were reset,
-// because the same GTIDs now identify other transactions.
-func beganAfterReset(dir, reset string) error {
-	path := filepath.Join(dir, archiveResetFile)
-	recorded, err := os.ReadFile(path)
-	if string(recorded) == reset {
-		return nil
-	}
-	var logs []string
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		logs, err = archive.Open(dir, "").Names(context.Background())
-	}
-	if err == nil && len(logs) > 0 {
-		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move those logs to another directory, and take a new backup", dir)
-	}
-	if err == nil {
-		err = fsutil.ReplaceDurably(path, []byte(reset), 0o600)
-	}
-	if err != nil {
-		return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 	}
 	return nil
 }

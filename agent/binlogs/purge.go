@@ -5,23 +5,18 @@ import (
 
 	"ha/agent/binlogs/purge"
 	"ha/agent/component"
-	"ha/backup/archive"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
-// NewPurger returns the component that purges binary logs, or nil if this node has no mysqld. archived is the
-// result of [NewArchive].
-func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archived *Archiver) component.Component {
+// NewPurger returns the component that purges binary logs, or nil if this node has no mysqld. archives lists
+// the archives that may still need them.
+func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archives func() []purge.Holder) component.Component {
 	if logs == nil {
 		return nil
 	}
-	var own *archive.Archive
-	if archived != nil {
-		own = archived.archive
-	}
-	holders := func() []purge.Holder { return holdersOf(env.Cluster.State(), env.ID, own) }
+	holders := func() []purge.Holder { return append(holdersOf(env.Cluster.State(), env.ID), archives()...) }
 	return &purger{purge.New(purge.Config{Server: logs, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
 }
 
@@ -39,10 +34,10 @@ func (p *purger) Problems() []raftfsm.Problem {
 	return nil
 }
 
-// holdersOf lists who may still need this server's binary logs: the other data members and this node's archive.
+// holdersOf lists the other data members, which may still need this server's binary logs.
 // The GTID set recorded for a member may be out of date, which only keeps more logs. A member that is being
 // rebuilt is assumed to need all logs.
-func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []purge.Holder {
+func holdersOf(s raftfsm.State, self raftfsm.NodeID) []purge.Holder {
 	var out []purge.Holder
 	for _, m := range s.DataMembers() {
 		if m.ID == self {
@@ -53,9 +48,6 @@ func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []pur
 			h.Has = s.Checkpoint(m.ID)
 		}
 		out = append(out, h)
-	}
-	if own != nil {
-		out = append(out, purge.Holder{Name: "the archive", Has: own.Status().Has, Archive: true})
 	}
 	return out
 }

@@ -151,6 +151,7 @@ func (svc *upkeep) writeClusterFile() {
 		return
 	}
 	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // the data belong to this cluster now, and must not bootstrap another
+	_ = os.Remove(filepath.Join(dir, backup.OriginFile))
 }
 
 // persistReadOnly makes sure that super_read_only is persisted for a running server. The setting is missing

@@ -61,6 +61,11 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if f := svc.installed.flavor(ctx); f != nil {
 		c.Flavor = *f
 	}
+	if dir := svc.Config.MySQL.DataDir; restored(dir) {
+		if err := backup.Inherit(dir, &c); err != nil {
+			return err
+		}
+	}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
 		return coded.Failed("bootstrap the cluster: %w", err)
 	}

@@ -24,6 +24,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/fsutil"
+	"ha/internal/settings"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )
@@ -63,7 +64,7 @@ func (s *Service) WithGossipKey(use func(key []byte)) {
 const rotationGrace = 15 * time.Second
 
 // step performs one step of the rotation. Repeating a step has no effect.
-func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, error) {
+func (s *Service) step(ctx context.Context, ask api.SecretStep) (api.SecretState, error) {
 	s.steps.Lock()
 	defer s.steps.Unlock()
 	path, name := s.Config.SecretPath, s.Config.Name
@@ -87,12 +88,37 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 			WithHint("repeat `ha secret rotate`: it resumes where it stopped")
 	}
 	if next != s.now {
+		if err := s.reseal(ctx, ask.Do, next); err != nil {
+			return api.SecretState{}, coded.Failed("%s cannot encrypt the stored credentials with the new secret: %w", name, err).WithHint("repeat `ha secret rotate` when the cluster has a coordinator")
+		}
 		if err := s.use(path, next); err != nil {
 			return api.SecretState{}, coded.Failed("%s: %w", name, err).WithHint("fix the error, then repeat `ha secret rotate`")
 		}
 		s.Log.Info("secret rotation step done", "step", ask.Do, "file", path)
 	}
 	return s.state(), nil
+}
+
+// reseal encrypts the credentials in the cluster's settings with the new secret, before this agent forgets the old
+// one. Every agent has the new secret by then.
+func (s *Service) reseal(ctx context.Context, do string, next wire.Secrets) error {
+	if do != api.SecretEnd {
+		return nil
+	}
+	state := s.Cluster.State()
+	for _, name := range settings.Names(&state) {
+		if err := s.Cluster.WriteSharedRecord(ctx, settings.Key(name), func(text string) (string, error) { return settings.Reseal(text, s.now, next) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Valid returns the secrets that are valid now.
+func (s *Service) Valid() wire.Secrets {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.now
 }
 
 func (s *Service) state() api.SecretState {

@@ -15,6 +15,7 @@ import (
 	"ha/backup/engine"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -68,7 +69,18 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 func (svc *Service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
 		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role, Errant: svc.errant,
-		Busy: svc.backupRefusal, MustEncrypt: len(svc.Config.Backup.Recipients) > 0, Log: svc.Log}
+		Busy: svc.backupRefusal, MustEncrypt: svc.mustEncrypt, Record: svc.clusterRecord, Log: svc.Log}
+}
+
+// mustEncrypt reports whether this host's settings, or the cluster's, name recipients.
+func (svc *Service) mustEncrypt() bool {
+	s := svc.Cluster.State()
+	return len(svc.Config.Backup.Recipients) > 0 || settings.Of(&s, settings.Backup).Values["recipients"] != ""
+}
+
+func (svc *Service) clusterRecord() backup.ClusterRecord {
+	s := svc.Cluster.State()
+	return backup.RecordOf(&s)
 }
 
 func (svc *Service) errant(executed gtid.Set) gtid.Set {

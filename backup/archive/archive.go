@@ -19,6 +19,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/crypt"
+	"ha/internal/history"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -48,6 +49,14 @@ type Source interface {
 type Config struct {
 	Dir    string
 	Source Source
+	// Line ends with the history that the logs belong to. An Archive serves one history.
+	Line history.Line
+	// Start, if set, returns the transactions after which an empty archive begins. The default is purged, which
+	// precedes the server's oldest log.
+	Start func(ctx context.Context, purged gtid.Set) (gtid.Set, error)
+	// Temporary makes Dir keep the logs only until the bucket has them. No operator looks after such a directory,
+	// so the archive also goes on after a gap that no member can fill.
+	Temporary bool
 	// Fill, if set, streams from another server the transactions in upTo that are not in have.
 	Fill func(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error
 	// Safe returns the transactions that no failover can lose any more. settled is false during a change of
@@ -77,8 +86,10 @@ type Status struct {
 	// Code and Problem explain why archiving has stopped. They are empty while it works.
 	Code, Problem string
 
-	id  string          // the archive's ID; empty until the archive is opened with a spool
-	end logstore.Extent // the position up to which the log files are durable
+	id       string          // the archive's ID; empty until the archive is opened with a spool
+	begin    gtid.Set        // see Reach.Begin
+	unlogged time.Time       // the last time that was recorded in unloggedFile
+	end      logstore.Extent // the position up to which the log files are durable
 }
 
 // Archive writes binary logs to one directory. Create it with New and call Run once.
@@ -93,7 +104,8 @@ type Archive struct {
 	unsized bool
 
 	shipper shipper
-	begin   beginning
+	// gapSince is when the archive found a gap that it has not filled or passed since.
+	gapSince time.Time
 
 	mu     sync.Mutex
 	status Status
@@ -118,6 +130,12 @@ func (a *Archive) Status() Status {
 	return st
 }
 
+// Location returns the archive's directory, and its ID once it is opened.
+func (a *Archive) Location() (dir, id string) { return a.cfg.Dir, a.Status().id }
+
+// ErrNotYet means that an archive has to wait for the server or the cluster, which is no problem of its own.
+var ErrNotYet = errors.New("no binary logs have been stored yet")
+
 // textOf returns an error's message with its hint.
 func textOf(err error) string {
 	if own, ok := errors.AsType[*coded.Error](err); ok && own.Hint != "" {
@@ -127,8 +145,8 @@ func textOf(err error) string {
 }
 
 func failed(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, ErrNotYet) {
+		return err
 	}
 	return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 }
@@ -185,6 +203,9 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 		return failed(err)
 	}
 	defer release()
+	if err := Dir(a.cfg.Dir).label(ctx, a.cfg.Line); err != nil {
+		return failed(err)
+	}
 	id, err := a.open(ctx)
 	if err != nil {
 		return failed(err)
@@ -196,7 +217,11 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	a.status.id, a.status.end = id, a.store.End()
 	a.mu.Unlock()
 	if coded.Word(err) == coded.CodeArchiveGap && a.cfg.Fill != nil {
-		if filled, stopped := a.fill(ctx, have); !filled || stopped != nil {
+		filled, stopped := a.fill(ctx, have)
+		if !filled && stopped == nil {
+			filled, stopped = a.skipGap(ctx)
+		}
+		if !filled || stopped != nil {
 			return cmp.Or(stopped, err)
 		}
 		have, err = a.checkContinuity(ctx)
@@ -218,7 +243,7 @@ func lock(dir string) (release func(), err error) {
 }
 
 // checkContinuity checks that the server's history continues where the archive ends, and returns
-// the archive's GTID set. An empty archive starts at the server's oldest log.
+// the archive's GTID set.
 func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -226,8 +251,13 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	if a.store.End().Number == 0 {
-		a.store.Before = purged
+	if a.store.End().Number == 0 && a.store.Before.IsEmpty() {
+		if a.store.Before = purged; a.cfg.Start != nil {
+			if a.store.Before, err = a.cfg.Start(ctx, purged); err != nil {
+				return gtid.Set{}, failed(err)
+			}
+		}
+		a.beginsAt(a.store.Before)
 	}
 	have, err := a.store.Set()
 	if err != nil {
@@ -277,7 +307,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
 		}
-		a.current, a.unsized = int64(len(s.Raw)), s.Begins.Length == 0
+		a.current, a.unsized, a.gapSince = int64(len(s.Raw)), s.Begins.Length == 0, time.Time{}
 	}
 	if time.Since(a.store.SyncedAt()) > syncEvery {
 		return failed(a.sync())
@@ -339,6 +369,7 @@ func (a *Archive) sync() error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status = Status{UpTo: a.store.LastCommit(), Has: has, id: a.status.id, end: a.store.End()}
+	st := &a.status
+	st.UpTo, st.Has, st.end, st.Code, st.Problem = a.store.LastCommit(), has, a.store.End(), "", ""
 	return nil
 }

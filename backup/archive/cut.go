@@ -20,6 +20,7 @@ import (
 
 	"ha/backup/objects"
 	"ha/internal/crypt"
+	"ha/internal/history"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
@@ -31,6 +32,7 @@ type cutter struct {
 	dir        Dir
 	work       string // directory for temporary files, on this host
 	recipients crypt.Recipients
+	line       history.Line
 }
 
 // size returns the uncompressed size of a log file.
@@ -67,6 +69,7 @@ func (c cutter) put(ctx context.Context, store objects.Store, p piece, before gt
 	if h.Bytes, err = body.Seek(0, io.SeekCurrent); err != nil {
 		return h, err
 	}
+	h.Cluster, h.History = c.line.Current().Cluster, c.line.Current().ID
 	h.Recipients, h.SHA256 = c.recipients, hex.EncodeToString(sum.Sum(nil))
 	return h, putPiece(ctx, store, p, &h, io.NewSectionReader(body, 0, h.Bytes))
 }

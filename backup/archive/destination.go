@@ -170,11 +170,13 @@ func (d *destination) nextCut(ctx context.Context, end, limit logstore.Extent) (
 
 // putState writes the state if it has changed.
 func (d *destination) putState(ctx context.Context, s state) error {
-	if have := d.current(); len(have) > 0 {
-		s.Last = have[len(have)-1].name()
+	d.lock.Lock()
+	if s.Line = d.source.line; len(d.have) > 0 {
+		s.Last, s.After = d.have[len(d.have)-1].name(), d.last.After
 	}
+	d.lock.Unlock()
 	text, err := json.Marshal(s)
-	if err != nil || bytes.Equal(text, d.state) || s.Last == "" {
+	if err != nil || bytes.Equal(text, d.state) || s.Last == "" && s.Complete.Until.IsZero() && len(s.Unlogged) == 0 {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

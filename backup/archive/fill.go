@@ -5,6 +5,7 @@ package archive
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -41,4 +42,36 @@ func (a *Archive) lacks(set gtid.Set) error {
 		return fmt.Errorf("the copy ended without %s", rest)
 	}
 	return err
+}
+
+// gapPatience is how long a temporary archive waits for a member that has the missing transactions.
+const gapPatience = time.Minute
+
+// skipGap makes a temporary archive continue at the server's oldest log. The planner sees the gap in the GTID sets.
+func (a *Archive) skipGap(ctx context.Context) (skipped bool, err error) {
+	if a.gapSince.IsZero() {
+		a.gapSince = time.Now()
+	}
+	if !a.cfg.Temporary || time.Since(a.gapSince) < gapPatience || !a.store.AtBoundary() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	_, purged, err := a.cfg.Source.History(ctx)
+	if err != nil {
+		return false, err
+	}
+	have, err := a.store.Set()
+	if err != nil {
+		return false, failed(err)
+	}
+	a.cfg.Log.Warn("the archive continues after a gap, because no member's binary logs have these transactions", "transactions", purged.Beyond(have))
+	a.beginsAt(have.Union(purged))
+	return true, failed(a.store.ContinueAfter(a.store.End(), have.Union(purged), a.store.LastCommit()))
+}
+
+func (a *Archive) beginsAt(set gtid.Set) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status.begin = set
 }

@@ -8,18 +8,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"ha/internal/fsutil"
-	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
 
@@ -29,9 +24,9 @@ type Logs interface {
 	Names(ctx context.Context) ([]string, error)
 	// Open returns a decrypted log, which is compressed if the name ends in .zst.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
+	// Size returns the size of a log in bytes, uncompressed if that is known.
+	Size(ctx context.Context, name string) (int64, error)
 	Remove(ctx context.Context, name string) error
-	// End returns the GTID set and the commit time that a file ends with. The set is empty if it is unknown.
-	End(ctx context.Context, name string) (gtid.Set, time.Time, error)
 	Complete(ctx context.Context) (Complete, error)
 	Unlogged(ctx context.Context) ([]Span, error)
 }
@@ -77,31 +72,6 @@ func (d Dir) Size(_ context.Context, name string) (int64, error) {
 // Remove removes a file.
 func (d Dir) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(string(d), name))
-}
-
-// End returns the GTID set and time at the end of an uncompressed log file, or at the start of a compressed one.
-func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
-	if strings.HasSuffix(name, binlog.CompressedSuffix) {
-		h, err := Head(ctx, d, name)
-		return h.Before, h.First, err
-	}
-	return binlog.ReadEnd(filepath.Join(string(d), name))
-}
-
-// LatestFirst sorts archives so that the one with the most recent transaction comes first. Unreadable archives come last.
-// Damaged logs at the end of an archive are passed over, so that a restore reports them instead of choosing an older archive.
-func LatestFirst(ctx context.Context, all []Logs) {
-	ends := map[Logs]time.Time{}
-	for _, l := range all {
-		names, _ := l.Names(ctx)
-		for _, name := range slices.Backward(names[max(0, len(names)-maxPieces):]) {
-			if _, at, err := l.End(ctx, name); err == nil && !at.IsZero() {
-				ends[l] = at
-				break
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b Logs) int { return ends[b].Compare(ends[a]) })
 }
 
 // Head returns the GTID set that precedes a log file and the time of the file's first transaction.
@@ -151,37 +121,4 @@ func (d Dir) ID() (string, error) {
 	}
 	id := strings.ToLower(rand.Text())
 	return id, fsutil.ReplaceDurably(name, []byte(id+"\n"), 0o640)
-}
-
-// minFiles is how many of the newest log files are never pruned. The last file is still being
-// written, and the file before it may be in the middle of compression.
-const minFiles = 2
-
-// KeepNone lets [Prune] remove every file that no backup needs.
-const KeepNone = math.MaxInt
-
-// Prune removes the oldest log files that no backup needs, and returns their names. It removes them in order, so
-// that an interruption leaves no gap. It stops before the file with the number keep, unless keep is [KeepNone].
-func Prune(ctx context.Context, l Logs, backups []schedule.Backup, keep int) ([]string, error) {
-	names, err := l.Names(ctx)
-	if err != nil {
-		return nil, err
-	}
-	spare, err := schedule.ExpiredLogs(len(names), func(i int) (gtid.Set, error) {
-		h, err := Head(ctx, l, names[i])
-		return h.Before, err
-	}, backups)
-	if err != nil {
-		return nil, err
-	}
-	if spare > 0 { // all pieces of a file stay or go together, because they may be merged meanwhile
-		keep = min(keep, Number(names[spare]), Number(names[len(names)-1])-minFiles+1)
-		spare = slices.IndexFunc(names, func(name string) bool { return Number(name) >= keep })
-	}
-	for i, name := range names[:spare] {
-		if err := l.Remove(ctx, name); err != nil {
-			return names[:i], err
-		}
-	}
-	return names[:spare], nil
 }

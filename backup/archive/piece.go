@@ -11,16 +11,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"hash/crc32"
 
 	"ha/backup/objects"
 	"ha/internal/crypt"
+	"ha/internal/history"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
@@ -63,10 +64,11 @@ func IsPiece(name string) bool {
 
 // Number returns the sequence number of the log file that a name from [Logs.Names] belongs to.
 func Number(name string) int {
-	_, rest, _ := strings.Cut(name, ".")
-	digits, _, _ := strings.Cut(rest, ".")
-	n, _ := strconv.Atoi(digits)
-	return n
+	if p, ok := parsePiece(name); ok {
+		return p.number
+	}
+	_, n, _ := binlog.SplitName(name)
+	return int(n)
 }
 
 // listPieces returns the pieces in a store.
@@ -96,6 +98,8 @@ func current(all []piece) (out []piece) {
 // header describes a piece. It is not encrypted, so it must never contain row data.
 type header struct {
 	Format     int              `json:"format"`
+	Cluster    string           `json:"cluster,omitempty"` // empty, like History, before release 0.4.0
+	History    string           `json:"history,omitempty"`
 	Before     gtid.Set         `json:"gtids_before"`
 	After      gtid.Set         `json:"gtids_after"`
 	First      time.Time        `json:"first_commit,omitzero"`
@@ -229,9 +233,11 @@ const stateFile = "state.json"
 // state is written after the pieces that it describes.
 type state struct {
 	// Last names the newest piece. Without it, the loss of that piece would go unnoticed.
-	Last     string   `json:"last,omitempty"`
-	Complete Complete `json:"complete,omitzero"`
-	Unlogged []Span   `json:"unlogged,omitempty"`
+	Last     string       `json:"last,omitempty"`
+	After    gtid.Set     `json:"gtids_after,omitzero"` // of that piece
+	Line     history.Line `json:"histories,omitempty"`
+	Complete Complete     `json:"complete,omitzero"`
+	Unlogged []Span       `json:"unlogged,omitempty"`
 }
 
 // readState returns the zero state if there is none.

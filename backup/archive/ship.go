@@ -8,12 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
-	"ha/mysqlctl/logstore"
 	"ha/xtra"
 )
 
@@ -37,6 +37,7 @@ type shipper struct {
 	id          string
 	dir, bucket *destination
 	inDir       Status // what the directory had after the last shipment
+	uploaded    Status // what the bucket had after the last upload
 	inBucket    state  // the state that the bucket has
 	dirErr      string
 	bucketErr   string
@@ -48,8 +49,8 @@ func (a *Archive) destinations(id string) (dir, bucket *destination) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if id != "" && id != s.id {
-		source := cutter{dir: Dir(a.spool(id)), work: a.work(), recipients: a.cfg.Recipients}
-		s.id, s.inDir, s.inBucket = id, Status{}, state{}
+		source := cutter{dir: Dir(a.spool(id)), work: a.work(), recipients: a.cfg.Recipients, line: a.cfg.Line}
+		s.id, s.inDir, s.uploaded, s.inBucket = id, Status{}, Status{}, state{}
 		s.dir = &destination{Stored: Dir(a.cfg.Dir).stored(""), source: source}
 		if source.dir = Dir(a.cfg.Dir); a.cfg.Bucket != nil {
 			s.bucket = &destination{Stored: a.cfg.Bucket(id), source: source, upstream: s.dir}
@@ -94,7 +95,7 @@ func (a *Archive) ship(ctx context.Context) {
 // due reports whether the logs must be shipped. It counts the interval from the last shipped commit, not from the
 // last shipment, so that the wait until a transaction is safe does not add to what can be lost.
 func due(now, last *Status, since, interval time.Duration) bool {
-	if now.end == last.end && now.id == last.id {
+	if now.end == last.end && now.id == last.id && now.unlogged.Equal(last.unlogged) {
 		return since >= idleEvery
 	}
 	return since >= interval-shipTick/2 || since >= interval/4 && time.Since(last.UpTo) >= interval
@@ -135,7 +136,7 @@ func (a *Archive) note(ctx context.Context, problem *string, err error, what str
 func (a *Archive) shipLast(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastShipTimeout)
 	defer cancel()
-	if err := errors.Join(a.shipToDir(ctx), a.upload(ctx)); err != nil {
+	if err := errors.Join(a.noteUnlogged(ctx), a.shipToDir(ctx), a.upload(ctx)); err != nil {
 		a.cfg.Log.Warn("the last binary logs will be stored when the agent starts again", "err", err)
 	}
 }
@@ -173,16 +174,24 @@ func (a *Archive) upload(ctx context.Context) error {
 	if bucket == nil {
 		return nil
 	}
+	unlogged, err := Dir(a.cfg.Dir).Unlogged(ctx)
+	if err != nil {
+		return err
+	}
+	if err := bucket.load(ctx); err != nil {
+		return err
+	}
+	if !slices.Equal(next.Unlogged, unlogged) { // the warning must not arrive after the logs that it is about
+		next.Unlogged = unlogged
+		if err := bucket.putState(ctx, next); err != nil {
+			return err
+		}
+	}
 	if err := bucket.extend(ctx, inDir.end); err != nil {
 		return err
 	}
-	_, last, _ := bucket.position()
-	if c, err := Dir(a.cfg.Dir).Complete(ctx); err == nil && last.After.Contains(c.Set) {
+	if c, err := Dir(a.cfg.Dir).Complete(ctx); err == nil && inDir.Has.Contains(c.Set) {
 		next.Complete = c
-	}
-	var err error
-	if next.Unlogged, err = Dir(a.cfg.Dir).Unlogged(ctx); err != nil {
-		return err
 	}
 	if err := bucket.putState(ctx, next); err != nil {
 		return err
@@ -190,7 +199,7 @@ func (a *Archive) upload(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bucket == bucket {
-		s.inBucket = next
+		s.inBucket, s.uploaded = next, inDir
 	}
 	return nil
 }
@@ -220,7 +229,10 @@ func (a *Archive) tidy(ctx context.Context, now time.Time) error {
 		err = trimSpool(ctx, dir.source.dir, keep)
 	}
 	if bucket != nil {
-		err = errors.Join(err, bucket.tidy(ctx, now))
+		uploaded, _, _ := bucket.position()
+		if err = errors.Join(err, bucket.tidy(ctx, now)); err == nil && a.cfg.Temporary {
+			_, err = Prune(ctx, dir.Stored, uploaded.Number)
+		}
 	}
 	return err
 }
@@ -246,76 +258,38 @@ func (a *Archive) UploadProblem() string {
 	return a.shipper.bucketErr
 }
 
-// Reach describes the newest logs that follow each other without a gap.
+// Reach describes the end of the stored logs.
 type Reach struct {
-	Begin, End gtid.Set  // the GTID sets before and after the logs
-	Until      time.Time // the latest time that a restore can be asked for
+	ID string // the archive's
+	// Begin is the GTID set at which this process began the archive or last left a gap, if it did.
+	Begin, End gtid.Set
+	Last       time.Time // the last commit
+	Complete   Complete
 	Unlogged   []Span
 }
 
-// Reach returns how far the logs in the bucket reach or, without a bucket, those in the directory. It lists
-// no pieces, and reads the oldest log only when that has changed. It is not safe for concurrent use.
+// Reach returns how far the logs in the bucket reach or, without a bucket, those in the directory. It lists no pieces.
 func (a *Archive) Reach(ctx context.Context) (r Reach, err error) {
 	s := &a.shipper
 	s.mu.Lock()
-	d, st, complete := s.dir, s.inDir, s.inBucket.Complete
-	if a.cfg.Bucket != nil {
-		d = s.bucket
+	st, complete := s.uploaded, s.inBucket.Complete
+	if a.cfg.Bucket == nil {
+		st = s.inDir
 	}
 	s.mu.Unlock()
-	if d == nil || st.id == "" {
-		return r, errNotShipped
-	}
-	if r.Unlogged, err = Dir(a.cfg.Dir).Unlogged(ctx); err != nil {
-		return r, err
-	}
-	_, last, loaded := d.position()
-	switch {
-	case !loaded:
-		return r, errNotShipped
-	case st.end == logstore.Extent{}: // there was no transaction since the archive began
-		r.Begin, r.End = st.Has, st.Has
-		return r, nil
-	case a.cfg.Bucket != nil:
-		r.End, r.Until = last.After, last.Last
-	default:
+	if a.cfg.Bucket == nil {
+		complete, _ = Dir(a.cfg.Dir).Complete(ctx)
 		if len(a.cfg.Recipients) == 0 {
 			st = a.Status()
 		}
-		r.End, r.Until = st.Has, st.UpTo
-		complete, _ = Dir(a.cfg.Dir).Complete(ctx)
 	}
-	if complete.Until.After(r.Until) && r.End.Contains(complete.Set) {
-		r.Until = complete.Until
+	if st.id == "" || st.Has.IsEmpty() {
+		return r, ErrNotYet
 	}
-	r.Begin, err = a.begin.of(ctx, d)
+	r = Reach{ID: st.id, Begin: st.begin, End: st.Has, Last: st.UpTo}
+	if r.End.Contains(complete.Set) {
+		r.Complete = complete
+	}
+	r.Unlogged, err = Dir(a.cfg.Dir).Unlogged(ctx)
 	return r, err
-}
-
-var errNotShipped = errors.New("no binary logs have been stored yet")
-
-// beginning caches the GTID set that precedes a destination's newest logs without a gap.
-type beginning struct {
-	d   *destination
-	set gtid.Set
-	at  time.Time
-}
-
-func (b *beginning) of(ctx context.Context, d *destination) (gtid.Set, error) {
-	if b.d == d && time.Since(b.at) < tidyEvery {
-		return b.set, nil
-	}
-	names, err := d.Names(ctx)
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	runs := Runs(names)
-	if len(runs) == 0 {
-		return gtid.Set{}, errNotShipped
-	}
-	h, err := d.head(ctx, runs[len(runs)-1][0])
-	if err == nil {
-		*b = beginning{d, h.Before, time.Now()}
-	}
-	return h.Before, err
 }

@@ -103,9 +103,9 @@ func (a *Archive) continueAfterPiece(ctx context.Context, stored *Stored, name s
 	if !ok || !a.store.End().Before(p.end()) {
 		return nil
 	}
-	set, at, err := stored.End(ctx, name)
+	h, err := readHeader(ctx, stored.pieces, name)
 	if err != nil {
 		return err
 	}
-	return a.store.ContinueAfter(p.end(), set, at)
+	return a.store.ContinueAfter(p.end(), h.After, h.Last)
 }

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -22,21 +21,13 @@ import (
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
 )
-
-// Files is the part of an archive that consists of whole, unencrypted log files.
-type Files interface {
-	Logs
-	// Size returns the size of a file in bytes, uncompressed if that is known.
-	Size(ctx context.Context, name string) (int64, error)
-}
 
 // Stored is an archive that consists of pieces, and of the whole files from a time without encryption or from an
 // older release. Only Open, Fetch and CheckKey need a private key.
 type Stored struct {
 	where  string
-	files  Files
+	files  Logs
 	pieces objects.Store
 	keys   crypt.IdentityFile
 
@@ -46,7 +37,7 @@ type Stored struct {
 }
 
 // NewStored returns the archive that consists of files and pieces. where is its location.
-func NewStored(where string, files Files, pieces objects.Store, keys crypt.IdentityFile) *Stored {
+func NewStored(where string, files Logs, pieces objects.Store, keys crypt.IdentityFile) *Stored {
 	return &Stored{where: where, files: files, pieces: pieces, keys: keys}
 }
 
@@ -61,6 +52,20 @@ func Open(dir string, keys crypt.IdentityFile) Logs {
 func (d Dir) stored(keys crypt.IdentityFile) *Stored {
 	return NewStored(string(d), d, objects.Sub(objects.Dir(d), PiecesDir), keys)
 }
+
+// InStore returns the archive with the given ID in a directory that holds backups and logs in the layout of a bucket.
+func InStore(dir, id string, keys crypt.IdentityFile) *Stored {
+	pieces := objects.Sub(objects.Dir(dir), PiecesDir+"/"+id)
+	return NewStored(pieces.String(), noFiles{Dir(pieces.String())}, pieces, keys)
+}
+
+// noFiles stands for the whole files of an archive that has only pieces.
+type noFiles struct{ Dir }
+
+// RemoveRecords removes the archive's directory.
+func (n noFiles) RemoveRecords(context.Context) error { return os.RemoveAll(string(n.Dir)) }
+
+func (noFiles) Names(context.Context) ([]string, error) { return nil, nil }
 
 // String returns the archive's location.
 func (s *Stored) String() string { return s.where }
@@ -130,27 +135,17 @@ func (s *Stored) openCompressed(ctx context.Context, name string) (logReader, er
 	return logReader{log, r, func() {}}, nil
 }
 
-// Fetch copies a log into dir, decrypted, and returns the path of the copy. The path ends in .zst if the copy is compressed.
-func (s *Stored) Fetch(ctx context.Context, name, dir string) (path string, err error) {
-	var in io.ReadCloser
-	path = filepath.Join(dir, name)
-	if _, ok := parsePiece(name); ok {
-		path += binlog.CompressedSuffix
-		in, err = s.openCompressed(ctx, name)
-	} else {
-		in, err = s.files.Open(ctx, name)
+// Verify compares the checksum of a piece. A whole file has none.
+func (s *Stored) Verify(ctx context.Context, name string) error {
+	if !IsPiece(name) {
+		return nil
 	}
+	r, err := openPiece(ctx, s.pieces, name)
 	if err != nil {
-		return "", err
-	}
-	defer in.Close()
-	if f, ok := in.(*os.File); ok { // the file may have been compressed after it was listed
-		path = filepath.Join(dir, filepath.Base(f.Name()))
-	}
-	return path, binlog.WriteFile(path, os.O_TRUNC, func(out io.Writer) error {
-		_, err := io.Copy(out, in)
 		return err
-	})
+	}
+	defer r.Close()
+	return r.explain(nil)
 }
 
 // CheckKey returns an HA-BACKUP-KEY error if the private keys cannot decrypt a log. It ignores other errors.
@@ -207,15 +202,6 @@ func (s *Stored) head(ctx context.Context, name string) (binlog.Head, error) {
 	return binlog.Head{Before: h.Before, First: h.First}, err
 }
 
-// End returns the GTID set and the commit time that a log ends with. The set is empty if it is unknown.
-func (s *Stored) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
-	if _, ok := parsePiece(name); !ok {
-		return s.files.End(ctx, name)
-	}
-	h, err := readHeader(ctx, s.pieces, name)
-	return h.After, h.Last, err
-}
-
 // Complete returns the latest record of the time up to which the archive has every transaction.
 func (s *Stored) Complete(ctx context.Context) (Complete, error) {
 	c, err := s.files.Complete(ctx)
@@ -234,15 +220,8 @@ func (s *Stored) Unlogged(ctx context.Context) ([]Span, error) {
 	return s.files.Unlogged(ctx)
 }
 
-// Newest returns the name of the newest piece that was stored, or "". Call it before Names to find out whether
-// the archive has lost its end.
-func (s *Stored) Newest(ctx context.Context) string {
-	st, _ := readState(ctx, s.pieces) // Unlogged reports the error
-	return st.Last
-}
-
-// Missing describes what the names show to be missing between two consecutive logs. It returns "" if that is nothing.
-func Missing(before, after string) string {
+// missingBetween describes what the names show to be missing between two consecutive logs. It returns "" if that is nothing.
+func missingBetween(before, after string) string {
 	a, aIsPiece := parsePiece(before)
 	b, _ := parsePiece(after)
 	switch n := Number(after); {
@@ -256,22 +235,11 @@ func Missing(before, after string) string {
 	return ""
 }
 
-// Reaches reports whether the log called name ends no earlier than the piece called newest.
-func Reaches(name, newest string) bool {
+// reaches reports whether the log called name ends no earlier than the piece called newest.
+func reaches(name, newest string) bool {
 	want, _ := parsePiece(newest)
 	if p, ok := parsePiece(name); ok {
 		return !p.end().Before(want.end())
 	}
 	return Number(name) >= want.number
-}
-
-// Runs splits the names of an archive's logs wherever one is missing.
-func Runs(names []string) (runs [][]string) {
-	start := 0
-	for i := range names {
-		if i+1 == len(names) || Missing(names[i], names[i+1]) != "" {
-			runs, start = append(runs, names[start:i+1]), i+1
-		}
-	}
-	return runs
 }

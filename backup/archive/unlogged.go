@@ -67,18 +67,28 @@ func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
 
 // recordUnlogged records the periods in which data bypasses the binary log. It runs until ctx is done, even if archiving stops.
 func (a *Archive) recordUnlogged(ctx context.Context) {
-	var noted time.Time
 	for failing := false; ctx.Err() == nil; _ = wait.Idle(ctx, unloggedEvery) {
-		at := a.cfg.Unlogged()
-		if at.IsZero() || at.Equal(noted) {
-			continue
-		}
-		err := Dir(a.cfg.Dir).addUnlogged(ctx, at)
-		if err == nil {
-			noted = at
-		} else if !failing {
+		err := a.noteUnlogged(ctx)
+		if err != nil && !failing {
 			a.cfg.Log.Warn("cannot record in the archive that data bypassed the binary log", "err", err)
 		}
 		failing = err != nil
 	}
+}
+
+func (a *Archive) noteUnlogged(ctx context.Context) error {
+	if a.cfg.Unlogged == nil {
+		return nil
+	}
+	at := a.cfg.Unlogged()
+	if at.IsZero() || at.Equal(a.Status().unlogged) {
+		return nil
+	}
+	if err := Dir(a.cfg.Dir).addUnlogged(ctx, at); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status.unlogged = at
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"ha/backup"
 	"ha/backup/objects"
 	"ha/backup/pack"
+	"ha/internal/history"
 	"ha/xtra"
 )
 
@@ -112,14 +113,14 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return pack.InParallel(ctx, all, func(ctx context.Context, o object) error { return s.remove(ctx, o.name) })
 }
 
-// Tidy removes a cluster's abandoned uploads.
-func (s *Store) Tidy(ctx context.Context, cluster string) error {
+// Tidy removes the abandoned uploads of a history's cluster, and of those that it has replaced.
+func (s *Store) Tidy(ctx context.Context, own history.History) error {
 	all, err := s.Backups(ctx)
 	if err != nil {
 		return err
 	}
 	for _, b := range all {
-		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > backup.AbandonedAfter {
+		if b.State == xtra.BackupPartial && own.Owns(b.Owner()) && time.Since(b.At) > backup.AbandonedAfter {
 			if err := s.Remove(ctx, b.Name); err != nil {
 				return err
 			}

@@ -3,24 +3,20 @@ package s3
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/minio/minio-go/v7"
 
 	"ha/backup/archive"
 	"ha/backup/objects"
-	"ha/internal/config"
 	"ha/internal/crypt"
-	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
 )
 
 // logFiles holds the whole log files that older releases uploaded for one archive.
@@ -36,42 +32,25 @@ func (s *Store) Logs(id string, keys crypt.IdentityFile) *archive.Stored {
 	return archive.NewStored(s.where(dir), &logFiles{s, id}, objects.Sub(s.Objects(), dir), keys)
 }
 
-// ArchivesOf returns the archives in a configuration's directory and bucket, the one with the most recent
-// transaction first. If the bucket cannot be read, it returns the directory's archive together with the error.
-func ArchivesOf(ctx context.Context, cfg *config.Config) ([]archive.Logs, error) {
-	var all []archive.Logs
-	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
-		all = append(all, archive.Open(cfg.Archive.Dir, cfg.Backup.Identities()))
-	}
-	store, err := OpenConfigured(&cfg.Backup)
-	if store != nil {
-		var found map[string][]object
-		found, err = store.archives(ctx)
-		for _, id := range slices.Sorted(maps.Keys(found)) {
-			all = append(all, store.Logs(id, cfg.Backup.Identities()))
-		}
-	}
-	archive.LatestFirst(ctx, all)
-	return all, err
-}
-
-func (l *logFiles) key(name string) string { return path.Join(logsDir, l.id, name) }
-
-// archives returns the objects of each archive in the store, by the archive's id.
-func (s *Store) archives(ctx context.Context) (map[string][]object, error) {
-	found := map[string][]object{}
+// Archives returns the archives in the store.
+func (s *Store) Archives(ctx context.Context, keys crypt.IdentityFile) (out []archive.Logs, err error) {
+	ids := map[string]bool{}
 	for _, dir := range []string{logsDir, archive.PiecesDir} {
 		all, err := s.list(ctx, dir+"/")
 		if err != nil {
 			return nil, err
 		}
 		for _, o := range all {
-			id := path.Base(path.Dir(o.name))
-			found[id] = append(found[id], o)
+			ids[path.Base(path.Dir(o.name))] = true
 		}
 	}
-	return found, nil
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		out = append(out, s.Logs(id, keys))
+	}
+	return out, nil
 }
+
+func (l *logFiles) key(name string) string { return path.Join(logsDir, l.id, name) }
 
 func (l *logFiles) files(ctx context.Context) ([]object, error) {
 	all, err := l.store.list(ctx, l.key("")+"/")
@@ -128,19 +107,6 @@ func (l *logFiles) Remove(ctx context.Context, name string) error {
 	return l.store.remove(ctx, l.key(name))
 }
 
-// End returns the commit time of a binary log's last transaction. S3 does not record the GTID set, so set is empty.
-func (l *logFiles) End(ctx context.Context, name string) (set gtid.Set, at time.Time, err error) {
-	text, err := l.store.metadata(ctx, l.key(name), endKey)
-	if err != nil {
-		return set, at, err
-	}
-	if at, err = time.Parse(time.RFC3339Nano, text); err == nil {
-		return set, at, nil
-	}
-	h, err := archive.Head(ctx, l, name)
-	return set, h.First, err
-}
-
 func (l *logFiles) completeKey() string { return path.Join(completeDir, l.id+".json") }
 
 // Complete downloads the record that states up to what time the archive contains every transaction.
@@ -169,28 +135,7 @@ func (l *logFiles) Unlogged(ctx context.Context) (spans []archive.Span, err erro
 	return spans, l.store.failed("read", err)
 }
 
-// Prune removes the binary logs that no backup needs. It also deletes every archive that has had no uploads since
-// the time old, except this node's archive, whose id is own.
-func (s *Store) Prune(ctx context.Context, backups []schedule.Backup, old time.Time, own string) error {
-	all, err := s.archives(ctx)
-	if err != nil {
-		return err
-	}
-	for id, stored := range all {
-		if id == own || slices.ContainsFunc(stored, func(o object) bool { return o.at.After(old) }) {
-			if _, err := archive.Prune(ctx, s.Logs(id, ""), backups, archive.KeepNone); err != nil {
-				return err
-			}
-			continue
-		}
-		files := logFiles{s, id}
-		_ = s.remove(ctx, files.completeKey()) // the object may not exist
-		_ = s.remove(ctx, files.unloggedKey())
-		for _, o := range stored {
-			if err := s.remove(ctx, o.name); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+// RemoveRecords deletes the records of an archive that has no logs left.
+func (l *logFiles) RemoveRecords(ctx context.Context) error {
+	return errors.Join(l.store.remove(ctx, l.completeKey()), l.store.remove(ctx, l.unloggedKey()))
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // Scheme is the prefix of an object store URL.
@@ -31,8 +30,7 @@ const (
 	// completeDir holds each archive's archive.Complete. Older releases would mistake these files for logs in logsDir.
 	completeDir = "complete"
 	sumKey      = "Sha256" // metadata key for an object's checksum
-	endKey      = "Last-Commit"
-	tries       = 5 // maximum attempts for each request
+	tries       = 5        // maximum attempts for each request
 )
 
 // Config holds the address and credentials of an object store.
@@ -54,14 +52,6 @@ type Store struct {
 
 // Open returns a Store without connecting to it.
 func Open(c Config) (*Store, error) { return open(c, nil) }
-
-// OpenConfigured opens the object store that a configuration names. It returns nil if there is none.
-func OpenConfigured(c *config.Backup) (*Store, error) {
-	if c.S3 == "" {
-		return nil, nil // no object store is configured
-	}
-	return Open(Config{Place: c.S3, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.CredentialsFile})
-}
 
 // open creates a Store. If transport is nil, the minio library's default HTTP transport is used.
 func open(c Config, transport http.RoundTripper) (*Store, error) {

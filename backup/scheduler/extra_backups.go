@@ -3,49 +3,59 @@ package scheduler
 import (
 	"context"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"ha/backup"
-	"ha/backup/archive"
+	"ha/backup/plan"
 	"ha/internal/crypt"
-	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
+	"ha/internal/history"
 )
 
 // needs decides when to take an extra backup, which is needed when no existing backup can be rolled forward to now.
 // A new reason triggers a backup at once. While the reason persists, the backup is repeated every restoreTestPause.
 type needs struct {
-	// sufficient caches the backup list as long as it shows that no extra backup is needed; otherwise it is nil.
-	sufficient []backup.Stored
-	served     map[string]time.Time // time of the last extra backup for each reason
+	served    map[string]time.Time // time of the last extra backup for each reason
+	badLogs   time.Time            // when a restore test last failed on the logs
+	hadBackup bool
+	others    string // which other clusters use the store
 
-	// These fields cache the archive's oldest log file and its Previous_gtids set, until that file is replaced.
-	firstPath string
-	firstFile os.FileInfo
-	begin     gtid.Set
+	// checked is when the stores last showed no reason, and events is what had happened by then.
+	checked time.Time
+	events  events
 }
+
+// events are the last times at which something happened that calls for a new backup.
+type events struct{ unlogged, repaired, badLogs time.Time }
+
+// recheckEvery is how often the stores are listed although nothing has happened.
+const recheckEvery = 5 * time.Minute
 
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
-	begin, unlogged, repaired, lost := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged(), cfg.Repaired(), cfg.Lost()
-	reasonsFor := func(all []backup.Stored) []string {
-		return append(missingBackupReasons(all, cfg.Cluster(), begin, unlogged, repaired, lost), missingKeyReasons(backup.Own(all, cfg.Cluster()), cfg.Recipients)...)
-	}
-	if n.sufficient != nil && len(reasonsFor(n.sufficient)) == 0 {
+	now := events{cfg.Unlogged(), cfg.Repaired(), n.badLogs}
+	if now == n.events && time.Since(n.checked) < recheckEvery && (cfg.Stuck == nil || !cfg.Stuck()) {
 		return nil
 	}
-	all, err := store.Backups(ctx)
-	if err != nil {
-		return nil
+	from := cfg.Safe // a backup in the directory is about to be uploaded
+	if from.Stores[0] != store {
+		from.Stores = []backup.Store{store, from.Stores[0]}
 	}
-	reasons := reasonsFor(all)
-	if n.sufficient = nil; len(reasons) == 0 {
-		n.sufficient = all
+	c := from.Read(ctx)
+	own := backup.Own(c.Stored, cfg.history().Cluster)
+	reasons := append(missingBackupReasons(c.Stored, cfg.history(), now), missingKeyReasons(own, cfg.Recipients)...)
+	if len(reasons) == 0 && c.Unread == nil {
+		if len(own) == 0 && n.hadBackup {
+			reasons = append(reasons, "the cluster's backups have disappeared from "+store.String())
+		} else if _, why := plan.RecoveryPoint(&c.Contents, cfg.history().ID); why != "" && cfg.Archiving != nil {
+			reasons = append(reasons, "point-in-time recovery up to the present is impossible until a new backup is taken")
+		}
 	}
-	maps.DeleteFunc(n.served, func(reason string, _ time.Time) bool { return !slices.Contains(reasons, reason) })
+	n.others, n.events, n.checked = backup.DescribeOthers(c.Stored, from.Running), now, time.Time{}
+	if n.hadBackup = n.hadBackup || len(own) > 0; len(reasons) == 0 && c.Unread == nil {
+		n.checked = time.Now()
+	}
+	maps.DeleteFunc(n.served, func(reason string, _ time.Time) bool { return c.Unread == nil && !slices.Contains(reasons, reason) })
 	return reasons
 }
 
@@ -56,44 +66,15 @@ func (n *needs) urgent(reasons []string) bool {
 
 // taken records a backup that was taken for the given reasons.
 func (n *needs) taken(reasons []string) {
-	n.sufficient, n.served = nil, map[string]time.Time{}
+	n.checked, n.served = time.Time{}, map[string]time.Time{}
 	for _, reason := range reasons {
 		n.served[reason] = time.Now()
 	}
 }
 
-// archiveBegin returns the Previous_gtids set of the archive's oldest binary log, or nil if it cannot be read.
-func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
-	if dir == "" {
-		return nil
-	}
-	if now, err := os.Stat(n.firstPath); err == nil && os.SameFile(now, n.firstFile) && now.Size() >= n.firstFile.Size() {
-		return &n.begin
-	}
-	logs := archive.Open(dir, "")
-	names, err := logs.Names(ctx)
-	if err != nil || len(names) == 0 {
-		return nil
-	}
-	path := filepath.Join(dir, names[0])
-	file, err := os.Stat(path)
-	if err != nil {
-		path = filepath.Join(dir, archive.PiecesDir, names[0])
-		file, err = os.Stat(path)
-	}
-	if err != nil {
-		return nil
-	}
-	head, err := archive.Head(ctx, logs, names[0])
-	if err != nil {
-		return nil
-	}
-	n.firstPath, n.firstFile, n.begin = path, file, head.Before
-	return &n.begin
-}
-
 // missingBackupReasons returns the reasons why no backup can be rolled forward to the present.
-func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, unlogged, repaired, lost time.Time) (reasons []string) {
+func missingBackupReasons(all []backup.Stored, h history.History, last events) (reasons []string) {
+	cluster, unlogged, repaired := h.Cluster, last.unlogged, last.repaired
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
 		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })
@@ -107,17 +88,19 @@ func missingBackupReasons(all []backup.Stored, cluster string, begin *gtid.Set, 
 	if len(own) == 0 { // the schedule takes the first backup at once anyway
 		return reasons
 	}
-	if len(backup.Find(own, begin, binlog.Until{})) == 0 { // happens on a new host, or after the archive directory was moved away
-		reasons = append(reasons, "the archive begins after the last backup, so point-in-time recovery is impossible until a new backup is taken")
-	}
 	if noneSince(unlogged) {
 		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
 	}
 	if noneSince(repaired) {
 		reasons = append(reasons, "the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
 	}
-	if noneSince(lost) {
-		reasons = append(reasons, "a failover may have lost data at "+lost.UTC().Format(time.RFC3339)+", so earlier backups may have transactions that the cluster lacks")
+	if noneSince(last.badLogs) {
+		reasons = append(reasons, "the restore test found the logs after the last backup damaged")
+	}
+	if !slices.ContainsFunc(own, func(b backup.Stored) bool {
+		return b.History().ID == h.ID || b.History().ID == "" && !b.Began.Before(h.Began)
+	}) {
+		reasons = append(reasons, "there is no backup yet of the history that "+h.Origin())
 	}
 	return reasons
 }

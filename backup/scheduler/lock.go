@@ -91,6 +91,10 @@ func (svc *Service) writeBackups(ctx context.Context, change func(backupRecord) 
 // withLock calls run while holding the backup lock. If the lock cannot be renewed, it cancels run, because
 // another node may then take the lock and start its own backup.
 func (svc *Service) withLock(ctx context.Context, run func(context.Context) error) error {
+	if err := oneAtATime.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer oneAtATime.Release(1)
 	if err := svc.acquireLock(ctx); err != nil {
 		return err
 	}

@@ -12,17 +12,16 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ha/backup"
-	"ha/backup/pack"
 	"ha/backup/s3"
 	"ha/internal/coded"
 	"ha/internal/crypt"
+	"ha/internal/history"
 	"ha/internal/schedule"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -50,7 +49,13 @@ type Config struct {
 	Store *s3.Store
 	// Archive is the directory of the binary log archive, or "".
 	Archive string
-	Cluster func() string
+	// Safe is what a disaster would leave: the bucket, or else the directories. It has the line of the current history.
+	Safe backup.Locations
+	// Archiving is set if logs are archived. It returns the directory and the ID of that archive, once they are known.
+	Archiving func() (dir, id string)
+	// Stuck, if set, reports whether the recovery point seems to need a backup. Changed, if set, is told of changes to the stores.
+	Stuck   func() bool
+	Changed func()
 	// Last returns the start time of this node's last backup, or zero. Took saves that time in the cluster state.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
@@ -58,8 +63,6 @@ type Config struct {
 	Unlogged func() time.Time
 	// Repaired returns when a replica whose rows differed was last repaired, or a time long ago if that never happened.
 	Repaired func() time.Time
-	// Lost returns when a failover last abandoned transactions, or a time long ago if that never happened.
-	Lost func() time.Time
 	// WithLock calls run while holding the cluster-wide backup lock.
 	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns an error if no node can be backed up now.
@@ -75,6 +78,21 @@ type Config struct {
 	// Throttle limits uploads to Store, in bytes per second. 0 means no limit.
 	Throttle int64
 	Log      *slog.Logger
+}
+
+func (c *Config) history() history.History { return c.Safe.Running.Current() }
+
+// in returns the given stores and the archive directory.
+func (c *Config) in(stores ...backup.Store) backup.Locations {
+	l := c.Safe
+	l.Stores, l.ArchiveDir = stores, c.Archive
+	return l
+}
+
+func (c *Config) changed() {
+	if c.Changed != nil {
+		c.Changed()
+	}
 }
 
 // Scheduler schedules the backups of one node. Create it with New and call Run once.
@@ -96,6 +114,7 @@ type Scheduler struct {
 	last        time.Time
 	waiting     bool     // waiting for the backup lock
 	reasons     []string // why a backup is needed outside the schedule
+	others      string   // which other clusters use the store
 	noDonor     string   // why no node can be backed up although a backup is due
 }
 
@@ -137,6 +156,7 @@ func (s *Scheduler) round(ctx context.Context) {
 	if s.cfg.Store != nil && !s.copied && s.copy.ready() {
 		err := s.copyAll(ctx)
 		s.copied = err == nil
+		s.cfg.changed()
 		s.copy.done(ctx, err, s.cfg.Log, "backups not copied to the object store")
 	}
 	if s.cfg.Verify > 0 && !time.Now().Before(s.nextTest) && s.try.ready() {
@@ -154,6 +174,7 @@ func (s *Scheduler) takeIfDue(ctx context.Context) {
 	s.take.done(ctx, err, s.cfg.Log, "backup failed")
 	if err == nil {
 		s.needs.taken(reasons)
+		s.cfg.changed()
 		s.findNeeds(ctx)
 	}
 }
@@ -162,7 +183,7 @@ func (s *Scheduler) findNeeds(ctx context.Context) []string {
 	reasons := s.needs.find(ctx, &s.cfg, s.location)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reasons = reasons
+	s.reasons, s.others = reasons, s.needs.others
 	return reasons
 }
 
@@ -240,7 +261,7 @@ func (s *Scheduler) loadLast(ctx context.Context) error {
 		return err
 	}
 	var last time.Time
-	for _, b := range backup.Own(all, s.cfg.Cluster()) {
+	for _, b := range backup.Own(all, s.cfg.history().Cluster) {
 		if b.At.After(last) {
 			last = b.At
 		}
@@ -296,78 +317,13 @@ func (s *Scheduler) clean(ctx context.Context) {
 	if s.cfg.Dir != "" {
 		err = backup.Dir(s.cfg.Dir).Tidy(ctx)
 	}
-	s.prunes.done(ctx, errors.Join(err, s.prune(ctx)), s.cfg.Log, "old backups or binary logs not deleted")
+	s.prunes.done(ctx, errors.Join(err, s.prune(ctx, s.cfg.in(s.location))), s.cfg.Log, "old backups or binary logs not deleted")
 }
 
 func (s *Scheduler) setWaiting(waits bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = waits
-}
-
-// prune deletes the backups and binary logs that are not needed for recovery within the retention period.
-func (s *Scheduler) prune(ctx context.Context) error {
-	if s.cfg.Keep == 0 {
-		return nil
-	}
-	gone, left, err := backup.Prune(ctx, s.location, s.cfg.Cluster(), time.Now(), s.cfg.Keep)
-	for _, c := range gone {
-		s.cfg.Log.Info("old backup deleted", "name", c.Name)
-	}
-	if err != nil || s.cfg.Archive == "" {
-		return err
-	}
-	logs, err := s.pruneLogs(ctx, left)
-	if len(logs) > 0 {
-		s.cfg.Log.Info("old binary logs deleted from the archive", "first", logs[0], "last", logs[len(logs)-1])
-	}
-	if err != nil {
-		return coded.Failed("delete old binary logs: %w", err)
-	}
-	return nil
-}
-
-// testRestore tests the newest backup, unless a backup was tested within the Verify interval.
-func (s *Scheduler) testRestore(ctx context.Context) error {
-	all, err := s.location.Backups(ctx)
-	if err != nil {
-		return err
-	}
-	own := backup.Own(all, s.cfg.Cluster())
-	if len(own) == 0 {
-		return nil
-	}
-	newest := own[0]
-	for _, b := range own {
-		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
-			s.nextTest = b.LastTest.At.Add(s.cfg.Verify)
-			return nil
-		}
-		if schedule.Earlier(schedule.Backup{Set: newest.Executed, At: newest.At}, schedule.Backup{Set: b.Executed, At: b.At}) {
-			newest = b
-		}
-	}
-	began := time.Now()
-	err = s.cfg.Try(ctx, newest)
-	damaged := coded.Word(err) == coded.CodeBadBackup
-	if ctx.Err() != nil || err != nil && !damaged {
-		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a test that was refused for lack of space copied nothing, so it can be retried soon
-			s.nextTest = time.Now().Add(restoreTestPause)
-		}
-		return err
-	}
-	t := backup.RestoreTest{At: time.Now(), ChecksumsOnly: s.cfg.ChecksumsOnly != nil && s.cfg.ChecksumsOnly(newest)}
-	if damaged {
-		if piece, ok := errors.AsType[*pack.DamageError](err); ok && slices.ContainsFunc(all, func(b backup.Stored) bool { return b.Name == piece.Backup }) {
-			newest.Name = piece.Backup // marking a damaged base also marks every backup that builds on it
-		}
-		t.Damage = err.Error()
-		s.needs.sufficient = nil
-	} else {
-		s.nextTest = t.At.Add(s.cfg.Verify)
-		s.cfg.Log.Info("backup verified", "name", newest.Name, "checksums_only", t.ChecksumsOnly, "took", time.Since(began).Round(time.Millisecond))
-	}
-	return errors.Join(err, s.location.Mark(ctx, newest.Name, t))
 }
 
 // Problems returns the backup problems for the node's status report. It does no I/O, because the backup directory may hang.
@@ -391,8 +347,16 @@ func (s *Scheduler) Problems() []raftfsm.Problem {
 	for _, reason := range s.reasons {
 		add(coded.CodeBackupOld, "", reason)
 	}
+	add(coded.CodeBackupForeign, "", s.others)
 	add(coded.CodeBackupUnverified, "", s.try.text())
 	return out
+}
+
+// Late reports whether two scheduled backups in a row were missed.
+func (s *Scheduler) Late() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.overdue(time.Now()) != ""
 }
 
 // overdue returns a message for the status if two scheduled backups in a row were missed. s.mu must be held.

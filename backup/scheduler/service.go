@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"slices"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"ha/backup"
-	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -31,50 +31,59 @@ type Cluster interface {
 	WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error
 }
 
+// Job is the backups that one set of settings asks for. Its other fields are as in [Config].
+type Job struct {
+	Config *config.Config
+	// Stores are the directory and the bucket, as far as there are any. Backups are written to the first.
+	Stores []backup.Store
+	// Shared is true for the cluster-wide settings, whose schedule continues on another node.
+	Shared    bool
+	Safe      backup.Locations
+	Archiving func() (dir, id string)
+	Stuck     func() bool
+	Changed   func()
+}
+
+// oneAtATime keeps the jobs of one agent from taking or testing backups at the same time, because they share the
+// node's name in the backup lock and the directory of the restore test.
+var oneAtATime = semaphore.NewWeighted(1)
+
 // Service runs the configured backup schedule in an agent. Only one node takes a backup at a time.
 type Service struct {
-	Config  *config.Config
+	Job
 	ID      raftfsm.NodeID
 	Cluster Cluster
 	Streams *http.Client
 	Log     *slog.Logger
 
-	scheduler     *Scheduler // nil if there is no schedule
-	storeProblems []raftfsm.Problem
+	scheduler *Scheduler
 }
 
-// Problems reports an unusable object store, and failed or missing backups.
-func (svc *Service) Problems() []raftfsm.Problem {
-	if svc.scheduler == nil {
-		return svc.storeProblems
-	}
-	return slices.Concat(svc.storeProblems, svc.scheduler.Problems())
-}
+// Problems reports failed or missing backups.
+func (svc *Service) Problems() []raftfsm.Problem { return svc.scheduler.Problems() }
 
-// NewService returns the backup service of node id. streams is the HTTP client that downloads backups from agents.
-func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *http.Client, log *slog.Logger) *Service {
-	svc := &Service{Config: c, ID: id, Cluster: cluster, Streams: streams, Log: log}
+// Late reports whether two scheduled backups in a row were missed.
+func (svc *Service) Late() bool { return svc.scheduler.Late() }
+
+// NewService returns the backup service of node id, or nil if the job has no schedule or no store. streams is the
+// HTTP client that downloads backups from agents.
+func NewService(job Job, id raftfsm.NodeID, cluster Cluster, streams *http.Client, log *slog.Logger) *Service {
+	c := job.Config
 	plan, err := schedule.ParsePlan(c.Backup.Schedule)
-	if err != nil {
-		return svc // there is no schedule
+	if err != nil || len(job.Stores) == 0 {
+		return nil
 	}
-	store, err := s3.OpenConfigured(&c.Backup)
-	if err != nil {
-		svc.storeProblems = []raftfsm.Problem{{Code: coded.CodeBackupFailed, Text: err.Error()}}
-		log.Warn("cannot open the object store for backups", "err", err)
-		if c.Backup.To == "" {
-			return svc
-		}
-	}
+	svc := &Service{Job: job, ID: id, Cluster: cluster, Streams: streams, Log: log}
+	store, _ := job.Stores[len(job.Stores)-1].(*s3.Store)
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
-		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
+		Archive: svc.Config.Archive.Dir, Safe: job.Safe, Archiving: job.Archiving, Stuck: job.Stuck, Changed: job.Changed,
+		Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
 		ChecksumsOnly: svc.checksumsOnly, Throttle: c.Backup.Rate(), Recipients: c.Backup.Recipients,
 		Donor: func(ctx context.Context) error {
 			_, _, err := svc.bestDonor(ctx, "")
 			return err
 		},
 		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) },
-		Lost:     func() time.Time { return time.UnixMilli(svc.Cluster.State().LossAt) },
 		Repaired: func() time.Time { return lastRepair(svc.Cluster.State().Repairs) }})
 	return svc
 }
@@ -87,10 +96,7 @@ func lastRepair(repairs []raftfsm.Repair) time.Time {
 }
 
 // Run takes backups when they are due. Once ctx is done it returns within stopTimeout, even if the backup directory hangs.
-func (svc *Service) Run(ctx context.Context) error {
-	if svc.scheduler == nil {
-		return nil
-	}
+func (svc *Service) Run(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -102,16 +108,21 @@ func (svc *Service) Run(ctx context.Context) error {
 	case <-done:
 	case <-time.After(stopTimeout):
 	}
-	return nil
 }
 
 func (svc *Service) lastBackup() time.Time {
+	if svc.Shared { // the store tells
+		return time.Time{}
+	}
 	s := svc.Cluster.State()
 	return readBackups(s.SharedRecord(recordKey).Text).Taken[svc.ID]
 }
 
 // recordBackup records this node's backup in the cluster, and drops the entries of former members.
 func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
+	if svc.Shared {
+		return
+	}
 	err := svc.writeBackups(ctx, func(b backupRecord) (backupRecord, error) {
 		s := svc.Cluster.State()
 		taken := map[raftfsm.NodeID]time.Time{svc.ID: began}
@@ -138,21 +149,10 @@ func (svc *Service) bestDonor(ctx context.Context, usual string) (donor raftfsm.
 	return backup.Choose(ctx, svc.Streams, agents, backup.Best, usual)
 }
 
-// location returns where scheduled backups are written: the directory, or else the bucket.
-func (svc *Service) location() (backup.Store, error) {
-	if c := &svc.Config.Backup; c.To == "" {
-		return s3.OpenConfigured(c)
-	}
-	return backup.Dir(svc.Config.Backup.To), nil
-}
-
 // takeBackup takes a backup from the best donor, or completes an interrupted one.
 func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 	c := &svc.Config.Backup
-	to, err := svc.location()
-	if err != nil {
-		return xtra.Manifest{}, err
-	}
+	to := svc.Stores[0]
 	job := backup.Job{Client: svc.Streams, To: to, Cluster: svc.Cluster.ClusterID(), Packed: c.Packed(), KeepCanceled: true,
 		Incremental: c.FullEvery != "", FullEvery: c.FullInterval(), Choose: svc.bestDonor,
 		Request:  api.SnapshotRequest{BackupRequest: api.BackupRequest{Throttle: c.Rate(), WithoutRows: c.WithoutRows}, Recipients: c.Recipients},
@@ -167,8 +167,8 @@ func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 
 // restoreTest returns a Restore that tests the backup at path on a temporary server next to the live server.
 func (svc *Service) restoreTest(path string) *backup.Restore {
-	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log,
-		Identities: svc.Config.Backup.Identities()}
+	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Log: svc.Log,
+		From: svc.Safe, History: svc.Safe.Running.Current().ID, ToEnd: svc.Archiving != nil, Identities: svc.Config.Backup.Identities()}
 }
 
 // checksumsOnly reports whether this node cannot restore b: a witness has no mysqld, and an encrypted backup needs a private key.
@@ -179,20 +179,19 @@ func (svc *Service) checksumsOnly(b backup.Stored) bool {
 
 // tryBackup runs a restore test, or verifies the checksums if this node cannot restore the backup.
 func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
-	from, err := svc.location()
-	if err != nil {
+	if err := oneAtATime.Acquire(ctx, 1); err != nil {
 		return err
 	}
+	defer oneAtATime.Release(1)
+	r := svc.restoreTest(b.Where)
 	if !svc.checksumsOnly(b) {
-		r := svc.restoreTest(b.Where)
-		if logs, err := archive.Open(r.Logs, "").Names(ctx); err == nil && len(logs) == 0 { // the archive has no binary logs yet
-			r.Logs = ""
-		}
-		r.From = from.Objects()
 		_, err := r.Try(ctx, func(backup.Progress) {})
 		return err
 	}
-	_, err = backup.Source{Store: from.Objects(), Name: b.Name, Keys: svc.Config.Backup.Identities()}.Verify(ctx, func(backup.Progress) {})
+	_, err := backup.Source{Store: svc.Safe.Stores[0].Objects(), Name: b.Name, Keys: svc.Config.Backup.Identities()}.Verify(ctx, func(backup.Progress) {})
+	if err == nil {
+		return r.VerifyLogs(ctx)
+	}
 	if backup.IsDamage(err) {
 		return coded.Refused(coded.CodeBadBackup, "%w", err)
 	}
@@ -200,9 +199,10 @@ func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 }
 
 func (svc *Service) cleanUpRestoreTest() {
-	if svc.Config.Witness {
+	if svc.Config.Witness || !oneAtATime.TryAcquire(1) {
 		return
 	}
+	defer oneAtATime.Release(1)
 	if err := svc.restoreTest("").CleanUpTest(); err != nil {
 		svc.Log.Warn("cannot clean up an unfinished restore test", "err", err)
 	}

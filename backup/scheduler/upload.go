@@ -2,17 +2,17 @@ package scheduler
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"ha/backup"
-	"ha/backup/archive"
 	"ha/internal/schedule"
 )
 
 // copyAll uploads the backups that the store lacks, newest first but each after its base, and prunes the store.
 func (s *Scheduler) copyAll(ctx context.Context) error {
-	store, cluster := s.cfg.Store, s.cfg.Cluster()
+	store, cluster := s.cfg.Store, s.cfg.history().Cluster
 	there, err := store.Backups(ctx)
 	if err == nil && s.cfg.Dir != "" {
 		var here []backup.Stored
@@ -36,24 +36,13 @@ func (s *Scheduler) copyAll(ctx context.Context) error {
 			s.cfg.Log.Info("backup copied", "name", b.Name, "to", store.String(), "took", time.Since(began).Round(time.Millisecond))
 		}
 	}
-	if err == nil {
-		err = store.Tidy(ctx, cluster)
-	}
-	if err != nil || s.cfg.Keep == 0 {
+	if err != nil {
 		return err
 	}
-	now := time.Now()
-	_, left, err := backup.Prune(ctx, store, cluster, now, s.cfg.Keep)
-	if err != nil || len(left) == 0 {
-		return err
+	if s.cfg.Dir != "" { // otherwise the bucket is pruned with each backup
+		err = s.prune(ctx, s.cfg.Safe)
 	}
-	own := ""
-	if s.cfg.Archive != "" {
-		if own, err = archive.Dir(s.cfg.Archive).ID(); err != nil {
-			return err
-		}
-	}
-	return store.Prune(ctx, left, now.Add(-s.cfg.Keep), own)
+	return errors.Join(err, store.Tidy(ctx, s.cfg.history()))
 }
 
 // notUploaded returns the local backups that still have to be uploaded. It omits those that would expire
@@ -61,7 +50,13 @@ func (s *Scheduler) copyAll(ctx context.Context) error {
 func notUploaded(here, there []backup.Stored, now time.Time, keep time.Duration) []backup.Stored {
 	var old []schedule.Backup
 	if keep > 0 {
-		old = schedule.Expired(backup.Copies(slices.Concat(there, here)), now, keep)
+		byHistory := map[string][]backup.Stored{}
+		for _, b := range slices.Concat(there, here) {
+			byHistory[b.History().ID] = append(byHistory[b.History().ID], b)
+		}
+		for _, all := range byHistory {
+			old = append(old, schedule.Expired(backup.Copies(all), now, keep)...)
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(here), func(b backup.Stored) bool {
 		return slices.ContainsFunc(there, func(t backup.Stored) bool { return t.Name == b.Name }) ||

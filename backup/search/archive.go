@@ -8,24 +8,27 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
 	"ha/backup/archive"
 	"ha/internal/coded"
-	"ha/internal/crypt"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
+// Source is an archive to search.
+type Source struct {
+	archive.Logs
+	// Within, unless it is empty, has the transactions that belong to the searched history.
+	Within gtid.Set
+}
+
 // Archives searches archives of one cluster, which must be ordered with the most up-to-date first. It reads
 // a further archive only for transactions from before the beginning of the previous ones.
-func Archives(ctx context.Context, all []archive.Logs, f *Filter, report func(Progress)) (Result, error) {
+func Archives(ctx context.Context, all []Source, f *Filter, report func(Progress)) (Result, error) {
 	for attempt := 1; ; attempt++ {
 		s := archiveSearcher{searcher: newSearcher(f, report), mayRetry: attempt < maxAttempts}
 		if result, err := s.searchAll(ctx, all); !errors.Is(err, errVanished) {
@@ -39,9 +42,12 @@ const maxAttempts = 3
 
 var errVanished = errors.New("a listed log no longer exists")
 
-func (s *archiveSearcher) searchAll(ctx context.Context, all []archive.Logs) (Result, error) {
+func (s *archiveSearcher) searchAll(ctx context.Context, all []Source) (Result, error) {
 	for _, logs := range all {
-		done, err := s.search(ctx, logs)
+		if !logs.Within.IsEmpty() {
+			s.rest, s.result.End = narrowed(s.rest, logs.Within), cmp.Or(s.result.End, &logs.Within)
+		}
+		done, err := s.search(ctx, logs.Logs)
 		if err != nil {
 			return Result{}, err
 		}
@@ -170,42 +176,4 @@ func (s *archiveSearcher) scanFile(ctx context.Context, logs archive.Logs, name 
 	}
 	defer z.Close()
 	return s.scan(ctx, z, only)
-}
-
-// serverDir is a directory with one server's binary logs, whatever their base name is.
-type serverDir struct {
-	archive.Dir
-	names []string
-}
-
-func (d *serverDir) Names(context.Context) ([]string, error) { return d.names, nil }
-
-func (d *serverDir) String() string { return string(d.Dir) }
-
-// OpenDir returns the logs in a directory that holds an archive, or the binary logs of one server.
-func OpenDir(dir string, keys crypt.IdentityFile) (archive.Logs, error) {
-	if stored, ok := archive.Open(dir, keys).(*archive.Stored); ok {
-		return stored, nil
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, coded.Usage("binary logs: %w", err)
-	}
-	d, base := &serverDir{Dir: archive.Dir(filepath.Clean(dir))}, ""
-	for _, e := range entries {
-		plain := strings.TrimSuffix(e.Name(), binlog.CompressedSuffix)
-		stem, _, ok := binlog.SplitName(e.Name())
-		if !ok || e.IsDir() || len(d.names) > 0 && d.names[len(d.names)-1] == plain {
-			continue
-		}
-		if base != "" && stem != base {
-			return nil, coded.Usage("%s has binary logs with two base names, %s and %s", dir, base, stem).WithHint("Give a directory with the logs of only one server.")
-		}
-		base, d.names = stem, append(d.names, e.Name())
-	}
-	if len(d.names) == 0 {
-		return nil, coded.Usage("%s has no binary logs", dir).WithHint("Name the directory with files like binlog.000001.")
-	}
-	slices.SortFunc(d.names, archive.Compare)
-	return d, nil
 }

@@ -37,3 +37,24 @@ func BackupDutyOf(s *raftfsm.State) (d BackupDuty) {
 	_ = json.Unmarshal([]byte(s.SharedRecord(BackupDutyRecord).Text), &d) // the coordinator replaces an invalid record
 	return d
 }
+
+// SetBackupSettings changes the cluster-wide backup settings.
+type SetBackupSettings struct {
+	// Values are the settings to change. An empty value restores the default, and so does Replace for all others.
+	Values  map[string]string `json:"values"`
+	Replace bool              `json:"replace,omitempty"`
+	// Credentials, if set, is the JSON text of the store's credentials.
+	Credentials []byte `json:"credentials,omitempty"`
+	Off         bool   `json:"off,omitempty"`
+	By          string `json:"by"`
+}
+
+// BackupCheckTimeout limits how long the agents try a store before they accept it.
+const BackupCheckTimeout = time.Minute
+
+// BackupSettings is the output of `ha backup config`.
+type BackupSettings struct {
+	Values map[string]string `json:"settings"`
+	Worker string            `json:"worker,omitempty"` // the name of the member that does the work
+	Notes  []string          `json:"notes,omitempty"`
+}

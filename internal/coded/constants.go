@@ -22,6 +22,7 @@ const (
 	CodeBackupFailed     = "HA-BACKUP-FAILED"
 	CodeBackupKey        = "HA-BACKUP-KEY"
 	CodeBackupKeyOpen    = "HA-BACKUP-KEY-OPEN"
+	CodeBackupForeign    = "HA-BACKUP-FOREIGN"
 	CodeBackupOld        = "HA-BACKUP-OLD"
 	CodeBackupUnverified = "HA-BACKUP-UNVERIFIED"
 	CodeBadBackup        = "HA-BAD-BACKUP"

@@ -15,6 +15,9 @@ type Archive struct {
 // SpoolDir is the subdirectory of data_dir where binary logs wait to be encrypted.
 const SpoolDir = "spool"
 
+// UploadDir is the subdirectory of data_dir where binary logs wait for the store in the cluster's settings.
+const UploadDir = "upload"
+
 const (
 	defaultArchiveInterval = 10 * time.Second
 	minArchiveInterval     = time.Second

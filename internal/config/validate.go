@@ -66,6 +66,10 @@ func (c *Config) Validate() error {
 	c.checkBackup(&f)
 	c.checkVariables(&f)
 	c.nameVariables(f)
+	return f.err()
+}
+
+func (f problems) err() error {
 	switch len(f) {
 	case 0:
 		return nil

@@ -24,7 +24,7 @@ const (
 
 // History is a sequence of transactions in which each GTID has one meaning.
 type History struct {
-	// ID is the cluster's ID for its first history, and has a suffix for later ones.
+	// ID is the cluster's ID with a suffix.
 	ID      string    `json:"id"`
 	Cluster string    `json:"cluster"`
 	Parent  string    `json:"parent,omitempty"`
@@ -43,8 +43,8 @@ type History struct {
 	Replaces []string `json:"replaces,omitempty"`
 }
 
-// First returns the first history of a cluster that was not restored, or whose origin is unknown.
-func First(cluster string) History { return History{ID: cluster, Cluster: cluster} }
+// First returns the first history of a cluster, without its origin.
+func First(cluster string) History { return History{ID: cluster + "-1", Cluster: cluster} }
 
 // Owns reports whether this history's cluster is the given one, or has replaced it.
 func (h History) Owns(cluster string) bool {

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"sort"
 	"time"
 
 	"ha/mysqlctl/gtid"
@@ -57,30 +56,4 @@ func effectiveTime(all []Backup, c Backup) time.Time {
 		}
 	}
 	return at
-}
-
-// ExpiredLogs returns how many of the oldest binary logs can be deleted because no backup needs them.
-// before(i) returns the GTID set that precedes log i.
-func ExpiredLogs(logs int, before func(i int) (gtid.Set, error), copies []Backup) (int, error) {
-	if len(copies) == 0 {
-		return 0, nil
-	}
-	var failed error
-	needed := sort.Search(logs, func(i int) bool { // find the first log that starts after the end of some backup
-		if failed != nil {
-			return true
-		}
-		set, err := before(i)
-		failed = err
-		for _, c := range copies {
-			if !c.Set.Contains(set) {
-				return true
-			}
-		}
-		return err != nil
-	})
-	if failed != nil {
-		return 0, failed
-	}
-	return max(needed-1, 0), nil
 }

@@ -79,3 +79,13 @@ func NewSecret() string {
 	rand.Read(b) // never returns an error: crypto/rand crashes the process instead
 	return base64.RawURLEncoding.EncodeToString(b)
 }
+
+// SettingsKeys returns an AES-256 key for each valid secret. They encrypt the credentials in the replicated state.
+func (s Secrets) SettingsKeys() [][]byte {
+	const purpose = "ha settings 1"
+	keys := [][]byte{derive(cmp.Or(s.Uses, noSecret), purpose, 32)}
+	if other := s.Next + s.Last; other != "" {
+		keys = append(keys, derive(other, purpose, 32))
+	}
+	return keys
+}

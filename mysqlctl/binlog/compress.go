@@ -40,8 +40,8 @@ func Compress(name string) error {
 	return nil
 }
 
-// decompressFile decompresses a log into a new file.
-func decompressFile(from, to string) error {
+// DecompressFile decompresses a log into a new file.
+func DecompressFile(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 func CopyIntact(from, to string) error {
 	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
-		if err := decompressFile(from, unpacked); err != nil {
+		if err := DecompressFile(from, unpacked); err != nil {
 			return err
 		}
 		from = unpacked

@@ -142,11 +142,12 @@ func MissingBefore(have, found, filled, logged gtid.Set) string {
 
 // Copied describes the part of a log that [CopyUntil] has read.
 type Copied struct {
-	Previous gtid.Set // the log's Previous_gtids
-	Found    gtid.Set // the transactions before the stop point
-	Filled   gtid.Set // the empty ones among them that precede their server's first change
-	Reached  bool     // the stop point was found
-	Torn     bool     // the log ends within a transaction
+	Previous gtid.Set  // the log's Previous_gtids
+	Found    gtid.Set  // the transactions before the stop point
+	Filled   gtid.Set  // the empty ones among them that precede their server's first change
+	Reached  bool      // the stop point was found
+	Stop     time.Time // when the transaction at the stop point was committed
+	Torn     bool      // the log ends within a transaction
 }
 
 // CopyUntil copies a binary log for replay, up to the stop point until. It writes nothing if the restored data
@@ -155,7 +156,7 @@ type Copied struct {
 func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (c Copied, err error) {
 	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
-		if err := decompressFile(from, unpacked); err != nil {
+		if err := DecompressFile(from, unpacked); err != nil {
 			return Copied{}, err
 		}
 		from = unpacked
@@ -190,6 +191,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 		case stop && has:
 			return fmt.Errorf("transaction %d of %s: %w", t.number, uuidText(t.sid), ErrPastTarget)
 		case stop:
+			c.Stop = t.at
 			return errReached
 		}
 		if _, err := r.verify(t.off, t.end); err != nil {

@@ -111,8 +111,8 @@ var Groups = []Group{
 	}},
 	{"Binary logs and the archive", []Code{
 		{coded.CodeBinlogsKept, "Binary logs are kept past their retention period, because a member or the archive still needs them.", "Start the member named in the message, or remove it (`ha remove`). If the archive needs the logs, repair the archive."},
-		{coded.CodeArchiveGap, "The server no longer has the logs that the archive needs next.", "Give `[archive]` another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it."},
-		{coded.CodeArchiveDiverged, "The archive has transactions that the cluster lost.", "Keep that archive: it is the only copy of them. Give `[archive]` another directory, restart the agent and take a backup."},
+		{coded.CodeArchiveGap, "The server no longer has the logs that the archive needs next.", "Start any member that is down. The cluster's own archive goes on after a minute, with a new backup. Give `[archive]` in ha.toml another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it."},
+		{coded.CodeArchiveDiverged, "The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot.", "Keep that archive: it is the only copy of them. Give the backups another store, and `[archive]` another directory."},
 		{coded.CodeArchiveFailed, "The archive cannot be written or read.", "Check the directory named in the message for free space, ownership and corruption. The agent keeps trying."},
 	}},
 	{"When a command is refused", []Code{
@@ -287,8 +287,9 @@ var Groups = []Group{
 	}},
 	{"Scheduled backups", []Code{
 		{coded.CodeBackupFailed, "A scheduled backup, its copy to the object store or the deletion of old ones failed. The agent tries again.", "Fix the cause given in the message, such as a full or unmounted disk or the object store. If no node is available for a backup, the backup is taken as soon as a node becomes available."},
-		{coded.CodeBackupOld, "Two scheduled backups in a row were missed, or the latest backup cannot be restored up to the present. The message gives the reason.", "See `HA-BACKUP-FAILED`, if it is also reported, and the log of the agent on NODE."},
-		{coded.CodeRecoveryPoint, "If all hosts were lost now, more than five minutes of writes would be lost, or there is no backup that can be restored up to the present.", "Fix the archive or backup problem that is also reported, or start the archiving node. If `ha backup list` shows no backup that the logs follow, take one."},
+		{coded.CodeBackupForeign, "The store also has another cluster's backups. Nothing of theirs is changed, and a restore on a new host must name the cluster.", "If this cluster was meant to have their data, stop it and run `ha restore --replace --history ID`. Otherwise give each cluster its own store, or delete the other backups."},
+		{coded.CodeBackupOld, "No node takes the backups any more, two scheduled backups in a row were missed, or the latest backup cannot be restored up to the present. The message gives the reason.", "See `HA-BACKUP-FAILED`, if it is also reported, and the log of the agent on NODE."},
+		{coded.CodeRecoveryPoint, "If all hosts were lost now, more than five minutes of writes would be lost, no node archives the logs any more, or there is no backup that can be restored up to the present.", "Fix the archive or backup problem that is also reported, or start the archiving node. If `ha backup list` shows no backup that the logs follow, take one."},
 		{coded.CodeBackupUnverified, "A backup failed its restore test on a temporary server.", "If the message says that the backup is damaged, check the disk and remove the backup: a new one is taken immediately. Otherwise follow the advice in the message."},
 		{coded.CodeNoTable, "The table or schema to restore did not exist at that point in time, or is not in InnoDB.", "Check the name, or give an earlier `--until` ([undo.md](../guides/undo.md))."},
 		{coded.CodeTableExists, "The name for the copy of a table or schema is taken. A restore never overwrites anything.", "Choose another name with `--as`, or drop the earlier copy."},

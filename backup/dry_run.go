@@ -9,8 +9,10 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
+	"ha/backup/archive"
 	"ha/backup/pack"
 	"ha/internal/fsutil"
 	"ha/xtra"
@@ -28,7 +30,11 @@ const (
 
 // Plan describes what a restore would do.
 type Plan struct {
-	Backup string `json:"backup"`
+	Backup  string `json:"backup"`
+	History string `json:"history"`
+	// Short and Unlogged are what --fallback accepts: why the data would end early, and whose unlogged rows they would lack.
+	Short    string        `json:"log_damage,omitempty"`
+	Unlogged *archive.Span `json:"unlogged,omitempty"`
 	// Bases are the earlier backups that an incremental backup needs, newest first.
 	Bases     []string  `json:"bases,omitempty"`
 	Taken     time.Time `json:"taken"`
@@ -50,13 +56,13 @@ func (r *Restore) dryRun(ctx context.Context) (p Plan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p = Plan{Backup: r.Backup, Taken: out.Moment, Bytes: out.Bytes, ReadBytes: out.Bytes, Logs: r.Logs, Space: need, Dir: existingParent(r.dir())}
-	if p.LogFiles, p.LogBytes, err = r.logsNeeded(ctx, out.Executed); err != nil {
+	p = Plan{Backup: out.Where, History: out.History, Short: out.LogDamage, Unlogged: out.Unlogged, Taken: out.Moment, Bytes: out.Bytes, ReadBytes: out.Bytes, Logs: r.archivesUsed(), Space: need, Dir: existingParent(r.dir())}
+	if p.LogFiles, p.LogBytes, err = r.logsNeeded(ctx); err != nil {
 		return p, err
 	}
 	_, chain, err := r.source().open(ctx)
 	if err != nil {
-		return p, unusable(r.Backup, err)
+		return p, unusable(out.Where, err)
 	}
 	sample := ""
 	if chain != nil {
@@ -79,6 +85,16 @@ func (r *Restore) dryRun(ctx context.Context) (p Plan, err error) {
 		}
 	}
 	return p, requireSpace(p.Dir, need, restoreSpaceHint)
+}
+
+func (r *Restore) archivesUsed() string {
+	var used []string
+	for _, step := range slices.Concat(r.chosen.Stages...) {
+		if !slices.Contains(used, step.Archive) {
+			used = append(used, step.Archive)
+		}
+	}
+	return strings.Join(used, ", ")
 }
 
 func existingParent(dir string) string {

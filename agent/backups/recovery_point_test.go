@@ -1,4 +1,4 @@
-package binlogs
+package backups
 
 import (
 	"context"

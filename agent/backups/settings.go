@@ -1,0 +1,154 @@
+// This file serves `ha backup config`. It stores new settings only if every data member that answers can use the store.
+
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"slices"
+
+	"ha/agent/cluster/rpc"
+	"ha/backup"
+	"ha/backup/s3"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/settings"
+	"ha/raftfsm"
+)
+
+// Routes serves changes of the settings, and the other members' checks of them.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathBackupSettings, rpc.Post(svc.set))
+	mux.HandleFunc("POST "+api.PathBackupCheck, rpc.Post(svc.check))
+}
+
+// placeOf returns the store in the cluster's settings, or "".
+func placeOf(s *raftfsm.State) string {
+	return config.SharedPlace(settings.Of(s, settings.Backup).Values)
+}
+
+// open returns this host's configuration with the given settings, and their credentials.
+func (svc *Service) open(section settings.Section) (*config.Config, *s3.Credentials, error) {
+	return s3.Shared(svc.Config, section, svc.secrets())
+}
+
+func (svc *Service) openStore(section settings.Section) (backup.Store, error) {
+	cfg, credentials, err := svc.open(section)
+	if err != nil {
+		return nil, err
+	}
+	stores, err := s3.Stores(&cfg.Backup, credentials)
+	if err != nil {
+		return nil, err
+	}
+	return stores[0], nil
+}
+
+func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply api.BackupSettings, err error) {
+	s := svc.Cluster.State()
+	if !s.At(raftfsm.LevelBackups) {
+		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide backup settings need release 0.4.0 on every member").WithHint("finish the upgrade; [backup] in ha.toml works meanwhile")
+	}
+	var next settings.Section
+	err = svc.Cluster.WriteSharedRecord(ctx, settings.Key(settings.Backup), func(text string) (string, error) {
+		if ask.Off {
+			return "", nil
+		}
+		if next, err = svc.changed(settings.Decode(text), &ask); err == nil {
+			reply.Notes, err = svc.try(ctx, &s, next)
+		}
+		if err != nil {
+			return "", err
+		}
+		return next.Encode()
+	})
+	if err != nil {
+		return reply, err
+	}
+	if reply.Values = next.Values; ask.Off {
+		svc.Cluster.Record(ask.By + " turned the cluster's backups off")
+		return reply, svc.Cluster.WriteSharedRecord(ctx, api.BackupDutyRecord, func(string) (string, error) { return "", nil })
+	}
+	svc.Cluster.Record(ask.By + " changed the backup settings")
+	return reply, nil
+}
+
+// changed returns the section after a change, with its defaults filled in.
+func (svc *Service) changed(section settings.Section, ask *api.SetBackupSettings) (settings.Section, error) {
+	values := map[string]string{}
+	if !ask.Replace {
+		maps.Copy(values, section.Values)
+	}
+	if ask.Values["to"] != "" || ask.Values["s3"] != "" { // the new store takes the place of the old one
+		delete(values, "to")
+	}
+	if ask.Values["to"] != "" {
+		maps.DeleteFunc(values, func(key, _ string) bool { return key == "s3" || key == "endpoint" || key == "region" })
+		section.Sealed = nil
+	}
+	maps.Copy(values, ask.Values)
+	maps.DeleteFunc(values, func(key, value string) bool { return value == "" && slices.Contains(config.SharedBackupKeys, key) })
+	cfg, err := svc.Config.WithSharedBackup(values)
+	if err != nil {
+		return section, err
+	}
+	if section.Values = cfg.SharedBackup(); ask.Credentials != nil {
+		err = section.Seal(svc.secrets(), json.RawMessage(ask.Credentials))
+	}
+	return section, err
+}
+
+// try writes the cluster's record to the store, and has the other data members read it.
+func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.Section) (notes []string, err error) {
+	store, err := svc.openStore(section)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, api.BackupCheckTimeout)
+	defer cancel()
+	all, err := store.Backups(ctx)
+	if record := backup.RecordOf(s); err == nil {
+		err = record.Write(ctx, store)
+	}
+	if err != nil {
+		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", coded.From(err).Hint)
+	}
+	if text := backup.DescribeOthers(all, s.Line()); text != "" {
+		notes = append(notes, text)
+	}
+	members := s.DataMembers()
+	for i, err := range rpc.FanOut(members, func(m raftfsm.Member) error {
+		_, err := rpc.Call[struct{}](ctx, svc.Streams, m.Address, api.PathBackupCheck, section)
+		return err
+	}) {
+		if coded.Word(err) == coded.CodeBackupFailed && !members[i].Follower {
+			return nil, err
+		}
+		if err != nil {
+			notes = append(notes, members[i].Name+" was not checked; `ha status` reports it if it cannot use the store")
+		}
+	}
+	return notes, nil
+}
+
+// check reads the record that another member has just written.
+func (svc *Service) check(ctx context.Context, section settings.Section) (struct{}, error) {
+	store, err := svc.openStore(section)
+	if err == nil {
+		_, err = backup.ReadRecord(ctx, store, svc.Cluster.ClusterID())
+	}
+	hint := "every data host must reach the store, because any of them may be given the work"
+	if _, isDir := store.(backup.Dir); isDir && errors.Is(err, fs.ErrNotExist) {
+		err, hint = fmt.Errorf("%s is not shared with it", store), "mount the directory on every data host, or use a bucket; a directory of one host stays in that host's ha.toml"
+	}
+	if err != nil {
+		return struct{}{}, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", hint)
+	}
+	return struct{}{}, nil
+}

@@ -1,0 +1,96 @@
+// This file defines what a cluster stores about itself, next to its backups and in each manifest.
+
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+	"time"
+
+	"ha/backup/objects"
+	"ha/internal/history"
+	"ha/internal/settings"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	// clustersDir has a file for each cluster. It is hidden, because scripts take each entry of a store for a backup.
+	clustersDir  = ".clusters"
+	recordFormat = 1
+	// RecordEvery is how often a cluster that takes backups or archives logs writes its record, as a sign of life.
+	RecordEvery = 10 * time.Second
+)
+
+// ClusterRecord is what a restore needs to know about a cluster. It is not encrypted, so it has no credentials.
+type ClusterRecord struct {
+	Format int            `json:"format"`
+	At     time.Time      `json:"at"`
+	Line   history.Line   `json:"histories"`
+	Agents []string       `json:"agents"`
+	Policy raftfsm.Policy `json:"policy"`
+	// Settings has the values of each section of the cluster-wide settings.
+	Settings map[string]map[string]string `json:"settings,omitempty"`
+	// HostBackup has the backup settings from the ha.toml of the host that wrote the record, if they are in use.
+	HostBackup map[string]string `json:"host_backup,omitempty"`
+	// Archived has the transactions up to which the logs are stored.
+	Archived gtid.Set `json:"archived,omitzero"`
+}
+
+// RecordOf describes a cluster as it is now.
+func RecordOf(s *raftfsm.State) ClusterRecord {
+	r := ClusterRecord{Format: recordFormat, At: time.Now().UTC(), Line: s.Line(), Policy: s.Policy, Settings: map[string]map[string]string{}}
+	for _, m := range s.Members {
+		r.Agents = append(r.Agents, m.Address)
+	}
+	for _, name := range settings.Names(s) {
+		r.Settings[name] = settings.Of(s, name).Values
+	}
+	return r
+}
+
+// decodeRecord returns the zero record unless text is a valid one.
+func decodeRecord(text []byte) (r ClusterRecord) {
+	if json.Unmarshal(text, &r) != nil || r.Format != recordFormat {
+		return ClusterRecord{}
+	}
+	return r
+}
+
+func recordName(cluster string) string { return path.Join(clustersDir, cluster+".json") }
+
+// Write stores the record. If r does not say what is archived, it keeps what the stored record says.
+func (r ClusterRecord) Write(ctx context.Context, s Store) error {
+	if r.Archived.IsEmpty() {
+		if old, _ := ReadRecord(ctx, s, r.Line.Current().Cluster); old.Line.Current().ID == r.Line.Current().ID {
+			r.Archived = old.Archived
+		}
+	}
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return objects.Write(ctx, s.Objects(), recordName(r.Line.Current().Cluster), text)
+}
+
+// ReadRecord returns a cluster's record. If there is none, the error matches fs.ErrNotExist.
+func ReadRecord(ctx context.Context, s Store, cluster string) (ClusterRecord, error) {
+	text, err := objects.Read(ctx, s.Objects(), recordName(cluster))
+	return decodeRecord(text), err
+}
+
+func readRecords(ctx context.Context, s Store) (out []ClusterRecord, err error) {
+	all, err := s.Objects().List(ctx, clustersDir)
+	for _, o := range all {
+		r, err := ReadRecord(ctx, s, strings.TrimSuffix(path.Base(o.Name), ".json"))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		out = append(out, r)
+	}
+	return out, err
+}

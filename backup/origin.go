@@ -1,0 +1,180 @@
+// This file decides what a cluster that is bootstrapped on restored data inherits, and passes that to its first agent.
+
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/backup/plan"
+	"ha/internal/coded"
+	"ha/internal/history"
+	"ha/internal/wait"
+	"ha/raftfsm"
+)
+
+// OriginFile is next to RestoredFile, and holds an origin.
+const OriginFile = "ha.origin"
+
+// origin is what a new cluster begins with.
+type origin struct {
+	Parent history.Line `json:"parent"`
+	// History lacks the ID and the time, which the bootstrap decides.
+	History history.History        `json:"history"`
+	Policy  *raftfsm.Policy        `json:"policy,omitempty"`
+	Records []raftfsm.SharedRecord `json:"records,omitempty"`
+}
+
+// Inherit completes the command that bootstraps a cluster on the data in dir, if `ha restore` has put them there.
+func Inherit(dir string, c *raftfsm.Command) error {
+	var o origin
+	text, err := os.ReadFile(filepath.Join(dir, OriginFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &o)
+	}
+	if err != nil {
+		return coded.Failed("read %s in %s: %w", OriginFile, dir, err).WithHint("move the data away and restore again")
+	}
+	o.History.ID, o.History.Cluster, o.History.Began = history.First(c.Cluster).ID, c.Cluster, time.UnixMilli(c.At).UTC()
+	if c.Histories, c.Records = o.Parent.With(o.History), o.Records; o.Policy != nil {
+		c.Policy = o.Policy
+	}
+	return nil
+}
+
+// writeOrigin records where the restored data leave their history.
+func (r *Restore) writeOrigin(m *Restored) (err error) {
+	o := origin{Parent: r.chosen.Line, History: history.History{Cause: history.Restore, RestoredTo: r.restoredTo(m), Beside: r.beside, Replaces: r.replaces}}
+	if m.Unlogged == nil && m.Abandoned == "" && len(m.Without) == 0 { // otherwise another backup would give other rows for these GTIDs
+		o.History.Fork = m.Set
+	}
+	if m.Reached {
+		o.History.RestoredBefore = r.Until.Transaction()
+	}
+	record := r.catalog.records[r.chosen.Cluster]
+	if record.Format != 0 {
+		policy := record.Policy.ForNewHosts()
+		o.Policy = &policy
+	}
+	if m.Replaces = r.replaces; r.Replace != nil {
+		if o.Records, err = r.Replace(record, r.catalog.stores[m.Where], m.Manifest); err != nil {
+			return err
+		}
+	}
+	text, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return r.writeMarker(OriginFile, string(text))
+}
+
+func (r *Restore) restoredTo(m *Restored) time.Time {
+	times := []time.Time{m.Moment, r.chosen.Backup.Copied}
+	switch {
+	case m.LogDamage != "" || !r.Until.GTID.IsEmpty():
+	case r.Until.Time.IsZero():
+		times = append(times, r.chosen.Moment)
+	default:
+		return r.Until.Time.UTC()
+	}
+	return slices.MaxFunc(times, time.Time.Compare).UTC()
+}
+
+const (
+	// quietPeriod is how long a cluster must write nothing to its store to count as lost. A release before 0.4.0 writes
+	// no record, and an idle archive writes less often.
+	quietPeriod        = 2*RecordEvery + 5*time.Second
+	quietWithoutRecord = time.Minute
+	// longDead is the silence after which the store is not watched. It allows for clocks that differ.
+	longDead = 15 * time.Minute
+)
+
+// checkOriginal finds out whether the original cluster is running, and refuses to replace it if so.
+func (r *Restore) checkOriginal(ctx context.Context) error {
+	if r.checked {
+		return nil
+	}
+	clusters := plan.Successors(&r.catalog.Contents, r.chosen.Cluster)
+	alive := r.answering(ctx, clusters)
+	if r.Replace == nil {
+		r.checked, r.beside = true, alive != ""
+		return nil
+	}
+	if alive == "" {
+		var err error
+		if alive, err = r.writing(ctx, clusters); err != nil {
+			return err
+		}
+	}
+	if alive != "" {
+		return coded.Refused(coded.CodeClusterLives, "the cluster %s cannot be replaced, because %s", r.chosen.Cluster, alive).
+			WithHint("stop all of its agents and servers first; or omit --replace to restore a copy beside it")
+	}
+	r.checked, r.replaces = true, clusters
+	return nil
+}
+
+// answering says which agents of the clusters answer, or returns "".
+func (r *Restore) answering(ctx context.Context, clusters []string) string {
+	var addrs []string
+	for _, id := range clusters {
+		addrs = append(addrs, r.catalog.records[id].Agents...)
+	}
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	var wg sync.WaitGroup
+	for i, addr := range addrs {
+		wg.Go(func() {
+			if r.Answers == nil || !r.Answers(ctx, addr, clusters) {
+				addrs[i] = ""
+			}
+		})
+	}
+	wg.Wait()
+	if addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == "" }); len(addrs) == 0 {
+		return ""
+	}
+	return "an agent answers at " + strings.Join(addrs, ", ")
+}
+
+// writing watches the stores, and says so if one of the clusters still writes to them.
+func (r *Restore) writing(ctx context.Context, clusters []string) (string, error) {
+	from := r.From
+	if own := r.catalog.stores[r.chosen.Backup.Where]; !slices.Contains(from.Stores, own) {
+		from.Stores = append(slices.Clip(from.Stores), own)
+	}
+	seen := plan.LastSeen(&from.Read(ctx).Contents, clusters)
+	if time.Since(seen) > longDead {
+		return "", nil
+	}
+	quiet := quietPeriod
+	if r.catalog.records[r.chosen.Cluster].Format == 0 {
+		quiet = quietWithoutRecord
+	}
+	r.note(fmt.Sprintf("watching the store for %s, to be sure that the cluster %s is gone", quiet, r.chosen.Cluster))
+	for deadline := time.Now().Add(quiet); time.Now().Before(deadline); {
+		if err := wait.For(ctx, RecordEvery/2); err != nil {
+			return "", err
+		}
+		c := from.Read(ctx)
+		if now := plan.LastSeen(&c.Contents, clusters); now.After(seen) {
+			return "it still writes to its store, last at " + stamp(now), nil
+		}
+		if c.Unread != nil && !errors.Is(c.Unread, fs.ErrNotExist) && !r.Fallback {
+			return "", c.Unread
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,290 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ha/backup/archive"
+	"ha/internal/coded"
+	"ha/internal/history"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
+)
+
+// Request says which data are wanted.
+type Request struct {
+	// History is the ID of a history, or of a cluster for its newest history. It may be empty if there is no choice.
+	History string
+	// Until is the time or transaction before which the data end. The zero value asks for the newest data.
+	Until binlog.Until
+	// Backup, if set, is the backup to begin with.
+	Backup string
+	// NoLogs asks for a backup alone.
+	NoLogs bool
+	// NamedLogs is true if the operator has named the archives. One that records no history is then taken to fit.
+	NamedLogs bool
+	// Fallback accepts data that end early or lack unlogged rows, and an earlier backup than the named one.
+	Fallback bool
+}
+
+// Plan is a way to restore the data that were asked for.
+type Plan struct {
+	Backup Backup
+	// Stages are the logs to replay. Between two stages the data were restored for a new cluster, and the same must be
+	// done to them again. Request.Until applies to the last stage only.
+	Stages [][]Step
+	// Cluster is the cluster that the request was about, and Line ends with the history that the data belong to.
+	Cluster string
+	Line    history.Line
+	// Stops is true if the last log has the transaction before which the replay stops.
+	Stops bool
+	// Set and Moment are the GTIDs and the time that the backup and all of the logs reach.
+	Set    gtid.Set
+	Moment time.Time
+	// Short says why the data end early, which needs Request.Fallback. Damaged may then be a log whose beginning is intact.
+	Short   string
+	Damaged *Step
+	// Unlogged is a period whose unlogged rows the data lack. Without Request.Fallback, it is set only if the replay
+	// stops at a GTID that may precede the period, which the caller must check.
+	Unlogged *archive.Span
+	// Skipped lists the newer backups that are damaged.
+	Skipped []Backup
+}
+
+// Step is one log to replay.
+type Step struct {
+	Archive string
+	*archive.Log
+	// Within, unless it is empty, ends the log at the first transaction that it lacks: that is where the history forked.
+	Within gtid.Set
+}
+
+func (req *Request) toEnd() bool { return req.Until.Time.IsZero() && req.Until.GTID.IsEmpty() }
+
+// Restore returns the backup and the logs that give exactly the requested data, or a refusal that lists the choices.
+func Restore(c *Contents, req Request) (Plan, error) {
+	t := newTree(c)
+	tip, err := t.subject(&req)
+	if err != nil {
+		return Plan{}, err
+	}
+	p, refusal := t.plan(tip, req)
+	if c.Unread != nil && (refusal != nil || req.toEnd() && !req.Fallback) {
+		return p, coded.Failed("%w", c.Unread).WithHint("correct that, because newer backups or logs may be there; --fallback restores what can be read")
+	}
+	if refusal == nil {
+		if p.Cluster = tip.Cluster; c.Unread != nil && req.toEnd() {
+			p.Short = cmp.Or(p.Short, "newer backups or logs may exist: "+c.Unread.Error())
+		}
+		return p, nil
+	}
+	others := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool {
+		_, refusal := t.plan(b, req)
+		return refusal != nil || t.line(b)[0] != t.line(tip)[0]
+	})
+	can := ""
+	if ranges := t.ranges(tip); len(ranges) > 0 && !req.NoLogs {
+		can = "; you can restore to " + ranges.String()
+	}
+	return p, coded.Refused(refusal.Word, "%w%s%s", refusal, can, choices(others)).WithHint("%s", refusal.Hint)
+}
+
+// subject returns the history that a request is about, and gives it the logs that the operator vouches for.
+func (t *tree) subject(req *Request) (tip *branch, err error) {
+	unnamed := slices.IndexFunc(t.Archives, func(x archive.Index) bool { return req.NamedLogs && len(x.Line) == 0 && len(t.Archives) == 1 })
+	tip, err = t.choose(req.History)
+	if i := slices.IndexFunc(t.Backups, func(k Backup) bool { return k.Where == req.Backup }); i >= 0 && req.History == "" {
+		k := &t.Backups[i]
+		leadsTo := func(b *branch) bool {
+			if b == nil || req.NoLogs || unnamed >= 0 {
+				return false
+			}
+			return slices.Contains(t.line(b), t.of(k))
+		}
+		candidates := []*branch{tip, t.newestOf(k.Cluster)}
+		if tip, err = t.of(k), nil; slices.ContainsFunc(candidates, leadsTo) {
+			tip = candidates[slices.IndexFunc(candidates, leadsTo)]
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if req.NamedLogs && unnamed < 0 && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
+		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
+	}
+	if req.NamedLogs = unnamed >= 0; req.NamedLogs {
+		for _, b := range t.branches {
+			b.archives, b.doubtful, b.archived = nil, nil, gtid.Set{}
+		}
+		tip.archives = []*archive.Index{&t.Archives[unnamed]}
+	}
+	return tip, nil
+}
+
+// lineFor returns the part of a history's line that leads to the stop point.
+func (t *tree) lineFor(tip *branch, until binlog.Until) ([]*branch, *coded.Error) {
+	line := t.line(tip)
+	if until.Time.IsZero() {
+		for i, b := range slices.Backward(line) {
+			if i > 0 && b.RestoredBefore != "" && b.RestoredBefore == until.Transaction() { // the same restore again
+				return line[:i], nil
+			}
+			if b.Fork.IsEmpty() {
+				break
+			}
+		}
+		return line, nil
+	}
+	for _, p := range periods(line) {
+		if p.has(until.Time) {
+			return p.line, nil
+		}
+	}
+	return nil, coded.Refused(coded.CodeNotReached, "the history %s has no data for %s, because a later restore went back to an earlier moment", tip.ID, stamp(until.Time)).
+		WithHint("choose another time or history")
+}
+
+// plan tries each backup of a history, newest first.
+func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
+	line, refusal := t.lineFor(tip, req.Until)
+	if refusal != nil {
+		return Plan{}, refusal
+	}
+	r := routeOf(line)
+	var best *Plan
+	for _, from := range t.allowed(r, &req) {
+		w := &walk{start: from, until: req.Until, trusted: req.NamedLogs, have: from.Set, at: from.leg}
+		if !req.NoLogs {
+			w = r.follow(*w)
+		}
+		if !req.Until.Time.IsZero() && !w.newest.Before(req.Until.Time) { // the donor's clock was behind
+			continue
+		}
+		p, flaw := r.judge(w, &req)
+		if p.Line = lineOf(t.line(r[w.at].branch)); flaw == nil {
+			return p, nil
+		}
+		refusal = cmp.Or(refusal, flaw)
+		if (p.Short != "" || p.Unlogged != nil) && (best == nil || !within(p.Set, best.Set) && within(best.Set, p.Set)) {
+			best = &p
+		}
+	}
+	if best != nil && req.Fallback {
+		return *best, nil
+	}
+	if refusal == nil {
+		refusal = t.noBackup(r, &req)
+	}
+	return Plan{}, refusal
+}
+
+// allowed returns the backups that a request may begin with, best first.
+func (t *tree) allowed(r route, req *Request) []start {
+	named := t.named(req)
+	if req.NoLogs { // only the logs make an ancestor's data the restored cluster's
+		r = slices.Clone(r)
+		for i := range r {
+			if r[i].restored {
+				r[i].branch = &branch{}
+			}
+		}
+	}
+	return slices.DeleteFunc(r.starts(), func(k start) bool {
+		instead := req.Fallback && named != nil && named.Damage != "" && k.Began.Before(named.Began)
+		return tooLate(k.Backup, req.Until) || req.Backup != "" && k.Backup != named && !instead
+	})
+}
+
+func (t *tree) named(req *Request) *Backup {
+	if i := slices.IndexFunc(t.Backups, func(k Backup) bool { return k.Where == req.Backup }); i >= 0 {
+		return &t.Backups[i]
+	}
+	return nil
+}
+
+func tooLate(k *Backup, until binlog.Until) bool {
+	return !until.Time.IsZero() && until.Time.Before(k.Copied) || !until.GTID.IsEmpty() && k.Set.Contains(until.GTID)
+}
+
+const fallbackHint = "add --fallback to restore the newest moment that is intact"
+
+// noBackup explains why a request has no backup to begin with.
+func (t *tree) noBackup(r route, req *Request) *coded.Error {
+	tip, named := r[len(r)-1], t.named(req)
+	damaged := slices.IndexFunc(tip.backups, func(k *Backup) bool { return k.Damage != "" && !tooLate(k, req.Until) })
+	const list = "`ha backup list` shows the backups"
+	switch {
+	case named == nil && req.Backup != "":
+		return coded.Refused(coded.CodeNoBackup, "%s is not a complete backup", req.Backup).WithHint(list)
+	case named != nil && named.Damage != "":
+		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", named.Where, named.Damage).WithHint(fallbackHint + "; " + list)
+	case named != nil && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
+		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list)
+	case named != nil:
+		return coded.Refused(coded.CodeBadLog, "the logs of the history %s do not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
+	case damaged >= 0:
+		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", tip.backups[damaged].Where, tip.backups[damaged].Damage).WithHint(list)
+	case req.toEnd() || len(r.starts()) == 0:
+		return coded.Refused(coded.CodeNoBackup, "there is no complete backup of the history %s", tip.ID).WithHint(list)
+	}
+	return coded.Refused(coded.CodeNoBackup, "no backup is early enough for --until").WithHint(list)
+}
+
+// judge turns a walk into a plan. flaw is nil if the plan gives exactly the requested data.
+func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
+	p = Plan{Backup: *w.Backup, Stages: w.stages, Stops: w.found, Set: w.have, Moment: w.moment()}
+	for _, k := range r[w.at].backups {
+		if k.Damage != "" && !k.Began.Before(w.Began) && !tooLate(k, req.Until) {
+			p.Skipped = append(p.Skipped, *k)
+		}
+	}
+	var short *shortfall
+	switch reached := w.found || !req.Until.Time.IsZero() && !r[w.at].restored && !w.reach.Before(req.Until.Limit(w.have)); {
+	case reached || req.NoLogs && req.Backup == w.Where:
+	case req.NoLogs:
+		short = r.newerBackup(w)
+	default:
+		if short = r.shortfall(w); short == nil && !req.toEnd() {
+			return p, NotReached(req.Until, p.Moment)
+		}
+	}
+	if load := r.unlogged(w.start); load != nil && !req.NoLogs && (req.Until.Time.IsZero() || req.Until.Time.After(load.From)) {
+		p.Unlogged = load
+		if last := w.stages[len(w.stages)-1]; req.Until.GTID.IsEmpty() || !w.found || last[len(last)-1].First.After(load.From) {
+			flaw = LacksUnlogged(*load)
+		}
+	}
+	if short != nil {
+		p.Short, p.Damaged = short.text, short.damaged
+		flaw = coded.Refused(short.code, "%s", short.text).WithHint(fallbackHint)
+		if w.reach.After(w.Copied) {
+			flaw = flaw.WithHint("the logs are intact up to --until %s; %s", w.reach.UTC().Format(time.RFC3339Nano), fallbackHint)
+		}
+	}
+	return p, flaw
+}
+
+// NotReached refuses a stop point that logs which end at the given time do not contain. Logs that simply end earlier
+// prove nothing, because a period without writes looks the same as a missing log.
+func NotReached(until binlog.Until, end time.Time) *coded.Error {
+	if until.Time.IsZero() {
+		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", until.Transaction()).
+			WithHint("if the cluster is running, its archive may lag: try again. `ha binlog search` lists the transactions, and --binlogs names a server's own logs")
+	}
+	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs reach only %s, which is %s before --until", end.UTC().Format(time.RFC3339Nano), until.Time.Sub(end).Round(time.Millisecond)).
+		WithHint("if the cluster is running, its archive lags: try again, and see `ha status`. If the cluster is lost, supply later logs with --binlogs, or omit --until to restore all that was archived")
+}
+
+// LacksUnlogged refuses data that would lack the changes that bypassed the binary log in the given period.
+func LacksUnlogged(load archive.Span) *coded.Error {
+	return coded.Refused(coded.CodeNotReached, "%s", DescribeLoad(load)).
+		WithHint("choose a time up to %s, or one after the next backup; add --fallback to restore without that change", stamp(load.From))
+}
+
+// DescribeLoad explains that a restore lacks the changes that bypassed the binary log in the given period.
+func DescribeLoad(load archive.Span) string {
+	return fmt.Sprintf("between %s and %s data were changed without the binary log (by loading a dump with sql_log_bin=0, by resetting the binary log, or on a replica whose rows differed), "+
+		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
+}

@@ -1,0 +1,200 @@
+// This file follows the logs from one backup, along one line of ancestry.
+
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"ha/backup/archive"
+	"ha/internal/history"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
+)
+
+// leg is the part of a history that belongs to a line.
+type leg struct {
+	*branch
+	// limit and left are the transactions with which, and the time at which, the line leaves this history. They are zero in the last leg.
+	limit gtid.Set
+	left  time.Time
+	// restored is true if the line goes on with a restore, here or later.
+	restored bool
+}
+
+// route is a sequence of histories of which each leads to the next.
+type route []leg
+
+// routeOf returns the longest route that ends with the line.
+func routeOf(line []*branch) (r route) {
+	var l leg
+	for _, b := range slices.Backward(line) {
+		l.branch = b
+		r = append(r, l)
+		if l.limit.IsEmpty() {
+			l.limit = b.Fork
+		}
+		if l.limit = l.limit.Intersect(b.Fork); l.limit.IsEmpty() {
+			break
+		}
+		if b.Cause == history.Restore {
+			l.left, l.restored = earlier(b.RestoredTo, l.left), true
+		} else {
+			l.left = earlier(b.Began, l.left)
+		}
+	}
+	slices.Reverse(r)
+	return r
+}
+
+func (l *leg) includes(set gtid.Set) bool { return l.limit.IsEmpty() || within(set, l.limit) }
+
+// start is a backup on a route, with the index of its leg.
+type start struct {
+	*Backup
+	leg int
+}
+
+// starts returns the intact backups that lie on the route, newest first.
+func (r route) starts() (out []start) {
+	for i, l := range slices.Backward(r) {
+		for _, k := range l.backups {
+			if k.Damage == "" && l.includes(k.Set) && (l.left.IsZero() || !k.Began.After(l.left)) {
+				out = append(out, start{k, i})
+			}
+		}
+	}
+	return out
+}
+
+// walk is how far the logs lead from a backup.
+type walk struct {
+	start
+	until binlog.Until
+	// trusted is true if the operator has named the logs, which then need not pass through the backup's GTIDs.
+	trusted bool
+
+	stages [][]Step
+	have   gtid.Set
+	at     int       // the leg that was reached
+	newest time.Time // the last commit that the backup is known to have
+	reach  time.Time // the logs have every transaction that was committed earlier
+	found  bool      // the last log has the transaction before which the replay stops
+}
+
+// follow walks from w.start until the stop point is found or the logs end.
+func (r route) follow(w walk) *walk {
+	w.have, w.stages = w.Set, [][]Step{nil}
+	for i := w.leg; i < len(r) && !w.found; i++ {
+		l := &r[i]
+		if i > w.leg && l.Cause == history.Restore {
+			if !within(l.Fork, w.have) { // after a failover, the new history's logs may still supply the rest
+				break
+			}
+			w.stages = append(w.stages, nil)
+		}
+		w.at = i
+		next := make([]int, len(l.archives))
+		for moved := true; moved; {
+			moved = false
+			for n, x := range l.archives {
+				moved = w.advance(l, x, &next[n]) || moved
+			}
+		}
+	}
+	for _, l := range r[:w.at+1] {
+		for _, x := range l.archives {
+			if c := x.Complete; !c.Set.IsEmpty() && w.have.Contains(c.Set) {
+				w.reach = later(w.reach, earlier(c.Until, l.left))
+			}
+		}
+	}
+	return &w
+}
+
+// advance takes the logs of one archive, from the index *next on, for as long as they continue the data.
+func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
+	if len(x.Line) == 0 && !w.trusted && !within(w.have, x.End().After) {
+		return false // an earlier release's archive may have left this history at an unknown point
+	}
+	var newest time.Time
+	for ; *next < len(x.Logs) && !w.found; *next++ {
+		log := &x.Logs[*next]
+		if log.Damage != "" {
+			continue
+		}
+		if !w.have.Contains(log.Before) {
+			break
+		}
+		step, after := Step{Archive: x.Where, Log: log}, log.After
+		if l.includes(after) {
+			w.reach = later(w.reach, earlier(log.Last, l.left))
+		} else {
+			step.Within, after = l.limit, after.Intersect(l.limit)
+		}
+		timed := step.Within.IsEmpty() && !l.restored
+		if timed && w.Set.Contains(after) {
+			newest = log.Last
+		}
+		if w.have.Contains(after) {
+			continue
+		}
+		last := len(w.stages) - 1
+		w.stages[last], w.have, moved = append(w.stages[last], step), w.have.Union(after), true
+		w.found = !w.until.GTID.IsEmpty() && after.Contains(w.until.GTID) || !w.until.Time.IsZero() && timed && !log.Last.Before(w.until.Limit(after))
+	}
+	w.newest = later(w.newest, newest)
+	return moved
+}
+
+// unlogged returns the first period after the beginning of a backup in which data bypassed the route's logs, or nil.
+func (r route) unlogged(from start) (first *archive.Span) {
+	for _, l := range r[from.leg:] {
+		for _, x := range l.archives {
+			for i, s := range x.Unlogged {
+				if from.Began.Before(s.To) && (l.left.IsZero() || s.From.Before(l.left)) && (first == nil || s.From.Before(first.From)) {
+					first = &x.Unlogged[i]
+				}
+			}
+		}
+	}
+	return first
+}
+
+// span returns the times that a walk to the end of the logs can restore. From is after To if there are none.
+func (r route) span(w *walk) archive.Span {
+	s := archive.Span{From: later(w.Copied, w.newest).Truncate(time.Second).Add(time.Second), To: w.reach}
+	if load := r.unlogged(w.start); load != nil {
+		s.To = earlier(s.To, load.From)
+	}
+	return s
+}
+
+// period is a stretch of time, and the line that leads to its data. A zero time means no bound.
+type period struct {
+	line []*branch
+	archive.Span
+}
+
+// periods splits a line's time at each restore and reset, newest first. The time between the moment that a restore
+// went back to and the restore itself belongs to no period.
+func periods(line []*branch) (out []period) {
+	p := period{line: line}
+	for i, b := range slices.Backward(line) {
+		if i == 0 || b.Cause == history.Failover && !b.Fork.IsEmpty() {
+			continue
+		}
+		p.From = b.Began
+		out = append(out, p)
+		end := b.Began
+		if b.Cause == history.Restore {
+			end = earlier(end, b.RestoredTo)
+		}
+		p = period{line[:i], archive.Span{To: earlier(end, p.To)}}
+	}
+	return append(out, p)
+}
+
+func (p period) has(at time.Time) bool {
+	return !at.Before(p.From) && (p.To.IsZero() || !at.After(p.To))
+}
