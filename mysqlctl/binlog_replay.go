@@ -77,11 +77,15 @@ func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []strin
 		return r, err
 	}
 	index.WriteString("./" + relayName(r.Files+1) + "\n")
+	return r, s.writeReplayIndex(index.String())
+}
+
+func (s *Binlogs) writeReplayIndex(text string) error {
 	name := filepath.Join(s.cfg.DataDir, "relay-bin.index")
-	if err := os.WriteFile(name, []byte(index.String()), 0o640); err != nil {
-		return r, err
+	if err := os.WriteFile(name, []byte(text), 0o640); err != nil {
+		return err
 	}
-	return r, s.cfg.chown(name)
+	return s.cfg.chown(name)
 }
 
 func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number) }
@@ -91,10 +95,9 @@ func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number)
 // transaction fails or the applier is idle for longer than stall. A single transaction may take hours.
 func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
 	fl := s.conn.flavor()
-	for _, statement := range fl.Replay(relayName(1)) {
-		if err := s.conn.exec(ctx, statement); err != nil {
-			return fmt.Errorf("replay: %w", err)
-		}
+	memory := memoryFilter{Binlogs: s}
+	if err := memory.start(ctx); err != nil {
+		return fmt.Errorf("replay: %w", err)
 	}
 	var last gtid.Set
 	for moved := time.Now(); ; {
@@ -113,11 +116,15 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 		if time.Since(moved) > stall {
 			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Beyond(st.Executed))
 		}
-		if st.Executed.Contains(want) {
+		failed := st.Replica != nil && st.Replica.SQLError.Number != 0
+		if st.Executed.Contains(want) && !failed {
 			break
 		}
-		if st.Replica == nil || st.Replica.SQLError.Number != 0 || st.Replica.SQLState != "Yes" {
-			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, applierStopReason(st.Replica), want.Beyond(st.Executed))
+		if failed || st.Replica == nil || st.Replica.SQLState != "Yes" {
+			if err := memory.resume(ctx); err != nil {
+				return fmt.Errorf("replay: %w; not executed: %s", err, want.Beyond(st.Executed))
+			}
+			moved = time.Now()
 		}
 		if !wait.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("replay: %w", ctx.Err())
@@ -127,6 +134,33 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 		return fmt.Errorf("replay: %w", err)
 	}
 	return s.conn.execUninterrupted(ctx, fl.ResetReplica())
+}
+
+// ReplayNext applies one more transaction on a running server whose replay has stopped just before it. have is the
+// set that was replayed, and log is the binary log that holds the transaction.
+func (s *Binlogs) ReplayNext(ctx context.Context, have gtid.Set, log string, next gtid.Set, stall time.Duration) error {
+	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil { // closes the relay log
+		return fmt.Errorf("replay: %w", err)
+	}
+	for _, name := range s.replayLogs() {
+		if err := os.Remove(name); err != nil {
+			return fmt.Errorf("replay: %w", err)
+		}
+	}
+	r, err := s.PrepareReplay(ctx, have, []string{log}, binlog.Until{GTID: next, Inclusive: true})
+	if err != nil {
+		return err
+	}
+	if !r.Reached {
+		return fmt.Errorf("%s: %w: %s", filepath.Base(log), binlog.ErrGap, next)
+	}
+	return s.Replay(ctx, r.Set, stall, func(uint64) {})
+}
+
+// replayLogs returns the paths of the relay logs that the applier has not purged yet, in order.
+func (s *Binlogs) replayLogs() []string {
+	names, _ := filepath.Glob(filepath.Join(globQuoted(s.cfg.DataDir), "relay-bin.[0-9]*")) // the pattern is valid
+	return names
 }
 
 // applierStopReason describes why the applier has stopped.

@@ -30,6 +30,8 @@ var (
 type Until struct {
 	GTID gtid.Set // one transaction
 	Time time.Time
+	// Inclusive stops the replay after the transaction GTID instead.
+	Inclusive bool
 }
 
 // Transaction returns the GTID as operators write it, or "" if the stop point is not a GTID.
@@ -56,8 +58,10 @@ func (u Until) reached(t transaction, has bool) bool {
 	if t.domain != nil && !has {
 		limit = limit.Truncate(time.Second)
 	}
-	return u.GTID.Has(uuidText(t.sid), t.tag, t.number) || !u.Time.IsZero() && !t.at.Before(limit)
+	return u.names(t) && !u.Inclusive || !u.Time.IsZero() && !t.at.Before(limit)
 }
+
+func (u Until) names(t transaction) bool { return u.GTID.Has(uuidText(t.sid), t.tag, t.number) }
 
 // domainOrder checks that the transactions of one of MariaDB's logs continue the restored data.
 type domainOrder struct {
@@ -172,7 +176,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	begun := map[string]bool{} // the UUIDs of servers for which a non-empty transaction has been seen
 	order := orderAfter(before)
 	var spans []span // the transactions to replay
-	r.each = func(t transaction) error {
+	take := func(t transaction) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -216,6 +220,12 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 			}
 		}
 		return nil
+	}
+	r.each = func(t transaction) error {
+		if err := take(t); err != nil || !until.Inclusive || !until.names(t) {
+			return err
+		}
+		return errReached
 	}
 	if err := r.walk(); err != nil && !errors.Is(err, errReached) {
 		return Copied{}, err

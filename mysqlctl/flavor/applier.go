@@ -31,10 +31,19 @@ type Applier interface {
 	// StartApplierUntil returns the statement that runs the applier until it has executed the set. Without
 	// the feature KeepsRelayLog, both threads must be stopped and drained, and it starts both.
 	StartApplierUntil(gtid.Set) string
-	// Replay returns the statements that make the applier execute binary logs that were installed as relay
+	// Replay returns the statements that prepare the applier to execute binary logs that were installed as relay
 	// logs, with all replication filters off. first is the name of the first file. The files of a log with
 	// domain GTIDs must hold no executed transaction.
 	Replay(first string) []string
+	// StartSerialReplay returns the statements that start that applier so that it can be started again after an error.
+	// It stops before the given transaction, unless that is the zero value.
+	StartSerialReplay(before RelayedTransaction) []string
+}
+
+// RelayedTransaction is a transaction, and where it begins in the relay log.
+type RelayedTransaction struct {
+	GTID, File string
+	Offset     int64
 }
 
 // ApplierStatus is the state of the appliers of all channels.

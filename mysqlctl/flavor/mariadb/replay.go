@@ -1,6 +1,8 @@
 package mariadb
 
 import (
+	"fmt"
+
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -21,6 +23,14 @@ func (applier) Replay(first string) []string {
 		"SET GLOBAL slave_exec_mode = STRICT, GLOBAL slave_run_triggers_for_rbr = NO, GLOBAL slave_parallel_threads = 0, " +
 			"GLOBAL replicate_events_marked_for_skip = REPLICATE",
 		"CHANGE MASTER TO MASTER_HOST='none', MASTER_USE_GTID=no, RELAY_LOG_FILE=" + flavor.Quote(first) + ", RELAY_LOG_POS=4",
-		"START SLAVE SQL_THREAD",
 	}
+}
+
+// StartSerialReplay leaves strict mode, because a nontransactional change that failed halfway is already logged under its GTID.
+func (applier) StartSerialReplay(before flavor.RelayedTransaction) []string {
+	start := "START SLAVE SQL_THREAD"
+	if before.GTID != "" {
+		start += fmt.Sprintf(" UNTIL RELAY_LOG_FILE = %s, RELAY_LOG_POS = %d", flavor.Quote(before.File), before.Offset)
+	}
+	return []string{"SET GLOBAL gtid_strict_mode = OFF", start}
 }

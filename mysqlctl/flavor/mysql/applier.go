@@ -129,6 +129,16 @@ func (d applierPart) Replay(first string) []string {
 		statements = append(statements, "SET GLOBAL "+d.replica+"_parallel_workers = 0")
 	}
 	return append(statements,
-		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+flavor.Quote(first)+", RELAY_LOG_POS = 4",
-		d.start(flavor.ApplierThread))
+		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+flavor.Quote(first)+", RELAY_LOG_POS = 4")
+}
+
+func (d applierPart) StartSerialReplay(before flavor.RelayedTransaction) []string {
+	start := d.start(flavor.ApplierThread)
+	if before.GTID != "" {
+		start += " UNTIL SQL_BEFORE_GTIDS = " + flavor.Quote(before.GTID)
+	}
+	if !d.atLeast(8, 4, 0) { // see Replay
+		return []string{start}
+	}
+	return []string{"SET GLOBAL replica_parallel_workers = 1", start}
 }

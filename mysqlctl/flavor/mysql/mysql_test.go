@@ -58,7 +58,7 @@ func TestDialects(t *testing.T) {
 		if both := slices.Contains(args, "--loose-rpl-semi-sync-master=OFF"); both != (d.atLeast(8, 0, 26) && !d.atLeast(9, 0, 0)) {
 			t.Errorf("%s: plugins of the former names are left out: %v", c.version, both)
 		}
-		if replay := strings.Join(f.Replay("relay-bin.000001"), "; "); strings.Contains(replay, "parallel_workers = 0") == d.atLeast(8, 4, 0) ||
+		if replay := strings.Join(append(f.Replay("relay-bin.000001"), f.StartSerialReplay(flavor.RelayedTransaction{})...), "; "); strings.Contains(replay, "parallel_workers = 0") == d.atLeast(8, 4, 0) ||
 			!strings.Contains(replay, "_AUTO_POSITION=0, RELAY_LOG_FILE = 'relay-bin.000001'") || !strings.HasSuffix(replay, f.StartReplica(flavor.ApplierThread)) {
 			t.Errorf("%s: %s", c.version, replay)
 		}

@@ -1,0 +1,178 @@
+// This file takes a replay past changes to the rows of MEMORY tables, which a backup does not have.
+
+package mysqlctl
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/binlog/summary"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+// memoryFilter makes the applier ignore a MEMORY table once a change to it has failed. Errors in other tables still end
+// the replay, which they would not in the IDEMPOTENT mode. The filter is removed before the next statement that names
+// the table, because DDL must be applied, and can give the name to a durable table.
+type memoryFilter struct {
+	*Binlogs
+	serial  bool
+	ignored []MemoryTable
+	end     flavor.RelayedTransaction // where the applier stops for the filter to be removed
+}
+
+// start begins the replay. With MEMORY tables it is serial, so that an error interrupts no other transaction.
+func (f *memoryFilter) start(ctx context.Context) error {
+	tables, err := f.conn.textRows(ctx, selectMemoryTables)
+	if err != nil {
+		return err
+	}
+	fl := f.conn.flavor()
+	start := []string{fl.StartReplica(flavor.ApplierThread)}
+	if f.serial = len(tables) > 0; f.serial {
+		start = fl.StartSerialReplay(f.end)
+	}
+	return f.run(ctx, append(fl.Replay(relayName(1)), start...))
+}
+
+// resume restarts an applier that has stopped because of a MEMORY table. Otherwise it returns ErrApplier.
+func (f *memoryFilter) resume(ctx context.Context) error {
+	if err := f.replica.StopApplier(ctx); err != nil { // it may still be stopping
+		return err
+	}
+	st, err := f.monitor.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if r := st.Replica; r != nil && r.SQLError.Number != 0 {
+		r.SQLError = f.replica.WorkerError(ctx, r.SQLError)
+	}
+	failed, err := f.failedTable(ctx, st.Replica)
+	switch {
+	case err != nil:
+		return err
+	case failed != nil:
+		f.ignored = append(f.ignored, *failed)
+		if f.end, err = f.nextStatement(ctx, st.Executed); err != nil {
+			return err
+		}
+	case f.end.GTID != "" && st.Replica != nil && st.Replica.SQLError.Number == 0:
+		f.ignored, f.end = nil, flavor.RelayedTransaction{}
+	default:
+		return fmt.Errorf("%w: %s", ErrApplier, applierStopReason(st.Replica))
+	}
+	fl := f.conn.flavor()
+	if fl.Has(flavor.KeepsRelayLog) {
+		if err := f.rewind(ctx); err != nil {
+			return fmt.Errorf("rewind the relay log: %w", err)
+		}
+	}
+	filter := fl.IgnoreTables(refillRecord{Tables: f.ignored}.quoted())
+	return f.run(ctx, append([]string{filter}, fl.StartSerialReplay(f.end)...))
+}
+
+// rewind sets the applier up anew at the oldest remaining log. MySQL cannot recover the position of a failed worker in
+// logs that came from no source, but it skips the transactions that it has executed.
+func (f *memoryFilter) rewind(ctx context.Context) error {
+	const kept = ".kept"
+	fl, logs := f.conn.flavor(), f.replayLogs()
+	if len(logs) == 0 {
+		return os.ErrNotExist
+	}
+	for _, log := range logs {
+		if err := os.Link(log, log+kept); err != nil {
+			return err
+		}
+	}
+	if err := f.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil { // deletes the logs
+		return err
+	}
+	var index strings.Builder
+	for _, log := range logs {
+		if err := os.Rename(log+kept, log); err != nil {
+			return err
+		}
+		index.WriteString("./" + filepath.Base(log) + "\n")
+	}
+	if err := f.writeReplayIndex(index.String()); err != nil {
+		return err
+	}
+	return f.run(ctx, fl.Replay(filepath.Base(logs[0])))
+}
+
+func (f *memoryFilter) run(ctx context.Context, statements []string) error {
+	for _, statement := range statements {
+		if err := f.conn.exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// failedTable returns the MEMORY table that the applier's error names, unless it is ignored already.
+func (f *memoryFilter) failedTable(ctx context.Context, r *ReplicaStatus) (*MemoryTable, error) {
+	if r == nil || !f.serial {
+		return nil, nil
+	}
+	rows, err := f.conn.textRows(ctx, selectMemoryTables)
+	for _, v := range rows {
+		t := MemoryTable{Schema: v[0], Name: v[1]}
+		known := slices.ContainsFunc(f.ignored, func(other MemoryTable) bool { return other.quoted() == t.quoted() })
+		if !known && strings.Contains(r.SQLError.Text, " event on table "+t.Schema+"."+t.Name+";") {
+			return &t, nil
+		}
+	}
+	return nil, err
+}
+
+// endsFilter reports whether c is a statement about an ignored table or its schema.
+func (f *memoryFilter) endsFilter(c summary.Change) bool {
+	return (!c.IsDML() || c.Uncounted) && slices.ContainsFunc(f.ignored, func(t MemoryTable) bool {
+		return strings.EqualFold(c.Schema, t.Schema) && (c.Table == "" || strings.EqualFold(c.Table, t.Name))
+	})
+}
+
+var makesDurable = regexp.MustCompile(`(?is)^ALTER\b.*\bENGINE\W+(InnoDB|MyISAM|Aria)\b`)
+
+// nextStatement returns the first transaction still to be applied that ends the filter, or the zero value.
+func (f *memoryFilter) nextStatement(ctx context.Context, executed gtid.Set) (at flavor.RelayedTransaction, err error) {
+	for _, log := range f.replayLogs() {
+		var found summary.Transaction
+		preceding := 0
+		err := ScanLog(ctx, log, func(t summary.Transaction) bool {
+			if slices.ContainsFunc(t.Changes, f.endsFilter) {
+				if id, err := gtid.Parse(t.GTID); err != nil || !executed.Contains(id) {
+					found = t
+					return false
+				}
+			}
+			preceding++
+			return true
+		})
+		switch {
+		case err != nil:
+			return at, fmt.Errorf("read %s: %w", filepath.Base(log), err)
+		case found.GTID == "":
+			continue
+		case makesDurable.MatchString(found.Statement):
+			return at, fmt.Errorf("%w: %s converts a MEMORY table whose rows are not in the backup (%s), so later moments need a later backup",
+				ErrApplier, found.GTID, found.Statement)
+		}
+		at.GTID, at.File = found.GTID, filepath.Base(log)
+		_, err = binlog.ReadTransactions(log, func(_ binlog.TxHeader, off, _ int64) error {
+			if preceding == 0 {
+				at.Offset = off
+			}
+			preceding--
+			return ctx.Err()
+		})
+		return at, err
+	}
+	return at, nil
+}
