@@ -40,14 +40,18 @@ type Cluster interface {
 
 // Job restores tables into a cluster.
 type Job struct {
-	Items   []Item
+	// Items may be empty if there is a Mistake, whose tables are then used.
+	Items []Item
+	// Mistake is nil if the restore point is not a transaction.
+	Mistake *Mistake
 	Cluster Cluster
 	Rate    int64 // bytes per second; 0 means no limit
 	// Progress is called often with the current step, such as "loading shop.orders", and its details.
 	Progress func(step, detail string)
 
-	pace       stream.Pace
-	lagChecked time.Time
+	journalsOnly bool // only the rows that the mistake changed are copied
+	pace         stream.Pace
+	lagChecked   time.Time
 }
 
 // work is one table on its way into the cluster.
@@ -55,6 +59,12 @@ type work struct {
 	*tablecopy.Table
 	schemaOptions string
 	result        Table
+	journal       *tablecopy.Journal // nil unless a mistake was applied
+	journalName   tablecopy.Name     // on the primary
+}
+
+func includes(all []*work, n tablecopy.Name) bool {
+	return slices.ContainsFunc(all, func(w *work) bool { return w.Name == n })
 }
 
 // Check refuses names that are taken. It changes nothing.
@@ -73,6 +83,9 @@ func (j *Job) Check(ctx context.Context) error {
 
 // checkNames refuses names that are taken, except for a schema that will be dropped with the leftovers.
 func (j *Job) checkNames(ctx context.Context, primary *tablecopy.Session, left []tablecopy.Leftover) error {
+	if j.journalsOnly {
+		return nil
+	}
 	for _, it := range j.Items {
 		taken, err := primary.Exists(ctx, it.To)
 		if err != nil {
@@ -91,6 +104,11 @@ func (j *Job) checkNames(ctx context.Context, primary *tablecopy.Session, left [
 // The copies get their names together, once all are verified.
 func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error) {
 	var result Result
+	if len(j.Items) == 0 {
+		if err := j.findItems(ctx, source); err != nil {
+			return result, err
+		}
+	}
 	all, err := j.list(ctx, source, &result)
 	if err != nil {
 		return result, err
@@ -114,9 +132,21 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 	}
 	j.pace.Limit = j.Rate
 	for _, w := range all {
+		if j.journalsOnly {
+			break
+		}
 		if err := j.load(ctx, source, primary, stage, w); err != nil {
 			return result, j.abandon(ctx, primary, stage, err, "no table was restored")
 		}
+	}
+	if j.Mistake.reversible() {
+		if err := j.loadJournals(ctx, source, primary, stage, all); err != nil {
+			return result, j.abandon(ctx, primary, stage, err, "no table was restored; with --table and a time as --until, tables are copied without reversing a transaction")
+		}
+	}
+	if j.journalsOnly && !slices.ContainsFunc(all, (*work).changed) {
+		return result, coded.Refused(coded.CodeNoTable, "%s changed no row, or is an XA transaction, which commits later", j.Mistake.GTID).
+			WithHint("to get a table as it was before, name it with --table")
 	}
 	if err := stage.Publish(ctx); err != nil {
 		return result, j.abandon(ctx, primary, stage, fmt.Errorf("rename the copies: %w", err), "either all copies are complete and have their names, or none exists")
@@ -205,26 +235,26 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 
 // load copies one table to the stage and verifies it.
 func (j *Job) load(ctx context.Context, source, primary *tablecopy.Session, stage *tablecopy.Stage, w *work) error {
-	staged, err := stage.Add(ctx, w.Table, w.result.To, w.schemaOptions)
-	if err != nil {
-		return fmt.Errorf("create the copy of %s: %w", w.Name, err)
-	}
 	r := &w.result
+	staged, err := stage.Add(ctx, w.Table, r.To, w.schemaOptions)
+	if err != nil {
+		return fmt.Errorf("create the copy of %s: %w", r.From, err)
+	}
 	err = primary.Copy(ctx, source, w.Table, staged, func(rows, bytes int) error {
 		r.Rows, r.Bytes = r.Rows+int64(rows), r.Bytes+int64(bytes)
-		j.Progress("loading "+w.String(), fmt.Sprintf("%d of about %d rows, %s", r.Rows, max(r.Rows, w.Rows), size.Text(r.Bytes)))
+		j.Progress("loading "+r.From.String(), fmt.Sprintf("%d of about %d rows, %s", r.Rows, max(r.Rows, w.Rows), size.Text(r.Bytes)))
 		if err := j.pace.Wait(ctx, bytes); err != nil {
 			return err
 		}
 		return j.awaitReplicas(ctx)
 	})
 	if err != nil {
-		return fmt.Errorf("load %s: %w", w.Name, err)
+		return fmt.Errorf("load %s: %w", r.From, err)
 	}
 	var verified int64
 	r.Regenerated, err = primary.Verify(ctx, source, w.Table, staged, func() {
 		if verified%1000 == 0 {
-			j.Progress("verifying "+w.String(), fmt.Sprintf("%d of %d rows", verified, r.Rows))
+			j.Progress("verifying "+r.From.String(), fmt.Sprintf("%d of %d rows", verified, r.Rows))
 		}
 		verified++
 	})
@@ -232,7 +262,7 @@ func (j *Job) load(ctx context.Context, source, primary *tablecopy.Session, stag
 		r.InexactJSON, err = source.InexactJSON(ctx, w.Table)
 	}
 	if err != nil {
-		return fmt.Errorf("verify the copy of %s: %w", w.Name, err)
+		return fmt.Errorf("verify the copy of %s: %w", r.From, err)
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
 // Package tables brings tables back from a restored server into the running cluster, under new names. It implements `ha
-// restore --table` and `--schema`: it runs the steps, waits for replicas, and words the report with its warnings. Start
+// undo`: it runs the steps, waits for replicas, and words the report with its warnings. Start
 // at job.go. All SQL is in package tablecopy.
 package tables
 
@@ -46,14 +46,22 @@ func parseName(flag, text string) (tablecopy.Name, error) {
 	return tablecopy.Name{Schema: parts[0], Table: parts[1]}, nil
 }
 
-// defaultName appends the restore point to a name, which it shortens if necessary.
+// defaultName appends the restore point to a name.
 func defaultName(name string, until binlog.Until) string {
 	suffix := "_restored"
 	if name := until.Transaction(); name != "" {
-		suffix = "_before_" + name[strings.LastIndexAny(name, ":-")+1:]
+		suffix = before(name)
 	} else if !until.Time.IsZero() {
 		suffix = "_before_" + until.Time.UTC().Format("20060102_150405")
 	}
+	return withSuffix(name, suffix)
+}
+
+// before returns the suffix for the state before a transaction.
+func before(gtid string) string { return "_before_" + gtid[strings.LastIndexAny(gtid, ":-")+1:] }
+
+// withSuffix appends to a name, which it shortens if necessary.
+func withSuffix(name, suffix string) string {
 	runes := []rune(name)
 	return string(runes[:min(len(runes), maxName-len(suffix))]) + suffix
 }
@@ -63,7 +71,7 @@ func Parse(tables []string, schema, as string, until binlog.Until) ([]Item, erro
 	flag := "table"
 	switch {
 	case (len(tables) > 0) == (schema != ""):
-		return nil, coded.Usage("ha restore: give either --table or --schema").WithHint("for example: --table shop.orders, or --schema shop")
+		return nil, coded.Usage("give either --table or --schema").WithHint("for example: --table shop.orders, or --schema shop")
 	case len(tables) > 1 && as != "":
 		return nil, coded.Usage("--as names one copy, but there are %d tables", len(tables)).WithHint("omit --as, or restore one table at a time")
 	case schema != "":

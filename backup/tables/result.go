@@ -15,6 +15,10 @@ type Result struct {
 	Tables []Table `json:"tables"`
 	// NotRestored lists the schema's views, routines, events, sequences and tables that cannot be copied.
 	NotRestored []string `json:"not_restored,omitempty"`
+	// Reverses is the GTID of the transaction that the SQL reverses. If it is empty, the SQL inserts all missing rows.
+	Reverses string `json:"reverses,omitempty"`
+	// NotReversed lists the other tables that this transaction changed.
+	NotReversed []string `json:"not_reversed,omitempty"`
 	// SQL is the script for the mysql client that puts the rows and dropped tables back. It is empty if nothing differs.
 	SQL string `json:"sql"`
 }
@@ -29,6 +33,8 @@ type Table struct {
 	// Dropped is true if there was no live table.
 	Dropped    bool                  `json:"dropped"`
 	Difference *tablecopy.Difference `json:"difference,omitempty"`
+	// Reversal is set if the SQL reverses a transaction in this table.
+	Reversal *tablecopy.Reversal `json:"reversal,omitempty"`
 	// NotCompared is the reason why the live table could not be compared.
 	NotCompared string `json:"not_compared,omitempty"`
 	// Omitted lists the constraints, triggers and defaults that the copy lacks.
@@ -44,26 +50,47 @@ type Table struct {
 // compare fills in the result. The copies exist by now, so a failure is reported for its table only.
 func (j *Job) compare(ctx context.Context, primary *tablecopy.Session, all []*work, result *Result) {
 	script := primary.NewScript()
-	restored := func(n tablecopy.Name) bool {
-		return slices.ContainsFunc(all, func(w *work) bool { return w.Name == n })
+	if j.journalsOnly || slices.ContainsFunc(all, (*work).changed) {
+		result.Reverses, result.NotReversed = j.Mistake.GTID, j.Mistake.leftOut(all)
 	}
 	for _, w := range all {
+		if j.journalsOnly && !w.changed() {
+			continue
+		}
 		j.Progress("comparing "+w.String(), "")
-		w.result.Omitted, w.result.History = w.Omitted(), w.Versioned
-		if err := w.compare(ctx, primary, script, restored); err != nil {
+		if !j.journalsOnly {
+			w.result.Omitted, w.result.History = w.Omitted(), w.Versioned
+		}
+		if err := j.compareTable(ctx, primary, script, w, result.Reverses != ""); err != nil {
 			w.result.NotCompared = err.Error()
+		}
+		for _, child := range w.Cascades(w.result.lostRows(result.Reverses != ""), false) {
+			if !includes(all, child) {
+				w.result.Cascades = append(w.result.Cascades, child.String())
+			}
 		}
 		result.Tables = append(result.Tables, w.result)
 	}
 	result.SQL = script.String()
 }
 
-func (w *work) compare(ctx context.Context, primary *tablecopy.Session, script *tablecopy.Script, restored func(tablecopy.Name) bool) error {
+// lostRows reports whether the SQL inserts rows into the table.
+func (t Table) lostRows(reversing bool) bool {
+	if reversing {
+		return t.Reversal != nil && t.Reversal.Deleted > 0
+	}
+	return t.Difference != nil && t.Difference.Missing > 0
+}
+
+// compareTable adds one table to the script. While reversing a transaction, it leaves all other differences alone.
+func (j *Job) compareTable(ctx context.Context, primary *tablecopy.Session, script *tablecopy.Script, w *work, reversing bool) error {
 	r := &w.result
 	live, err := primary.Describe(ctx, w.Name)
 	switch {
 	case err != nil:
 		return err
+	case live == nil && j.journalsOnly:
+		return errors.New("it no longer exists; undo its DROP or RENAME first")
 	case live == nil || r.To == r.From:
 		r.Dropped = true
 		script.Recreate(w.Table, r.To, w.schemaOptions)
@@ -73,16 +100,20 @@ func (w *work) compare(ctx context.Context, primary *tablecopy.Session, script *
 	case live.Uncopyable() != "":
 		return errors.New("it is a " + live.Uncopyable() + " now")
 	}
-	d, err := primary.Compare(ctx, w.Table, r.To, live)
-	if err != nil {
-		return err
-	}
-	r.Difference = &d
-	script.PutBack(live, d)
-	for _, child := range w.Children {
-		if d.Missing > 0 && !restored(child) {
-			r.Cascades = append(r.Cascades, child.String())
+	if !j.journalsOnly {
+		d, err := primary.Compare(ctx, w.Table, r.To, live)
+		if err != nil {
+			return err
 		}
+		if r.Difference = &d; !reversing {
+			script.PutBack(live, d)
+		}
+	}
+	if w.changed() {
+		if r.Reversal, err = primary.Review(ctx, w.journal, w.journalName, live); err != nil {
+			return err
+		}
+		script.Reverse(r.Reversal)
 	}
 	return nil
 }
@@ -91,10 +122,20 @@ func (w *work) compare(ctx context.Context, primary *tablecopy.Session, script *
 func (r Result) Text() string {
 	var b strings.Builder
 	for _, t := range r.Tables {
-		fmt.Fprintf(&b, "%s has %s of %s\n", t.To, rows(t.Rows), t.From)
-		for _, line := range t.lines() {
+		if t.Reversal != nil && t.Reversal.Journal == t.To {
+			fmt.Fprintln(&b, t.From)
+		} else {
+			fmt.Fprintf(&b, "%s has %s of %s\n", t.To, rows(t.Rows), t.From)
+		}
+		for _, line := range t.lines(r.Reverses != "") {
 			b.WriteString("  " + line + "\n")
 		}
+	}
+	if r.Reverses != "" {
+		b.WriteString("the SQL reverses only " + r.Reverses + "; to put back all missing rows, use --table with a time as --until\n")
+	}
+	if len(r.NotReversed) > 0 {
+		b.WriteString("the transaction also changed " + strings.Join(r.NotReversed, ", ") + "; to reverse that too, name all tables with --table\n")
 	}
 	if len(r.NotRestored) > 0 {
 		b.WriteString("not restored (use --rescue to read their definitions): " + strings.Join(r.NotRestored, ", ") + "\n")
@@ -121,7 +162,7 @@ func sampled(n int64, columns, keys []string) string {
 	return text
 }
 
-func (t Table) lines() (lines []string) {
+func (t Table) lines(reversing bool) (lines []string) {
 	add := func(when bool, text string) {
 		if when {
 			lines = append(lines, text)
@@ -134,6 +175,22 @@ func (t Table) lines() (lines []string) {
 		add(true, "missing from the live table: "+sampled(d.Missing, d.Key, d.MissingKeys))
 		add(len(d.Key) > 0, "different in the live table: "+sampled(d.Changed, d.Key, d.ChangedKeys))
 		add(true, "only in the live table, left alone: "+rows(d.OnlyLive))
+	}
+	if v := t.Reversal; v != nil {
+		add(v.Deleted > 0, "the transaction deleted "+rows(v.Deleted))
+		add(v.Updated > 0, "the transaction updated "+rows(v.Updated)+": "+strings.Join(v.Columns, ", "))
+		add(v.Inserted > 0, "the transaction inserted "+rows(v.Inserted))
+		add(v.Undone > 0, "already as before: "+rows(v.Undone))
+		add(true, "changed again since, and skipped: "+sampled(v.Skipped, v.Key, v.SkippedKeys))
+		add(true, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
+		add(v.AllOrNothing, "warning: old and new rows could not be matched, so the SQL reverses none of them if one was changed or deleted since")
+		add(len(v.Triggers) > 0, "warning: triggers ("+strings.Join(v.Triggers, ", ")+") can change the rows that the SQL puts back, and other tables")
+		for _, change := range v.ColumnChanges {
+			add(true, "column "+change)
+		}
+	}
+	if d := t.Difference; d != nil && !reversing {
+		add(d.Changed > 0, "warning: the SQL does nothing for the different rows, because its UPDATE is a comment; `ha undo GTID` reverses a wrong UPDATE")
 		add(len(d.Key) == 0, "warning: the table has no key, so a changed row counts as missing, and the SQL inserts its old version too")
 		add(len(d.InsertTriggers) > 0, "warning: INSERT triggers ("+strings.Join(d.InsertTriggers, ", ")+
 			") can change the rows that the SQL puts back, and other tables; compare the rows with the copy before you drop it")

@@ -67,9 +67,8 @@ func columnChanges(old, live *Table) (changes []string) {
 	return changes
 }
 
-// Compare compares the live table with a copy that has the definition old. It locks no rows.
-func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Table) (Difference, error) {
-	d := Difference{Key: old.key, Columns: columnChanges(old, live)}
+// newPair finds what the live table has in common with a copy that has the definition old.
+func newPair(old *Table, copied Name, live *Table) (pair, error) {
 	p := pair{copied: copied, live: live}
 	for _, c := range old.stored() {
 		if now, ok := live.find(c.name); ok && !now.generated {
@@ -78,15 +77,23 @@ func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Ta
 	}
 	for _, name := range old.key {
 		if _, ok := live.find(name); !ok {
-			return d, fmt.Errorf("the live table lacks the key column %s", quote(name))
+			return p, fmt.Errorf("the live table lacks the key column %s", quote(name))
 		}
 		c, _ := old.find(name)
 		p.key = append(p.key, c)
 	}
-	var err error
+	if len(p.columns) == 0 {
+		return p, fmt.Errorf("%s and %s have no column in common", copied, live.Name)
+	}
+	return p, nil
+}
+
+// Compare compares the live table with a copy that has the definition old. It locks no rows.
+func (s *Session) Compare(ctx context.Context, old *Table, copied Name, live *Table) (Difference, error) {
+	d := Difference{Key: old.key, Columns: columnChanges(old, live)}
+	p, err := newPair(old, copied, live)
 	switch {
-	case len(p.columns) == 0:
-		err = fmt.Errorf("%s and %s have no column in common", copied, live.Name)
+	case err != nil:
 	case len(p.key) == 0:
 		err = s.compareWhole(ctx, p, &d)
 	default:
@@ -116,7 +123,7 @@ func (t *Table) counter() (n uint64) {
 func (p pair) bytesOf(alias string, c column) string {
 	v := alias + "." + quote(c.name)
 	switch now, _ := p.live.find(c.name); {
-	case c.isJSON() && alias == "l" && now.isJSON():
+	case c.isJSON() && now.isJSON():
 		v = reparsed(v)
 	case c.kind == "float":
 		v += " + 0e0"
@@ -126,18 +133,33 @@ func (p pair) bytesOf(alias string, c column) string {
 	return "CAST(" + v + " AS BINARY)"
 }
 
-// same returns the condition that a column has the same value in both tables. Strings are compared
-// byte by byte, because a collation may ignore case and trailing spaces.
-func (p pair) same(c column) string {
+// equal returns the condition that a column has the same value in the rows with the aliases x and y. Strings are
+// compared byte by byte, because a collation may ignore case and trailing spaces.
+func (p pair) equal(c column, x, y string) string {
 	if c.charset != "" || c.isJSON() {
-		return p.bytesOf("l", c) + " <=> " + p.bytesOf("c", c)
+		return p.bytesOf(x, c) + " <=> " + p.bytesOf(y, c)
 	}
-	return "l." + quote(c.name) + " <=> c." + quote(c.name)
+	return x + "." + quote(c.name) + " <=> " + y + "." + quote(c.name)
+}
+
+func (p pair) allEqual(x, y string) string {
+	return joined(p.columns, " AND ", func(c column) string { return p.equal(c, x, y) })
+}
+
+// sameKey returns the condition that the live row x has the key of y, by the live table's collations.
+func (p pair) sameKey(x, y string) string {
+	return joined(p.key, " AND ", func(c column) string {
+		v := y + "." + quote(c.name)
+		if now, _ := p.live.find(c.name); now.collation != c.collation && now.collation != "" {
+			v = "CONVERT(" + v + " USING " + now.charset + ") COLLATE " + now.collation
+		}
+		return x + "." + quote(c.name) + " = " + v
+	})
 }
 
 // shown returns an expression with a readable value of a key column.
-func shown(c column) string {
-	v := "c." + quote(c.name)
+func (c column) shown(alias string) string {
+	v := alias + "." + quote(c.name)
 	if strings.Contains(c.kind, "binary") || strings.Contains(c.kind, "blob") || c.kind == "bit" {
 		return "CONCAT('0x', HEX(" + v + "))"
 	}
@@ -158,19 +180,20 @@ func (s *Session) counts(ctx context.Context, query string, into ...*int64) erro
 
 func (s *Session) compareByKey(ctx context.Context, p pair, d *Difference) error {
 	live := p.live.SQL()
-	join := live + " l ON " + joined(p.key, " AND ", func(c column) string { return "l." + quote(c.name) + " = c." + quote(c.name) })
+	join := live + " l ON " + p.sameKey("l", "c")
 	from := " FROM " + p.copied.SQL() + " c LEFT JOIN " + join
 	missing := "l." + quote(p.key[0].name) + " IS NULL"
-	differs := "NOT (" + joined(p.columns, " AND ", p.same) + ")"
+	differs := "NOT (" + p.allEqual("l", "c") + ")"
 	changed := "NOT (" + missing + ") AND " + differs
 	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[4]s", missing, changed, live, from),
 		&d.Missing, &d.Changed, &d.OnlyLive)
+	shown := joined(p.key, ", ", func(c column) string { return c.shown("c") })
 	sample := func(where string) (keys []string) {
 		if err != nil {
 			return nil
 		}
 		var rows [][]string
-		rows, err = s.text(ctx, fmt.Sprintf("SELECT %s%s WHERE %s ORDER BY %s LIMIT %d", joined(p.key, ", ", shown), from, where, names(p.key, "c."), sampleKeys))
+		rows, err = s.text(ctx, fmt.Sprintf("SELECT %s%s WHERE %s ORDER BY %s LIMIT %d", shown, from, where, names(p.key, "c."), sampleKeys))
 		return mapped(rows, func(r []string) string { return "(" + strings.Join(r, ", ") + ")" })
 	}
 	if d.Missing > 0 {
@@ -202,17 +225,30 @@ func sameText(a, b column) bool {
 		integerType.MatchString(a.fullType) && integerType.MatchString(b.fullType)
 }
 
-// compareWhole compares tables without a key. A row that the copy has three times and the live table once is missing twice.
-func (s *Session) compareWhole(ctx context.Context, p pair, d *Difference) error {
+// checkDigests fails if equal rows would have different digests in the two tables.
+func (p pair) checkDigests() error {
 	for _, c := range p.columns {
 		if now, _ := p.live.find(c.name); !sameText(c, now) { // every row would count as missing, and be inserted again
 			return fmt.Errorf("the table has no key, and %s changed from %s to %s", quote(c.name), c.fullType, now.fullType)
 		}
 	}
+	return nil
+}
+
+// tally returns a derived table with the alias l that counts the identical rows of a table.
+func (p pair) tally(table string) string {
+	return "(SELECT " + p.digest("l") + " AS ha_digest, COUNT(*) AS ha_count FROM " + table + " l GROUP BY 1) l"
+}
+
+// compareWhole compares tables without a key. A row that the copy has three times and the live table once is missing twice.
+func (s *Session) compareWhole(ctx context.Context, p pair, d *Difference) error {
+	if err := p.checkDigests(); err != nil {
+		return err
+	}
 	from := fmt.Sprintf(" FROM (SELECT %s, %s AS ha_row, ROW_NUMBER() OVER (PARTITION BY %[2]s) AS ha_n FROM %[3]s c) c\n"+
-		"  LEFT JOIN (SELECT %[4]s AS ha_row, COUNT(*) AS ha_n FROM %[5]s l GROUP BY 1) l ON l.ha_row = c.ha_row",
-		names(p.columns, "c."), p.digest("c"), p.copied.SQL(), p.digest("l"), p.live.SQL())
-	const missing = "c.ha_n > IFNULL(l.ha_n, 0)"
+		"  LEFT JOIN %[4]s ON l.ha_digest = c.ha_row",
+		names(p.columns, "c."), p.digest("c"), p.copied.SQL(), p.tally(p.live.SQL()))
+	const missing = "c.ha_n > IFNULL(l.ha_count, 0)"
 	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[3]s", missing, p.live.SQL(), from), &d.Missing, &d.OnlyLive)
 	if d.Missing > 0 {
 		d.Insert = p.insert() + "\n " + from + "\n  WHERE " + missing

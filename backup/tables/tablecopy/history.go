@@ -44,3 +44,12 @@ func (t *Table) allRows(n Name) string {
 	}
 	return n.SQL()
 }
+
+// current returns the conditions that exclude the history of t, which has the given alias. MariaDB forgets to add
+// them to the subqueries of a prepared UPDATE of several tables.
+func (t *Table) current(alias string) []string {
+	if !t.Versioned {
+		return nil
+	}
+	return []string{"GREATEST(" + names(t.period(), alias+".") + ") > NOW() + INTERVAL 1 DAY"}
+}

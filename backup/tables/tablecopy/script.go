@@ -24,6 +24,7 @@ type Script struct {
 	// These are the parts of the script, in order.
 	defaults, checks, renames, foreignKeys, triggers string
 	repairs                                          []repair
+	reversals                                        []*Reversal
 }
 
 // NewScript returns an empty script for this server.
@@ -96,12 +97,16 @@ func (s *Script) PutBack(live *Table, d Difference) {
 	}
 }
 
+func (t *Table) triggerWarning() string {
+	if len(t.triggers) == 0 {
+		return ""
+	}
+	return comment("WARNING: the triggers of " + t.String() + " run for each row. They can change its values, and other tables.")
+}
+
 // text returns the statements of a repair. If cyclic is true, its rows may refer to others that are inserted later.
 func (r repair) text(cyclic bool) string {
-	text := "USE " + quote(r.live.Schema) + ";\n"
-	if len(r.live.triggers) > 0 {
-		text += comment("WARNING: the triggers of " + r.live.String() + " run for each row. They can change its values, and other tables.")
-	}
+	text := "USE " + quote(r.live.Schema) + ";\n" + r.live.triggerWarning()
 	if r.Insert != "" {
 		insert := r.Insert + ";\n"
 		if cyclic {
@@ -119,26 +124,16 @@ func (r repair) text(cyclic bool) string {
 // rows returns the repairs with parents before their children, so that the foreign keys can be checked.
 func (s *Script) rows() string {
 	var b strings.Builder
-	begun, done := map[Name]bool{}, map[Name]bool{}
-	var write func(r repair)
-	write = func(r repair) {
-		if begun[r.live.Name] {
-			return
-		}
-		begun[r.live.Name] = true
-		cyclic := false
-		for _, parent := range s.repairs {
-			if parent.Insert != "" && slices.Contains(r.live.Parents, parent.live.Name) {
-				write(parent)
-				cyclic = cyclic || !done[parent.live.Name]
-			}
-		}
-		b.WriteString(r.text(cyclic))
-		done[r.live.Name] = true
-	}
+	var inserts []repair
+	var tables []*Table
 	for _, r := range s.repairs {
-		write(r)
+		if r.Insert == "" {
+			b.WriteString(r.text(false))
+		} else {
+			inserts, tables = append(inserts, r), append(tables, r.live)
+		}
 	}
+	parentsFirst(tables, func(i int, later []Name) { b.WriteString(inserts[i].text(len(later) > 0)) })
 	return b.String()
 }
 
@@ -155,7 +150,7 @@ func (s *Script) String() string {
 	if s.triggers != "" {
 		text += s.triggers + scriptMode
 	}
-	if text += s.rows(); text == "" {
+	if text += s.rows() + s.reversed(); text == "" {
 		return ""
 	}
 	return s.head + text

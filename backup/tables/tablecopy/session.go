@@ -1,5 +1,6 @@
 // Package tablecopy has the SQL that copies tables from one server to another, compares a copy with the live table, and
-// writes the statements that put rows back. Start at table.go and rows.go. Package tables decides which steps run.
+// writes the statements that put rows back. Start at table.go and rows.go, and at journal.go for the reversal of one
+// transaction. Package tables decides which steps run.
 package tablecopy
 
 import (

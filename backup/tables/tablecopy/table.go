@@ -54,14 +54,16 @@ type Table struct {
 	Versioned bool
 	// Rows is the server's estimate of the number of rows.
 	Rows int64
-	// Parents are the tables that its foreign keys refer to. Children are those that a DELETE on it cascades to.
-	Parents, Children []Name
 
 	isSequence  bool
 	columns     []column
-	key         []string // the primary key, or else a unique key without NULL
-	body        string   // CREATE TABLE after the name, without constraints
-	constraints []string // foreign keys and checks
+	key         []string     // the primary key, or else a unique key without NULL
+	keyName     string       // its index
+	keyParts    string       // that key as in CREATE TABLE, with the lengths of prefixes
+	references  []foreignKey // from this table
+	referrers   []foreignKey // to this table
+	body        string       // CREATE TABLE after the name, without constraints
+	constraints []string     // foreign keys and checks
 	triggers    []trigger
 	defaults    []sequenceDefault
 	sequences   []sequence // those that the defaults use
@@ -69,8 +71,9 @@ type Table struct {
 
 type column struct {
 	name, kind, fullType, charset string
-	defaultText                   string
-	generated, virtual            bool
+	collation, defaultText        string
+	generated, virtual, nullable  bool
+	stamp                         bool // ON UPDATE CURRENT_TIMESTAMP
 	period                        bool // the start or end of a version in a system-versioned table
 }
 
@@ -161,17 +164,18 @@ func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
 }
 
 func (s *Session) readColumns(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT FROM information_schema.COLUMNS"+
+	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT, COLLATION_NAME, IS_NULLABLE FROM information_schema.COLUMNS"+
 		t.where()+" ORDER BY ORDINAL_POSITION")
 	for _, r := range rows {
 		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], defaultText: r[6],
+			collation: r[7], nullable: r[8] == "YES", stamp: strings.Contains(strings.ToLower(r[5]), "on update"),
 			generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL"), period: r[4] == rowStart || r[4] == rowEnd})
 	}
 	return err
 }
 
 func (s *Session) readKey(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE FROM information_schema.STATISTICS"+t.where()+
+	rows, err := s.text(ctx, "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE, CONCAT('(', SUB_PART, ')') FROM information_schema.STATISTICS"+t.where()+
 		" AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX")
 	rows = slices.DeleteFunc(rows, func(r []string) bool { // all current rows have the same end
 		c, _ := t.find(r[1])
@@ -181,6 +185,8 @@ func (s *Session) readKey(ctx context.Context, t *Table) error {
 		parts := slices.DeleteFunc(slices.Clone(rows), func(r []string) bool { return r[0] != first[0] })
 		if !slices.ContainsFunc(parts, func(r []string) bool { return r[1] == "" || r[2] == "YES" }) {
 			t.key = mapped(parts, func(r []string) string { return r[1] })
+			t.keyName = first[0]
+			t.keyParts = joined(parts, ", ", func(r []string) string { return quote(r[1]) + r[3] })
 			break
 		}
 	}
@@ -228,23 +234,6 @@ func (s *Session) readTriggers(ctx context.Context, t *Table) error {
 			return err
 		}
 		t.triggers = append(t.triggers, trigger{name: name, event: event, mode: rows[0][1], statement: rows[0][2]})
-	}
-	return err
-}
-
-func (s *Session) readRelatives(ctx context.Context, t *Table) error {
-	const from = " FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE "
-	schema, table := flavor.Quote(t.Schema), flavor.Quote(t.Table)
-	parents, err := s.text(ctx, "SELECT DISTINCT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME"+from+"CONSTRAINT_SCHEMA = "+schema+" AND TABLE_NAME = "+table)
-	if err != nil {
-		return err
-	}
-	for _, r := range parents {
-		t.Parents = append(t.Parents, Name{r[0], r[1]})
-	}
-	children, err := s.text(ctx, "SELECT DISTINCT CONSTRAINT_SCHEMA, TABLE_NAME"+from+"DELETE_RULE IN ('CASCADE', 'SET NULL') AND UNIQUE_CONSTRAINT_SCHEMA = "+schema+" AND REFERENCED_TABLE_NAME = "+table)
-	for _, r := range children {
-		t.Children = append(t.Children, Name{r[0], r[1]})
 	}
 	return err
 }

@@ -1,0 +1,192 @@
+package tables
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ha/backup/tables/tablecopy"
+	"ha/internal/coded"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/binlog/summary"
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/mysqltest"
+)
+
+// reversal is a mistake in the table t of a new schema.
+type reversal struct {
+	name, create, mistake string
+	// These are correct writes: before the SQL is written, before it runs, and before it runs again.
+	since, meanwhile, afterwards string
+	named                        bool   // whether t is given with --table
+	query, want                  string // the rows in the end, with commas between them
+	listed                       string // the keys that the SQL lists
+	report                       string
+}
+
+// reverse runs the job on one server, which serves as the restored server until the comparison.
+func (s *server) reverse(schema, table string, c reversal) (Result, error) {
+	use := anyTable + "USE " + schema + "; "
+	source, err := tablecopy.Open(s.t.Context(), conn.NewConfig("unix", s.Config.Socket, s.Config.Account.User, s.Config.Account.Password))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer source.Close()
+	job := Job{Cluster: s, Progress: func(step, _ string) {
+		if strings.HasPrefix(step, "comparing") {
+			s.mysql(use + c.since)
+			c.since = ""
+		}
+	}, Mistake: &Mistake{
+		summary.Transaction{GTID: "0-1-7", Changes: []summary.Change{{Kind: summary.Update, Schema: schema, Table: table, Uncounted: true}}},
+		func(context.Context) error { s.mysql(use + c.mistake); return nil },
+	}}
+	if c.named {
+		job.Items, _ = Parse([]string{schema + "." + table}, "", "", binlog.Until{})
+	}
+	return job.Run(s.t.Context(), source)
+}
+
+const (
+	fourRows = "CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT); INSERT INTO t VALUES (1, 1, 1), (2, NULL, 2), (3, 3, 3), (4, 4, 4);"
+	children = "CREATE TABLE c (id INT PRIMARY KEY, t INT, FOREIGN KEY (t) REFERENCES t (id) ON DELETE CASCADE ON UPDATE CASCADE); INSERT INTO c VALUES (7, 1), (8, 2);"
+	twins    = "CREATE TABLE t (id INT PRIMARY KEY, a INT); INSERT INTO t VALUES (1, 0), (2, 0);"
+	keyless  = "CREATE TABLE t (a INT, b CHAR(1)); INSERT INTO t VALUES (1, 'x'), (1, 'x'), (1, 'x'), (2, NULL), (3, 'z'), (4, 'w');"
+)
+
+var reversals = []reversal{
+	{name: "update", named: true, create: fourRows, mistake: "UPDATE t SET a = 0",
+		since: "UPDATE t SET b = 9 WHERE id = 2; UPDATE t SET a = 7 WHERE id = 3", meanwhile: "UPDATE t SET a = 8 WHERE id = 4", afterwards: "UPDATE t SET a = 0 WHERE id = 1",
+		want: "1 0 1,2 NULL 9,3 7 3,4 8 4", listed: "(3)(4)", report: "skipped: 1 row, (id) = (3)"},
+	{name: "other columns in each row", create: fourRows, mistake: "UPDATE t SET a = 1, b = 3", since: "UPDATE t SET a = 9 WHERE id = 1; DELETE FROM t WHERE id = 4",
+		want: "1 9 1,2 NULL 2,3 3 3", listed: "(4)"},
+	{name: "delete", named: true, create: fourRows, mistake: "DELETE FROM t WHERE id < 4",
+		since: "DELETE FROM t; INSERT INTO t VALUES (3, 0, 0)", meanwhile: "DELETE FROM t", afterwards: "DELETE FROM t WHERE id = 1", want: "2 NULL 2", listed: "(3)"},
+	{name: "an untouched table gets its missing rows", named: true, create: twins, mistake: "DO 0", since: "DELETE FROM t WHERE id = 1; UPDATE t SET a = 5",
+		want: "1 0,2 5", report: "its UPDATE is a comment"},
+	{name: "cascades", create: fourRows + children + "CREATE TABLE g (id INT PRIMARY KEY, c INT, FOREIGN KEY (c) REFERENCES c (id) ON DELETE SET NULL); INSERT INTO g VALUES (5, 7)",
+		mistake: "DELETE FROM t", query: "SELECT * FROM c ORDER BY 1; SELECT * FROM g", want: "7 1,8 2,5 7"},
+	{name: "a unique value is taken", create: fourRows + children + "ALTER TABLE t ADD UNIQUE (b)", mistake: "DELETE FROM t", since: "INSERT INTO t VALUES (9, 9, 1)",
+		query: "SELECT * FROM c", want: "8 2", listed: "(1)(7)"},
+	{name: "an updated unique value is taken", create: fourRows + "ALTER TABLE t ADD UNIQUE (b)", mistake: "UPDATE t SET b = b + 10", since: "INSERT INTO t VALUES (9, 9, 1)",
+		query: "SELECT b FROM t ORDER BY id", want: "11,2,3,4,1", listed: "(1)"},
+	{name: "a tree whose owner is gone", create: `CREATE TABLE p (id INT PRIMARY KEY); INSERT INTO p VALUES (1), (2);
+CREATE TABLE t (id INT PRIMARY KEY, up INT, p INT, FOREIGN KEY (up) REFERENCES t (id) ON DELETE CASCADE, FOREIGN KEY (p) REFERENCES p (id));
+INSERT INTO t VALUES (2, NULL, 1), (1, 2, 1), (3, NULL, 2)`, mistake: "DELETE FROM t", since: "DELETE FROM p WHERE id = 2", want: "1 2 1,2 NULL 1", listed: "(3)"},
+	{name: "primary key", create: fourRows + children, mistake: "UPDATE t SET id = 20 - id, a = 0",
+		since: "UPDATE t SET b = 9 WHERE id = 19; DELETE FROM t WHERE id = 16; INSERT INTO c VALUES (9, 17)",
+		query: "SELECT * FROM t; SELECT * FROM c ORDER BY 1", want: "1 1 9,2 NULL 2,3 3 3,7 1,8 2,9 3", listed: "(4)"},
+	{name: "shifted keys", create: fourRows, mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC", want: "1 1 1,2 NULL 2,3 3 3,4 4 4"},
+	{name: "shifted keys and a later write", create: fourRows, mistake: "UPDATE t SET id = id + 1 WHERE id > 2 ORDER BY id DESC", since: "DELETE FROM t WHERE id = 4",
+		want: "1 1 1,2 NULL 2,5 4 4", listed: "(4)(3)"},
+	{name: "keys that cannot be matched", create: twins, mistake: "UPDATE t SET id = id + 10", want: "1 0,2 0", report: "could not be matched"},
+	{name: "such keys and a later write", create: twins, mistake: "UPDATE t SET id = id + 10", meanwhile: "DELETE FROM t WHERE id = 11", want: "12 0", listed: "(1)(2)(11)(12)"},
+	{name: "an inserted row has got a child", create: twins + children, mistake: "UPDATE t SET a = 1; INSERT INTO t VALUES (3, 3), (4, 4)", since: "INSERT INTO c VALUES (9, 3)",
+		want: "1 0,2 0,3 3", listed: "(3)"},
+	{name: "delete without a key", create: keyless, mistake: "DELETE FROM t LIMIT 2", since: "DELETE FROM t WHERE a > 2", want: "1 x,1 x,1 x,2 NULL"},
+	{name: "update without a key", create: keyless, mistake: "UPDATE t SET a = 0", since: "UPDATE t SET a = 7 WHERE b = 'z'; INSERT INTO t VALUES (0, 'x')",
+		meanwhile: "DELETE FROM t WHERE b = 'w'", want: "0 x,1 x,1 x,1 x,2 NULL,7 z", listed: "ha_nha_n", report: "skipped: 1 row"},
+	{name: "update and delete without a key", create: keyless, mistake: "DELETE FROM t WHERE a > 2; UPDATE t SET a = 0", want: "1 x,1 x,1 x,2 NULL,3 z,4 w"},
+	{name: "automatic timestamps", create: fourRows + "ALTER TABLE t ADD at DATETIME DEFAULT '2001-01-01' ON UPDATE CURRENT_TIMESTAMP", mistake: "UPDATE t SET a = 0",
+		since: "SET timestamp = 1100000000; UPDATE t SET b = 9 WHERE id = 1", query: "SELECT a, YEAR(at) FROM t WHERE id < 3", want: "1 2004,NULL 2001"},
+	{name: "a timestamp that was kept", create: twins + "ALTER TABLE t ADD at DATETIME DEFAULT '2001-01-01' ON UPDATE CURRENT_TIMESTAMP", mistake: "UPDATE t SET a = 1, at = at",
+		query: "SELECT a, YEAR(at) FROM t", want: "0 2001,0 2001"},
+	{name: "collations", create: "CREATE TABLE t (k TEXT, `v\"?` VARCHAR(3), PRIMARY KEY (k(9))) CHARSET latin1; INSERT INTO t VALUES ('a', 'x'), ('é', 'y')",
+		mistake: "UPDATE t SET k = UPPER(k), `v\"?` = 'z'", since: "UPDATE t SET `v\"?` = 'Z' WHERE k = 'é'; ALTER TABLE t CONVERT TO CHARSET latin1 COLLATE latin1_german1_ci",
+		want: "a x,É Z", listed: "(é)"},
+	{name: "changed columns", create: fourRows, mistake: "UPDATE t SET a = 0, b = 0; DELETE FROM t WHERE id = 1", since: "ALTER TABLE t DROP a, MODIFY b BIGINT, ADD n INT DEFAULT 5",
+		want: "1 1 5,2 2 5,3 3 5,4 4 5", report: "`a` is no longer"},
+	{name: "system versioning", create: twins + "/*M! ALTER TABLE t ADD SYSTEM VERSIONING */", mistake: "UPDATE t SET a = 1; DELETE FROM t WHERE id = 1", want: "1 0,2 0"},
+	{name: "the history does not count", create: twins + "/*M! ALTER TABLE t ADD SYSTEM VERSIONING */", mistake: "UPDATE t SET a = 1",
+		meanwhile: "UPDATE t SET a = 2 WHERE id = 1", want: "1 2,2 0", listed: "(1)"},
+	{name: "a total that triggers keep", create: fourRows + children + `CREATE TRIGGER less AFTER DELETE ON c FOR EACH ROW UPDATE t SET b = b - 1 WHERE id = OLD.t;
+CREATE TRIGGER more AFTER INSERT ON c FOR EACH ROW UPDATE t SET b = b + 1 WHERE id = NEW.t`, mistake: "DELETE FROM c", want: "1 1 1,2 NULL 2,3 3 3,4 4 4", report: "triggers (less, more)"},
+}
+
+func TestReverse(t *testing.T) {
+	node := mysqltest.Start(t, 1)[0]
+	if err := node.Primary.ConfigureSource(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	(&server{Node: node, t: t}).mysql("SET GLOBAL read_only = OFF;" + shop)
+	run := func(name string, test func(*server)) {
+		t.Run(name, func(t *testing.T) { test(&server{Node: node, t: t}) })
+	}
+	for i, c := range reversals {
+		run(c.name, func(s *server) { s.checkReversal(fmt.Sprint("s", i), c) })
+	}
+	const overwrite = `UPDATE types SET b = 'x', bits = 5, g = POINT(0, 0), f = 1.2345679, d = 0.3, n = 1, ts = NOW(), dt = NOW(), day = NOW(), tm = 1, y = 2000,
+e = '2', s = 'a', u = 1, l = 'x', w = 'x', sj = 'x', m = ' ', bn = 'x', hidden = 1 /*M! , uu = UUID(), i6 = '::1', i4 = '1.1.1.1', z = 'y' */ WHERE id < 3;`
+	for _, c := range []struct{ name, table, mistake string }{
+		{"all types, deleted", "types", "DELETE FROM types"},
+		{"all types, in all updated rows", "types", overwrite},
+		{"all types, in some updated rows", "types", overwrite + "UPDATE types SET r = 0"},
+		{"an odd name", "o.d`d é", "DELETE FROM " + odd},
+		{"an invisible key", "gipk", "UPDATE gipk SET a = 0"},
+		{"JSON", "docs", "UPDATE docs SET j = '[1]' WHERE id < 4"},
+		{"batches", "users", "UPDATE users SET name = 'Ann'"},
+	} {
+		run(c.name, func(s *server) {
+			state := func() string {
+				return s.state("shop.types", odd, "shop.gipk", "shop.users") + s.mysql("SELECT * FROM shop.docs")
+			}
+			want := state()
+			r := s.reversed("shop", c.table, reversal{mistake: c.mistake})
+			before := s.MustStatus().Executed
+			if s.returns(r.SQL, ""); state() != want {
+				s.t.Errorf("the rows differ after:\n%s", r.SQL)
+			}
+			if n := s.MustStatus().Executed.Beyond(before).Count(); c.table == "users" && n != 3 {
+				s.t.Errorf("2500 rows took %d transactions", n)
+			}
+		})
+	}
+	run("a batch reads only its own rows", func(s *server) {
+		r := s.reversed("shop", "users", reversal{mistake: "UPDATE users SET old = 1"})
+		out := s.mysql(r.SQL + "SHOW STATUS WHERE Variable_name = 'Handler_read_rnd_next' AND Value > 3 * 2500")
+		if out != "" {
+			s.t.Errorf("tables were scanned: %s", out)
+		}
+	})
+	run("a value that no longer fits is not truncated", func(s *server) {
+		s.fails(s.reversed("shop", "users", reversal{mistake: "UPDATE users SET name = 'x'", since: "ALTER TABLE users MODIFY name CHAR(1)"}).SQL, "'name'")
+		s.returns("SELECT DISTINCT name FROM shop.users", "x")
+	})
+	run("no row changed", func(s *server) {
+		if _, err := s.reverse("shop", "bag", reversal{mistake: "DO 0"}); coded.Word(err) != coded.CodeNoTable {
+			s.t.Errorf("got %v", err)
+		}
+	})
+}
+
+// reversed is reverse for a job that must succeed.
+func (s *server) reversed(schema, table string, c reversal) Result {
+	s.t.Helper()
+	r, err := s.reverse(schema, table, c)
+	if err != nil || strings.Contains(r.Text(), "not compared") {
+		s.t.Fatalf("%v\n%s", err, r.Text())
+	}
+	return r
+}
+
+func (s *server) checkReversal(schema string, c reversal) {
+	use := anyTable + "USE " + schema + "; "
+	s.mysql("CREATE DATABASE " + schema + "; " + use + c.create)
+	r := s.reversed(schema, "t", c)
+	s.reports(r, c.report)
+	for _, writes := range []string{c.meanwhile, c.afterwards} {
+		s.mysql(use + writes)
+		out, listed := s.mysql(r.SQL), ""
+		for line := range strings.Lines(out) {
+			listed += strings.Fields(line)[1]
+		}
+		if listed != c.listed {
+			s.t.Errorf("the SQL should list %q, but printed:\n%s", c.listed, out)
+		}
+	}
+	if c.query == "" {
+		c.query = "SELECT * FROM t ORDER BY 1"
+	}
+	s.returns(use+c.query, strings.NewReplacer(" ", "\t", ",", "\n").Replace(c.want))
+}
