@@ -4,15 +4,19 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/process"
 	"ha/mysqlctl/temporary"
@@ -80,19 +84,57 @@ func (r *Restore) removeServerFiles() {
 	}
 }
 
-// Work uses the temporary server of a rescue. The account can read all its data.
-type Work func(ctx context.Context, m Restored, account mysqlctl.Account) error
+// Work uses the temporary server of a rescue. The account can read all its data. next is nil unless the replay has
+// stopped at a GTID.
+type Work func(ctx context.Context, m Restored, account mysqlctl.Account, next *Next) error
+
+// Next is the transaction before which the replay has stopped.
+type Next struct {
+	summary.Transaction
+	// Apply executes it on the temporary server.
+	Apply func(context.Context) error
+}
+
+// next finds the transaction that r.Until names in the staged logs.
+func (r *Restore) next(ctx context.Context, server *mysqlctl.Server, m *Restored) (*Next, error) {
+	if r.Until.GTID.IsEmpty() || !m.Reached {
+		return nil, nil
+	}
+	id := r.Until.Transaction()
+	var damage error
+	for _, log := range slices.Backward(slices.Concat(r.staged...)) {
+		var next *Next
+		err := mysqlctl.ScanLog(ctx, log, func(t summary.Transaction) bool {
+			if t.GTID == id {
+				next = &Next{t, func(ctx context.Context) error {
+					return server.Binlogs.ReplayNext(ctx, m.Set, log, r.Until.GTID, r.StartTimeout)
+				}}
+			}
+			return next == nil
+		})
+		if next != nil || ctx.Err() != nil {
+			return next, ctx.Err()
+		}
+		damage = cmp.Or(err, damage)
+	}
+	return nil, coded.Refused(coded.CodeBadLog, "read the transaction %s: %w", id, cmp.Or(damage, binlog.ErrUnreadable)).
+		WithHint("name another server's logs with --binlogs, or give --until a time before the transaction")
+}
 
 // keepOpen runs r.Work, or else waits until ctx is done or the server exits.
-func (r *Restore) keepOpen(ctx context.Context, process *mysqlctl.Process, m *Restored) error {
+func (r *Restore) keepOpen(ctx context.Context, server *mysqlctl.Server, m *Restored) error {
 	m.Socket = temporary.Socket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {
 		return err
 	}
 	if r.Work != nil {
-		return r.Work(ctx, *m, r.Server.Account)
+		next, err := r.next(ctx, server, m)
+		if err != nil {
+			return err
+		}
+		return r.Work(ctx, *m, r.Server.Account, next)
 	}
-	for process.Alive() {
+	for server.Process.Alive() {
 		if err := wait.For(ctx, rescuePoll); err != nil {
 			return err
 		}

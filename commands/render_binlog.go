@@ -10,6 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"ha/backup/search"
+	"ha/backup/tables"
 	"ha/internal/size"
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/flavor"
@@ -42,10 +43,8 @@ func renderSearch(r search.Result, f *search.Filter, flags string) string {
 		fmt.Fprintf(&b, "warning: %s\n", w)
 	}
 	for _, t := range slices.Backward(r.Transactions) {
-		changes := f.Selected(t)
-		losesData := slices.ContainsFunc(changes, func(c summary.Change) bool { return c.Kind != summary.Insert || c.Uncounted }) // REPLACE, as a statement
-		if what := restoredTables(changes); losesData && len(what) > 0 {
-			fmt.Fprintf(&b, "to get the data back as they were before the transaction of %s:\n  ha restore %s --until %s%s\n",
+		if what := restoredTables(f.Selected(t)); len(what) > 0 {
+			fmt.Fprintf(&b, "to get the data back as they were before the transaction of %s:\n  ha undo %s --until %s%s\n",
 				searchTime(t.Time), strings.Join(what, " "), t.GTID, flags)
 			break
 		}
@@ -109,23 +108,17 @@ func changedName(c summary.Change) string {
 	return quote(c.Schema) + "." + quote(c.Table)
 }
 
-// restoredTables returns the flags of `ha restore` for the tables that existed before the changes and were affected.
-func restoredTables(changes []summary.Change) (names []string) {
-	var created []string
-	for _, c := range changes {
-		name := "--table " + shellArgument(changedName(c))
-		if c.Table == "" {
-			name = "--schema " + shellArgument(strings.TrimSuffix(changedName(c), ".*"))
-		}
-		switch {
-		case c.Kind == summary.Create || c.NewName:
-			created = append(created, name)
-		case c.Schema == "", c.Schema == "mysql", c.Schema == "ha", c.Kind == summary.Other, c.Table == "" && c.Kind != summary.Drop:
-		case !slices.Contains(names, name) && !slices.Contains(created, name):
-			names = append(names, name)
+// restoredTables returns the flags of `ha undo` for the tables that lost data by the changes.
+func restoredTables(changes []summary.Change) (flags []string) {
+	for _, n := range tables.Affected(changes) {
+		name := changedName(summary.Change{Schema: n.Schema, Table: n.Table})
+		if n.Table == "" {
+			flags = append(flags, "--schema "+shellArgument(strings.TrimSuffix(name, ".*")))
+		} else {
+			flags = append(flags, "--table "+shellArgument(name))
 		}
 	}
-	return names
+	return flags
 }
 
 // shellArgument quotes text for a shell, if necessary.

@@ -29,8 +29,7 @@ const leastLoadRate = 1000
 
 // withTableFlags adds the flags that restore tables into the running cluster.
 func withTableFlags(command *cli.Command) *cli.Command {
-	command.Description += "\n--table and --schema copy tables as of --until into the running cluster under new names,\n" +
-		"compare them with the live tables, and print the SQL that puts the rows back."
+	command.Description += "\nWith --table or --schema, it is the same as `ha undo`."
 	command.Flags = append(command.Flags,
 		&cli.StringSliceFlag{Name: "table", Usage: "copy `SCHEMA.TABLE` into the running cluster under a new name; may be repeated"},
 		&cli.StringFlag{Name: "schema", Usage: "copy the tables of `SCHEMA` into a new schema of the running cluster"},
@@ -40,9 +39,13 @@ func withTableFlags(command *cli.Command) *cli.Command {
 	return command
 }
 
-// planTables checks --table or --schema and the names of the copies. It returns nil if neither flag is set.
+func namesTables(c *cli.Context) bool { return c.IsSet("table") || c.IsSet("schema") }
+
+func restoresTables(c *cli.Context) bool { return namesTables(c) || c.Command.Name == undoName }
+
+// planTables checks --table or --schema and the names of the copies. It returns nil for the restore of a whole node.
 func planTables(c *cli.Context, until backup.Until, prog *progress) (*tables.Job, error) {
-	if !c.IsSet("table") && !c.IsSet("schema") {
+	if !restoresTables(c) {
 		for _, flag := range []string{"as", "sql", "login"} {
 			if c.IsSet(flag) {
 				return nil, coded.Usage("ha restore: --%s needs --table or --schema", flag).WithHint("for example: --table shop.orders")
@@ -50,7 +53,11 @@ func planTables(c *cli.Context, until backup.Until, prog *progress) (*tables.Job
 		}
 		return nil, nil
 	}
-	items, err := tables.Parse(c.StringSlice("table"), c.String("schema"), c.String("as"), until)
+	var items []tables.Item
+	var err error
+	if namesTables(c) {
+		items, err = tables.Parse(c.StringSlice("table"), c.String("schema"), c.String("as"), until)
+	}
 	if err = cmp.Or(err, checkTableFlags(c)); err != nil {
 		return nil, err
 	}
@@ -88,7 +95,7 @@ func checkTableFlags(c *cli.Context) error {
 	case c.Bool("rescue") || c.Bool("found"):
 		return coded.Usage("ha restore: --table and --schema cannot be used with --rescue or --found").WithHint("they load into the running cluster; omit the other flag")
 	case c.String("until") == "" && c.NArg() == 0:
-		return coded.Usage("ha restore: --until is missing").WithHint("give the time or the GTID of the mistake, which `ha binlog search` finds")
+		return coded.Usage("%s: --until is missing", c.Command.HelpName).WithHint("give the time or the GTID of the mistake, which `ha binlog search` finds")
 	case c.String("sql") == "":
 		return nil
 	}
@@ -165,7 +172,8 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, job *tab
 	}
 	var result tables.Result
 	var failed error
-	r.Work = func(ctx context.Context, m backup.Restored, account mysqlctl.Account) error {
+	r.Work = func(ctx context.Context, m backup.Restored, account mysqlctl.Account, next *backup.Next) error {
+		job.Mistake = (*tables.Mistake)(next)
 		source, err := tablecopy.Open(ctx, conn.NewConfig("unix", m.Socket, account.User, account.Password))
 		if err != nil {
 			failed = coded.Failed("log in to the temporary server: %w", err)

@@ -1,4 +1,4 @@
-// This file relays a client's MySQL session to the socket of the primary's mysqld, for `ha restore --table`.
+// This file relays a client's MySQL session to the socket of the primary's mysqld, for `ha undo`.
 
 package localdb
 
@@ -16,7 +16,7 @@ import (
 
 const socketTimeout = 5 * time.Second
 
-// NewRelay returns the component that connects `ha restore --table` to the socket of the primary's mysqld.
+// NewRelay returns the component that connects `ha undo` to the socket of the primary's mysqld.
 // The client logs in by itself. With auth_socket, mysqld takes it for the agent's operating system user.
 func NewRelay(env *component.Env) component.Component { return &relay{Env: env} }
 

@@ -1,0 +1,41 @@
+package backup
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// A restore whose last transactions were skipped for a MEMORY table has their GTIDs. A rescue can apply the next one.
+func TestRestoreEndsWithMemoryChanges(t *testing.T) {
+	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	n.Exec("CREATE TABLE app.m (id INT PRIMARY KEY) ENGINE=MEMORY", "INSERT INTO app.m VALUES (1)")
+	path, _ := backUp(t, n)
+	n.Exec("UPDATE app.m SET id = 2", "INSERT INTO app.t (v) VALUES ('kept')", "DELETE FROM app.m")
+	want := n.MustStatus().Executed
+	n.Exec("DELETE FROM app.t")
+	until := Until{GTID: n.MustStatus().Executed.Minus(want)}
+
+	r := &Restore{Server: mysqltest.Config(t, t.TempDir()), StartTimeout: time.Minute, Backup: path, Logs: n.Config.DataDir, Until: until, Member: true, Log: mysqltest.Logger(t)}
+	_, err := r.Run(ctx, quiet)
+	must(t, err)
+	restored := mysqltest.Wrap(t, r.Server)
+	must(t, restored.Start(ctx))
+	if got, rows := restored.MustStatus().Executed, restored.Rows("SELECT v FROM app.t"); !got.Contains(want) || rows != "kept\n" {
+		t.Errorf("the restored server has %q and %s, want %s", rows, got, want)
+	}
+
+	r.Opened = func(Restored) error { return nil }
+	r.Work = func(ctx context.Context, _ Restored, _ mysqlctl.Account, next *Next) error {
+		if len(next.Changes) != 1 || next.Changes[0].Table != "t" {
+			t.Errorf("the next transaction is %+v", next.Transaction)
+		}
+		return next.Apply(ctx)
+	}
+	_, err = r.Rescue(ctx, quiet)
+	must(t, err)
+}
