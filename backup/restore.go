@@ -390,7 +390,7 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 		err = server.Cloner.ForgetCluster(ctx)
 	}
 	if err == nil && r.Opened != nil && last {
-		err = r.keepOpen(ctx, server.Process, m)
+		err = r.keepOpen(ctx, server, m)
 	}
 	return cmp.Or(errors.Join(blameKeys(m, err), temporary.Stop(server, err != nil || ctx.Err() != nil || r.Opened != nil && last)), ctx.Err())
 }

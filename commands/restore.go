@@ -67,7 +67,7 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r, err := restoreRequest(c, &cfg, c.Args().First(), c.Bool("rescue") || c.IsSet("table") || c.IsSet("schema"))
+	r, err := restoreRequest(c, &cfg, c.Args().First(), c.Bool("rescue") || restoresTables(c))
 	if err != nil {
 		return err
 	}
