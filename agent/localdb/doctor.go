@@ -10,6 +10,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/doctor"
+	"ha/internal/settings"
 	"ha/internal/status"
 	"ha/mysqlctl"
 )
@@ -36,7 +37,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	h := doctor.NewHost(svc.Config, "")
 	s := svc.Cluster.State()
-	h.Mysqld = svc.MysqldConfig(s.AgentPassword)
+	h.Mysqld, h.Shared = svc.MysqldConfig(s.AgentPassword), settings.Of(&s, settings.Backup).Values
 	found, err := h.CheckServer(ctx, ask.Fix)
 	d := api.Diagnosis{Findings: found}
 	if err != nil {

@@ -28,6 +28,22 @@ func (h *Host) backupEncryption() (out []finding) {
 	return out
 }
 
+// sharedEncryption is like backupEncryption, for the cluster-wide settings.
+func (h *Host) sharedEncryption() []finding {
+	c, err := h.Config.WithSharedBackup(h.Shared)
+	switch {
+	case err != nil: // there are none
+	case len(c.Backup.Recipients) == 0:
+		return []finding{{code: coded.CodeBackupClear, text: "the cluster's backups and logs in " + c.Backup.Place() + " are not encrypted",
+			do: "Run `ha backup keygen FILE`, and then `ha backup config recipients=KEY`."}}
+	case c.Backup.IdentityFile != "":
+		if err := c.Backup.Identities().Opens(c.Backup.Recipients, "the cluster's new backups"); err != nil {
+			return []finding{{code: coded.CodeBackupKey, text: err.Error(), do: "Add the private key of one of the recipients to `backup.identity_file`."}}
+		}
+	}
+	return nil
+}
+
 // placesOffHost describes the configured places for backups and logs that are not on this host.
 func (h *Host) placesOffHost() (places []string) {
 	c := h.Config

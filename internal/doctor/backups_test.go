@@ -49,3 +49,14 @@ func TestBackupEncryption(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedBackupsInClear(t *testing.T) {
+	h := &Host{Config: &config.Config{}}
+	if found := h.sharedEncryption(); len(found) != 0 {
+		t.Errorf("without settings: %v", found)
+	}
+	h.Shared = map[string]string{"s3": "bucket/mysql"}
+	if found := h.sharedEncryption(); len(found) != 1 || found[0].code != coded.CodeBackupClear {
+		t.Errorf("without recipients: %v", found)
+	}
+}

@@ -24,6 +24,8 @@ type Host struct {
 	Config *config.Config
 	File   string // the file that Config was read from, if any
 	Mysqld mysqlctl.Config
+	// Shared has the cluster-wide backup settings, if there are any and an agent makes the checks.
+	Shared map[string]string
 	// Agent is true if an agent with this configuration is running.
 	Agent bool
 	// Missing returns an error if a disk that the configuration needs is not mounted.

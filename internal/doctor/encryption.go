@@ -26,6 +26,9 @@ func (h *Host) unencryptedCopies(ctx context.Context, monitor *mysqlctl.Monitor)
 			places = append(places, "its copy in s3://"+c.Backup.S3)
 		}
 	}
+	if len(h.Shared) > 0 {
+		places = append(places, "the logs that wait for their upload in "+filepath.Join(h.Config.DataDir, config.UploadDir))
+	}
 	own := filepath.Join(h.Config.DataDir, "log")
 	if logs, _ := filepath.Glob(filepath.Join(own, "binlog.*")); len(logs) > 0 {
 		places = append(places, "this agent's log "+own)

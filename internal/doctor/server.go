@@ -48,6 +48,7 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 	if st.NoClone && ours {
 		found = append(found, finding{code: coded.CodeNoClone, text: "the clone plugin is not active: this node can be neither donor nor recipient of a CLONE"})
 	}
+	found = append(found, h.sharedEncryption()...)
 	found = append(found, h.unencryptedCopies(ctx, s.Monitor)...)
 	found = append(found, h.idleEvents(ctx, s)...)
 	hazards, err := s.Monitor.Hazards(ctx)
