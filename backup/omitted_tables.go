@@ -3,10 +3,12 @@ package backup
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/xtra"
 )
 
 // maxNames is the maximum number of names that an error message lists. The manifest lists all of them.
@@ -24,6 +26,18 @@ func (d *Donor) omittedTables(ctx context.Context, files *mysqlctl.Files, allowe
 	}
 	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would omit the rows of these tables, because CLONE copies only InnoDB: %s", d.Node, NamesOf(tables)).
 		WithHint("convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them separately and use --without-rows")
+}
+
+// listsOmitted matches the versions of ha whose manifests list the tables without rows. Release 0.1.0 did not, and
+// its version is that of a commit.
+var listsOmitted = regexp.MustCompile(`^v?(0\.([2-9]|\d\d)|[1-9]\d*\.)`)
+
+// findOmitted lists the tables without rows for a manifest that may not do so itself. files are the restored ones.
+func findOmitted(m *xtra.Manifest, files *mysqlctl.Files) (err error) {
+	if len(m.Without) == 0 && m.ClusterRecord == nil && m.Packed == nil && m.Product == "" && !listsOmitted.MatchString(m.HA) {
+		m.Without, err = files.NeverCloned()
+	}
+	return err
 }
 
 // NamesOf joins names for a message, and shortens a long list.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -62,6 +63,17 @@ func TestBackupWithoutRows(t *testing.T) {
 		if got := strings.Contains(string(text), "app.log"); got != want {
 			t.Errorf("a member's %v: to be compared %v: %q, %v", member, got, text, err)
 		}
+	}
+
+	// Release 0.1.0 omitted the rows without listing the tables.
+	m.Without, m.ClusterRecord, m.HA = nil, nil, "d7daf90"
+	old := filepath.Join(dir, m.Name)
+	if err := errors.Join(os.Remove(filepath.Join(old, xtra.ManifestFile)), xtra.WriteManifest(old, m)); err != nil {
+		t.Fatal(err)
+	}
+	r := &Restore{Server: mysqltest.Config(t, t.TempDir()), StartTimeout: time.Minute, Backup: old, Log: d.Log}
+	if got, err := r.Run(ctx, func(Progress) {}); err != nil || !slices.Contains(got.Without, "app.log (MyISAM)") {
+		t.Errorf("the restore of a backup of 0.1.0 is without %q: %v", got.Without, err)
 	}
 }
 

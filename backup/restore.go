@@ -349,6 +349,9 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
+	if err := findOmitted(&m.Manifest, server.Files); err != nil {
+		return coded.Failed("list the tables that CLONE does not copy: %w", err)
+	}
 	m.Set = m.Executed
 	for stage := 0; ; stage++ {
 		if err := r.openStage(ctx, server, m, stage, progress); err != nil || stage >= len(r.staged)-1 {

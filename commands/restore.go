@@ -185,7 +185,7 @@ func printGaps(prog *progress, m backup.Restored) {
 			strings.Join(m.Moved, ", ") + "; " + xtra.RecreateAdvice)
 	}
 	if len(m.Without) > 0 {
-		prog.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
+		prog.line("warning: the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
 	if len(m.UnknownEvents) > 0 {
 		prog.line("these scheduled events stay disabled, because it is not known whether they were enabled before the backup: " + backup.NamesOf(m.UnknownEvents))
