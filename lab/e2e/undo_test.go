@@ -16,6 +16,7 @@ import (
 // a model that has had only the correct writes. Neither mistake is logged with its old values.
 func TestUndo(t *testing.T) {
 	e := newE2E(t, "127.0.207.0")
+	e.load.Stop() // each ha undo would have to replay its writes
 	e.healthy()
 	kept := t.TempDir()
 	e.configured("n3", fmt.Sprintf("[archive]\ndir = %q\ninterval = \"1s\"\n\n[backup]\nschedule = \"@daily\"\nverify = \"never\"\nto = %q", t.TempDir(), kept))
