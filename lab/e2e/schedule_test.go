@@ -16,6 +16,7 @@ import (
 	"ha/backup/s3/s3test"
 	"ha/commands/sandbox"
 	"ha/internal/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 // configured appends to the configuration of a node's agent and restarts it.
@@ -74,7 +75,7 @@ func TestSchedule(t *testing.T) {
 	for n := range 3 {
 		e.more(kept)
 		e.exec(primary, fmt.Sprintf("INSERT INTO app.moments VALUES (%d)", n))
-		moments = append(moments, time.Now())
+		moments = append(moments, mysqltest.Moment(t))
 	}
 	e.exec(primary, "DROP TABLE app.moments")
 	e.archived("n3", moments[2])
@@ -139,7 +140,7 @@ func TestScheduleStore(t *testing.T) {
 	})
 	primary := e.healthy().Primary
 	e.exec(primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")
-	moment := time.Now()
+	moment := mysqltest.Moment(t)
 	e.exec(primary, "DROP TABLE app.precious")
 	e.archived("n3", time.Now())
 	id, err := archive.Dir(logs).ID()
@@ -147,11 +148,8 @@ func TestScheduleStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.eventually(90*time.Second, "the logs in the store", func() (bool, string) {
-		there, err := store.Logs(id, "").Names(t.Context())
-		if err != nil || len(there) == 0 {
-			return false, fmt.Sprint(there, err)
-		}
-		_, end, err := store.Logs(id, "").End(t.Context(), there[len(there)-1])
+		x, err := new(archive.Indexer).Read(t.Context(), store.Logs(id, ""))
+		end := x.End().Last
 		return end.After(moment.Add(2 * time.Second)), fmt.Sprint(end, err)
 	})
 	e.exec(primary, "CREATE TABLE app.local_only (id INT PRIMARY KEY)")
