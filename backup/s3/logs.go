@@ -102,8 +102,13 @@ func (l *logFiles) Size(ctx context.Context, name string) (int64, error) {
 	return info.Size, nil
 }
 
-// Remove deletes a binary log from the object store.
+// Remove deletes a binary log from the object store. It first deletes an uncompressed copy, which would otherwise appear.
 func (l *logFiles) Remove(ctx context.Context, name string) error {
+	if plain, ok := strings.CutSuffix(name, binlog.CompressedSuffix); ok {
+		if err := l.store.remove(ctx, l.key(plain)); err != nil {
+			return err
+		}
+	}
 	return l.store.remove(ctx, l.key(name))
 }
 

@@ -2,8 +2,10 @@ package s3_test
 
 import (
 	"bytes"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +14,8 @@ import (
 	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/internal/config"
-	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
+	"ha/xtra"
 )
 
 // The whole files that earlier releases uploaded are listed, measured, downloaded and pruned.
@@ -39,7 +40,7 @@ func TestLogsOfEarlierReleases(t *testing.T) {
 	} {
 		must(t, objects.Write(t.Context(), s.Objects(), name, data))
 	}
-	all, err := s3.ArchivesOf(t.Context(), &config.Config{Backup: config.Backup{S3: c.Place, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.CredentialsFile}})
+	all, err := s.Archives(t.Context(), "")
 	if err != nil || len(all) != 1 {
 		t.Fatalf("%d archives; %v", len(all), err)
 	}
@@ -61,17 +62,28 @@ func TestLogsOfEarlierReleases(t *testing.T) {
 	if size, err := l.Size(t.Context(), "binlog.000001.zst"); err != nil || size != int64(len(text)) {
 		t.Errorf("%d bytes, not %d; %v", size, len(text), err)
 	}
-	path, err := l.Fetch(t.Context(), "binlog.000003", t.TempDir())
+	path, err := archive.Fetch(t.Context(), l, "binlog.000003", t.TempDir())
 	must(t, err)
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, text) {
 		t.Errorf("%d bytes of %d came; %v", len(got), len(text), err)
 	}
-	head, err := archive.Head(t.Context(), l, "binlog.000001.zst")
+	end, last, err := binlog.ReadEnd(path)
 	must(t, err)
-	everything := []schedule.Backup{{Set: head.Before}}
-	must(t, s.Prune(t.Context(), everything, time.Now().Add(-time.Hour), "id"))
+	at := slices.MaxFunc([]time.Time{last, time.Now()}, time.Time.Compare)
+	m := xtra.Manifest{Name: xtra.BackupName(at, cluster), Cluster: cluster, Began: at, Copied: at, Ended: at, Executed: end}
+	manifest, err := xtra.EncodeManifest(m)
+	must(t, err)
+	must(t, objects.Write(t.Context(), s.Objects(), m.Name+"/"+xtra.ManifestFile, manifest))
+	prune := func(inUse bool) {
+		r := retention(s)
+		r.InUse = func(string) (int, bool) { return math.MaxInt, inUse }
+		_, _, err := r.Prune(t.Context(), at.Add(time.Hour))
+		must(t, err)
+	}
+	prune(true)
 	has("binlog.000002.zst binlog.000003")
-	must(t, s.Prune(t.Context(), everything, time.Now().Add(time.Hour), "another"))
+	prune(false)
+	must(t, s.Remove(t.Context(), m.Name))
 	if left, err := s.Objects().List(t.Context(), ""); err != nil || len(left) > 0 {
 		t.Errorf("a stale archive leaves %v; %v", left, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
 	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -51,6 +52,10 @@ func writeBackup(t *testing.T, dir string, at time.Time) (string, xtra.Manifest)
 	}
 	must(t, xtra.WriteManifest(path, m))
 	return path, m
+}
+
+func retention(s *s3.Store) *backup.Retention {
+	return &backup.Retention{Locations: backup.Locations{Stores: []backup.Store{s}, Running: history.Line{history.First(cluster)}}, Keep: time.Minute}
 }
 
 // states describes the state of each backup in a store.
@@ -88,7 +93,7 @@ func TestStore(t *testing.T) {
 			t.Errorf("the store has %q", got)
 		}
 		must(t, objects.Write(t.Context(), s.Objects(), m.Name+"/data/stray", nil)) // the other uploads may have been canceled
-		must(t, s.Tidy(t.Context(), cluster))
+		must(t, s.Tidy(t.Context(), history.First(cluster)))
 		if got := states(t, s); got != "partial" {
 			t.Errorf("a copy that may go on is removed: %q", got)
 		}
@@ -135,9 +140,9 @@ func TestStore(t *testing.T) {
 		must(t, s.Mark(t.Context(), m.Name, backup.RestoreTest{At: time.Now()}))
 		later, _ := writeBackup(t, dir, time.Now().UTC().Add(time.Minute))
 		must(t, s.Copy(t.Context(), later, 0))
-		removed, left, err := backup.Prune(t.Context(), s, cluster, time.Now().Add(time.Hour), time.Minute)
-		if err != nil || len(removed) != 1 || removed[0].Name != m.Name || len(left) != 1 {
-			t.Errorf("removed %v, left %v; %v", removed, left, err)
+		removed, _, err := retention(s).Prune(t.Context(), time.Now().Add(time.Hour))
+		if err != nil || len(removed) != 1 || removed[0] != m.Name {
+			t.Errorf("removed %v; %v", removed, err)
 		}
 		if got := states(t, s); got != "whole" {
 			t.Errorf("the store has %q", got)
