@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,7 +23,6 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/polltest"
-	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -58,6 +58,8 @@ type rig struct {
 	ctx  context.Context
 	stop func()
 	a    *Archive
+	// gapSince is when the next archive is taken to have found a gap.
+	gapSince time.Time
 }
 
 func newRig(t *testing.T) *rig {
@@ -79,6 +81,7 @@ func (r *rig) run() { r.start(Config{}) }
 func (r *rig) start(c Config) {
 	c.Dir, c.Source, c.Safe, c.Size, c.Log = r.dir, r.Node.Binlogs, r.Safe, 4<<10, cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	r.a = New(c)
+	r.a.gapSince = r.gapSince
 	ctx, cancel := context.WithCancel(r.ctx)
 	done := make(chan struct{})
 	go func() { r.a.Run(ctx); close(done) }()
@@ -212,7 +215,9 @@ func TestArchive(t *testing.T) {
 	backup := r.executed()
 	copied := mysqltest.Config(t, t.TempDir())
 	r.Snapshot(r.ctx, copied.DataDir)
-	r.insert(30)
+	r.insert(29)
+	fork := r.executed()
+	r.insert(1)
 	safe := r.executed()
 	r.commit(safe)
 	r.Exec(slices.Concat(compress, other, []string{"CREATE TABLE app.other (id INT PRIMARY KEY)", "FLUSH BINARY LOGS"})...)
@@ -253,6 +258,8 @@ func TestArchive(t *testing.T) {
 	r.archived(r.executed())
 	r.stop()
 
+	r.fetchesWithin(safe)
+	r.fetchesWithin(fork)
 	files = r.files(r.dir)
 	packed := 0
 	for _, name := range files {
@@ -270,8 +277,9 @@ func TestArchive(t *testing.T) {
 	if err != nil || !bytes.Contains(out, []byte(gtidLine)) {
 		t.Errorf("mysqlbinlog: %v\n%s", err, out)
 	}
-	early := schedule.Backup{Set: backup}
-	removed, err := Prune(r.ctx, Dir(r.dir), []schedule.Backup{early, {Set: r.executed()}}, KeepNone)
+	logs := indexOf(t, Dir(r.dir)).Logs
+	needed := slices.IndexFunc(logs, func(l Log) bool { return !backup.Contains(l.After) })
+	removed, err := Prune(r.ctx, Dir(r.dir), Number(logs[needed].Name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +287,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("removed are %v, left %v", removed, left)
 	}
 	r.replayed(copied, backup, r.files(r.dir))
-	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Backup{{Set: r.executed()}}, KeepNone); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
+	if removed, err = Prune(r.ctx, Dir(r.dir), math.MaxInt); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
 		t.Errorf("without a backup that needs them %v are removed, and %v left; %v", removed, r.files(r.dir), err)
 	}
 	if at := r.a.Status().UpTo; time.Since(at) > 5*time.Minute || time.Since(at) < -time.Minute {
@@ -392,5 +400,18 @@ func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	polltest.Eventually(t, 20*time.Second, "a new archive", func() bool { return len(r.files(r.dir)) == 1 })
 	if _, err := r.holds(); !errors.Is(err, binlog.ErrGap) || !strings.Contains(err.Error(), purged.String()) {
 		t.Errorf("it does not say what it begins behind: %v", err)
+	}
+}
+
+// fetchesWithin checks that the copy of each log ends at the fork, whether that is before, in or after the log.
+func (r *rig) fetchesWithin(fork gtid.Set) {
+	r.t.Helper()
+	for _, l := range indexOf(r.t, Dir(r.dir)).Logs {
+		path, err := FetchWithin(r.ctx, Dir(r.dir), l.Name, r.t.TempDir(), fork)
+		ok(r.t, err)
+		got, _, err := binlog.ReadEnd(path)
+		if want := l.After.Intersect(fork).Union(l.Before); err != nil || !got.Union(l.Before).Equal(want) {
+			r.t.Errorf("%s within %s ends at %s, not at %s: %v", l.Name, fork, got, want, err)
+		}
 	}
 }

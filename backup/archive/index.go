@@ -104,6 +104,7 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 		return x, err
 	}
 	x.checkHistory()
+	r.remember(&x)
 	x.markMissing(&st)
 	return x, nil
 }
@@ -129,16 +130,22 @@ func (r *Indexer) heads(ctx context.Context, logs Logs, names []string) ([]Log, 
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
+	return out, nil
+}
+
+// remember keeps the headers of the usable pieces. An operator may yet replace the others.
+func (r *Indexer) remember(x *Index) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.known == nil {
 		r.known = map[string]map[string]Log{}
 	}
-	r.known[where] = map[string]Log{}
-	for _, l := range out {
+	r.known[x.Where] = map[string]Log{}
+	for _, l := range x.Logs {
 		if IsPiece(l.Name) && l.Damage == "" {
-			r.known[where][l.Name] = l
+			r.known[x.Where][l.Name] = l
 		}
 	}
-	return out, nil
 }
 
 func readLog(ctx context.Context, logs Logs, name string) (Log, error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,11 +21,11 @@ import (
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/polltest"
-	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"slices"
 )
 
 func ok(t *testing.T, err error) {
@@ -96,14 +97,12 @@ func (r *shipRig) shipped() {
 // fetched returns decrypted copies of all logs.
 func (r *shipRig) fetched(s *Stored) (paths []string) {
 	r.t.Helper()
-	names, err := s.Names(r.ctx)
-	ok(r.t, err)
-	if runs := Runs(names); len(runs) != 1 {
-		r.t.Fatalf("%s has gaps: %v", s, runs)
-	}
 	dir := r.t.TempDir()
-	for _, name := range names {
-		path, err := s.Fetch(r.ctx, name, dir)
+	for _, l := range indexOf(r.t, s).Logs {
+		if l.Damage != "" {
+			r.t.Fatal(l.Damage)
+		}
+		path, err := Fetch(r.ctx, s, l.Name, dir)
 		ok(r.t, err)
 		paths = append(paths, path)
 	}
@@ -199,10 +198,10 @@ func TestShipping(t *testing.T) {
 	r.replayed(copied, backup, r.fetched(r.inBucket(r.keys)))
 
 	for _, s := range []*Stored{Dir(r.dir).stored(""), r.inBucket("")} { // pruning needs no key
-		if gone, err := Prune(r.ctx, s, []schedule.Backup{{Set: r.executed()}}, 0); err != nil || len(gone) > 0 {
+		if gone, err := Prune(r.ctx, s, 0); err != nil || len(gone) > 0 {
 			t.Errorf("logs that must be kept were pruned: %v, %v", gone, err)
 		}
-		_, err := Prune(r.ctx, s, []schedule.Backup{{Set: r.executed()}}, KeepNone)
+		_, err := Prune(r.ctx, s, math.MaxInt)
 		ok(t, err)
 		if names, err := s.Names(r.ctx); err != nil || Number(names[len(names)-1])-Number(names[0]) != minFiles-1 {
 			t.Errorf("%s keeps %v, %v", s, names, err)
@@ -259,7 +258,7 @@ func (r *shipRig) unpacksWithStandardTools() {
 
 // refusesDamage checks that damage anywhere in a piece is reported as such, and a wrong key as a wrong key.
 func (r *shipRig) refusesDamage() {
-	name := r.inBucket("").Newest(r.ctx)
+	name := indexOf(r.t, r.inBucket("")).End().Name
 	path := filepath.Join(r.bucket.String(), name)
 	good, err := os.ReadFile(path)
 	ok(r.t, err)
@@ -336,5 +335,56 @@ func TestDue(t *testing.T) {
 		if got := due(&now, &last, tc.since, interval); got != tc.want {
 			t.Errorf("%s: %v", tc.name, got)
 		}
+	}
+}
+
+// A temporary archive goes on after a gap that no member fills, and keeps its logs only until the bucket has them.
+func TestTemporaryArchive(t *testing.T) {
+	r := &shipRig{rig: newRig(t), spool: t.TempDir(), old: t.TempDir(), bucket: &flaky{Store: objects.Dir(t.TempDir())}}
+	start := func(temporary bool, waited time.Duration) {
+		r.stop()
+		r.gapSince = time.Now().Add(-waited)
+		r.start(Config{Spool: r.spool, Temporary: temporary, Interval: time.Second, Bucket: func(string) *Stored { return r.inBucket("") },
+			Fill: func(context.Context, gtid.Set, gtid.Set, func(binlog.Event) error) error {
+				return errors.New("no member has them")
+			}})
+	}
+	start(true, 0)
+	r.write(1, "before the gap")
+	r.stop()
+	before := r.executed()
+	r.insert(2)
+	r.purge()
+	purged := r.executed()
+	start(true, 0)
+	r.problem(coded.CodeArchiveGap)
+	start(false, gapPatience)
+	r.problem(coded.CodeArchiveGap)
+	start(true, gapPatience)
+	r.write(1, "after the gap")
+	logs := indexOf(t, r.inBucket("")).Logs
+	if i := slices.IndexFunc(logs, func(l Log) bool { return l.Before.Equal(purged) }); i < 1 || !logs[i-1].After.Equal(before) {
+		t.Errorf("the bucket hides the gap from %s to %s: %+v", before, purged, logs)
+	}
+	if reach, err := r.a.Reach(r.ctx); err != nil || !reach.Begin.Equal(purged) {
+		t.Errorf("the logs are said to begin at %s, not at %s: %v", reach.Begin, purged, err)
+	}
+
+	r.bucket.down.Store(true)
+	uploaded := r.executed()
+	r.insert(80)
+	r.commit(r.executed())
+	polltest.Eventually(t, 30*time.Second, "the logs in the directory", func() bool { return r.a.Status().Has.Equal(r.executed()) })
+	r.stop()
+	r.bucket.down.Store(false)
+	ok(t, r.a.tidy(r.ctx, time.Now()))
+	if kept := indexOf(t, Dir(r.dir)).Logs; len(kept) <= minFiles || !uploaded.Contains(kept[0].Before) {
+		t.Fatalf("logs that the bucket lacks were deleted: %+v", kept)
+	}
+	ok(t, errors.Join(r.a.shipToDir(r.ctx), r.a.upload(r.ctx)))
+	r.shipped()
+	ok(t, r.a.tidy(r.ctx, time.Now()))
+	if left := r.files(r.dir); len(left) != minFiles {
+		t.Errorf("the directory keeps %v", left)
 	}
 }
