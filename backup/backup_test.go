@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/coded"
 	"ha/xtra"
 )
 
@@ -49,12 +50,10 @@ func TestDelete(t *testing.T) {
 		"broken do not count":  {1, "1 2 broken", "2 broken"},
 		"leftovers":            {5, "1 backup-77.partial 20260301T080507Z-c.partial", "1"},
 		"of another program":   {1, "1 x.partial backup-x.partial", "1 backup-x.partial x.partial"},
-		"of two clusters":      {1, "1 2 x-1 x-2", "2 x-2"},
-		"the last of one":      {1, "1 2 3 x-0", "3 x-0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := writeBackups(t, strings.Fields(c.have)...)
-			if _, err := Delete(t.Context(), Dir(dir), c.keep); err != nil {
+			if _, err := Delete(t.Context(), Dir(dir), c.keep, ""); err != nil {
 				t.Fatal(err)
 			}
 			entries, _ := os.ReadDir(dir)
@@ -69,6 +68,20 @@ func TestDelete(t *testing.T) {
 	}
 }
 
+func TestDeleteWithTwoClusters(t *testing.T) {
+	const all = "1 2 20260301T080507Z-x.partial x-1 x-2"
+	for named, want := range map[string]string{"": all, "unknown": all, "c": strings.TrimPrefix(all, "1 "), "x": "1 2 x-2", "x-1": "1 2 x-2"} {
+		dir := Dir(writeBackups(t, strings.Fields(all)...))
+		_, err := Delete(t.Context(), dir, 1, named)
+		if (coded.Word(err) == coded.CodeNoBackup) != (want == all) || errors.Is(err, ErrWhichCluster) != (named == "") {
+			t.Errorf("%q: %v", named, err)
+		}
+		if left, err := dir.Backups(t.Context()); err != nil || names(left) != want {
+			t.Errorf("%q leaves %q, want %q: %v", named, names(left), want, err)
+		}
+	}
+}
+
 // The directory of a running backup is not a leftover.
 func TestDeleteKeepsRunningBackup(t *testing.T) {
 	dir := writeBackups(t, "1")
@@ -76,7 +89,7 @@ func TestDeleteKeepsRunningBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	deleted, err := Delete(t.Context(), Dir(dir), 1)
+	deleted, err := Delete(t.Context(), Dir(dir), 1, "")
 	if err != nil || len(deleted) != 0 {
 		t.Errorf("%v, %v", deleted, err)
 	}
@@ -87,7 +100,7 @@ func TestDeleteKeepsRunningBackup(t *testing.T) {
 	if left, err := Leftovers(dir); err != nil || len(left) != 1 || filepath.Join(dir, left[0]) != path {
 		t.Errorf("%v, %v", left, err)
 	}
-	if deleted, err = Delete(t.Context(), Dir(dir), 1); err != nil || len(deleted) != 1 {
+	if deleted, err = Delete(t.Context(), Dir(dir), 1, ""); err != nil || len(deleted) != 1 {
 		t.Errorf("%v, %v", deleted, err)
 	}
 	if err := unix.Access(path, unix.F_OK); err == nil {
@@ -103,7 +116,7 @@ func TestMakePartialDuringLeftoverScan(t *testing.T) {
 	for range 4 {
 		looking.Go(func() {
 			for ctx.Err() == nil {
-				if _, err := Delete(t.Context(), Dir(dir), 1); err != nil && !errors.Is(err, os.ErrNotExist) {
+				if _, err := Delete(t.Context(), Dir(dir), 1, ""); err != nil && !errors.Is(err, os.ErrNotExist) {
 					t.Error(err)
 				}
 			}

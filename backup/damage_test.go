@@ -3,16 +3,17 @@ package backup
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
-	"ha/backup/archive"
+	"hash/crc32"
+
+	"ha/backup/plan"
 	"ha/internal/coded"
 	"ha/mysqlctl"
-	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -25,8 +26,16 @@ type listed struct {
 	all []Stored
 }
 
-func (l listed) Backups(context.Context) ([]Stored, error) { return l.all, nil }
-func (listed) Remove(context.Context, string) error        { return nil }
+func (l *listed) Backups(context.Context) ([]Stored, error) { return l.all, nil }
+func (*listed) Remove(context.Context, string) error        { return nil }
+
+// storing returns locations of the cluster "c" with the given backups and archive directory.
+func storing(t *testing.T, all []Stored, logs string) Locations {
+	for i := range all {
+		all[i].Where = all[i].Name
+	}
+	return Locations{Stores: []Store{&listed{Dir(t.TempDir()), all}}, ArchiveDir: logs, Running: firstLine}
+}
 
 // headerOnlyPiece writes a piece of an archive that has a valid header and no log.
 func headerOnlyPiece(t *testing.T, dir string, file, from, to, before, after int, at time.Time) string {
@@ -45,14 +54,14 @@ func backupAt(n int, at time.Time) []Stored {
 }
 
 func TestDamagedIncrementDoesNotKeepLogs(t *testing.T) {
-	all := chainOf("1 2<1! 3 4 5 6 7 8 9")
+	all, logs := chainOf("1 2<1! 3 4 5 6 7 8 9"), t.TempDir()
 	for i := range all {
 		all[i].Executed, all[i].At = upTo(10*(i+1)), all[i].Began
+		headerOnlyPiece(t, logs, i+1, 0, 100, 10*(i+1), 10*(i+2), all[i].Began.Add(time.Hour))
 	}
-	_, left, err := Prune(t.Context(), listed{all: all}, "c", time.Now(), 36*time.Hour)
-	must(t, err)
-	if left[0].Name == "1" {
-		t.Errorf("the logs since the long expired backup 1 are kept: %v", left)
+	r := Retention{Locations: storing(t, all, logs), Keep: 36 * time.Hour}
+	if _, gone, err := r.Prune(t.Context(), time.Now()); err != nil || len(gone) != 6 {
+		t.Errorf("only the logs since the backup 7 are needed, but %v were deleted: %v", gone, err)
 	}
 }
 
@@ -62,24 +71,22 @@ func TestDamagedOldestPieceIsPassedOver(t *testing.T) {
 	headerOnlyPiece(t, dir, 2, 0, 100, 10, 20, now.Add(-8*time.Hour))
 	headerOnlyPiece(t, dir, 3, 0, 100, 20, 30, now)
 	must(t, os.Truncate(first, 20))
-	if _, err := FindIn(t.Context(), listed{all: backupAt(25, now.Add(-time.Hour))}, archive.Open(dir, ""), binlog.Until{}); err != nil {
-		t.Error(err)
-	}
-	if w, err := WindowOf(t.Context(), backupAt(25, now.Add(-time.Hour)), archive.Open(dir, "")); err != nil || w.From.IsZero() {
-		t.Errorf("window %+v, error %v", w, err)
+	r := Restore{From: storing(t, backupAt(25, now.Add(-time.Hour)), dir), ToEnd: true}
+	must(t, r.choose(t.Context()))
+	if h := plan.Histories(&r.catalog.Contents, ""); !r.chosen.Set.Equal(upTo(30)) || len(h[0].Ranges) != 1 {
+		t.Errorf("the plan reaches %s, and the ranges are %v", r.chosen.Set, h[0].Ranges)
 	}
 }
 
-func TestArchiveWithDamagedEndStaysFirst(t *testing.T) {
-	stale, live, now := t.TempDir(), t.TempDir(), time.Now()
+func TestStaleArchiveDoesNotHideADamagedEnd(t *testing.T) {
+	stale, now := t.TempDir(), time.Now()
+	live := filepath.Join(stale, "histories", "c-1")
 	headerOnlyPiece(t, stale, 1, 0, 100, 1, 10, now.Add(-72*time.Hour))
 	headerOnlyPiece(t, live, 1, 0, 100, 10, 20, now.Add(-time.Hour))
 	must(t, os.Truncate(headerOnlyPiece(t, live, 1, 100, 200, 20, 30, now), 20))
-	all := []archive.Logs{archive.Open(live, ""), archive.Open(stale, "")}
-	archive.LatestFirst(t.Context(), all)
-	found, err := FindIn(t.Context(), listed{all: backupAt(15, now.Add(-2*time.Hour))}, all[0], binlog.Until{})
-	if fmt.Sprint(all[0]) == stale && err == nil {
-		t.Errorf("the stale archive is the first choice, with %d backups and no error", len(found))
+	r := Restore{From: storing(t, backupAt(15, now.Add(-2*time.Hour)), stale), ToEnd: true}
+	if err := r.choose(t.Context()); coded.Word(err) != coded.CodeBadLog || !strings.Contains(err.Error(), live) {
+		t.Errorf("the plan reaches %s: %v", r.chosen.Set, err)
 	}
 }
 
@@ -87,9 +94,11 @@ func TestUntilNeedsLogs(t *testing.T) {
 	dir, logs := t.TempDir(), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(logs, "pieces"), 0o700))
 	writeAgedBackup(t, dir, "1", "1", 1, func(m *xtra.Manifest) { m.Executed = upTo(5) })
-	r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: time.Now()}}
-	if _, err := r.Run(t.Context(), func(Progress) {}); coded.ExitCode(err) != coded.ExitUsage {
-		t.Errorf("--until is accepted without any log: %v", err)
+	for _, logs := range []string{logs, ""} {
+		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: time.Now()}}
+		if _, err := r.Run(t.Context(), func(Progress) {}); coded.ExitCode(err) != coded.ExitUsage {
+			t.Errorf("--until is accepted without any log: %v", err)
+		}
 	}
 }
 
@@ -97,11 +106,12 @@ func TestAwaitLogsEndsWhenTheTransactionArrives(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	headerOnlyPiece(t, dir, 1, 0, 100, 1, 10, now)
 	waits := 0
-	AwaitLogs(t.Context(), archive.Open(dir, ""), Until{GTID: gtid.MustParse(server + ":11")}, time.Minute, func(Progress) {
+	r := Restore{From: storing(t, backupAt(5, now.Add(-time.Hour)), dir), Until: Until{GTID: gtid.MustParse(server + ":11")}, Await: time.Minute, Note: func(string) {
 		waits++
 		headerOnlyPiece(t, dir, 1, 100, 200, 10, 20, now)
-	})
-	if waits != 1 {
+	}}
+	must(t, r.choose(t.Context()))
+	if waits != 1 || time.Since(now) >= r.Await {
 		t.Errorf("it waited %d times", waits)
 	}
 }

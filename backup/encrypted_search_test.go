@@ -24,9 +24,9 @@ func TestSearchEncryptedLogs(t *testing.T) {
 	if r, err := search.Live(ctx, n.Binlogs, f, quiet); err != nil || len(r.Transactions) != 2 || r.Transactions[1].Changes[0].Rows != 2 {
 		t.Errorf("live: %+v, %v", r, err)
 	}
-	files, err := search.OpenDir(n.Config.DataDir, "")
+	files, err := archive.All(n.Config.DataDir, "")
 	must(t, err)
-	if r, err := search.Archives(ctx, []archive.Logs{files}, f, quiet); err != nil || len(r.Damaged) == 0 || !strings.Contains(r.Damaged[0], "--live") {
+	if r, err := search.Archives(ctx, []search.Source{{Logs: files[0]}}, f, quiet); err != nil || len(r.Damaged) == 0 || !strings.Contains(r.Damaged[0], "--live") {
 		t.Errorf("files: %+v, %v", r, err)
 	}
 }

@@ -95,7 +95,7 @@ func TestRestoreFromDamagedPieces(t *testing.T) {
 		if !ok || refusal.Word != tc.code || !strings.Contains(err.Error(), filepath.Base(path)) {
 			t.Fatalf("%s: %v", name, err)
 		}
-		until, err := ParseUntil(strings.TrimPrefix(regexp.MustCompile(`--until [^;]*`).FindString(refusal.Hint), "--until "), logs)
+		until, err := ParseUntil(strings.TrimPrefix(regexp.MustCompile(`--until [^;]*`).FindString(refusal.Hint), "--until "))
 		must(t, err)
 		if m, err := restore(Restore{Identities: keys, Until: until}); err != nil || !m.Reached {
 			t.Errorf("%s, with the hint %q: %v", name, refusal.Hint, err)
@@ -106,10 +106,19 @@ func TestRestoreFromDamagedPieces(t *testing.T) {
 		must(t, os.WriteFile(path, good, 0o600))
 	}
 
-	r := Restore{Logs: logs, Identities: keys}
-	if count, size, err := r.logsNeeded(t.Context(), after[1]); err != nil || count != 2 || size == 0 {
+	writeAgedBackup(t, backups, "2", "1", 1, func(m *xtra.Manifest) { m.Executed = after[1] })
+	r := Restore{Backup: filepath.Join(backups, "2"), Logs: logs, Identities: keys}
+	must(t, r.choose(t.Context()))
+	if count, size, err := r.logsNeeded(t.Context()); err != nil || count != 2 || size == 0 {
 		t.Errorf("%d logs of %d bytes are needed; %v", count, size, err)
 	}
+}
+
+func headOf(t *testing.T, path string) (binlog.Head, error) {
+	in, err := os.Open(path)
+	must(t, err)
+	defer in.Close()
+	return binlog.ReadHead(in, strings.HasSuffix(path, binlog.CompressedSuffix))
 }
 
 // With fallback, a damaged log file is replayed up to the damage.
@@ -117,7 +126,7 @@ func TestFallbackInALogFile(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
 	all, _, err := binlog.ReadEnd(sample)
 	must(t, err)
-	head, err := headOf(sample)
+	head, err := headOf(t, sample)
 	must(t, err)
 	text, err := os.ReadFile(sample)
 	must(t, err)

@@ -65,7 +65,7 @@ func TestRescueRemovesServerFiles(t *testing.T) {
 			stdin.Close()
 			_ = server.Wait()
 		}
-		r := &Restore{Server: c, From: endless{err: context.Canceled}, Backup: "b", Opened: func(Restored) error { return nil }}
+		r := &Restore{Server: c, From: endless{err: context.Canceled}.locations(), Backup: endlessBackup, Opened: func(Restored) error { return nil }}
 		if _, err := r.Rescue(t.Context(), func(Progress) {}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("the rescue ended with %v", err)
 		}

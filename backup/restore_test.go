@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"ha/backup/archive"
+	"ha/backup/plan"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
 
@@ -126,18 +127,19 @@ func TestRestoreLogs(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			names, size, err := r.logs(gtid.Set{})
+			catalog, err := r.read(t.Context())
 			if err != nil {
 				if coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), c.want) {
 					t.Error(err)
 				}
 				return
 			}
-			for i := range names {
-				names[i] = filepath.Base(names[i])
+			var names []string
+			for _, l := range catalog.Archives[0].Logs {
+				names = append(names, l.Name)
 			}
-			if strings.Join(names, " ") != c.want || size != int64(4*len(names)) {
-				t.Errorf("%q, %d bytes", names, size)
+			if strings.Join(names, " ") != c.want {
+				t.Errorf("%q", names)
 			}
 		})
 	}
@@ -163,14 +165,23 @@ func TestStagedLogsSurviveCompression(t *testing.T) {
 	}
 	pack("binlog.000001")
 	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "data")}, Logs: dir}
-	names, err := r.stageLogs(t.Context(), &Restored{}, nil)
-	if err != nil || len(names) != 3 {
-		t.Fatalf("%v, %v", names, err)
+	_, err = archive.Dir(dir).ID()
+	must(t, err)
+	r.catalog, err = r.read(t.Context())
+	must(t, err)
+	var names []string
+	for _, l := range r.catalog.Archives[0].Logs {
+		name, err := r.fetchLog(t.Context(), plan.Step{Archive: dir, Log: &l})
+		must(t, err)
+		names = append(names, name)
+	}
+	if len(names) != 3 {
+		t.Fatal(names)
 	}
 	pack("binlog.000002")
 	pack("binlog.000003")
 	for _, name := range names {
-		if _, err := headOf(name); err != nil {
+		if _, err := headOf(t, name); err != nil {
 			t.Error(err)
 		}
 	}
@@ -188,27 +199,27 @@ func TestParseUntil(t *testing.T) {
 	const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 	for text, ok := range map[string]bool{"": true, "2026-01-31T12:00:00.5+01:00": true, uuid + ":7": true, uuid + ":tag:7": true,
 		"2026-01-31T12:00:00": false, "2026-01-31 12:00:00": false, uuid + ":7-8": false, uuid: false, "yesterday": false} {
-		_, err := ParseUntil(text, "logs")
+		_, err := ParseUntil(text)
 		if (err == nil) != ok || err != nil && coded.ExitCode(err) != coded.ExitUsage {
 			t.Errorf("%q: %v", text, err)
-		}
-		if _, err := ParseUntil(text, ""); (err == nil) != (text == "") {
-			t.Errorf("%q without logs: %v", text, err)
 		}
 	}
 }
 
 // A date such as 27-12-2026 has the form of a MariaDB GTID, which a backup of MySQL cannot reach.
 func TestDateIsNoGTIDOfMySQL(t *testing.T) {
-	until, err := ParseUntil("27-12-2026", "logs")
+	until, err := ParseUntil("27-12-2026")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false"}, Until: until}
-	if err := r.checkProduct(t.Context(), xtra.Manifest{}); coded.ExitCode(err) != coded.ExitUsage {
-		t.Errorf("a backup of MySQL: %v", err)
-	}
-	if err := r.checkProduct(t.Context(), xtra.Manifest{Product: "MariaDB"}); err != nil {
-		t.Errorf("a backup of MariaDB: %v", err)
+	logs := t.TempDir()
+	headerOnlyPiece(t, logs, 1, 0, 100, 1, 10, time.Now())
+	for product, want := range map[string]int{"": coded.ExitUsage, "MariaDB": coded.ExitRefused} {
+		all := backupAt(5, time.Now())
+		all[0].Product = product
+		r := Restore{From: storing(t, all, logs), Until: until}
+		if _, _, err := r.plan(t.Context()); coded.ExitCode(err) != want {
+			t.Errorf("a backup of the product %q: %v", product, err)
+		}
 	}
 }

@@ -27,6 +27,23 @@ func (e endless) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return io.NopCloser(io.MultiReader(bytes.NewReader(make([]byte, 39<<20)), stalled(ctx.Done()))), e.err
 }
 
+const endlessBackup = "s3://bucket/b"
+
+// endlessBucket lists the backup of an endless store.
+type endlessBucket struct {
+	listed
+	files endless
+}
+
+func (b *endlessBucket) Objects() objects.Store { return b.files }
+
+func (endless) List(context.Context, string) ([]objects.Info, error) { return nil, nil }
+
+func (e endless) locations() Locations {
+	b := Stored{Backup: xtra.Backup{State: xtra.BackupWhole}, Where: endlessBackup}
+	return Locations{Stores: []Store{&endlessBucket{listed{all: []Stored{b}}, e}}}
+}
+
 type stalled <-chan struct{}
 
 func (s stalled) Read([]byte) (int, error) {

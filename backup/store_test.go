@@ -3,10 +3,13 @@ package backup
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/internal/schedule"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -15,6 +18,8 @@ import (
 
 const server = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 
+var firstLine = history.Line{history.First("c")}
+
 // writeAgedBackup creates a backup that was completed some days ago.
 func writeAgedBackup(t *testing.T, dir, name string, holds string, days int, change func(*xtra.Manifest)) {
 	t.Helper()
@@ -22,6 +27,9 @@ func writeAgedBackup(t *testing.T, dir, name string, holds string, days int, cha
 	m := xtra.Manifest{Name: name, Cluster: "c", Began: at, Copied: at, Ended: at, Executed: gtid.MustParse(server + ":" + holds)}
 	if change != nil {
 		change(&m)
+	}
+	if m.Copied.Before(m.Began) {
+		m.Began = m.Copied
 	}
 	path := filepath.Join(dir, name)
 	if err := os.MkdirAll(filepath.Join(path, xtra.BackupData), 0o750); err != nil {
@@ -66,26 +74,22 @@ func TestPrune(t *testing.T) {
 		{0, "3", "4 broken mine notes other"},
 		{0, "", "4 broken mine notes other"},
 	} {
-		removed, left, err := Prune(t.Context(), Dir(dir), "c", time.Now(), time.Duration(step.keep)*schedule.Day)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var gone []string
-		for _, c := range removed {
-			gone = append(gone, c.Name)
-		}
+		r := Retention{Locations: Locations{Stores: []Store{Dir(dir)}, Running: firstLine}, Keep: time.Duration(step.keep) * schedule.Day}
+		gone, _, err := r.Prune(t.Context(), time.Now())
+		must(t, err)
 		entries, _ := os.ReadDir(dir)
 		var there []string
 		for _, e := range entries {
 			there = append(there, e.Name())
 		}
-		if strings.Join(gone, " ") != step.removed || strings.Join(there, " ") != step.there || len(left) != len(there)-4 {
-			t.Errorf("%d days: removed %v, there are %v, left %v", step.keep, gone, there, left)
+		if strings.Join(gone, " ") != step.removed || strings.Join(there, " ") != step.there {
+			t.Errorf("%d days: removed %v, there are %v", step.keep, gone, there)
 		}
 	}
 }
 
-// The previous cluster's backups and logs survive a restore, whose target time may have been wrong.
+// The previous cluster's backups and logs survive a restore, whose target time may have been wrong. Only
+// its replacement deletes them, as they expire.
 func TestPruneAfterARestore(t *testing.T) {
 	dir := t.TempDir()
 	of := func(cluster string) func(*xtra.Manifest) { return func(m *xtra.Manifest) { m.Cluster = cluster } }
@@ -97,14 +101,28 @@ func TestPruneAfterARestore(t *testing.T) {
 	writeAgedBackup(t, dir, "6", "1-1", 2, func(m *xtra.Manifest) {
 		m.Cluster, m.Executed = "another", gtid.MustParse("4e11fa47-71ca-11e1-9e33-c80aa9429562:1-7")
 	})
-	for days, want := range map[int]string{0: "4 2 3", 4: "4 3", 9: "4"} {
-		removed, left, err := Prune(t.Context(), Dir(dir), "c", time.Now().Add(time.Duration(days)*schedule.Day), 7*schedule.Day)
-		var needed []string
-		for _, c := range left {
-			needed = append(needed, c.Name)
-		}
-		if got := strings.Join(needed, " "); err != nil || len(removed) > 0 || got != want {
-			t.Errorf("%d days later the logs of %q are needed, not %q; removed %v, %v", days, got, want, removed, err)
+	logs := t.TempDir()
+	for i, days := range []int{10, 5, 2} {
+		headerOnlyPiece(t, logs, i+1, 0, 100, 10*(i+1), 10*(i+2), time.Now().AddDate(0, 0, -days))
+	}
+	must(t, os.WriteFile(filepath.Join(logs, "history.json"), []byte(`[{"id": "before-1", "cluster": "before"}]`), 0o600))
+	h := history.First("c")
+	h.Cause, h.Fork, h.RestoredTo, h.Began = history.Restore, upTo(25), time.Now().AddDate(0, 0, -6), time.Now().Add(-36*time.Hour)
+	for _, step := range []struct {
+		replaces []string
+		days     int
+		backups  string
+		logs     int
+	}{
+		{nil, 9, "", 0},
+		{[]string{"before"}, 0, "1", 1},
+		{[]string{"before"}, 9, "2 3", 2},
+	} {
+		h.Replaces = step.replaces
+		r := Retention{Locations: Locations{Stores: []Store{Dir(dir)}, ArchiveDir: logs, Running: history.Line{history.First("before")}.With(h)}, Keep: 7 * schedule.Day}
+		backups, gone, err := r.Prune(t.Context(), time.Now().AddDate(0, 0, step.days))
+		if slices.Sort(backups); err != nil || strings.Join(backups, " ") != step.backups || len(gone) != step.logs {
+			t.Errorf("%+v: removed %v and %v: %v", step, backups, gone, err)
 		}
 	}
 }
@@ -130,33 +148,34 @@ func TestFailedRestoreTestMarksBackupBroken(t *testing.T) {
 	}
 }
 
-func TestFind(t *testing.T) {
+func TestOrderInWhichBackupsAreTried(t *testing.T) {
 	dir := t.TempDir()
 	writeAgedBackup(t, dir, "1", "1-10", 9, nil)
 	writeAgedBackup(t, dir, "2", "1-20", 4, nil)
 	writeAgedBackup(t, dir, "3", "1-30", 6, nil) // taken with a wrong clock
-	all, err := Dir(dir).Backups(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	ago := func(days int) binlog.Until {
 		return binlog.Until{Time: time.Now().Add(-time.Duration(days) * schedule.Day)}
 	}
-	begin := gtid.MustParse(server + ":1-15")
 	for _, tt := range []struct {
-		begin *gtid.Set
+		begin int // the last transaction before the logs
 		until binlog.Until
 		want  string
 	}{
-		{nil, binlog.Until{}, "3 2 1"},
-		{nil, ago(5), "3 1"},
-		{nil, ago(8), "1"},
-		{nil, ago(10), ""},
-		{&begin, binlog.Until{}, "3 2"},
-		{&begin, ago(8), ""},
-		{nil, binlog.Until{GTID: gtid.MustParse(server + ":25")}, "2 1"},
+		{1, binlog.Until{}, "3 2 1"},
+		{1, ago(5), "3 1"},
+		{1, ago(8), "1"},
+		{1, ago(10), ""},
+		{15, binlog.Until{}, "3 2"},
+		{15, ago(8), ""},
+		{1, binlog.Until{GTID: gtid.MustParse(server + ":25")}, "2 1"},
 	} {
-		if got := names(Find(all, tt.begin, tt.until)); got != tt.want {
+		r := Restore{From: Locations{Stores: []Store{Dir(dir)}, ArchiveDir: t.TempDir()}, Until: tt.until, ToEnd: true}
+		headerOnlyPiece(t, r.From.ArchiveDir, 1, 0, 100, tt.begin, 40, time.Now())
+		var tried []string
+		for len(tried) < maxPlans && r.choose(t.Context()) == nil && r.learn(coded.Refused(coded.CodeBadBackup, "a bit flipped")) {
+			tried = append(tried, filepath.Base(r.chosen.Backup.Where))
+		}
+		if got := strings.Join(tried, " "); got != tt.want {
 			t.Errorf("%+v: %q, want %q", tt, got, tt.want)
 		}
 	}

@@ -27,7 +27,7 @@ func TestUntilNamesOneTransaction(t *testing.T) {
 		uuid + ":7": uuid + ":7", "0-1-5": "0-1-5", "0-1-1": "0-1-1", "2026-12-27..27": "2026-12-27",
 		uuid + ":1-7": "", "0-1-3..5": "", "0-1-5,0-2-7": "", "0-1-1,0-2-1": "", "0-1-0": "", "2026-12-27": "", "2026-01-01": "",
 	} {
-		until, err := ParseUntil(text, "logs")
+		until, err := ParseUntil(text)
 		if until.Transaction() != want || (err == nil) != (want != "") || err == nil && until.GTID.Count() != 1 {
 			t.Errorf("%s: got %s, %v", text, until.GTID, err)
 		}
@@ -63,11 +63,11 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 	until := last.Add(time.Hour)
 	for name, tc := range map[string]struct {
 		record  archive.Complete
-		reached bool
+		refusal string
 	}{
-		"complete until later":   {archive.Complete{Set: set, Until: until.Add(time.Second)}, true},
-		"complete until earlier": {archive.Complete{Set: set, Until: until.Add(-time.Second)}, false},
-		"the last log is lost":   {archive.Complete{Set: set.Union(gtid.MustParse(set.UUIDs()[0] + ":99999")), Until: until}, false},
+		"complete until later":   {archive.Complete{Set: set, Until: until.Add(time.Second)}, ""},
+		"complete until earlier": {archive.Complete{Set: set, Until: until.Add(-time.Second)}, coded.CodeNotReached},
+		"the last log is lost":   {archive.Complete{Set: set.Union(gtid.MustParse(set.UUIDs()[0] + ":99999")), Until: until}, coded.CodeLogGap},
 	} {
 		dir, logs := t.TempDir(), t.TempDir()
 		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
@@ -78,7 +78,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
 		_, err = r.Run(t.Context(), func(Progress) {})
-		if opened := strings.Contains(err.Error(), "start a temporary mysqld"); opened != tc.reached || !opened && coded.Word(err) != coded.CodeNotReached {
+		if opened := strings.Contains(err.Error(), "start a temporary mysqld"); opened != (tc.refusal == "") || !opened && coded.Word(err) != tc.refusal {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -92,8 +92,8 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	must(t, fsutil.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
 	writeAgedBackup(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
 	writeAgedBackup(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
-	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})
-	if coded.Word(err) != coded.CodeNoBackup || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
+	r := Restore{From: Locations{Stores: []Store{Dir(dir)}}, Logs: logs, Until: Until{Time: last.Add(-30 * time.Minute)}}
+	if err := r.choose(t.Context()); coded.Word(err) != coded.CodeLogGap || !strings.Contains(err.Error(), "begins after") {
 		t.Error(err)
 	}
 }
@@ -109,7 +109,7 @@ func TestEveryRestoreStopsAtTheReserve(t *testing.T) {
 	for name, run := range map[string]func(*Restore, context.Context, func(Progress)) (Restored, error){
 		"restore": (*Restore).Run, "trial": (*Restore).Try, "rescue": (*Restore).Rescue,
 	} {
-		r := &Restore{Server: mysqlctl.Config{DataDir: data}, From: endless{}, Backup: "b"}
+		r := &Restore{Server: mysqlctl.Config{DataDir: data}, From: endless{}.locations(), Backup: endlessBackup}
 		if name == "rescue" {
 			r.Opened = func(Restored) error { return nil }
 		}

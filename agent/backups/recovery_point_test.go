@@ -3,6 +3,8 @@ package backups
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -10,20 +12,27 @@ import (
 
 	"ha/backup"
 	"ha/backup/archive"
+	"ha/backup/plan"
+	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 func TestRecoveryPointFollowsTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const uuid = "00000000-0000-0000-0000-00000000000a"
 		var mu sync.Mutex
-		var backups []backup.Stored
-		logs := archive.Reach{End: gtid.MustParse(uuid + ":1-5"), Until: time.Now()}
+		var backups []plan.Backup
+		logs := archive.Reach{ID: "id", Begin: gtid.MustParse(uuid + ":1"), End: gtid.MustParse(uuid + ":1-5"), Last: time.Now()}
 		primary := raftfsm.Report{Executed: logs.End}
 		p := &recoveryPoint{log: slog.New(slog.DiscardHandler), began: time.Now(),
-			backups: func(context.Context) ([]backup.Stored, error) { mu.Lock(); defer mu.Unlock(); return backups, nil },
+			history: history.First("c"),
+			list: func(context.Context) *backup.Catalog {
+				mu.Lock()
+				defer mu.Unlock()
+				x := archive.Index{Where: "store", Line: history.Line{history.First("c")}, Logs: []archive.Log{{Before: logs.Begin, After: logs.End, Last: logs.Last}}}
+				return &backup.Catalog{Contents: plan.Contents{Backups: slices.Clone(backups), Archives: []archive.Index{x}}}
+			},
 			logs:    func(context.Context) (archive.Reach, error) { mu.Lock(); defer mu.Unlock(); return logs, nil },
 			primary: func(context.Context) *raftfsm.Report { mu.Lock(); defer mu.Unlock(); return new(primary) }}
 		go p.run(t.Context())
@@ -37,21 +46,21 @@ func TestRecoveryPointFollowsTheStore(t *testing.T) {
 		if got := anHourAfter(func() {}); !got.Time.IsZero() || got.Behind != time.Hour {
 			t.Errorf("without a backup: %+v", got)
 		}
-		taken := backup.Stored{Backup: xtra.Backup{Manifest: xtra.Manifest{Began: logs.Until.Add(-time.Hour)}}}
-		if got := anHourAfter(func() { backups = append(backups, taken) }); !got.Time.Equal(logs.Until) || got.Behind != 0 {
+		taken := plan.Backup{Where: "1", Cluster: "c", Set: logs.Begin, Began: logs.Last.Add(-time.Hour), Copied: logs.Last.Add(-time.Hour)}
+		if got := anHourAfter(func() { backups = append(backups, taken) }); !got.Time.Equal(logs.Last) || got.Behind != 0 {
 			t.Errorf("idle: %+v", got)
 		}
 		if got := anHourAfter(func() { primary.Executed = gtid.MustParse(uuid + ":1-6") }); (got.Behind - time.Hour).Abs() > pointValid {
 			t.Errorf("a transaction is not uploaded: %+v", got)
 		}
-		load := []archive.Span{{From: logs.Until.Add(-time.Minute), To: logs.Until}}
-		if got := anHourAfter(func() { logs.Unlogged = load }); got.NeedsBackup != backup.DescribeLoad(load[0]) {
+		load := []archive.Span{{From: logs.Last.Add(-time.Minute), To: logs.Last}}
+		if got := anHourAfter(func() { logs.Unlogged = load }); got.NeedsBackup != plan.DescribeLoad(load[0]) {
 			t.Errorf("data bypassed the logs: %+v", got)
 		}
 		if got := anHourAfter(func() { backups[0].Began = time.Now() }); got.NeedsBackup != "" {
 			t.Errorf("and were backed up since: %+v", got)
 		}
-		if got := anHourAfter(func() { logs.Begin = logs.End }); got.NeedsBackup != "the archive begins after the last backup" {
+		if got := anHourAfter(func() { logs.Begin = logs.End }); !strings.HasPrefix(got.NeedsBackup, "the archive begins after the last backup") {
 			t.Errorf("the logs begin later: %+v", got)
 		}
 		if got := anHourAfter(func() { backups = nil }); !got.Time.IsZero() || got.NeedsBackup != "" {

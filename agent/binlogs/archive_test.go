@@ -3,16 +3,17 @@ package binlogs
 import (
 	"context"
 	"log/slog"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ha/agent/component"
+	"ha/backup"
 	"ha/backup/archive"
 	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
-	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 )
 
@@ -77,19 +78,31 @@ func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
 	}
 }
 
+// fixedState is a cluster whose state only the test changes.
+type fixedState struct {
+	component.Cluster
+	state *raftfsm.State
+}
+
+func (c fixedState) State() raftfsm.State                    { return *c.state }
+func (c fixedState) Watch() (raftfsm.State, <-chan struct{}) { return *c.state, nil }
+
+type reportingNode struct{ component.Node }
+
+func (reportingNode) Report() raftfsm.Report { return raftfsm.Report{ServerUUID: serverA} }
+
 func TestArchiveDoesNotSpanAReset(t *testing.T) {
-	dir := t.TempDir()
-	if err := beganAfterReset(dir, "first"); err != nil {
-		t.Fatalf("an empty archive: %v", err)
+	s := raftfsm.State{Phase: raftfsm.PhaseSettled, Floor: gtid.MustParse(serverA + ":1-5"), Break: &raftfsm.Break{Reset: "second"}}
+	svc := NewArchiver(&component.Env{Cluster: fixedState{state: &s}}, nil, Target{Stored: backup.Locations{Running: s.Line()}})
+	svc.SetNode(&component.LocalNode{Node: reportingNode{}})
+	for reset, want := range map[string]bool{"": false, "first": false, "second": true} {
+		if got, err := svc.continues(archive.Log{After: s.Floor}, reset); err != nil || got != want {
+			t.Errorf("an earlier release's archive from after the reset %q is continued: %t, %v", reset, got, err)
+		}
 	}
-	if err := os.WriteFile(logstore.Name(dir, 1), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := beganAfterReset(dir, "first"); err != nil {
-		t.Errorf("an archive that began after the reset: %v", err)
-	}
-	if err := beganAfterReset(dir, "second"); coded.Word(err) != coded.CodeArchiveDiverged {
-		t.Errorf("an archive from before the reset: %v", err)
+	s.Histories = s.Line().Forked("2", history.Reset, 1, gtid.Set{})
+	if safe, settled, _ := svc.safe(); settled || !safe.IsEmpty() {
+		t.Errorf("the old history's archive may receive %s", safe)
 	}
 }
 
@@ -114,7 +127,7 @@ func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(binlog.Event)
 func TestArchiveDoesNotSpanAnImport(t *testing.T) {
 	const own, imported = "11111111-1111-1111-1111-111111111111:1-5", "22222222-2222-2222-2222-222222222222:1-9"
 	for later, want := range map[string]int{own: 2, own + "," + imported: 1} {
-		source := fitSource{Source: &twoCommits{later: gtid.MustParse(later)}, state: func() raftfsm.State { return raftfsm.State{} },
+		source := fitSource{Source: &twoCommits{later: gtid.MustParse(later)},
 			fitness: func(raftfsm.Use) raftfsm.Refusal { return raftfsm.Refusal{} }}
 		got := 0
 		err := source.Dump(t.Context(), gtid.MustParse(own), func(s binlog.Event) error {

@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"ha/agent/binlogs/purge"
-	"ha/backup/archive"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
-// A server keeps its logs for the other data members and its own archive. It keeps all of them for a
+// A server keeps its logs for the other data members. It keeps all of them for a
 // member that is new or being rebuilt.
 func TestHolders(t *testing.T) {
 	has := gtid.MustParse("00000000-0000-0000-0000-00000000000a:1-9")
@@ -19,10 +18,7 @@ func TestHolders(t *testing.T) {
 	s.Checkpoints = []raftfsm.Checkpoint{{Node: "a", Set: has}, {Node: "b", Set: has}, {Node: "d", Set: has}}
 	s.Rebuilds = []raftfsm.Rebuild{{Recipient: "d", Donor: "b"}}
 	want := []purge.Holder{{Name: "n2", Has: has}, {Name: "n3"}, {Name: "n4"}}
-	if got := holdersOf(s, "a", nil); !reflect.DeepEqual(got, want) {
+	if got := holdersOf(s, "a"); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
-	}
-	if got := holdersOf(s, "a", archive.New(archive.Config{})); !reflect.DeepEqual(got, append(want, purge.Holder{Name: "the archive", Archive: true})) {
-		t.Errorf("with an archive that is not open yet: %+v", got)
 	}
 }

@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"encoding/json"
+
+	"ha/internal/history"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
 
@@ -34,26 +39,27 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 		m.pass(time.Minute)
 		expect(1, "before the archive has begun")
 
-		if err := os.WriteFile(logstore.Name(logs, 1), text, 0o600); err != nil {
+		line, err := json.Marshal(m.line)
+		if err := errors.Join(err, os.WriteFile(filepath.Join(logs, "history.json"), line, 0o600), os.WriteFile(logstore.Name(logs, 1), text, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		m.pass(time.Minute)
 		m.pass(time.Hour)
 		expect(2, "while the donor is behind the archive")
-		m.expectProblems("the archive begins after the last backup")
+		m.expectProblems("until a new backup is taken")
 
 		m.more = head.Before
 		m.pass(2 * restoreTestPause)
 		expect(3, "after it has caught up")
 		m.expectProblems()
 
-		// Once a backup fits, neither the log nor the backups are read again.
+		// Once a backup fits, neither the log nor the backups are read in every round.
 		if err := os.WriteFile(logstore.Name(logs, 1), make([]byte, len(text)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n := m.needs
-		if begin := n.archiveBegin(t.Context(), logs); begin == nil || !begin.Equal(head.Before) || len(n.find(t.Context(), &m.cfg, nil)) > 0 {
-			t.Errorf("the archive begins after %v", begin)
+		if reasons := n.find(t.Context(), &m.cfg, nil); len(reasons) > 0 {
+			t.Error(reasons)
 		}
 	})
 }
@@ -78,9 +84,8 @@ func TestBackupWaitsForADonor(t *testing.T) {
 // After each of these events, the last backup may no longer lead to the cluster's data.
 func TestBackupAfterAnEvent(t *testing.T) {
 	for name, event := range map[string]func(*month){
-		"import":    func(m *month) { m.loaded = time.Now().Add(10 * time.Minute) }, // the coordinator's clock is ahead
-		"repair":    func(m *month) { m.repaired = time.Now() },                     // the donor's rows may have differed
-		"data loss": func(m *month) { m.lost = time.Now() },                         // the backup may have the lost transactions
+		"import": func(m *month) { m.loaded = time.Now().Add(10 * time.Minute) }, // the coordinator's clock is ahead
+		"repair": func(m *month) { m.repaired = time.Now() },                     // the donor's rows may have differed
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -97,4 +102,21 @@ func TestBackupAfterAnEvent(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The last backup may have the transactions that a failover has lost.
+func TestBackupOfANewHistory(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		m.begin("@weekly", "")
+		m.pass(time.Minute)
+		m.stop()
+		m.line = m.line.Forked("2", history.Failover, time.Now().UnixMilli(), gtid.Set{})
+		m.begin("@weekly", "")
+		if m.pass(time.Hour); m.asked != 2 {
+			t.Errorf("%d backups, want one of each history", m.asked)
+		}
+		m.expectProblems()
+	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"ha/backup"
 	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/internal/schedule"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
@@ -24,7 +25,9 @@ import (
 type month struct {
 	*testing.T
 	*Scheduler
-	dir string
+	dir  string
+	line history.Line // set by begin unless the test has set it
+	stop func()
 	// mu guards the following fields, which the test reads between calls of pass.
 	mu       sync.Mutex
 	asked    int // number of backup requests
@@ -34,7 +37,6 @@ type month struct {
 	more     gtid.Set // extra GTIDs in each backup
 	loaded   time.Time
 	repaired time.Time
-	lost     time.Time
 	noDonor  error
 }
 
@@ -101,7 +103,7 @@ func TestSchedulerWithBrokenArchive(t *testing.T) {
 		m := &month{T: t, dir: dir}
 		m.begin("@daily", filepath.Join(dir, "none"))
 		m.pass(time.Minute)
-		m.expectProblems("not deleted: ")
+		m.expectProblems("not deleted: ", coded.CodeBackupUnverified)
 		if m.asked != 1 {
 			t.Errorf("%d backups", m.asked)
 		}
@@ -120,14 +122,22 @@ func (m *month) begin(schedules, archive string) {
 	if err != nil {
 		m.Fatal(err)
 	}
-	m.Scheduler = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
+	if m.line == nil {
+		m.line = history.Line{history.First("c")}
+	}
+	m.Scheduler = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive,
+		Safe: backup.Locations{Stores: []backup.Store{backup.Dir(m.dir)}, ArchiveDir: archive, Running: m.line},
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
 		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
 		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
 		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded },
-		Lost:     func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.lost },
 		Repaired: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.repaired }})
-	go m.Scheduler.Run(m.Context())
+	if archive != "" {
+		m.cfg.Archiving = func() (dir, id string) { return archive, "id" }
+	}
+	ctx, stop := context.WithCancel(m.Context())
+	m.stop = stop
+	go m.Scheduler.Run(ctx)
 }
 
 // A canceled request is an error as long as the agent itself is not stopping.

@@ -60,11 +60,11 @@ func brief(all []summary.Transaction) string {
 
 func searchDirs(t *testing.T, q Query, dirs ...string) Result {
 	t.Helper()
-	var all []archive.Logs
+	var all []Source
 	for _, dir := range dirs {
-		logs, err := OpenDir(dir, "")
+		logs, err := archive.All(dir, "")
 		must(t, err)
-		all = append(all, logs)
+		all = append(all, Source{Logs: logs[0]})
 	}
 	r, err := Archives(t.Context(), all, filter(t, q), func(Progress) {})
 	must(t, err)
@@ -284,10 +284,10 @@ func (s server) testDamage(t *testing.T) {
 		t.Errorf("two archives: got %s, want %s", got, want)
 	}
 
-	dir, err := OpenDir(s.dir, "")
+	dir, err := archive.All(s.dir, "")
 	must(t, err)
-	logs := &counted{Logs: dir}
-	_, err = Archives(t.Context(), []archive.Logs{logs}, filter(t, Query{Since: time.Now().Add(time.Hour)}), func(Progress) {})
+	logs := &counted{Logs: dir[0]}
+	_, err = Archives(t.Context(), []Source{{Logs: logs}}, filter(t, Query{Since: time.Now().Add(time.Hour)}), func(Progress) {})
 	if must(t, err); logs.opened != 1 {
 		t.Errorf("opened %d of %d files that are too old", logs.opened, len(files))
 	}
