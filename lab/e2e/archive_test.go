@@ -113,11 +113,13 @@ func TestArchive(t *testing.T) {
 			t.Errorf("%s has %d rows of the dropped table, not 3", n.Name, got)
 		}
 	}
-	// The archive still has the DROP, which this cluster has not.
-	e.eventually(30*time.Second, "word of it in the status", func() (bool, string) {
-		out := e.ha("status")
-		return strings.Contains(out, "HA-ARCHIVE-DIVERGED"), out
-	})
+	// The archive still has the DROP, which this cluster has not, so the new history is archived beside it.
+	since := time.Now().Truncate(time.Second)
+	e.exec(e.healthy().Primary, "CREATE TABLE app.restored (id INT PRIMARY KEY)")
+	e.archived(archiver, since)
+	if logs, _ := filepath.Glob(filepath.Join(archive, "histories", "*", "binlog.0*")); len(logs) == 0 {
+		t.Errorf("the new history has no archive of its own:\n%s", e.ha("status"))
+	}
 	t.Logf("%d rows were acknowledged before the backup, %d at the end; %d are back on each node", before, acks, all)
 }
 
