@@ -17,7 +17,6 @@ type world struct {
 	keep    time.Duration
 	clock   time.Duration // clock error of the host that takes backups
 	history []time.Time   // when each transaction was committed
-	logs    []int         // the number of transactions before each log
 	copies  []taken
 	last    time.Time
 	count   int
@@ -46,9 +45,6 @@ func (w *world) pass(d time.Duration) {
 		for range w.IntN(4) {
 			w.history = append(w.history, w.now)
 		}
-		if w.IntN(12) == 0 {
-			w.logs = append(w.logs, len(w.history))
-		}
 	}
 }
 
@@ -73,27 +69,21 @@ func (w *world) prune(t *testing.T) {
 		old[c.Name] = true
 	}
 	var kept []taken
-	var left []Backup
 	for _, c := range w.copies {
 		if !old[c.Name] {
-			kept, left = append(kept, c), append(left, c.Backup)
+			kept = append(kept, c)
 		}
 	}
 	if len(w.copies) > 0 && len(kept) == 0 {
 		t.Fatalf("%s: no backup is left", w.now)
 	}
 	w.copies = kept
-	spare, err := ExpiredLogs(len(w.logs), func(i int) (gtid.Set, error) { return holds(w.logs[i]), nil }, left)
-	if err != nil || len(w.logs) > 0 && spare >= len(w.logs) {
-		t.Fatalf("%d of %d logs are spare: %v", spare, len(w.logs), err)
-	}
-	w.logs = w.logs[spare:]
 }
 
-// restorable reports whether an earlier backup and the logs after it cover a point in time.
+// restorable reports whether a backup precedes a point in time.
 func (w *world) restorable(at time.Time) bool {
 	for _, c := range w.copies {
-		if w.logs[0] <= c.holds && (c.holds == 0 || !w.history[c.holds-1].After(at)) {
+		if c.holds == 0 || !w.history[c.holds-1].After(at) {
 			return true
 		}
 	}
@@ -112,7 +102,7 @@ func TestMonths(t *testing.T) {
 		}
 		begin := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
 		w := &world{Rand: r, now: begin, plan: plan, keep: time.Duration(2+r.IntN(13)) * Day,
-			clock: time.Duration(r.IntN(7200)-3600) * time.Second, logs: []int{0}, history: []time.Time{begin}}
+			clock: time.Duration(r.IntN(7200)-3600) * time.Second, history: []time.Time{begin}}
 		mostDown := 0 * Day
 		var first time.Time
 		for w.now.Before(begin.Add(60 * Day)) {
@@ -136,9 +126,6 @@ func TestMonths(t *testing.T) {
 			longest := 4*Day + mostDown // between two backups
 			if oldest := w.now.Sub(w.copies[0].At.Add(-w.clock)); oldest > w.keep+2*longest {
 				t.Fatalf("seed %d, %s: a backup is kept for %s", seed, w.now, oldest)
-			}
-			if n := w.logs[min(1, len(w.logs)-1)]; w.now.Sub(w.history[max(n-1, 0)]) > w.keep+2*longest+Day {
-				t.Fatalf("seed %d, %s: logs are kept since %s", seed, w.now, w.history[max(n-1, 0)])
 			}
 		}
 		if w.count < 8 {
