@@ -51,13 +51,16 @@ func (b *Backup) scheduled() schedule.Backup {
 // within reports whether the transactions in a all precede or equal those in b. A MariaDB server that began with a
 // copy may know only the latest GTID of each domain.
 func within(a, b gtid.Set) bool {
+	if b.Contains(a) {
+		return true
+	}
 	latest := a.Latest()
 	for _, g := range latest {
 		if !b.Has(g.Parts()) {
 			return false
 		}
 	}
-	return len(latest) > 0 || b.Contains(a)
+	return len(latest) > 0
 }
 
 func later(a, b time.Time) time.Time {

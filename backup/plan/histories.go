@@ -23,8 +23,9 @@ type branch struct {
 	archives []*archive.Index
 	// doubtful are archives of earlier releases that may belong to this history or to another.
 	doubtful []*archive.Index
-	seen     time.Time // the last sign of life
-	archived gtid.Set  // what its cluster claims to have archived
+	seen     time.Time  // the last sign of life
+	archived gtid.Set   // what its cluster claims to have archived
+	forks    []gtid.Set // the transactions with which other histories left it
 }
 
 // tree has all histories of some contents, oldest first.
@@ -54,6 +55,9 @@ func newTree(c *Contents) *tree {
 	}
 	for _, b := range t.branches {
 		slices.SortStableFunc(b.backups, newestFirst)
+		if parent := t.find(b.Parent); parent != nil {
+			parent.forks = append(parent.forks, b.Fork)
+		}
 	}
 	for i := range c.Archives {
 		t.addArchive(&c.Archives[i])
@@ -140,8 +144,8 @@ func (t *tree) addArchive(x *archive.Index) {
 
 func lastSign(x *archive.Index) time.Time { return later(x.End().Last, x.Complete.Until) }
 
-// ownersOf returns the histories that an archive may belong to. For one that names none, these are the histories whose
-// backups fit its GTIDs best.
+// ownersOf returns the histories that an archive may belong to. For one that names none, these are the histories of its
+// time whose backups fit its GTIDs best.
 func (t *tree) ownersOf(x *archive.Index) (owners []*branch, certain bool) {
 	if len(x.Line) > 0 {
 		return []*branch{t.find(x.Line.Current().ID)}, true
@@ -151,22 +155,20 @@ func (t *tree) ownersOf(x *archive.Index) (owners []*branch, certain bool) {
 		return t.branches, len(t.branches) == 1
 	}
 	begin, end := x.Logs[first].Before, x.End().After
-	fits := []func(set gtid.Set) bool{
-		func(set gtid.Set) bool { return within(begin, set) && within(set, end) },
-		func(set gtid.Set) bool { return within(set, end) || within(end, set) },
-		func(set gtid.Set) bool { return !set.Intersect(end).IsEmpty() },
+	existed := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool { return b.Began.After(lastSign(x)) })
+	fitting := func(fit func(*Backup) bool) []*branch {
+		return slices.DeleteFunc(slices.Clone(existed), func(b *branch) bool {
+			return !slices.ContainsFunc(b.backups, func(k *Backup) bool { return !k.Set.IsEmpty() && fit(k) })
+		})
 	}
-	for i, fit := range fits {
-		for _, b := range t.branches {
-			if slices.ContainsFunc(b.backups, func(k *Backup) bool { return !k.Set.IsEmpty() && fit(k.Set) }) {
-				owners = append(owners, b)
-			}
-		}
-		if len(owners) > 0 {
-			return owners, len(owners) == 1 && i < len(fits)-1
-		}
+	if owners = fitting(func(k *Backup) bool { return len(k.Line) == 0 && within(begin, k.Set) && within(k.Set, end) }); len(owners) > 0 {
+		return owners, len(owners) == 1
 	}
-	return nil, false
+	// GTIDs may fit by chance, and a history without backups cannot be ruled out.
+	if owners = fitting(func(k *Backup) bool { return within(k.Set, end) || within(end, k.Set) }); len(owners) > 0 {
+		return owners, len(owners) == 1 && len(fitting(func(*Backup) bool { return true })) == len(existed)
+	}
+	return fitting(func(k *Backup) bool { return !k.Set.Intersect(end).IsEmpty() }), false
 }
 
 // line returns a history and its known ancestors, oldest first.

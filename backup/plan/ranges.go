@@ -28,7 +28,7 @@ func (t *tree) ranges(tip *branch) (out Ranges) {
 	for _, p := range periods(t.line(tip)) {
 		r := routeOf(p.line)
 		for _, from := range r.starts() {
-			s := r.span(r.follow(walk{start: from}))
+			s := r.span(from)
 			if s.From, s.To = later(s.From, p.From.Truncate(time.Second).Add(time.Second)), earlier(s.To, p.To); !s.From.After(s.To) {
 				all = append(all, s)
 			}

@@ -116,7 +116,7 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 	}
 	if req.NamedLogs = unnamed >= 0; req.NamedLogs {
 		for _, b := range t.branches {
-			b.archives, b.doubtful, b.archived = nil, nil, gtid.Set{}
+			b.archives, b.doubtful, b.forks, b.archived = nil, nil, nil, gtid.Set{}
 		}
 		tip.archives = []*archive.Index{&t.Archives[unnamed]}
 	}
@@ -155,7 +155,10 @@ func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 	r := routeOf(line)
 	var best *Plan
 	for _, from := range t.allowed(r, &req) {
-		w := &walk{start: from, until: req.Until, trusted: req.NamedLogs, have: from.Set, at: from.leg}
+		if best != nil && req.toEnd() && r.outdoes(&best.Backup, from.Backup) {
+			continue
+		}
+		w := &walk{start: from, until: req.Until, trusted: req.NamedLogs, have: from.Set, at: from.own}
 		if !req.NoLogs {
 			w = r.follow(*w)
 		}
@@ -178,6 +181,16 @@ func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 		refusal = t.noBackup(r, &req)
 	}
 	return Plan{}, refusal
+}
+
+// outdoes reports whether the logs are sure to lead as far from a as from b, which saves a walk. The archive of an
+// earlier release may continue only the older backup.
+func (r route) outdoes(a, b *Backup) bool {
+	return a.Set.Contains(b.Set) && !b.Began.After(a.Began) && !slices.ContainsFunc(r, func(l leg) bool {
+		return slices.ContainsFunc(l.archives, func(x *archive.Index) bool {
+			return len(x.Line) == 0 && !within(a.Set, x.End().After) && !within(x.End().After, a.Set)
+		})
+	})
 }
 
 // allowed returns the backups that a request may begin with, best first.

@@ -45,14 +45,26 @@ func Expired(c *Contents, id string, now time.Time, keep time.Duration) Expiry {
 		}
 	}
 	for _, b := range owned {
-		kept := slices.DeleteFunc(routeOf(t.line(b)).starts(), func(k start) bool {
+		users := t.users(b)
+		kept := slices.DeleteFunc(slices.Clone(users), func(k start) bool {
 			return !needed[k.Where] && (k.Renamed || !own.Owns(k.Cluster) || slices.Contains(e.Backups, k.Where))
 		})
 		for _, x := range b.archives {
-			e.addArchive(x, kept, since)
+			e.addArchive(x, users, kept, since)
 		}
 	}
 	return e
+}
+
+// users returns the backups from which a restore may pass through a history's logs.
+func (t *tree) users(b *branch) (out []start) {
+	for _, tip := range t.branches {
+		r := routeOf(t.line(tip))
+		if i := slices.IndexFunc(r, func(l leg) bool { return l.branch == b }); i >= 0 {
+			out = append(out, slices.DeleteFunc(r.starts(), func(k start) bool { return k.leg > i })...)
+		}
+	}
+	return out
 }
 
 // retained returns the backups of a history that retention manages.
@@ -76,7 +88,7 @@ func (t *tree) needed(own *branch, since time.Time) map[string]bool {
 		r := routeOf(t.line(b))
 		best, reach := "", since.Add(-time.Second)
 		for _, from := range r.starts() {
-			switch s := r.span(r.follow(walk{start: from})); {
+			switch s := r.span(from); {
 			case s.From.After(since):
 				needed[from.Where] = true
 			case s.To.After(reach):
@@ -91,8 +103,9 @@ func (t *tree) needed(own *branch, since time.Time) map[string]bool {
 	return needed
 }
 
-// addArchive adds the logs from before since whose transactions every kept backup has.
-func (e *Expiry) addArchive(x *archive.Index, kept []start, since time.Time) {
+// addArchive adds the logs from before since whose transactions every kept backup has. The record of an unlogged
+// load stays for as long as any backup lacks that load, even one that retention does not keep logs for.
+func (e *Expiry) addArchive(x *archive.Index, users, kept []start, since time.Time) {
 	spare, all := 0, true
 	for i, log := range x.Logs {
 		if log.After.IsEmpty() { // damaged; it goes with the next log
@@ -105,7 +118,7 @@ func (e *Expiry) addArchive(x *archive.Index, kept []start, since time.Time) {
 		spare = i + 1
 	}
 	warns := slices.ContainsFunc(x.Unlogged, func(load archive.Span) bool {
-		return slices.ContainsFunc(kept, func(k start) bool { return k.Began.Before(load.To) })
+		return slices.ContainsFunc(users, func(k start) bool { return k.Began.Before(load.To) })
 	})
 	if spare > 0 {
 		e.Logs[x.Where] = spare

@@ -47,13 +47,22 @@ func (r route) shortfall(w *walk) *shortfall {
 			}
 		}
 		if !l.limit.IsEmpty() {
-			return &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the archives of the history %s lack the transactions %s", l.ID, l.limit.Beyond(w.have))}
+			return l.gapTo(l.limit, w)
 		}
 		if w.lacks(l.archived, time.Time{}) {
 			return &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the cluster had archived the transactions %s, but no archive here has them", l.archived.Beyond(w.have))}
 		}
+		for _, fork := range l.forks {
+			if w.lacks(fork, time.Time{}) {
+				return l.gapTo(fork, w)
+			}
+		}
 	}
 	return nil
+}
+
+func (l *leg) gapTo(set gtid.Set, w *walk) *shortfall {
+	return &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the archives of the history %s lack the transactions %s", l.ID, set.Beyond(w.have))}
 }
 
 // newerBackup finds a damaged backup whose data the walk does not reach.

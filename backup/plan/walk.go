@@ -49,10 +49,11 @@ func routeOf(line []*branch) (r route) {
 
 func (l *leg) includes(set gtid.Set) bool { return l.limit.IsEmpty() || within(set, l.limit) }
 
-// start is a backup on a route, with the index of its leg.
+// start is a backup on a route.
 type start struct {
 	*Backup
-	leg int
+	own int // the leg of its history
+	leg int // the leg whose logs continue it
 }
 
 // starts returns the intact backups that lie on the route, newest first.
@@ -60,11 +61,19 @@ func (r route) starts() (out []start) {
 	for i, l := range slices.Backward(r) {
 		for _, k := range l.backups {
 			if k.Damage == "" && l.includes(k.Set) && (l.left.IsZero() || !k.Began.After(l.left)) {
-				out = append(out, start{k, i})
+				out = append(out, start{k, i, r.legOf(k, i)})
 			}
 		}
 	}
 	return out
+}
+
+// legOf returns the leg whose logs continue a backup of the leg i. A donor that lagged may not have reached the fork.
+func (r route) legOf(k *Backup, i int) int {
+	for i > 0 && r[i].Cause == history.Failover && !within(r[i-1].limit, k.Set) {
+		i--
+	}
+	return i
 }
 
 // walk is how far the logs lead from a backup.
@@ -73,6 +82,8 @@ type walk struct {
 	until binlog.Until
 	// trusted is true if the operator has named the logs, which then need not pass through the backup's GTIDs.
 	trusted bool
+	// dry is true if only the reach matters, and the steps are not collected.
+	dry bool
 
 	stages [][]Step
 	have   gtid.Set
@@ -93,7 +104,7 @@ func (r route) follow(w walk) *walk {
 			}
 			w.stages = append(w.stages, nil)
 		}
-		w.at = i
+		w.at = max(i, w.own)
 		next := make([]int, len(l.archives))
 		for moved := true; moved; {
 			moved = false
@@ -139,8 +150,10 @@ func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
 		if w.have.Contains(after) {
 			continue
 		}
-		last := len(w.stages) - 1
-		w.stages[last], w.have, moved = append(w.stages[last], step), w.have.Union(after), true
+		if last := len(w.stages) - 1; !w.dry {
+			w.stages[last] = append(w.stages[last], step)
+		}
+		w.have, moved = w.have.Union(after), true
 		w.found = !w.until.GTID.IsEmpty() && after.Contains(w.until.GTID) || !w.until.Time.IsZero() && timed && !log.Last.Before(w.until.Limit(after))
 	}
 	w.newest = later(w.newest, newest)
@@ -161,8 +174,9 @@ func (r route) unlogged(from start) (first *archive.Span) {
 	return first
 }
 
-// span returns the times that a walk to the end of the logs can restore. From is after To if there are none.
-func (r route) span(w *walk) archive.Span {
+// span returns the times that a backup and the logs after it can restore. From is after To if there are none.
+func (r route) span(from start) archive.Span {
+	w := r.follow(walk{start: from, dry: true})
 	s := archive.Span{From: later(w.Copied, w.newest).Truncate(time.Second).Add(time.Second), To: w.reach}
 	if load := r.unlogged(w.start); load != nil {
 		s.To = earlier(s.To, load.From)
@@ -196,5 +210,5 @@ func periods(line []*branch) (out []period) {
 }
 
 func (p period) has(at time.Time) bool {
-	return !at.Before(p.From) && (p.To.IsZero() || !at.After(p.To))
+	return at.After(p.From) && (p.To.IsZero() || !at.After(p.To))
 }
