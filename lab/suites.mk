@@ -45,6 +45,11 @@ MUTANT_RUNS ?= 20000
 sim-mutants: ## check that the simulator catches each disabled rule in MUTANT_RUNS=20000
 	go test ./raftfsm/sim -count=1 -timeout 24h -v -run 'TestMutants$$' -args -mutants=$(MUTANT_RUNS)
 
+PLAN_RUNS ?= 5000
+plan-mutants: ## check the restore planner against its model, and that each disabled rule is caught, in PLAN_RUNS=5000
+	go test ./backup/plan -count=1 -timeout 1h -run 'TestModel$$' -args -model.runs=$(PLAN_RUNS)
+	go test ./backup/plan -count=1 -timeout 1h -v -run 'TestMutants$$' -args -mutants=$(PLAN_RUNS)
+
 ROUNDS ?= 10
 faults: deps ## inject every process fault ROUNDS=10 times; options: WITNESS, MYSQLD_ACKS
 	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(MYSQLD_ACKS),mysqld) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|AllHosts|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
