@@ -146,6 +146,7 @@ func (w *world) expected(e *era, req plan.Request) (want rows, least int) {
 	if at := req.Until.Time; !at.IsZero() {
 		if e = e.asOf(at); e == nil {
 			w.fail("%+v restores a time that was undone", req)
+			return nil, 0
 		}
 		if want = e.rows.before(at); w.mariaDB { // its logs cannot tell the transactions of one second apart
 			at = at.Truncate(time.Second)

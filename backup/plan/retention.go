@@ -78,7 +78,7 @@ func retained(b *branch) (out []schedule.Backup) {
 }
 
 // needed returns the backups from before since that some history needs for a moment after it: in each history, the
-// newest of those that lead furthest.
+// newest of those that lead furthest. If none leads that far, it is the newest, because the archive may only lag.
 func (t *tree) needed(own *branch, since time.Time) map[string]bool {
 	needed := map[string]bool{}
 	for _, b := range t.branches {
@@ -91,8 +91,8 @@ func (t *tree) needed(own *branch, since time.Time) map[string]bool {
 			switch s := r.span(from); {
 			case s.From.After(since):
 				needed[from.Where] = true
-			case s.To.After(reach):
-				best, reach = from.Where, s.To
+			case best == "" || s.To.After(reach):
+				best, reach = from.Where, later(reach, s.To)
 			}
 		}
 		needed[best] = true
