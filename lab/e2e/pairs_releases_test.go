@@ -21,7 +21,7 @@ import (
 func TestPairReleases(t *testing.T) {
 	pairs(t)
 	mysqltest.SkipOnMariaDB(t, "the last release does not support it")
-	r := releasePairs{old: buildRelease(t, secondRelease), current: filepath.Join(t.TempDir(), "ha")}
+	r := releasePairs{old: stage.BuildRelease(t, secondRelease), current: filepath.Join(t.TempDir(), "ha")}
 	if err := stage.Build(t.Context(), r.current, "ha"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
 )
 
 func TestPairUpgradeFromFirstReleaseKeepsBackups(t *testing.T) {
@@ -27,7 +29,7 @@ func TestPairUpgradeFromSecondReleaseKeepsBackups(t *testing.T) {
 // The archive continues, later with encryption, and that backup can be rolled forward through all of it.
 func upgradeWithBackups(t *testing.T, release, base string) {
 	mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
-	old, today := buildRelease(t, release), filepath.Join(t.TempDir(), "ha")
+	old, today := stage.BuildRelease(t, release), filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +75,7 @@ func upgradeWithBackups(t *testing.T, release, base string) {
 	a.eventually(time.Minute, "the new level", func() (bool, string) {
 		time.Sleep(time.Second)
 		events := a.ha("events", "-n", "30")
-		return strings.Contains(events, "level 3 is in force"), events
+		return strings.Contains(events, fmt.Sprintf("level %d is in force", raftfsm.LevelBackups)), events
 	})
 	if now := a.healthy(); now.Epoch != first.Epoch {
 		t.Errorf("the upgrade has changed epoch %d to %d", first.Epoch, now.Epoch)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -25,22 +24,6 @@ const (
 	lastRelease   = "2eed7a99"
 )
 
-// buildRelease builds ha as it was at a commit.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("NOT TESTED: agents of an older release beside today's: this clone lacks %s (git fetch --unshallow gets it)", commit)
-	}
-	dir := t.TempDir()
-	script := `set -o pipefail; git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$1" && cd "$1" && go build -trimpath -o "$1/ha" .`
-	build := exec.CommandContext(t.Context(), "bash", "-c", script, commit, dir)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return filepath.Join(dir, "ha")
-}
-
 func TestUpgrade(t *testing.T) { testUpgrade(t, firstRelease) }
 
 func TestUpgradeFromSecondRelease(t *testing.T) { testUpgrade(t, secondRelease) }
@@ -53,7 +36,7 @@ func testUpgrade(t *testing.T, release string) {
 	if release != lastRelease {
 		mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
 	}
-	old, today := buildRelease(t, release), filepath.Join(t.TempDir(), "ha")
+	old, today := stage.BuildRelease(t, release), filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)
 	}
