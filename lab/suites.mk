@@ -61,6 +61,17 @@ copies-all: deps ## interrupt rebuilds, backups and restores in every way (partl
 backup-guide: deps-tests deps-mysql ## run the backup guides and kill -9 backups, on MySQL 8.4 and S3
 	HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld go test ./lab/e2e -count=1 -v -timeout 1h -run '^Test(BackupGuide|PackedBackupKilled)$$'
 
+disasters: deps-tests ## lose hosts and whole clusters, run a copy, and restore the backups of earlier releases, with S3
+	HA_KILLS=1 go test ./backup/archive -count=1 -v -run '^TestKilledAtEachStep$$'
+	go test ./lab/restores -count=1 -v -timeout 1h -args -all
+
+# Each flavor gets half of the time. The Makefile's default for MINUTES is that of make chaos.
+restores_seconds = $$((30 * $(if $(filter file,$(origin MINUTES)),20,$(MINUTES))))
+restores: deps-tests deps-mysql deps-mariadb ## restore random histories on MySQL 8.4 and MariaDB for MINUTES=20; option: SEED
+	for server in $(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld $(mariadbd); do \
+		HA_MYSQLD=$$server go test ./lab/restores -count=1 -v -timeout 24h -run '^TestRandomHistories$$' -args -seed $(SEED) -play $(restores_seconds)s || exit; \
+	done
+
 lab-fast: deps ## inject a few host and network faults (root)
 	go test ./lab -count=1 -v -timeout 15m
 
