@@ -34,7 +34,7 @@ var listsOmitted = regexp.MustCompile(`^v?(0\.([2-9]|\d\d)|[1-9]\d*\.)`)
 
 // findOmitted lists the tables without rows for a manifest that may not do so itself. files are the restored ones.
 func findOmitted(m *xtra.Manifest, files *mysqlctl.Files) (err error) {
-	if len(m.Without) == 0 && m.ClusterRecord == nil && m.Packed == nil && m.Product == "" && !listsOmitted.MatchString(m.HA) {
+	if len(m.Without) == 0 && m.ClusterRecord == nil && m.Packed == nil && !listsOmitted.MatchString(m.HA) {
 		m.Without, err = files.NeverCloned()
 	}
 	return err

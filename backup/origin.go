@@ -57,7 +57,8 @@ func Inherit(dir string, c *raftfsm.Command) error {
 // writeOrigin records where the restored data leave their history.
 func (r *Restore) writeOrigin(m *Restored) (err error) {
 	o := origin{Parent: r.chosen.Line, History: history.History{Cause: history.Restore, RestoredTo: r.restoredTo(m), Beside: r.beside, Replaces: r.replaces}}
-	if m.Unlogged == nil && m.Abandoned == "" && len(m.Without) == 0 { // otherwise another backup would give other rows for these GTIDs
+	// The parent leads to these data only if any of its backups would give the same rows and GTIDs.
+	if m.Unlogged == nil && m.Abandoned == "" && len(m.Without) == 0 && (m.Set.State() != nil || m.Set.Contains(r.executed)) {
 		o.History.Fork = m.Set
 	}
 	if m.Reached {

@@ -80,6 +80,8 @@ type Restore struct {
 	catalog *Catalog
 	chosen  plan.Plan
 	staged  [][]string // the paths of the logs of each stage
+	// executed is what the temporary server has ended with. MySQL adds a transaction when it empties a MEMORY table.
+	executed gtid.Set
 
 	// checkOriginal sets these fields.
 	checked, beside bool
@@ -385,6 +387,9 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	}
 	if err == nil && replay {
 		err = r.replay(ctx, server.Binlogs, m, progress)
+	}
+	if err == nil && !r.Member && last {
+		r.executed, _, err = server.Binlogs.History(ctx)
 	}
 	if err == nil && !r.Member && last {
 		m.UnknownEvents, err = saveEventStates(ctx, server.Events)

@@ -70,13 +70,18 @@ func restoreRequest(c *cli.Context, cfg *config.Config, where string, beside boo
 	if beside && (cfg.Archive.Dir != "" || setup.state.Cluster != "" || r.Logs != "") { // the cluster may still be archiving
 		r.Await = cmp.Or(setup.shared, cfg).Archive.Every() + archiveDelay
 	}
-	r.Answers = agentAnswers(cfg.Secret)
-	if c.Bool("replace") {
-		if beside {
-			return r, coded.Usage("ha restore: --replace cannot be used with --rescue, --table or --schema").WithHint("they only read the backup; omit --replace")
-		}
-		r.Replace = replacementSettings(cfg)
+	if beside && c.Bool("replace") {
+		return r, coded.Usage("ha restore: --replace cannot be used with --rescue, --table or --schema").WithHint("they only read the backup; omit --replace")
 	}
+	withSecret := *cfg
+	switch err := withSecret.ReadSecret(); {
+	case !c.Bool("replace"): // a copy may get its secret later
+	case err != nil:
+		return r, err
+	default:
+		r.Replace = replacementSettings(&withSecret)
+	}
+	r.Answers = agentAnswers(withSecret.Secret)
 	return r, nil
 }
 

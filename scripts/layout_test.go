@@ -265,7 +265,7 @@ func checkPure(s source) []string {
 	}
 	names := make(map[string]string) // local name → watched package
 	for imported, spec := range s.imports() {
-		ours := slices.Contains([]string{module + "/mysqlctl/gtid", module + "/internal/size", module + "/internal/coded"}, imported)
+		ours := slices.Contains([]string{module + "/mysqlctl/gtid", module + "/internal/history", module + "/internal/size", module + "/internal/coded"}, imported)
 		first, _, _ := strings.Cut(imported, "/")
 		switch {
 		case ours:
