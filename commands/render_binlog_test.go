@@ -21,7 +21,7 @@ func TestSearchEndsWithRestoreCommand(t *testing.T) {
 		later := summary.Transaction{GTID: "u:8", Changes: []summary.Change{{Kind: summary.Create, Schema: "a", Table: "x"}}}
 		insert := summary.Transaction{GTID: "u:9", Changes: []summary.Change{{Kind: summary.Insert, Schema: "a", Table: "b", Rows: 1}}}
 		text := renderSearch(search.Result{Transactions: []summary.Transaction{{GTID: "u:7", Changes: changes}, later, insert}}, f, "")
-		if !strings.HasSuffix(text, "ha restore "+want+" --until u:7\n") {
+		if !strings.HasSuffix(text, "ha undo "+want+" --until u:7\n") {
 			t.Errorf("want %s, got:\n%s", want, text)
 		}
 	}
