@@ -194,6 +194,8 @@ func (s *State) eventText(before *State, c Command) string {
 		return c.Why
 	case CmdCutover, CmdHandBack:
 		return s.Why
+	case CmdRollback:
+		return "the cluster lacks transactions that it had archived: they stay in the history " + s.Line().Current().Parent + ", and a new history begins"
 	case CmdLevel:
 		return fmt.Sprintf("all agents are upgraded, level %d is in force: there is no way back to an older release", s.Level)
 	}

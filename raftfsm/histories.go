@@ -49,3 +49,16 @@ func (s mutation) forkAtPromotion(c Command) {
 		s.fork(history.Failover, c.At, c.Floor)
 	}
 }
+
+// recordRollback begins a new history if an archive has more of the current one than the primary. The state cannot
+// know that by itself when it has gone back together with the data. It returns true if it added a command.
+func (d *decider) recordRollback() bool {
+	for i := range d.v.Nodes {
+		r := d.v.Nodes[i].Report
+		if r != nil && r.Backups != nil && d.s.Phase == PhaseSettled && d.s.At(LevelBackups) && r.Backups.Diverged == d.s.Line().Current().ID {
+			d.commit(Command{Kind: CmdRollback})
+			return true
+		}
+	}
+	return false
+}

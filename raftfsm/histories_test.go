@@ -49,3 +49,13 @@ func TestPromotionsThatForkTheHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestDivergedArchiveForksTheHistoryOnce(t *testing.T) {
+	p := newBreak(t, "")
+	r := p.v.Nodes[0].Report
+	r.Integrity, r.Backups = nil, &BackupReport{Diverged: p.m.State.Line().Current().ID}
+	p.settle()
+	if line := p.m.State.Line(); len(line) != 2 || line.Current().Cause != history.Rollback {
+		t.Errorf("%+v", line)
+	}
+}

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"ha/internal/history"
+	"ha/mysqlctl/gtid"
 )
 
 const maxHistory = 100
@@ -81,6 +84,9 @@ func (s mutation) apply(index uint64, c Command) string {
 		why, authorizes = s.setLevel(c), false
 	case CmdBreak:
 		why, authorizes = s.setBreak(index, c), false
+	case CmdRollback:
+		s.fork(history.Rollback, c.At, gtid.Set{})
+		authorizes = false
 	case CmdGaps:
 		s.applyGaps(c)
 		authorizes = false

@@ -8,7 +8,6 @@ package backups
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/internal/settings"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -92,36 +92,28 @@ func (svc *Service) sharedJob(s *raftfsm.State) (string, func() *job) {
 	duty, section := api.BackupDutyOf(s), settings.Of(s, settings.Backup)
 	if duty.Worker != svc.ID || duty.Store != placeOf(s) {
 		return "", func() *job {
-			svc.clearWork("")
+			svc.clearWork()
 			return nil
 		}
 	}
 	cfg, credentials, err := svc.open(section)
-	// An archive continues only within one turn of duty, because other members have archived in between.
-	work := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, duty.Since.UnixNano(), section.Values["endpoint"], s.Line().Current().ID)))
 	var secret s3.Credentials
 	if credentials != nil {
 		secret = *credentials
 	}
-	return fmt.Sprint(work, section.Values, secret.AccessKeyID, secret.SecretAccessKey, secret.SessionToken, secret.Source), func() *job {
-		if svc.clearWork(work); err != nil { // checkAccess reports it
+	return fmt.Sprint(s.Line().Current().ID, section.Values, secret.AccessKeyID, secret.SecretAccessKey, secret.SessionToken, secret.Source), func() *job {
+		if svc.clearWork(); err != nil { // checkAccess reports it
 			return nil
 		}
-		return svc.newJob(cfg, credentials, s.Line(), filepath.Join(svc.Config.DataDir, config.UploadDir, work))
+		return svc.newJob(cfg, credentials, s.Line(), filepath.Join(svc.Config.DataDir, config.UploadDir, host.RandomHex(4)))
 	}
 }
 
-// clearWork deletes the logs of earlier turns of duty. What they have not uploaded is still in the servers' binary logs.
-func (svc *Service) clearWork(except string) {
-	root := filepath.Join(svc.Config.DataDir, config.UploadDir)
-	entries, _ := os.ReadDir(root) // missing until the first turn
-	for _, e := range entries {
-		if e.Name() == except {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(root, e.Name())); err != nil {
-			svc.Log.Warn("cannot delete the binary logs of an earlier turn at archiving", "err", err)
-		}
+// clearWork deletes the logs of earlier jobs. Each job begins a new archive at the end of the store's, because the store
+// may have moved on. What was not uploaded is still in the servers' binary logs.
+func (svc *Service) clearWork() {
+	if err := os.RemoveAll(filepath.Join(svc.Config.DataDir, config.UploadDir)); err != nil {
+		svc.Log.Warn("cannot delete the binary logs of an earlier turn at archiving", "err", err)
 	}
 }
 

@@ -137,7 +137,10 @@ func (j *job) fillReport(r *raftfsm.Report) {
 		if j.cfg.Backup.S3 == "" {
 			place = cmp.Or(j.cfg.Archive.Dir, place)
 		}
-		b.Archives, r.Archived = append(b.Archives, place), j.archiver.Status().UpTo
+		st := j.archiver.Status()
+		if b.Archives, r.Archived = append(b.Archives, place), st.UpTo; !st.Lost.IsEmpty() {
+			b.Diverged = j.line.Current().ID
+		}
 	}
 	if j.point != nil {
 		r.RecoveryPoint = j.point.report()

@@ -85,6 +85,8 @@ type Status struct {
 	Has  gtid.Set  // transactions that are archived, or were committed before the archive began
 	// Code and Problem explain why archiving has stopped. They are empty while it works.
 	Code, Problem string
+	// Lost has archived transactions that the primary was seen to lack. It may use their GTIDs again.
+	Lost gtid.Set
 
 	id       string          // the archive's ID; empty until the archive is opened with a spool
 	begin    gtid.Set        // see Reach.Begin
@@ -264,8 +266,7 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 		return have, failed(err)
 	}
 	lacks := have.Beyond(executed)
-	safe, settled, _ := a.cfg.Safe()
-	if lost := have.Beyond(executed.Union(safe)); settled && !lost.IsEmpty() {
+	if lost := a.lost(ctx, have, executed); !lost.IsEmpty() {
 		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds the transactions %s, which the cluster does not have", a.cfg.Dir, lost)
 	}
 	if gap := purged.Beyond(have); !gap.IsEmpty() {
@@ -275,6 +276,25 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 		return have, nil
 	}
 	return have, fmt.Errorf("the server has not yet applied the transactions %s, which are already archived", lacks)
+}
+
+// lost returns the archived transactions that the cluster does not have. executed is the server's GTID set.
+func (a *Archive) lost(ctx context.Context, have, executed gtid.Set) gtid.Set {
+	safe, settled, _ := a.cfg.Safe()
+	if known := a.Status().Lost.Intersect(have); !known.IsEmpty() || !settled {
+		return known
+	}
+	lost := have.Beyond(executed.Union(safe))
+	if lost.IsEmpty() || a.cfg.Primary == nil {
+		return lost
+	}
+	if r := a.cfg.Primary(ctx); r != nil { // this node's copy of the state may be old
+		lost = have.Beyond(executed.Union(safe).Union(r.Executed))
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.status.Lost = lost
+	}
+	return lost
 }
 
 // event archives one event from the server.

@@ -20,6 +20,7 @@ const (
 	Restore  Cause = "restore"
 	Reset    Cause = "reset"    // the primary's GTIDs were reset
 	Failover Cause = "failover" // a failover that may have lost data
+	Rollback Cause = "rollback" // the cluster turned out to lack archived transactions, as after a return to a snapshot
 )
 
 // History is a sequence of transactions in which each GTID has one meaning.
@@ -59,6 +60,8 @@ func (h History) Origin() string {
 		return "began when the GTIDs were reset at " + at
 	case h.Cause == Failover:
 		return "began with a failover that may have lost data at " + at
+	case h.Cause == Rollback:
+		return "began at " + at + ", when the cluster turned out to lack archived transactions"
 	case h.Cause != Restore:
 		return ""
 	case len(h.Replaces) > 0:

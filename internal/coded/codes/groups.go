@@ -112,7 +112,7 @@ var Groups = []Group{
 	{"Binary logs and the archive", []Code{
 		{coded.CodeBinlogsKept, "Binary logs are kept past their retention period, because a member or the archive still needs them.", "Start the member named in the message, or remove it (`ha remove`). If the archive needs the logs, repair the archive."},
 		{coded.CodeArchiveGap, "The server no longer has the logs that the archive needs next.", "Start any member that is down. The cluster's own archive goes on after a minute, with a new backup. Give `[archive]` in ha.toml another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it."},
-		{coded.CodeArchiveDiverged, "The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot.", "Keep that archive: it is the only copy of them. Give the backups another store, and `[archive]` another directory."},
+		{coded.CodeArchiveDiverged, "The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot.", "Wait: archiving goes on in a new history once all agents run release 0.4.0 or later. Take a backup then. `ha restore --history` gets the lost transactions until they expire."},
 		{coded.CodeArchiveFailed, "The archive cannot be written or read.", "Check the directory named in the message for free space, ownership and corruption. The agent keeps trying."},
 	}},
 	{"When a command is refused", []Code{
