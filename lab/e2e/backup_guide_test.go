@@ -22,7 +22,6 @@ import (
 	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/manual"
 	"ha/mysqlctl/mysqltest"
@@ -39,7 +38,7 @@ func TestBackupGuide(t *testing.T) {
 			t.Skipf("needs %s on PATH", tool)
 		}
 	}
-	g := &guide{e2e: newE2E(t, "127.0.223.0"), desk: t.TempDir(), logs: t.TempDir()}
+	g := &guide{e2e: newE2E(t, "127.0.223.0"), desk: t.TempDir()}
 	g.bucket = s3test.Start(t, "127.0.224.2")
 	var err error
 	g.store, err = s3.Open(g.bucket)
@@ -63,7 +62,6 @@ type guide struct {
 	bucket s3.Config
 	store  *s3.Store
 	desk   string // the operator's working directory, and the only place with the private key
-	logs   string // archive.dir of n3
 	orders int64  // the rows in shop.orders
 }
 
@@ -142,22 +140,14 @@ func (g *guide) writeConfig(file string, original []byte, more string) {
 	g.must(os.WriteFile(file, []byte(string(original)+"\n"+more), 0o600))
 }
 
-// schedule sets up backups on n3, waits for a full backup and three increments, and returns the full backup.
+// schedule sets up the cluster's backups, waits for a full backup and three increments, and returns the full backup.
 func (g *guide) schedule() backup.Stored {
-	public := strings.TrimSpace(g.typed(g.block("backup.md", "ha backup keygen")))
-	settings := func(every string) string {
-		return g.block("backup.md", "full_every", "/backup/binlogs", g.logs, "@every 6h", every, "age1ql3z...", public, "my-bucket/mysql", g.bucket.Place,
-			"https://s3.eu-central-1.amazonaws.com", g.bucket.Endpoint, `"eu-central-1"`, `"`+g.bucket.Region+`"`, "/etc/ha/s3", g.bucket.CredentialsFile)
-	}
-	file := filepath.Join(g.NodeDir("n3"), "ha.toml")
-	original, err := os.ReadFile(file)
+	original, err := os.ReadFile(filepath.Join(g.NodeDir("n3"), "ha.toml"))
 	g.must(err)
-	restart := func(every string) {
-		g.writeConfig(file, original, settings(every))
-		g.kill("n3", sandbox.KillAgent)
-		g.start("n3")
-	}
-	restart("@every 12s")
+	g.writeConfig(filepath.Join(g.desk, "ha.toml"), original, fmt.Sprintf("[backup]\nidentity_file = %q\n", filepath.Join(g.desk, "backup.key")))
+	keygen, rest, _ := strings.Cut(g.block("backup.md", "ha backup keygen", "@every 6h", "@every 12s", "my-bucket/mysql", g.bucket.Place,
+		"https://s3.eu-central-1.amazonaws.com", g.bucket.Endpoint, "=eu-central-1", "="+g.bucket.Region, "s3-credentials", g.bucket.CredentialsFile), "\n")
+	g.typed(strings.Replace(rest, "age1ql3z...", strings.TrimSpace(g.typed(keygen)), 1))
 	var all []backup.Stored
 	cluster := g.healthy().Cluster
 	for increments := 0; increments < 3; {
@@ -173,8 +163,7 @@ func (g *guide) schedule() backup.Stored {
 		}
 		g.order(100)
 	}
-	restart("@every 6h")
-	g.writeConfig(filepath.Join(g.desk, "ha.toml"), original, settings("@every 6h")+fmt.Sprintf("identity_file = %q\n", filepath.Join(g.desk, "backup.key")))
+	g.typed(`ha backup config schedule="@every 6h"`)
 	if out := g.typed("ha backup list"); !strings.Contains(out, "incremental, encrypted") || !strings.Contains(out, "any moment from") {
 		g.Error("the list lacks the increments or the time range")
 	}
@@ -198,7 +187,7 @@ func (g *guide) undo(mistake string) {
 		return p != nil && p.Time != nil && p.Time.After(began), fmt.Sprint(p)
 	})
 	for _, command := range commands[1:] {
-		g.typed(strings.Replace(command, "--until GTID", found[0], 1))
+		g.typed(strings.Replace(command, "GTID", found[1], 1))
 	}
 	g.allOrders()
 	g.must(os.Remove(filepath.Join(g.desk, "undo.sql")))
@@ -219,7 +208,7 @@ func (g *guide) openWithoutHa(full backup.Stored) {
 		g.must(os.WriteFile(filepath.Join(download, o.Name), data, 0o600))
 	}
 	rescue := filepath.Join(g.Stage.Dir, "rescue")
-	g.typed(g.block("backup.md", "tar -x", "/backup/NAME", download, "/srv/rescue", rescue))
+	g.typed(g.block("restore.md", "tar -x", "/backup/NAME", download, "/srv/rescue", rescue))
 	if table, err := os.ReadFile(filepath.Join(rescue, "shop", "orders.ibd")); !bytes.Contains(table, []byte(customer)) {
 		g.Errorf("the decrypted table lacks the customer's name: %v", err)
 	}
@@ -229,7 +218,7 @@ func (g *guide) openWithoutHa(full backup.Stored) {
 	if mysqltest.OnMariaDB(g) {
 		start = "mariadbd --no-defaults"
 	}
-	server := g.background("bash", "-e", "-c", g.block("backup.md", start, "/backup/NAME", download, "/srv/rescue", rescue,
+	server := g.background("bash", "-e", "-c", g.block("restore.md", start, "/backup/NAME", download, "/srv/rescue", rescue,
 		"mysql:", me.Username+":", "--user=mysql", "--user="+me.Username, start, "exec "+os.Getenv("HA_MYSQLD")+" --no-defaults"))
 	defer server.kill()
 	if n := g.numberAt(server, filepath.Join(rescue, "mysqld.sock"), countOrders); n != 100 {
@@ -255,14 +244,11 @@ func (g *guide) loseAllHosts() {
 	for _, n := range g.Nodes {
 		g.forget(n.Name)
 	}
-	g.unreadable(objects.Dir(g.logs))
-	g.must(os.RemoveAll(g.logs))
 
 	original, err := os.ReadFile(filepath.Join(g.NodeDir("n1"), "ha.toml"))
 	g.must(err)
 	g.writeConfig(filepath.Join(g.desk, "ha.toml"), original, "[backup]\n"+bucketSettings(g.bucket))
-	g.typed(g.block("backup.md", "ha restore --identity"))
-	g.must(os.Mkdir(g.logs, 0o750))
+	g.typed(g.block("restore.md", "ha restore --replace"))
 	for _, n := range g.Nodes {
 		g.start(n.Name)
 	}
