@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,7 +26,6 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
-	"slices"
 )
 
 func ok(t *testing.T, err error) {

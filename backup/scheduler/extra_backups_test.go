@@ -2,14 +2,13 @@ package scheduler
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"encoding/json"
 
 	"ha/internal/history"
 	"ha/mysqlctl/binlog"
