@@ -181,7 +181,7 @@ func (s *backupSite) hasRows(want backup.Stored) {
 	s.Helper()
 	data, socket := filepath.Join(s.host, "data"), filepath.Join(s.host, "check.sock")
 	server := s.background(os.Getenv("HA_MYSQLD"), append([]string{"--no-defaults", "--user=root", "--datadir=" + data, "--socket=" + socket,
-		"--skip-networking", "--mysqlx=OFF", "--performance-schema=OFF", "--gtid-mode=ON", "--enforce-gtid-consistency=ON"}, want.Options...)...)
+		"--skip-networking", "--loose-mysqlx=OFF", "--performance-schema=OFF", "--loose-gtid-mode=ON", "--loose-enforce-gtid-consistency=ON"}, want.Options...)...)
 	const query = "SELECT COUNT(*) FROM app.steps WHERE (SELECT SUM(LENGTH(a)) FROM app.noise) = 900 * 4096"
 	if got := s.numberAt(server, socket, query); got != s.rows[want.Name] {
 		s.Errorf("%d rows were restored, but %s has %d", got, want.Name, s.rows[want.Name])
