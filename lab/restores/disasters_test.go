@@ -25,8 +25,9 @@ func TestAllHostsLostTwice(t *testing.T) {
 	early := c.moment()
 
 	for range 2 {
-		c.join()
+		joined := c.join()
 		last := c.moment()
+		c.awaitListed(joined, last) // with the cluster's credentials
 		c.loseAll()
 		c = s.restore(mainPlace, c.rows, last, "--replace")
 		c.isServedBy(router)

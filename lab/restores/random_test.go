@@ -66,7 +66,8 @@ func TestRandomHistories(t *testing.T) {
 		event := events[n%len(events)]
 		s.step("seed %d, event %d: %s", *seed, n+1, event.name)
 		event.run()
-		g.advance()
+		present := g.advance()
+		s.spare.restores(g.main.rows, present, "--history", g.history)
 		for _, among := range []func(plan.Restorable) bool{g.isCurrent, anyHistory} {
 			id, at := g.sample(among)
 			s.spare.restores(g.models[id], at, "--history", id)
@@ -95,8 +96,8 @@ func (g *game) sample(among func(plan.Restorable) bool) (history string, at time
 	return h.ID, pick(g, []time.Time{r.From, inside, inside, r.To}).Truncate(time.Second)
 }
 
-// advance writes to the running clusters, and waits until the main cluster's rows are restorable.
-func (g *game) advance() {
+// advance writes to the running clusters, and returns a restorable moment with all rows of the main one.
+func (g *game) advance() time.Time {
 	g.Helper()
 	if len(g.other.box.Nodes) > 0 {
 		g.other.write()
@@ -106,8 +107,9 @@ func (g *game) advance() {
 		g.main.write()
 		time.Sleep(time.Duration(g.rand.IntN(700)) * time.Millisecond)
 	}
-	g.main.moment()
+	at := g.main.moment()
 	g.history = g.record(g.main)
+	return at
 }
 
 func (g *game) record(c *cluster) (history string) {
