@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
+	"ha/backup/pack"
 	"ha/backup/plan"
 	"ha/internal/crypt"
 	"ha/internal/history"
@@ -59,13 +60,6 @@ func (l *Locations) Read(ctx context.Context) *Catalog {
 	return c
 }
 
-// note records the error of a location. A new host lacks the directories, whose contents are in the bucket.
-func (l *Locations) note(c *Catalog, err error) {
-	if !errors.Is(err, fs.ErrNotExist) || l.bucket() == nil {
-		c.Unread = cmp.Or(c.Unread, err)
-	}
-}
-
 // bucket returns the first store that is not a directory, or nil.
 func (l *Locations) bucket() Store {
 	for _, s := range l.Stores {
@@ -77,29 +71,35 @@ func (l *Locations) bucket() Store {
 }
 
 func (l *Locations) readBackups(ctx context.Context, c *Catalog) {
-	for _, s := range l.Stores {
+	for i, s := range l.Stores {
 		all, err := s.Backups(ctx)
+		if _, isDir := s.(Dir); isDir && errors.Is(err, fs.ErrNotExist) && i < len(l.Stores)-1 { // a new host lacks it, and the last store has the same backups
+			continue
+		}
 		for _, b := range all {
 			c.addBackup(s, b)
 		}
 		if err == nil {
 			err = c.addRecords(ctx, s)
 		}
-		l.note(c, err)
+		c.Unread = cmp.Or(c.Unread, err)
 	}
 }
 
 func (l *Locations) readArchives(ctx context.Context, c *Catalog) {
 	var all []archive.Logs
+	var local error
 	if l.ArchiveDir != "" {
 		found, err := archive.All(l.ArchiveDir, l.Keys)
-		l.note(c, err)
-		all = found
+		all, local = found, err
 	}
 	for _, s := range l.Stores {
 		found, err := s.Archives(ctx, l.Keys)
-		l.note(c, err)
+		c.Unread = cmp.Or(c.Unread, err)
 		all = append(all, found...)
+	}
+	if len(all) == 0 && l.bucket() == nil || !errors.Is(local, fs.ErrNotExist) { // a new host lacks the directory
+		c.Unread = cmp.Or(c.Unread, local)
 	}
 	indexer := cmp.Or(l.Indexer, new(archive.Indexer))
 	for _, logs := range all {
@@ -124,7 +124,7 @@ func (c *Catalog) addRecord(r ClusterRecord) {
 	if len(r.Line) == 0 {
 		return
 	}
-	c.Clusters = append(c.Clusters, plan.Cluster{Line: r.Line, Seen: r.At, Archived: r.Archived})
+	c.Clusters = append(c.Clusters, plan.Cluster{Line: r.Line, Seen: r.At, Archived: r.Archived, Ended: r.Ended})
 	id := r.Line.Current().Cluster
 	other := c.records[id]
 	if other.At.After(r.At) {
@@ -170,6 +170,17 @@ func (c *Catalog) addBackup(s Store, b Stored) {
 		k.Damage = b.Why
 	}
 	c.Backups = append(c.Backups, k)
+}
+
+// breakChain marks a backup in a store as damaged, and every backup that builds on it.
+func (c *Catalog) breakChain(s Store, damage *pack.DamageError) {
+	index := byName(c.In(s).Stored)
+	for _, b := range index {
+		i := slices.IndexFunc(c.Backups, func(k plan.Backup) bool { return k.Where == b.Where })
+		if i >= 0 && (b.Name == damage.Backup || slices.Contains(basesOf(b, index), damage.Backup)) {
+			c.Backups[i].Damage = damage.Error()
+		}
+	}
 }
 
 // Logs returns the archive with the given location.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"ha/backup/objects"
+	"ha/internal/coded"
+	"ha/internal/fsutil"
 	"ha/internal/history"
 	"ha/internal/settings"
 	"ha/mysqlctl/gtid"
@@ -39,6 +41,8 @@ type ClusterRecord struct {
 	HostBackup map[string]string `json:"host_backup,omitempty"`
 	// Archived has the transactions up to which the logs are stored.
 	Archived gtid.Set `json:"archived,omitzero"`
+	// Ended, if set, says that the cluster went on without this store.
+	Ended string `json:"ended,omitempty"`
 }
 
 // RecordOf describes a cluster as it is now.
@@ -93,4 +97,13 @@ func readRecords(ctx context.Context, s Store) (out []ClusterRecord, err error) 
 		out = append(out, r)
 	}
 	return out, err
+}
+
+// CheckMounted fails if a store in a cluster's settings is a directory that has neither the cluster's record nor any
+// backup. It is then probably a bare mount point, and what is written there disappears when the disk is back.
+func CheckMounted(s Store, cluster string) error {
+	if dir, ok := s.(Dir); ok && !fsutil.Exists(dir.Path(recordName(cluster))) && !IsStore(string(dir)) {
+		return coded.Failed("%[1]s on this host is not the directory with the cluster's backups: mount it, or start afresh with `ha backup config to=%[1]s`", dir)
+	}
+	return nil
 }

@@ -78,7 +78,7 @@ func (r *Restore) writeOrigin(m *Restored) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.writeMarker(OriginFile, string(text))
+	return r.writeMarker(OriginFile, string(text), 0o600)
 }
 
 func (r *Restore) restoredTo(m *Restored) time.Time {
@@ -112,6 +112,9 @@ func (r *Restore) checkOriginal(ctx context.Context) error {
 	if r.Replace == nil {
 		r.checked, r.beside = true, alive != ""
 		return nil
+	}
+	if r.catalog.records[r.chosen.Cluster].Format == 0 {
+		r.note("warning: an earlier release stored no addresses, so ha cannot ask whether the cluster " + r.chosen.Cluster + " still runs: make sure that its hosts are down")
 	}
 	if alive == "" {
 		var err error
@@ -164,7 +167,7 @@ func (r *Restore) writing(ctx context.Context, clusters []string) (string, error
 	if r.catalog.records[r.chosen.Cluster].Format == 0 {
 		quiet = quietWithoutRecord
 	}
-	r.note(fmt.Sprintf("watching the store for %s, to be sure that the cluster %s is gone", quiet, r.chosen.Cluster))
+	r.note(fmt.Sprintf("watching the store for %s, in case the cluster %s still writes to it", quiet, r.chosen.Cluster))
 	for deadline := time.Now().Add(quiet); time.Now().Before(deadline); {
 		if err := wait.For(ctx, RecordEvery/2); err != nil {
 			return "", err

@@ -434,13 +434,13 @@ func (r *Restore) mark(m *Restored) error {
 	} else if err := r.writeOrigin(m); err != nil {
 		return err
 	}
-	return r.writeMarker(name, text+"\n")
+	return r.writeMarker(name, text+"\n", 0o644)
 }
 
 // writeMarker writes a marker file into the restored data.
-func (r *Restore) writeMarker(name, text string) error {
+func (r *Restore) writeMarker(name, text string, mode fs.FileMode) error {
 	path := filepath.Join(r.data(), name)
-	if err := fsutil.ReplaceDurably(path, []byte(text), 0o644); err != nil {
+	if err := fsutil.ReplaceDurably(path, []byte(text), mode); err != nil {
 		return err
 	}
 	return chownTo(path, r.Server.User, fsutil.Chown)

@@ -42,6 +42,9 @@ func (r *Restore) read(ctx context.Context) (*Catalog, error) {
 	if !r.replays() {
 		return c, nil
 	}
+	if own := c.stores[r.Backup]; own != nil && !slices.Contains(from.Stores, own) { // a store has the logs next to the backups
+		from.Stores = append(slices.Clip(from.Stores), own)
+	}
 	if r.Logs != "" && !isURL(r.Logs) {
 		from.ArchiveDir, from.Stores = r.Logs, []Store{Dir(r.Logs)}
 	}
@@ -88,7 +91,7 @@ func (r *Restore) readNamed(ctx context.Context, c *Catalog) error {
 
 // choose sets r.chosen. It waits up to r.Await for the archive to reach the stop point.
 func (r *Restore) choose(ctx context.Context) (err error) {
-	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Fallback: r.Fallback}
+	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Replace: r.Replace != nil, Fallback: r.Fallback}
 	if r.catalog != nil {
 		r.chosen, err = plan.Restore(&r.catalog.Contents, req)
 		return err
@@ -210,6 +213,9 @@ func (r *Restore) learn(err error) bool {
 		log.step.Damage, log.step.Missing = log.Error(), coded.Word(err) == coded.CodeLogGap
 	case coded.Word(err) == coded.CodeBadBackup && (r.Backup == "" || r.Fallback):
 		r.catalog.Backups[i].Damage = strings.TrimPrefix(err.Error(), r.chosen.Backup.Where+" is damaged: ")
+		if damage, ok := errors.AsType[*pack.DamageError](err); ok {
+			r.catalog.breakChain(r.catalog.stores[r.chosen.Backup.Where], damage)
+		}
 	case r.Backup == "" && (errors.Is(err, errMixed) || coded.Word(err) == coded.CodeTooLate):
 		r.catalog.Backups = slices.Delete(r.catalog.Backups, i, i+1)
 	default:

@@ -79,11 +79,12 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 	// The records are written after the logs that they describe, so they are read first.
 	x.Where = fmt.Sprint(logs)
 	x.Complete, _ = logs.Complete(ctx) // without it, an idle period cannot be restored
-	if x.Unlogged, err = logs.Unlogged(ctx); err != nil {
-		return x, fmt.Errorf("read the record of writes that bypassed the binary log (if it is damaged, move it away to go without that check): %w", err)
-	}
 	var st state
-	if s, ok := logs.(*Stored); ok {
+	var lost error // the damage of the state
+	if x.Unlogged, lost = logs.Unlogged(ctx); lost != nil && !errors.Is(lost, ErrDamaged) {
+		return x, fmt.Errorf("read the record of writes that bypassed the binary log (if it is damaged, move it away to go without that check): %w", lost)
+	}
+	if s, ok := logs.(*Stored); ok && lost == nil {
 		if st, err = readState(ctx, s.pieces); err != nil {
 			return x, err
 		}
@@ -105,6 +106,9 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 	}
 	x.checkHistory()
 	r.remember(&x)
+	if lost != nil && len(x.Logs) > 0 {
+		x.Unlogged = []Span{{From: cmp.Or(x.Logs[0].First, time.Unix(0, 0)), To: x.End().Last.Add(time.Second), Unknown: lost.Error()}}
+	}
 	x.markMissing(&st)
 	return x, nil
 }

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"ha/internal/fsutil"
@@ -28,6 +30,8 @@ const (
 type Span struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
+	// Unknown is set if unlogged writes in the period merely cannot be ruled out, and says why.
+	Unknown string `json:"unknown,omitempty"`
 }
 
 // Unlogged returns the periods in which data was written with sql_log_bin=0, oldest first. Binary logs cannot be
@@ -45,16 +49,26 @@ func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 
 // addUnlogged records that data was being written without the binary log at the given time.
 func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
+	return d.AddUnlogged(ctx, at, at)
+}
+
+var unloggedMu sync.Mutex
+
+// AddUnlogged records that the cluster may have noticed writes without the binary log at any time from since to at.
+func (d Dir) AddUnlogged(ctx context.Context, since, at time.Time) error {
+	unloggedMu.Lock()
+	defer unloggedMu.Unlock()
 	spans, err := d.Unlogged(ctx)
 	if err != nil {
 		return err
 	}
 	at = at.UTC()
-	switch from, last := at.Add(-noticeDelay).Truncate(time.Second), len(spans)-1; {
+	switch from, last := since.UTC().Add(-noticeDelay).Truncate(time.Second), len(spans)-1; {
 	case last < 0 || from.After(spans[last].To):
 		spans = append(spans, Span{From: from, To: at})
-	case at.After(spans[last].To):
-		spans[last].To = at
+	case at.After(spans[last].To) || from.Before(spans[last].From):
+		ends := []time.Time{from, at, spans[last].From, spans[last].To}
+		spans[last] = Span{From: slices.MinFunc(ends, time.Time.Compare), To: slices.MaxFunc(ends, time.Time.Compare)}
 	default:
 		return nil
 	}

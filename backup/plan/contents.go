@@ -42,6 +42,8 @@ type Cluster struct {
 	Seen time.Time // when it last wrote to the store
 	// Archived has the transactions up to which it had stored its logs by then.
 	Archived gtid.Set
+	// Ended, if set, says that the cluster went on without this store.
+	Ended string
 }
 
 func (b *Backup) scheduled() schedule.Backup {

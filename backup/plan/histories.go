@@ -25,6 +25,7 @@ type branch struct {
 	doubtful []*archive.Index
 	seen     time.Time  // the last sign of life
 	archived gtid.Set   // what its cluster claims to have archived
+	ended    string     // see Cluster.Ended
 	forks    []gtid.Set // the transactions with which other histories left it
 }
 
@@ -38,6 +39,9 @@ func newTree(c *Contents) *tree {
 	t := &tree{Contents: c}
 	for _, k := range c.Clusters {
 		if b := t.add(k.Line); b != nil {
+			if k.Seen.After(b.seen) {
+				b.ended = k.Ended
+			}
 			b.seen, b.archived = later(b.seen, k.Seen), b.archived.Union(k.Archived)
 		}
 	}
@@ -199,14 +203,17 @@ func (t *tree) tips() (out []*branch) {
 	return out
 }
 
+// outlivedBy is how much longer than a returned original a replacement must have lived to count as its successor.
+const outlivedBy = time.Hour
+
 // succeeds reports whether next took the place of the cluster whose newest history is b: as its replacement, or as a
 // restore of the same data that began when that cluster had ended.
 func (t *tree) succeeds(next, b *branch) bool {
 	if next.Cluster == b.Cluster {
 		return false
 	}
-	if next.Owns(b.Cluster) {
-		return true
+	if next.Owns(b.Cluster) { // unless the original came back, and was not clearly the one that was given up
+		return next.Cause == history.Restore && !b.seen.After(next.Began) || t.newestOf(next.Cluster).seen.Sub(b.seen) > outlivedBy
 	}
 	return next.Cause == history.Restore && !next.Beside && next.Began.After(b.seen) && t.line(next)[0] == t.line(b)[0]
 }
@@ -228,6 +235,17 @@ func (t *tree) choose(id string) (*branch, error) {
 		return nil, coded.Refused(coded.CodeNoBackup, "there are backups of %d clusters, and ha does not guess which one is meant%s", len(tips), choices(tips)).
 			WithHint("add one of these flags; `ha backup list` shows the sizes and the restorable ranges")
 	}
+}
+
+// checkNotACopy refuses to replace a copy that nobody has named. It may be a staging cluster that outlived its original.
+func (t *tree) checkNotACopy(tip *branch) error {
+	for _, b := range slices.Backward(t.line(tip)) {
+		if b.Cluster != tip.Cluster && len(b.backups) > 0 && len(tip.Replaces) == 0 {
+			return coded.Refused(coded.CodeNoBackup, "the newest cluster in the store is a copy, and ha does not guess whether it or its original is to be replaced%s",
+				choices([]*branch{t.newestOf(b.Cluster), tip})).WithHint("add one of these flags")
+		}
+	}
+	return nil
 }
 
 // choices lists histories below a refusal.

@@ -100,7 +100,10 @@ func Archived(c *Contents, id string) (set gtid.Set) {
 		}
 	}
 	if set.IsEmpty() && len(r) > 0 { // an earlier archive may have begun without receiving a transaction
-		return r[len(r)-1].archived
+		set = r[len(r)-1].archived
+		if starts := r.starts(); len(starts) > 0 { // or it may be somewhere else
+			set = set.Intersect(starts[0].Set)
+		}
 	}
 	return set
 }

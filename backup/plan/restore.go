@@ -25,6 +25,8 @@ type Request struct {
 	NoLogs bool
 	// NamedLogs is true if the operator has named the archives. One that records no history is then taken to fit.
 	NamedLogs bool
+	// Replace is true if the data are to replace their cluster.
+	Replace bool
 	// Fallback accepts data that end early or lack unlogged rows, and an earlier backup than the named one.
 	Fallback bool
 }
@@ -67,6 +69,9 @@ func (req *Request) toEnd() bool { return req.Until.Time.IsZero() && req.Until.G
 func Restore(c *Contents, req Request) (Plan, error) {
 	t := newTree(c)
 	tip, err := t.subject(&req)
+	if err == nil && req.Replace && req.History == "" && req.Backup == "" {
+		err = t.checkNotACopy(tip)
+	}
 	if err != nil {
 		return Plan{}, err
 	}
@@ -81,6 +86,9 @@ func Restore(c *Contents, req Request) (Plan, error) {
 		return p, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool {
+		if req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup { // an older history's end is no substitute
+			return true
+		}
 		_, refusal := t.plan(b, req)
 		return refusal != nil || t.line(b)[0] != t.line(tip)[0]
 	})
@@ -116,7 +124,7 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 	}
 	if req.NamedLogs = unnamed >= 0; req.NamedLogs {
 		for _, b := range t.branches {
-			b.archives, b.doubtful, b.forks, b.archived = nil, nil, nil, gtid.Set{}
+			b.archives, b.doubtful, b.forks, b.archived, b.ended = nil, nil, nil, gtid.Set{}, ""
 		}
 		tip.archives = []*archive.Index{&t.Archives[unnamed]}
 	}
@@ -298,6 +306,9 @@ func LacksUnlogged(load archive.Span) *coded.Error {
 
 // DescribeLoad explains that a restore lacks the changes that bypassed the binary log in the given period.
 func DescribeLoad(load archive.Span) string {
+	if load.Unknown != "" {
+		return fmt.Sprintf("between %s and %s data may have been changed without the binary log: the record of such changes is lost, because %s", stamp(load.From), stamp(load.To), load.Unknown)
+	}
 	return fmt.Sprintf("between %s and %s data were changed without the binary log (by loading a dump with sql_log_bin=0, by resetting the binary log, or on a replica whose rows differed), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
 }

@@ -60,6 +60,20 @@ func replaceBefore5(c *plan.Contents) {
 	c.Clusters = []plan.Cluster{{Line: c.Archives[0].Line.With(h), Seen: minute(12)}}
 }
 
+func originalReturns(c *plan.Contents) {
+	replaceBefore5(c)
+	c.Clusters = append(c.Clusters, plan.Cluster{Line: c.Archives[0].Line, Seen: minute(20)})
+}
+
+func copyBefore5(c *plan.Contents) {
+	replaceBefore5(c)
+	c.Clusters[0].Line[1].Replaces = nil
+}
+
+func moveAway(c *plan.Contents) {
+	c.Clusters = []plan.Cluster{{Line: c.Archives[0].Line, Seen: minute(11), Ended: "moved to /new"}}
+}
+
 func untilMinute(n int) plan.Request { return plan.Request{Until: binlog.Until{Time: minute(n)}} }
 
 func TestRefusals(t *testing.T) {
@@ -69,15 +83,18 @@ func TestRefusals(t *testing.T) {
 		code   string
 		says   []string
 	}{
-		"two clusters":    {addCluster, plan.Request{}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
-		"unknown history": {unchanged, plan.Request{History: "x"}, coded.CodeNoBackup, []string{"--history a-1"}},
-		"too early":       {unchanged, untilMinute(0), coded.CodeNoBackup, []string{"from 2026-01-01T00:01:02Z to 2026-01-01T00:10:00Z"}},
-		"too late":        {unchanged, untilMinute(12), coded.CodeNotReached, []string{"2m0s before --until"}},
-		"gap":             {loseLog8, plan.Request{}, coded.CodeLogGap, []string{"before log9", "to 2026-01-01T00:07:00Z"}},
-		"named damage":    {damageBackup6, plan.Request{Backup: "a6"}, coded.CodeBadBackup, []string{"bad checksum"}},
-		"unlogged load":   {addLoad, plan.Request{}, coded.CodeNotReached, []string{"without the binary log", "to 2026-01-01T00:07:00Z"}},
-		"undone time":     {replaceBefore5, untilMinute(7), coded.CodeNotReached, []string{"went back", "--history a-1"}},
-		"whose archive":   {unlabelledPair, plan.Request{History: "a"}, coded.CodeBadLog, []string{"--binlogs logs"}},
+		"two clusters":     {addCluster, plan.Request{}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
+		"unknown history":  {unchanged, plan.Request{History: "x"}, coded.CodeNoBackup, []string{"--history a-1"}},
+		"original is back": {originalReturns, plan.Request{}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
+		"replace a copy":   {copyBefore5, plan.Request{Replace: true}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
+		"former store":     {moveAway, plan.Request{}, coded.CodeLogGap, []string{"moved to /new"}},
+		"too early":        {unchanged, untilMinute(0), coded.CodeNoBackup, []string{"from 2026-01-01T00:01:02Z to 2026-01-01T00:10:00Z"}},
+		"too late":         {unchanged, untilMinute(12), coded.CodeNotReached, []string{"2m0s before --until"}},
+		"gap":              {loseLog8, plan.Request{}, coded.CodeLogGap, []string{"before log9", "to 2026-01-01T00:07:00Z"}},
+		"named damage":     {damageBackup6, plan.Request{Backup: "a6"}, coded.CodeBadBackup, []string{"bad checksum"}},
+		"unlogged load":    {addLoad, plan.Request{}, coded.CodeNotReached, []string{"without the binary log", "to 2026-01-01T00:07:00Z"}},
+		"undone time":      {replaceBefore5, untilMinute(7), coded.CodeNotReached, []string{"went back", "--history a-1"}},
+		"whose archive":    {unlabelledPair, plan.Request{History: "a"}, coded.CodeBadLog, []string{"--binlogs logs"}},
 	} {
 		c := steady(10, 5)
 		tc.change(c)

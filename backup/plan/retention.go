@@ -25,7 +25,7 @@ type Expiry struct {
 func Expired(c *Contents, id string, now time.Time, keep time.Duration) Expiry {
 	t, since := newTree(c), now.Add(-keep)
 	e, own := Expiry{Logs: map[string]int{}}, t.find(id)
-	if own == nil || c.Unread != nil || t.newest(func(b *branch) bool { return b.Owns(own.Cluster) }) != own || len(retained(own)) == 0 {
+	if own == nil || c.Unread != nil || t.newestOf(own.Cluster) != own || t.replaced(own, since) || len(retained(own)) == 0 {
 		return e // the cluster was replaced, or has no backup of its own yet
 	}
 	owned := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool { return !own.Owns(b.Cluster) })
@@ -65,6 +65,11 @@ func (t *tree) users(b *branch) (out []start) {
 		}
 	}
 	return out
+}
+
+// replaced reports whether a cluster that has been active after since has taken over a history's backups.
+func (t *tree) replaced(own *branch, since time.Time) bool {
+	return slices.ContainsFunc(t.branches, func(b *branch) bool { return slices.Contains(b.Replaces, own.Cluster) && !b.seen.Before(since) })
 }
 
 // retained returns the backups of a history that retention manages.

@@ -49,6 +49,9 @@ func (r route) shortfall(w *walk) *shortfall {
 		if !l.limit.IsEmpty() {
 			return l.gapTo(l.limit, w)
 		}
+		if l.ended != "" {
+			return &shortfall{code: coded.CodeLogGap, text: "this store lacks the cluster's later writes: " + l.ended}
+		}
 		if w.lacks(l.archived, time.Time{}) {
 			return &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the cluster had archived the transactions %s, but no archive here has them", l.archived.Beyond(w.have))}
 		}
