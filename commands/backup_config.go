@@ -43,7 +43,7 @@ func configureBackups(c *cli.Context) error {
 		return err
 	}
 	section, duty := settings.Of(&running.state, settings.Backup), api.BackupDutyOf(&running.state)
-	reply := api.BackupSettings{Values: section.Values, Worker: running.state.Name(duty.Worker)}
+	reply := api.BackupSettings{Values: section.Values, Credentials: len(section.Sealed) > 0, Worker: running.state.Name(duty.Worker)}
 	if len(ask.Values) == 0 && credentialsFile == nil && !ask.Off {
 		if text := describeHosts(duty); text != "" {
 			reply.Notes = []string{text}
@@ -63,10 +63,27 @@ func configureBackups(c *cli.Context) error {
 	if reply, err = rpc.Call[api.BackupSettings](ctx, streams, running.addr, api.PathBackupSettings, ask); err != nil {
 		return err
 	}
+	if ask.Off && len(section.Values) > 0 {
+		reply.Notes = append(reply.Notes, "to turn them on again: "+configCommandLine(section))
+	}
 	if ask.Replace {
 		reply.Notes = append(reply.Notes, "the hosts now ignore their own settings for this store: remove them from ha.toml, except identity_file")
 	}
 	return printResult(c, reply, renderBackupSettings(reply))
+}
+
+// configCommandLine returns the command that sets the given settings.
+func configCommandLine(section settings.Section) string {
+	line := "ha backup config"
+	for _, name := range config.SharedBackupKeys {
+		if value := section.Values[name]; value != "" {
+			line += " " + name + "=" + shellArgument(value)
+		}
+	}
+	if len(section.Sealed) > 0 {
+		line += " credentials_file=FILE"
+	}
+	return line
 }
 
 // backupChange returns the change that the command line asks for, and the credentials file if it names one.
@@ -128,6 +145,9 @@ func renderBackupSettings(s api.BackupSettings) string {
 		if value := s.Values[name]; value != "" {
 			fmt.Fprintf(&b, "%s = %s\n", name, value)
 		}
+	}
+	if s.Credentials {
+		b.WriteString("the credentials are stored\n")
 	}
 	switch {
 	case len(s.Values) == 0:

@@ -83,7 +83,7 @@ func (b *backupSetup) own() *config.Backup {
 	if b.shared == nil {
 		return &b.host.Backup
 	}
-	return &b.host.WithoutPlace(b.shared.Backup.Place()).Backup
+	return &b.host.WithoutPlace(b.shared.SharedBackup()).Backup
 }
 
 // open opens a directory or an s3://BUCKET/PREFIX URL. A bucket gets the endpoint and the credentials of the configured one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -16,6 +17,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/crypt"
+	"ha/internal/history"
 	"ha/internal/size"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -28,7 +30,7 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 		return job, err
 	}
 	setup := findBackups(c, new(cfg))
-	if cfg.Backup = *setup.own(); setup.shared != nil && cfg.Backup.Place() == "" && !c.IsSet("to") {
+	if cfg.Backup = *setup.own(); setup.shared != nil && !c.IsSet("to") {
 		cfg.Backup = setup.shared.Backup
 	}
 	to := cmp.Or(c.String("to"), cfg.Backup.To, cfg.Backup.Place())
@@ -51,8 +53,29 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 	}
 	job.Incremental = c.Bool("incremental")
 	job.Packed = c.Bool("compress") || job.Incremental || len(recipients) > 0 || cfg.Backup.Packed()
-	job.To, err = setup.open(to)
-	return job, err
+	if job.To, err = setup.open(to); err != nil || c.IsSet("to") {
+		return job, err
+	}
+	if setup.shared != nil {
+		return job, backup.CheckMounted(job.To, setup.cluster())
+	}
+	return job, checkCopyEncrypts(c.Context, &job, setup.state.Line())
+}
+
+// checkCopyEncrypts keeps a copy from putting its original's data in clear into the encrypted store that it was restored from.
+func checkCopyEncrypts(ctx context.Context, job *backup.Job, line history.Line) error {
+	if len(job.Request.Recipients) > 0 || len(line) < 2 {
+		return nil
+	}
+	all, _ := job.To.Backups(ctx) // the backup reports the error
+	for _, b := range all {
+		original := !line.Current().Owns(b.Cluster) && slices.ContainsFunc(line, func(h history.History) bool { return h.Cluster == b.Cluster })
+		if original && b.Packed != nil && len(b.Packed.Recipients) > 0 {
+			return coded.Refused(coded.CodeBackupClear, "%s has the encrypted backups of the cluster that this one is a copy of, and this backup would not be encrypted", job.To).
+				WithHint("name a store for the copy with --to, or add --recipient")
+		}
+	}
+	return nil
 }
 
 func takeBackup(c *cli.Context) error {

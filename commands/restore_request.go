@@ -60,6 +60,11 @@ func restoreRequest(c *cli.Context, cfg *config.Config, where string, beside boo
 	if r.From, err = setup.locations(store); err != nil {
 		return r, err
 	}
+	if store != "" && beside && setup.shared != nil { // the logs of a former store continue in the current one
+		if current, err := setup.open(setup.shared.Backup.Place()); err == nil && current.String() != r.From.Stores[0].String() {
+			r.From.Stores = slices.Insert(r.From.Stores, 0, current)
+		}
+	}
 	if r.Backup == "" && len(r.From.Stores) == 0 {
 		return r, setup.noStore(c.Command.HelpName, "DIR/NAME")
 	}
@@ -137,7 +142,7 @@ func inheritedBackups(cfg *config.Config, record *backup.ClusterRecord, store ba
 		return nil
 	case record.HostBackup != nil:
 		values = maps.Clone(record.HostBackup)
-	case record.Format == 0 && cfg.Backup.Place() != "": // an earlier release stored no settings
+	case record.Format == 0: // an earlier release stored no settings
 		if values = cfg.SharedBackup(); m.Packed != nil {
 			values["compress"], values["recipients"] = "true", cmp.Or(values["recipients"], strings.Join(m.Packed.Recipients, ","))
 		}

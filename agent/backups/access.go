@@ -5,7 +5,6 @@ package backups
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"time"
 
@@ -84,10 +83,8 @@ func (svc *Service) readRecord(ctx context.Context, section settings.Section) (b
 	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
 	defer cancel()
 	r, err := backup.ReadRecord(ctx, store, svc.Cluster.ClusterID())
-	if _, isDir := store.(backup.Dir); !errors.Is(err, fs.ErrNotExist) || coded.ExitCode(err) == coded.ExitUsage {
-		return r, err
-	} else if isDir && !backup.IsStore(store.String()) {
-		return r, fmt.Errorf("%s on this host is not the directory with the cluster's backups: mount it", store)
+	if errors.Is(err, fs.ErrNotExist) && coded.ExitCode(err) != coded.ExitUsage { // not a missing credentials file
+		err = backup.CheckMounted(store, svc.Cluster.ClusterID())
 	}
-	return r, nil
+	return r, err
 }

@@ -38,6 +38,7 @@ type Service struct {
 
 	own, shared atomic.Pointer[job]
 	access      atomic.Pointer[access] // nil without cluster-wide settings
+	noArchive   atomic.Bool            // archive.dir is known not to be in use
 }
 
 // New returns the component. view returns the coordinator's view, and false on other nodes.
@@ -74,10 +75,11 @@ func (svc *Service) keep(ctx context.Context, slot *atomic.Pointer[job], build f
 }
 
 func (svc *Service) ownJob(s *raftfsm.State) (string, func() *job) {
-	place := placeOf(s)
-	recipients := settings.Of(s, settings.Backup).Values["recipients"]
-	return place + recipients + s.Line().Current().ID, func() *job {
-		cfg := new(*svc.Config.WithoutPlace(place))
+	shared := settings.Of(s, settings.Backup).Values
+	recipients := shared["recipients"]
+	return placeOf(s) + shared["endpoint"] + recipients + s.Line().Current().ID, func() *job {
+		cfg := new(*svc.unadopted(shared))
+		svc.noArchive.Store(cfg.Archive.Dir == "")
 		if len(cfg.Backup.Recipients) == 0 && recipients != "" { // no donor sends unencrypted data any more
 			cfg.Backup.Recipients = strings.Split(recipients, ",")
 		}
@@ -174,7 +176,7 @@ func (svc *Service) AwaitArchived(ctx context.Context, set gtid.Set) {
 // store lacks, because it may be given the duty.
 func (svc *Service) Holders() (out []purge.Holder) {
 	s := svc.Cluster.State()
-	if svc.own.Load() == nil && svc.Config.WithoutPlace(placeOf(&s)).Archive.Dir != "" { // not started yet
+	if svc.own.Load() == nil && svc.Config.Archive.Dir != "" && !svc.noArchive.Load() { // not started yet
 		out = append(out, purge.Holder{Name: "the archive", Archive: true})
 	}
 	for _, j := range svc.jobs() {

@@ -55,7 +55,7 @@ func (svc *Service) writeDuty(ctx context.Context, s *raftfsm.State, next api.Ba
 		}
 		return string(text), nil
 	})
-	if err == nil && next.Worker != "" && next.Worker != api.BackupDutyOf(s).Worker {
+	if err == nil && next.Worker != "" && !next.Since.Equal(api.BackupDutyOf(s).Since) {
 		svc.Cluster.Record("backups and binary logs are now stored in " + next.Store + " by " + s.Name(next.Worker))
 	}
 	return err

@@ -41,9 +41,9 @@ func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line
 	if cfg.Backup.S3 == "" {
 		safe.ArchiveDir = cfg.Archive.Dir
 	}
-	schedule := scheduler.Job{Config: cfg, Stores: j.stores, Safe: safe, Shared: j.shared}
+	schedule := scheduler.Job{Config: cfg, Stores: j.stores, Safe: safe, Shared: j.shared, Ready: j.ready}
 	if svc.admin != nil && (j.shared || cfg.Archive.Dir != "") {
-		target := binlogs.Target{Config: cfg, Work: work, Stored: safe}
+		target := binlogs.Target{Config: cfg, Work: work, Stored: safe, Ready: j.ready}
 		if j.storeErr == nil && (j.shared || cfg.Backup.S3 != "") {
 			target.Store = safe.Stores[0]
 		}
@@ -56,6 +56,14 @@ func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line
 	}
 	j.scheduler = scheduler.NewService(schedule, svc.ID, svc.Cluster, svc.Streams, svc.Log)
 	return j
+}
+
+// ready fails if the job must not write to its store now.
+func (j *job) ready() error {
+	if !j.shared || j.storeErr != nil {
+		return nil
+	}
+	return backup.CheckMounted(j.stores[0], j.line.Current().Cluster)
 }
 
 // start runs the job, which may be nil, and returns the function that stops it.
@@ -89,9 +97,13 @@ func (j *job) start(ctx context.Context) (stop func()) {
 // keepRecording writes the cluster's record to the stores. A restore takes it as a sign of life.
 func (j *job) keepRecording(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = wait.Idle(ctx, backup.RecordEvery) {
-		for _, store := range slices.Backward(j.stores) {
-			if err := j.record(ctx, store); err != nil { // the schedule and the archive report an unusable store
+		for i, store := range slices.Backward(j.stores) {
+			err := j.record(ctx, store)
+			if err != nil { // the schedule and the archive report an unusable store
 				j.Log.Debug("cannot write the cluster's record", "store", store.String(), "err", err)
+			}
+			if j.point != nil && i == len(j.stores)-1 {
+				j.point.unreachable.Store(err != nil)
 			}
 		}
 	}
@@ -100,9 +112,12 @@ func (j *job) keepRecording(ctx context.Context) {
 func (j *job) record(ctx context.Context, store backup.Store) error {
 	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
 	defer cancel()
+	if err := j.ready(); err != nil {
+		return err
+	}
 	s := j.Cluster.State()
 	r := backup.RecordOf(&s)
-	if r.Line.Current().ID != j.line.Current().ID { // the job is about to be replaced
+	if r.Line.Current().ID != j.line.Current().ID || j.shared && placeOf(&s) != j.cfg.Backup.Place() { // the job is about to be replaced
 		return nil
 	}
 	if !j.shared {

@@ -51,6 +51,8 @@ type recoveryPoint struct {
 	toEnd    bool
 
 	stale atomic.Bool // the store has changed since the listing
+	// unreachable is true while the store cannot be written. Even an idle cluster then falls behind.
+	unreachable atomic.Bool
 
 	mu    sync.Mutex
 	point raftfsm.RecoveryPoint
@@ -128,7 +130,7 @@ func (p *recoveryPoint) update(ctx context.Context) {
 	at, why := plan.RecoveryPoint(p.contents(logs), p.history.ID)
 	p.toEnd = why == "" && !at.IsZero()
 	asked, level := time.Now(), false
-	if p.toEnd && logs.ID != "" && logs.ID == p.base.ID {
+	if p.toEnd && !p.unreachable.Load() && logs.ID != "" && logs.ID == p.base.ID {
 		r := p.primary(ctx)
 		level = r != nil && logs.End.Equal(r.Executed)
 	}

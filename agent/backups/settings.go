@@ -3,6 +3,8 @@
 package backups
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +13,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
+	"time"
 
 	"ha/agent/cluster/rpc"
 	"ha/backup"
@@ -19,6 +23,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/settings"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -55,12 +60,12 @@ func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply a
 	if !s.At(raftfsm.LevelBackups) {
 		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide backup settings need release 0.4.0 on every member").WithHint("finish the upgrade; [backup] in ha.toml works meanwhile")
 	}
-	var next settings.Section
+	var old, next settings.Section
 	err = svc.Cluster.WriteSharedRecord(ctx, settings.Key(settings.Backup), func(text string) (string, error) {
-		if ask.Off {
+		if old = settings.Decode(text); ask.Off {
 			return "", nil
 		}
-		if next, err = svc.changed(settings.Decode(text), &ask); err == nil {
+		if next, err = svc.changed(old, &ask); err == nil {
 			reply.Notes, err = svc.try(ctx, &s, next)
 		}
 		if err != nil {
@@ -71,12 +76,49 @@ func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply a
 	if err != nil {
 		return reply, err
 	}
-	if reply.Values = next.Values; ask.Off {
+	if err := svc.leave(ctx, &s, old, next); err != nil {
+		reply.Notes = append(reply.Notes, "warning: a restore from the former store will not know that it is out of date: "+err.Error())
+	}
+	if reply.Values, reply.Credentials = next.Values, len(next.Sealed) > 0; ask.Off {
 		svc.Cluster.Record(ask.By + " turned the cluster's backups off")
 		return reply, svc.Cluster.WriteSharedRecord(ctx, api.BackupDutyRecord, func(string) (string, error) { return "", nil })
 	}
-	svc.Cluster.Record(ask.By + " changed the backup settings")
+	svc.Cluster.Record(ask.By + " changed the backup settings: " + describeChange(old, next))
 	return reply, nil
+}
+
+func describeChange(old, next settings.Section) string {
+	var changes []string
+	for _, key := range config.SharedBackupKeys {
+		if old.Values[key] != next.Values[key] {
+			changes = append(changes, key+"="+next.Values[key])
+		}
+	}
+	if !slices.EqualFunc(old.Sealed, next.Sealed, bytes.Equal) {
+		changes = append(changes, "the credentials")
+	}
+	return cmp.Or(strings.Join(changes, ", "), "no new values")
+}
+
+// leave records in a former store that the cluster goes on without it, so that a restore does not take its end for the cluster's.
+func (svc *Service) leave(ctx context.Context, s *raftfsm.State, old, next settings.Section) error {
+	from, to := config.SharedPlace(old.Values), config.SharedPlace(next.Values)
+	if from == "" || from == to && old.Values["endpoint"] == next.Values["endpoint"] {
+		return nil
+	}
+	store, err := svc.openStore(old)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
+	defer cancel()
+	wait.Sleep(ctx, time.Second) // the worker may be writing the record
+	record, what := backup.RecordOf(s), "were turned off"
+	if to != "" {
+		what = strings.TrimSpace("moved to " + to + " " + next.Values["endpoint"])
+	}
+	record.Ended = "at " + record.At.Format(time.RFC3339) + " its backups " + what
+	return record.Write(ctx, store)
 }
 
 // changed returns the section after a change, with its defaults filled in.

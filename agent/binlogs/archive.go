@@ -34,6 +34,8 @@ type Target struct {
 	Config *config.Config
 	// Store, if set, receives the logs.
 	Store backup.Store
+	// Ready fails while Store must not be used.
+	Ready func() error
 	// Work, if set, is a directory that holds the logs until Store has them. Otherwise they are kept in archive.dir.
 	Work string
 	// Stored has what was archived before, and the line of the history to archive.
@@ -78,6 +80,7 @@ func (svc *Archiver) archiveConfig(dir, spool string) archive.Config {
 		Primary:  func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) },
 		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
 	if store := svc.to.Store; store != nil {
+		cfg.BucketReady = svc.to.Ready
 		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
 	}
 	return cfg

@@ -52,12 +52,15 @@ func (svc *Archiver) start(ctx context.Context, purged gtid.Set) (gtid.Set, erro
 	if svc.to.Work == "" {
 		from.Stores, from.ArchiveDir = nil, svc.to.Config.Archive.Dir
 	}
+	if err := svc.to.Ready(); err != nil {
+		return gtid.Set{}, err
+	}
 	c := from.Read(ctx)
 	switch set := plan.Archived(&c.Contents, own.ID); {
 	case svc.to.Work == "": // such an archive would stop at a gap
 		return set.Union(purged), nil
 	case !set.IsEmpty(): // an archive that cannot be read only makes this one begin earlier
-		return set, nil
+		return set, svc.coverUnwatched(ctx, &c.Contents)
 	case c.Unread != nil:
 		return set, c.Unread
 	}
@@ -74,4 +77,16 @@ func (svc *Archiver) start(ctx context.Context, purged gtid.Set) (gtid.Set, erro
 		set = set.Intersect(p.Set)
 	}
 	return set.Union(purged), nil
+}
+
+// coverUnwatched handles a load with sql_log_bin=0 that happened after the store's logs end. The state has only the
+// last such load, so there may have been others since that end.
+func (svc *Archiver) coverUnwatched(ctx context.Context, c *plan.Contents) error {
+	end, _ := plan.RecoveryPoint(c, svc.to.Stored.Running.Current().ID)
+	last := time.UnixMilli(svc.Cluster.State().UnloggedAt)
+	if end.IsZero() || !last.After(end) {
+		return nil
+	}
+	dir, _ := svc.Location()
+	return archive.Dir(dir).AddUnlogged(ctx, end, last)
 }

@@ -140,15 +140,14 @@ func (svc *upkeep) maintainFiles(ctx context.Context) {
 func (svc *upkeep) writeClusterFile() {
 	dir := svc.Config.MySQL.DataDir
 	path := filepath.Join(dir, host.ClusterFile)
-	if b, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(b)) == svc.Cluster.ClusterID() {
-		return
-	}
 	if !svc.MysqldRuns() {
 		return
 	}
-	if err := fsutil.ReplaceDurably(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
-		svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
-		return
+	if b, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(b)) != svc.Cluster.ClusterID() {
+		if err := fsutil.ReplaceDurably(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
+			svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
+			return
+		}
 	}
 	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // the data belong to this cluster now, and must not bootstrap another
 	_ = os.Remove(filepath.Join(dir, backup.OriginFile))

@@ -73,6 +73,8 @@ type Config struct {
 	Recipients crypt.Recipients
 	// Bucket, if set, returns the copy in the object store of the archive with the given ID.
 	Bucket func(id string) *Stored
+	// BucketReady, if set, fails while the bucket must not be used.
+	BucketReady func() error
 	// Interval is how often new logs are stored in the bucket and, with encryption, in Dir.
 	Interval time.Duration
 	Size     int64 // size at which a log file is rotated; default 64 MB
@@ -116,6 +118,9 @@ type Archive struct {
 // New returns an Archive without accessing the disk.
 func New(cfg Config) *Archive {
 	cfg.Size = cmp.Or(cfg.Size, fileSize)
+	if cfg.BucketReady == nil {
+		cfg.BucketReady = func() error { return nil }
+	}
 	return &Archive{cfg: cfg, meter: xtra.Meter{Dir: cfg.Dir}}
 }
 

@@ -174,6 +174,9 @@ func (a *Archive) upload(ctx context.Context) error {
 	if bucket == nil {
 		return nil
 	}
+	if err := a.cfg.BucketReady(); err != nil {
+		return err
+	}
 	unlogged, err := Dir(a.cfg.Dir).Unlogged(ctx)
 	if err != nil {
 		return err
@@ -228,7 +231,7 @@ func (a *Archive) tidy(ctx context.Context, now time.Time) error {
 		}
 		err = trimSpool(ctx, dir.source.dir, keep)
 	}
-	if bucket != nil {
+	if bucket != nil && a.cfg.BucketReady() == nil {
 		uploaded, _, _ := bucket.position()
 		if err = errors.Join(err, bucket.tidy(ctx, now)); err == nil && a.cfg.Temporary {
 			_, err = Prune(ctx, dir.Stored, uploaded.Number)

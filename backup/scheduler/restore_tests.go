@@ -28,7 +28,8 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 		return nil
 	}
 	for _, b := range own {
-		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
+		newKey := len(missingKeyReasons([]backup.Stored{b}, s.cfg.Recipients)) > 0
+		if !newKey && b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
 			s.nextTest = b.LastTest.At.Add(s.cfg.Verify)
 			return nil
 		}

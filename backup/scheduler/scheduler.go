@@ -56,6 +56,8 @@ type Config struct {
 	// Stuck, if set, reports whether the recovery point seems to need a backup. Changed, if set, is told of changes to the stores.
 	Stuck   func() bool
 	Changed func()
+	// Ready, if set, fails while the store must not be used.
+	Ready func() error
 	// Last returns the start time of this node's last backup, or zero. Took saves that time in the cluster state.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
@@ -211,6 +213,9 @@ func (s *Scheduler) checkLocation(ctx context.Context) bool {
 	var err error
 	if s.cfg.Dir != "" {
 		err = checkDir(s.cfg.Dir)
+	}
+	if err == nil && s.cfg.Ready != nil {
+		err = s.cfg.Ready()
 	}
 	if err == nil && !s.isLastKnown() {
 		err = s.loadLast(ctx)

@@ -42,6 +42,7 @@ type Job struct {
 	Archiving func() (dir, id string)
 	Stuck     func() bool
 	Changed   func()
+	Ready     func() error
 }
 
 // oneAtATime keeps the jobs of one agent from taking or testing backups at the same time, because they share the
@@ -76,7 +77,7 @@ func NewService(job Job, id raftfsm.NodeID, cluster Cluster, streams *http.Clien
 	svc := &Service{Job: job, ID: id, Cluster: cluster, Streams: streams, Log: log}
 	store, _ := job.Stores[len(job.Stores)-1].(*s3.Store)
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
-		Archive: svc.Config.Archive.Dir, Safe: job.Safe, Archiving: job.Archiving, Stuck: job.Stuck, Changed: job.Changed,
+		Archive: svc.Config.Archive.Dir, Safe: job.Safe, Archiving: job.Archiving, Stuck: job.Stuck, Changed: job.Changed, Ready: job.Ready,
 		Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
 		ChecksumsOnly: svc.checksumsOnly, Throttle: c.Backup.Rate(), Recipients: c.Backup.Recipients,
 		Donor: func(ctx context.Context) error {

@@ -54,7 +54,8 @@ const BackupCheckTimeout = time.Minute
 
 // BackupSettings is the output of `ha backup config`.
 type BackupSettings struct {
-	Values map[string]string `json:"settings"`
-	Worker string            `json:"worker,omitempty"` // the name of the member that does the work
-	Notes  []string          `json:"notes,omitempty"`
+	Values      map[string]string `json:"settings"`
+	Credentials bool              `json:"credentials_stored"`
+	Worker      string            `json:"worker,omitempty"` // the name of the member that does the work
+	Notes       []string          `json:"notes,omitempty"`
 }

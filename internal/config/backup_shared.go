@@ -5,6 +5,7 @@ package config
 import (
 	"cmp"
 	"maps"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -42,6 +43,10 @@ func (c *Config) SharedBackup() map[string]string {
 	if b.S3 != "" {
 		b.To = ""
 	}
+	if at, err := url.Parse(b.Endpoint); err == nil && at.User != nil { // it is not used, and must not be passed on
+		at.User = nil
+		b.Endpoint = at.String()
+	}
 	values := map[string]string{"recipients": strings.Join(b.Recipients, ","), "compress": strconv.FormatBool(b.Packed()), "interval": c.Archive.Every().String()}
 	for key, text := range b.texts() {
 		values[key] = *text
@@ -67,6 +72,8 @@ func (c *Config) WithSharedBackup(values map[string]string) (*Config, error) {
 	switch b.S3 = strings.TrimPrefix(b.S3, "s3://"); {
 	case b.S3 != "" && b.To != "":
 		return nil, coded.Usage("the cluster's backups have one store, but both s3 and to are set").WithHint("Clear one of them with to= or s3=.")
+	case strings.Contains(b.Endpoint, "@"):
+		return nil, coded.Usage("endpoint: the URL must not contain a user or a password").WithHint("Give the keys with credentials_file=FILE.")
 	case b.To != "" && !filepath.IsAbs(b.To):
 		return nil, coded.Usage("to: %q is not an absolute path", b.To).WithHint("Name a directory that all hosts share, or a bucket with s3=BUCKET/PREFIX.")
 	}
@@ -117,14 +124,14 @@ func CheckMinutes(values map[string]string) error {
 
 // WithoutPlace returns the configuration without the store that the cluster-wide settings have taken over. If that
 // was the host's only store, its schedule and its archive go too.
-func (c *Config) WithoutPlace(place string) *Config {
-	out := *c
+func (c *Config) WithoutPlace(shared map[string]string) *Config {
+	out, place := *c, SharedPlace(shared)
 	switch b := &out.Backup; {
 	case place == "":
 		return c
 	case place == b.To:
 		b.To = ""
-	case place == b.Place():
+	case place == b.Place() && strings.TrimSuffix(b.Endpoint, "/") == strings.TrimSuffix(cmp.Or(shared["endpoint"], defaultEndpoint), "/"):
 		b.S3 = ""
 	default:
 		return c
