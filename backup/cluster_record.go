@@ -33,6 +33,7 @@ type ClusterRecord struct {
 	Format int            `json:"format"`
 	At     time.Time      `json:"at"`
 	Line   history.Line   `json:"histories"`
+	Mark   raftfsm.Mark   `json:"mark"`
 	Agents []string       `json:"agents"`
 	Policy raftfsm.Policy `json:"policy"`
 	// Settings has the values of each section of the cluster-wide settings.
@@ -47,7 +48,7 @@ type ClusterRecord struct {
 
 // RecordOf describes a cluster as it is now.
 func RecordOf(s *raftfsm.State) ClusterRecord {
-	r := ClusterRecord{Format: recordFormat, At: time.Now().UTC(), Line: s.Line(), Policy: s.Policy, Settings: map[string]map[string]string{}}
+	r := ClusterRecord{Format: recordFormat, At: time.Now().UTC(), Line: s.Line(), Mark: s.Mark(), Policy: s.Policy, Settings: map[string]map[string]string{}}
 	for _, m := range s.Members {
 		r.Agents = append(r.Agents, m.Address)
 	}
@@ -67,13 +68,8 @@ func decodeRecord(text []byte) (r ClusterRecord) {
 
 func recordName(cluster string) string { return path.Join(clustersDir, cluster+".json") }
 
-// Write stores the record. If r does not say what is archived, it keeps what the stored record says.
+// Write stores the record.
 func (r ClusterRecord) Write(ctx context.Context, s Store) error {
-	if r.Archived.IsEmpty() {
-		if old, _ := ReadRecord(ctx, s, r.Line.Current().Cluster); old.Line.Current().ID == r.Line.Current().ID {
-			r.Archived = old.Archived
-		}
-	}
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err

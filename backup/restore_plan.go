@@ -18,6 +18,7 @@ import (
 	"ha/backup/pack"
 	"ha/backup/plan"
 	"ha/internal/coded"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/xtra"
 )
@@ -230,5 +231,5 @@ func IsStore(where string) bool {
 		return !nameParts.MatchString(path.Base(where))
 	}
 	inside, _ := filepath.Glob(filepath.Join(where, "*", xtra.ManifestFile))
-	return len(inside) > 0
+	return len(inside) > 0 || fsutil.Exists(filepath.Join(where, clustersDir))
 }

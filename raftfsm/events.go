@@ -195,7 +195,7 @@ func (s *State) eventText(before *State, c Command) string {
 	case CmdCutover, CmdHandBack:
 		return s.Why
 	case CmdRollback:
-		return "the cluster lacks transactions that it had archived: they stay in the history " + s.Line().Current().Parent + ", and a new history begins"
+		return "the cluster lacks transactions that it had archived: they stay in the store, and the history " + s.Line().Current().ID + " begins"
 	case CmdLevel:
 		return fmt.Sprintf("all agents are upgraded, level %d is in force: there is no way back to an older release", s.Level)
 	}

@@ -59,3 +59,28 @@ func TestDivergedArchiveForksTheHistoryOnce(t *testing.T) {
 		t.Errorf("%+v", line)
 	}
 }
+
+func TestStoreThatIsAheadForksTheHistoryOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		change    func(*Mark)
+		histories int
+	}{
+		"the present":         {func(*Mark) {}, 1},
+		"an earlier epoch":    {func(m *Mark) { m.PromotedAt, m.Executed = 1, gtid.Set{} }, 1},
+		"GTIDs used again":    {func(m *Mark) { m.PromotedAt = 1 }, 2},
+		"a forgotten history": {func(m *Mark) { m.History = "later" }, 2},
+	} {
+		p := newBreak(t, "")
+		s, r := &p.m.State, p.v.Nodes[0].Report
+		s.Floor, s.Checkpoints, r.Integrity = gtid.Set{}, []Checkpoint{{s.Primary, r.Executed}}, nil
+		m := s.Mark()
+		c.change(&m)
+		for range 2 {
+			r.Backups = &BackupReport{Diverged: s.Line().Current().ID, Stored: &m}
+			p.settle()
+		}
+		if len(s.Line()) != c.histories || !s.Continues(m) {
+			t.Errorf("%s: %+v", name, s.Line())
+		}
+	}
+}

@@ -5,9 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-
-	"ha/internal/history"
-	"ha/mysqlctl/gtid"
 )
 
 const maxHistory = 100
@@ -85,7 +82,7 @@ func (s mutation) apply(index uint64, c Command) string {
 	case CmdBreak:
 		why, authorizes = s.setBreak(index, c), false
 	case CmdRollback:
-		s.fork(history.Rollback, c.At, gtid.Set{})
+		s.rollBack(c)
 		authorizes = false
 	case CmdGaps:
 		s.applyGaps(c)

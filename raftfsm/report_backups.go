@@ -9,8 +9,10 @@ type BackupReport struct {
 	Archives  []string `json:"archives,omitempty"`
 	// Shared is true if the last of them are those of the cluster's settings.
 	Shared bool `json:"shared,omitempty"`
-	// Diverged is the ID of a history whose archive has transactions that the primary lacks.
+	// Diverged is the ID of a history whose archive has transactions that the primary lacks. If Stored is set,
+	// that is only a suspicion: the node's copy of the state does not continue from this mark in the store.
 	Diverged string `json:"diverged,omitempty"`
+	Stored   *Mark  `json:"stored,omitempty"`
 	// Late is true if two scheduled backups in a row were missed.
 	Late bool `json:"late,omitempty"`
 	// Able is true if the node can reach the store in the cluster's settings. Otherwise Unable may say why not.

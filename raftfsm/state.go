@@ -195,6 +195,8 @@ type State struct {
 	LossAt int64 `json:"loss_at,omitempty" level:"3"`
 	// Histories is empty until the data are restored or their history forks. Use [State.Line].
 	Histories history.Line `json:"histories,omitempty" level:"4"`
+	// PromotedAt is when the epoch began, in Unix milliseconds. Unlike its number, it is not repeated after a rollback.
+	PromotedAt int64 `json:"promoted_at,omitempty" level:"4"`
 	// Repairs holds the last repair of each replica whose rows differed, oldest first.
 	Repairs []Repair `json:"repairs,omitempty" level:"3"`
 

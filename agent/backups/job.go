@@ -3,7 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
-	"slices"
+	"sync/atomic"
 
 	"ha/agent/binlogs"
 	"ha/agent/component"
@@ -14,7 +14,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/history"
-	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -26,6 +25,10 @@ type job struct {
 	shared   bool
 	stores   []backup.Store // the last is the one that a disaster would leave
 	storeErr error          // why the bucket cannot be used
+
+	// compared is true once the cluster is known to continue from the mark in its store. Until then, ahead may have that mark.
+	compared atomic.Bool
+	ahead    atomic.Pointer[raftfsm.Mark]
 
 	// Each of these is nil if the settings do not ask for it.
 	archiver  *binlogs.Archiver
@@ -86,48 +89,14 @@ func (j *job) start(ctx context.Context) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		component.RunAll(ctx, runs...)
+		if component.RunBounded(ctx, j.awaitHistory); ctx.Err() == nil {
+			component.RunAll(ctx, runs...)
+		}
 	}()
 	return func() {
 		cancel()
 		<-done
 	}
-}
-
-// keepRecording writes the cluster's record to the stores. A restore takes it as a sign of life.
-func (j *job) keepRecording(ctx context.Context) {
-	for ; ctx.Err() == nil; _ = wait.Idle(ctx, backup.RecordEvery) {
-		for i, store := range slices.Backward(j.stores) {
-			err := j.record(ctx, store)
-			if err != nil { // the schedule and the archive report an unusable store
-				j.Log.Debug("cannot write the cluster's record", "store", store.String(), "err", err)
-			}
-			if j.point != nil && i == len(j.stores)-1 {
-				j.point.unreachable.Store(err != nil)
-			}
-		}
-	}
-}
-
-func (j *job) record(ctx context.Context, store backup.Store) error {
-	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
-	defer cancel()
-	if err := j.ready(); err != nil {
-		return err
-	}
-	s := j.Cluster.State()
-	r := backup.RecordOf(&s)
-	if r.Line.Current().ID != j.line.Current().ID || j.shared && placeOf(&s) != j.cfg.Backup.Place() { // the job is about to be replaced
-		return nil
-	}
-	if !j.shared {
-		r.HostBackup = j.cfg.SharedBackup()
-	}
-	if j.archiver != nil {
-		reach, _ := j.archiver.Reach(ctx) // fails until the first logs are stored
-		r.Archived = reach.End
-	}
-	return r.Write(ctx, store)
 }
 
 func (j *job) problems() (out []raftfsm.Problem) {
@@ -156,6 +125,9 @@ func (j *job) fillReport(r *raftfsm.Report) {
 		if b.Archives, r.Archived = append(b.Archives, place), st.UpTo; !st.Lost.IsEmpty() {
 			b.Diverged = j.line.Current().ID
 		}
+	}
+	if m := j.ahead.Load(); m != nil {
+		b.Diverged, b.Stored = j.line.Current().ID, m
 	}
 	if j.point != nil {
 		r.RecoveryPoint = j.point.report()

@@ -156,6 +156,9 @@ func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.
 	defer cancel()
 	all, err := store.Backups(ctx)
 	if record := backup.RecordOf(s); err == nil {
+		if old, _ := backup.ReadRecord(ctx, store, s.Cluster); len(old.Line) > 0 { // the worker has yet to compare it with the cluster
+			record = old
+		}
 		err = record.Write(ctx, store)
 	}
 	if err != nil {

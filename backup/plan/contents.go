@@ -50,20 +50,7 @@ func (b *Backup) scheduled() schedule.Backup {
 	return schedule.Backup{Name: b.Where, Set: b.Set, At: b.Stored}
 }
 
-// within reports whether the transactions in a all precede or equal those in b. A MariaDB server that began with a
-// copy may know only the latest GTID of each domain.
-func within(a, b gtid.Set) bool {
-	if b.Contains(a) {
-		return true
-	}
-	latest := a.Latest()
-	for _, g := range latest {
-		if !b.Has(g.Parts()) {
-			return false
-		}
-	}
-	return len(latest) > 0
-}
+func within(a, b gtid.Set) bool { return history.Within(a, b) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {

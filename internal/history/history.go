@@ -40,6 +40,8 @@ type History struct {
 	RestoredBefore string    `json:"restored_before,omitempty"`
 	// Beside is true for a copy that was restored while its original was running.
 	Beside bool `json:"beside,omitempty"`
+	// Forgot is a later history of the same cluster that a rollback has left.
+	Forgot string `json:"forgot,omitempty"`
 	// Replaces lists the lost clusters whose backups and routers this cluster has taken over.
 	Replaces []string `json:"replaces,omitempty"`
 }
@@ -98,4 +100,19 @@ func (l Line) Forked(suffix string, cause Cause, unixMilli int64, fork gtid.Set)
 		h.Fork = fork
 	}
 	return l.With(h)
+}
+
+// Within reports whether the transactions in a all precede or equal those in b. A MariaDB server that began with a
+// copy may know only the latest GTID of each domain.
+func Within(a, b gtid.Set) bool {
+	if b.Contains(a) {
+		return true
+	}
+	latest := a.Latest()
+	for _, g := range latest {
+		if !b.Has(g.Parts()) {
+			return false
+		}
+	}
+	return len(latest) > 0
 }

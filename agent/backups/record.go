@@ -1,0 +1,80 @@
+// This file keeps the cluster's record in a job's stores, and notices from it that the cluster has gone back to a snapshot.
+
+package backups
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"ha/backup"
+	"ha/internal/wait"
+)
+
+// awaitHistory waits while the store is ahead of this node's state: either that catches up, or the coordinator begins
+// a new history, which ends the job. It does not wait for a store that cannot be read.
+func (j *job) awaitHistory(ctx context.Context) {
+	for len(j.stores) > 0 && errors.Is(j.record(ctx, j.stores[len(j.stores)-1]), errAhead) && wait.Sleep(ctx, time.Second) {
+		j.ReportNow()
+	}
+}
+
+var errAhead = errors.New("the store is ahead of the cluster")
+
+// keepRecording writes the cluster's record to the stores. A restore takes it as a sign of life.
+func (j *job) keepRecording(ctx context.Context) {
+	for ; ctx.Err() == nil; _ = wait.Idle(ctx, backup.RecordEvery) {
+		for i, store := range slices.Backward(j.stores) {
+			err := j.record(ctx, store)
+			if err != nil { // the schedule and the archive report an unusable store
+				j.Log.Debug("cannot write the cluster's record", "store", store.String(), "err", err)
+			}
+			if failed := err != nil; j.point != nil && i == len(j.stores)-1 && j.point.unreachable.Swap(failed) != failed {
+				j.point.refresh()
+			}
+		}
+	}
+}
+
+func (j *job) record(ctx context.Context, store backup.Store) error {
+	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
+	defer cancel()
+	if err := j.ready(); err != nil {
+		return err
+	}
+	own := j.line.Current()
+	old, err := backup.ReadRecord(ctx, store, own.Cluster)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err != nil && j.point != nil { // someone may have emptied the store
+		j.point.refresh()
+	}
+	s := j.Cluster.State()
+	if !j.compared.Load() && !s.Continues(old.Mark) {
+		j.ahead.Store(&old.Mark)
+		return errAhead
+	}
+	r := backup.RecordOf(&s)
+	if r.Line.Current().ID != own.ID || j.shared && placeOf(&s) != j.cfg.Backup.Place() { // the job is about to be replaced
+		return nil
+	}
+	if !j.shared {
+		r.HostBackup = j.cfg.SharedBackup()
+	}
+	if old.Line.Current().ID == own.ID {
+		r.Archived = old.Archived
+	}
+	if j.archiver != nil {
+		if reach, err := j.archiver.Reach(ctx); err == nil {
+			r.Archived = reach.End
+		}
+	}
+	if err = r.Write(ctx, store); err == nil && store == j.stores[len(j.stores)-1] {
+		j.compared.Store(true)
+		j.ahead.Store(nil)
+	}
+	return err
+}
