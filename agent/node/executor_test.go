@@ -15,6 +15,7 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -666,6 +667,23 @@ func TestReplicaDisablesSemiSyncSource(t *testing.T) {
 					t.Errorf("switched off: %t (%s)", got, b.md.Effects())
 				}
 			})
+		})
+	}
+}
+
+// Only a primary that nobody could replace is started to learn the position that its files do not give.
+func TestSealWithUnreadableFiles(t *testing.T) {
+	for _, alone := range []bool{false, true} {
+		inBubble(t, func(b *bench) {
+			b.cfg.Alone = func() bool { return alone }
+			b.up()
+			b.lead(1)
+			b.md.Set(func(f *nodetest.State) { f.Fail["OfflinePosition"] = binlog.ErrUnreadable })
+			b.md.Crash()
+			time.Sleep(time.Second)
+			if a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}); a.OK != alone || b.md.Alive() != alone || b.open() {
+				t.Errorf("alone %v: %+v after %s", alone, a, b.md.Effects())
+			}
 		})
 	}
 }

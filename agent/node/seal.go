@@ -16,6 +16,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -52,7 +53,10 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	}
 	state, _ := e.sup.State()
 	if state == raftfsm.MysqldDown && o.Former {
-		return e.answerOffline(a)
+		// If the files do not tell, as after they were moved to another disk, the only server is started and asked.
+		if err := e.answerOffline(a); !errors.Is(err, binlog.ErrUnreadable) || !e.cfg.Alone() {
+			return err
+		}
 	}
 	if e.obs.MayBePrimary() {
 		switch {
