@@ -95,7 +95,9 @@ func (t *tree) needed(own *branch, since time.Time) map[string]bool {
 		for _, from := range r.starts() {
 			switch s := r.span(from); {
 			case s.From.After(since):
-				needed[from.Where] = true
+				if needed[from.Where] = true; best == "" && from.Copied.Equal(since) {
+					best = from.Where
+				}
 			case best == "" || s.To.After(reach):
 				best, reach = from.Where, later(reach, s.To)
 			}
