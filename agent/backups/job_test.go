@@ -5,8 +5,12 @@ import (
 	"os"
 	"testing"
 
+	"ha/agent/component"
 	"ha/backup"
+	"ha/internal/config"
 	"ha/internal/history"
+	"ha/internal/settings"
+	"ha/internal/wire"
 	"ha/raftfsm"
 )
 
@@ -19,5 +23,18 @@ func TestSharedJobWritesNothingToABareMountPoint(t *testing.T) {
 	}
 	if err := errors.Join(backup.RecordOf(&raftfsm.State{Cluster: "c"}).Write(t.Context(), dir), j.ready()); err != nil {
 		t.Errorf("after `ha backup config` has written the record: %v", err)
+	}
+}
+
+func TestSettingsAcceptABareDirectoryOnlyIfItIsNamed(t *testing.T) {
+	svc := &Service{Env: &component.Env{Config: &config.Config{}}, secrets: func() wire.Secrets { return wire.Secrets{} }}
+	section, s := settings.Section{Values: map[string]string{"to": t.TempDir()}}, &raftfsm.State{Cluster: "c"}
+	for i, c := range []struct{ named, ok bool }{{false, false}, {true, true}, {false, true}} {
+		if _, err := svc.try(t.Context(), s, section, c.named); (err == nil) != c.ok {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+	if _, err := svc.check(t.Context(), probe{section, ".probe-elsewhere"}); err == nil {
+		t.Error("a directory with only an earlier record counts as shared")
 	}
 }

@@ -12,16 +12,19 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"ha/agent/cluster/rpc"
 	"ha/backup"
+	"ha/backup/objects"
 	"ha/backup/s3"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/internal/settings"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -66,7 +69,7 @@ func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply a
 			return "", nil
 		}
 		if next, err = svc.changed(old, &ask); err == nil {
-			reply.Notes, err = svc.try(ctx, &s, next)
+			reply.Notes, err = svc.try(ctx, &s, next, ask.Values["to"] != "")
 		}
 		if err != nil {
 			return "", err
@@ -146,30 +149,52 @@ func (svc *Service) changed(section settings.Section, ask *api.SetBackupSettings
 	return section, err
 }
 
-// try writes the cluster's record to the store, and has the other data members read it.
-func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.Section) (notes []string, err error) {
+// probe asks a member to read an object in the store of some settings.
+type probe struct {
+	Section settings.Section `json:"section"`
+	Object  string           `json:"object"`
+}
+
+// try makes sure that the data members share the store, and that it has the cluster's record. afresh accepts a
+// directory that has none yet.
+func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.Section, afresh bool) (notes []string, err error) {
 	store, err := svc.openStore(section)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.BackupCheckTimeout)
 	defer cancel()
+	p := probe{section, ".probe-" + host.RandomHex(8)}
 	all, err := store.Backups(ctx)
-	if record := backup.RecordOf(s); err == nil {
-		if old, _ := backup.ReadRecord(ctx, store, s.Cluster); len(old.Line) > 0 { // the worker has yet to compare it with the cluster
-			record = old
-		}
-		err = record.Write(ctx, store)
+	if err == nil && !afresh {
+		err = backup.CheckMounted(store, s.Cluster)
+	}
+	if err == nil {
+		err = objects.Write(ctx, store.Objects(), p.Object, []byte(s.Cluster))
 	}
 	if err != nil {
 		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", coded.From(err).Hint)
 	}
+	notes, err = svc.askMembers(ctx, s, p)
+	if failed := store.Objects().Delete(ctx, p.Object); failed != nil {
+		notes = append(notes, "warning: nothing can expire: "+failed.Error())
+	}
 	if text := backup.DescribeOthers(all, s.Line()); text != "" {
 		notes = append(notes, text)
 	}
+	if err != nil {
+		return nil, err
+	}
+	if _, err = backup.ReadRecord(ctx, store, s.Cluster); errors.Is(err, fs.ErrNotExist) { // the worker compares an existing one with the cluster
+		err = backup.RecordOf(s).Write(ctx, store)
+	}
+	return notes, err
+}
+
+func (svc *Service) askMembers(ctx context.Context, s *raftfsm.State, p probe) (notes []string, err error) {
 	members := s.DataMembers()
 	for i, err := range rpc.FanOut(members, func(m raftfsm.Member) error {
-		_, err := rpc.Call[struct{}](ctx, svc.Streams, m.Address, api.PathBackupCheck, section)
+		_, err := rpc.Call[struct{}](ctx, svc.Streams, m.Address, api.PathBackupCheck, p)
 		return err
 	}) {
 		if coded.Word(err) == coded.CodeBackupFailed && !members[i].Follower {
@@ -182,11 +207,11 @@ func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.
 	return notes, nil
 }
 
-// check reads the record that another member has just written.
-func (svc *Service) check(ctx context.Context, section settings.Section) (struct{}, error) {
-	store, err := svc.openStore(section)
+// check reads the object that another member has just written.
+func (svc *Service) check(ctx context.Context, p probe) (struct{}, error) {
+	store, err := svc.openStore(p.Section)
 	if err == nil {
-		_, err = backup.ReadRecord(ctx, store, svc.Cluster.ClusterID())
+		_, err = objects.Read(ctx, store.Objects(), path.Base(p.Object))
 	}
 	hint := "every data host must reach the store, because any of them may be given the work"
 	if _, isDir := store.(backup.Dir); isDir && errors.Is(err, fs.ErrNotExist) {

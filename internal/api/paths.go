@@ -85,7 +85,7 @@ const (
 	PathBackup = "/v1/backup"
 	// PathBackupSettings takes POST SetBackupSettings → BackupSettings.
 	PathBackupSettings = "/v1/backup-settings"
-	// PathBackupCheck takes POST settings.Section, and fails unless the agent can read the store that it names.
+	// PathBackupCheck takes a POST with backup settings and an object, and fails unless the agent can read that object.
 	PathBackupCheck = "/v1/backup-settings/check"
 	// PathSnapshot takes POST SnapshotRequest → progress and then the snapshot's description, as an xtra stream. A snapshot is
 	// a clone that the agent keeps while a client fetches a packed backup from it, through the paths below.
