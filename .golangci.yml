@@ -27,7 +27,7 @@ linters:
         raftfsm:
           list-mode: strict
           files: ["**/raftfsm/**", "!$test"]
-          allow: [$gostd, ha/internal/coded$, ha/mysqlctl/gtid, ha/internal/size, ha/raftfsm]
+          allow: [$gostd, ha/internal/coded$, ha/internal/history, ha/mysqlctl/gtid, ha/internal/size, ha/raftfsm]
           deny:
             - { pkg: os, desc: raftfsm is pure }
             - { pkg: net$, desc: raftfsm is pure }

@@ -92,7 +92,8 @@ func (r *Restore) readNamed(ctx context.Context, c *Catalog) error {
 
 // choose sets r.chosen. It waits up to r.Await for the archive to reach the stop point.
 func (r *Restore) choose(ctx context.Context) (err error) {
-	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Replace: r.Replace != nil, Fallback: r.Fallback}
+	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Replace: r.Replace != nil, Fallback: r.Fallback,
+		Own: r.From.Running.Current().ID, Member: r.Member && !r.temporary(), Undo: r.Work != nil}
 	if r.catalog != nil {
 		r.chosen, err = plan.Restore(&r.catalog.Contents, req)
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/backup"
+	"ha/backup/archive"
 	"ha/backup/plan"
 	"ha/backup/search"
 	"ha/internal/api"
@@ -131,6 +132,9 @@ func searchedArchives(c *cli.Context) (logs []search.Source, warnings []string, 
 	all := from.Read(c.Context)
 	if all.Unread != nil {
 		warnings = append(warnings, "the archive was not searched: "+all.Unread.Error())
+	}
+	if h := from.Running.Current(); id == "" && h.Fork.IsEmpty() && slices.ContainsFunc(all.Archives, func(x archive.Index) bool { return h.Parent != "" && x.Line.Current().ID == h.Parent }) {
+		warnings = append(warnings, "transactions from before "+h.Began.Format(time.RFC3339)+" need --history "+h.Parent)
 	}
 	if len(all.Archives) > 0 {
 		logs, err = searchSources(all, cmp.Or(id, setup.cluster()))

@@ -25,6 +25,12 @@ type Request struct {
 	NoLogs bool
 	// NamedLogs is true if the operator has named the archives. One that records no history is then taken to fit.
 	NamedLogs bool
+	// Own is the history of the running cluster that asks, if any. It is preferred for a named backup that leads to it.
+	Own string
+	// Member is true if the data are to rejoin their cluster, and so must belong to its newest history.
+	Member bool
+	// Undo is true if the transaction that Until names is to be reversed, so that the history must contain it.
+	Undo bool
 	// Replace is true if the data are to replace their cluster.
 	Replace bool
 	// Fallback accepts data that end early or lack unlogged rows, and an earlier backup than the named one.
@@ -86,7 +92,7 @@ func Restore(c *Contents, req Request) (Plan, error) {
 		return p, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool {
-		if req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup { // an older history's end is no substitute
+		if req.Member || req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup { // an older history's end is no substitute
 			return true
 		}
 		_, refusal := t.plan(b, req)
@@ -111,13 +117,16 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 			}
 			return slices.Contains(t.line(b), t.of(k))
 		}
-		candidates := []*branch{tip, t.newestOf(k.Cluster)}
+		candidates := []*branch{t.find(req.Own), tip, t.newestOf(k.Cluster)}
 		if tip, err = t.of(k), nil; slices.ContainsFunc(candidates, leadsTo) {
 			tip = candidates[slices.IndexFunc(candidates, leadsTo)]
 		}
 	}
 	if err != nil {
 		return nil, err
+	}
+	if req.Member {
+		tip = t.newestOf(tip.Cluster)
 	}
 	if req.NamedLogs && unnamed < 0 && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
 		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
@@ -157,6 +166,9 @@ func (t *tree) lineFor(tip *branch, until binlog.Until) ([]*branch, *coded.Error
 // plan tries each backup of a history, newest first.
 func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 	line, refusal := t.lineFor(tip, req.Until)
+	if req.Undo && req.Until.Time.IsZero() {
+		line = t.line(tip)
+	}
 	if refusal != nil {
 		return Plan{}, refusal
 	}
@@ -244,7 +256,7 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 	case named != nil && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
 		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list)
 	case named != nil:
-		return coded.Refused(coded.CodeBadLog, "the logs of the history %s do not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
+		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
 	case damaged >= 0:
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", tip.backups[damaged].Where, tip.backups[damaged].Damage).WithHint(list)
 	case req.toEnd() || len(r.starts()) == 0:

@@ -70,6 +70,15 @@ func copyBefore5(c *plan.Contents) {
 	c.Clusters[0].Line[1].Replaces = nil
 }
 
+func rollBack(c *plan.Contents) {
+	c.Clusters = []plan.Cluster{{Line: c.Archives[0].Line.Forked("2", history.Rollback, minute(11).UnixMilli(), gtid.Set{})}}
+}
+
+func copyBeside(c *plan.Contents) {
+	copyBefore5(c)
+	c.Clusters[0].Line[1].Beside = true
+}
+
 func moveAway(c *plan.Contents) {
 	c.Clusters = []plan.Cluster{{Line: c.Archives[0].Line, Seen: minute(11), Ended: "moved to /new"}}
 }
@@ -88,6 +97,9 @@ func TestRefusals(t *testing.T) {
 		"original is back": {originalReturns, plan.Request{}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
 		"replace a copy":   {copyBefore5, plan.Request{Replace: true}, coded.CodeNoBackup, []string{"--history a-1", "--history b-1"}},
 		"former store":     {moveAway, plan.Request{}, coded.CodeLogGap, []string{"moved to /new"}},
+		"outdated member":  {rollBack, plan.Request{Backup: "a6", NoLogs: true, Member: true}, coded.CodeBadLog, []string{"a-2 does not continue"}},
+		"never ran here":   {replaceBefore5, plan.Request{Undo: true, Until: binlog.Until{GTID: upTo(5).Minus(upTo(4))}}, coded.CodeNotReached, nil},
+		"original's time":  {copyBeside, plan.Request{Own: "b-1", Backup: "a1", Until: binlog.Until{Time: minute(7)}}, coded.CodeNotReached, nil},
 		"too early":        {unchanged, untilMinute(0), coded.CodeNoBackup, []string{"from 2026-01-01T00:01:02Z to 2026-01-01T00:10:00Z"}},
 		"too late":         {unchanged, untilMinute(12), coded.CodeNotReached, []string{"2m0s before --until"}},
 		"gap":              {loseLog8, plan.Request{}, coded.CodeLogGap, []string{"before log9", "to 2026-01-01T00:07:00Z"}},
