@@ -214,11 +214,10 @@ func DescribeOthers(all []Stored, own history.Line) string {
 	var others []string
 	where := ""
 	for _, b := range all {
-		related := slices.ContainsFunc(own, func(h history.History) bool { return h.Owns(b.Cluster) })
 		switch {
-		case b.State != xtra.BackupWhole || related:
+		case b.State != xtra.BackupWhole || own.Current().Owns(b.Cluster):
 		case b.History().Owns(own.Current().Cluster):
-			return "the cluster " + b.Cluster + " has replaced this one, and has taken over its backups in " + LocationOf(b.Where) + ": stop one of the two"
+			return "the cluster " + b.Cluster + " was restored to replace this one, and has backups in " + LocationOf(b.Where) + ": make sure that only one of the two runs"
 		case !slices.Contains(others, b.Cluster):
 			others, where = append(others, b.Cluster), LocationOf(b.Where)
 		}
@@ -226,5 +225,5 @@ func DescribeOthers(all []Stored, own history.Line) string {
 	if len(others) == 0 {
 		return ""
 	}
-	return where + " also has backups of another cluster (" + strings.Join(others, ", ") + "), which this one leaves alone"
+	return where + " also has backups of another cluster (" + strings.Join(others, ", ") + "), which this one never changes or deletes"
 }

@@ -19,6 +19,7 @@ import (
 	"ha/backup/plan"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/internal/history"
 	"ha/internal/wait"
 	"ha/xtra"
 )
@@ -150,6 +151,11 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	}
 	if h := p.Line.Current(); h.Origin() != "" {
 		r.note("following the history " + h.ID + ", " + h.Origin())
+	}
+	for _, h := range p.Line {
+		if h.Cause == history.Failover && !r.Until.Time.IsZero() && r.Until.Time.Before(h.Began) {
+			r.note("transactions that the failover at " + stamp(h.Began) + " lost are left out; --history " + h.Parent + " includes those that were archived")
+		}
 	}
 	return out, out.Bytes + 2*size, nil // twice the logs' size, because the server writes the replayed transactions to its own binary log
 }

@@ -70,13 +70,18 @@ func (s *listedStore) setRanges() {
 // restorableText describes what can be restored from each history.
 func restorableText(c *backup.Catalog, histories []plan.Restorable) string {
 	var b strings.Builder
+	own := c.Stored
+	onNewHost, _ := plan.Restore(&c.Contents, plan.Request{Fallback: true}) // empty if a new host has to choose
 	for _, h := range histories {
 		indent, flag := "", ""
 		if len(histories) > 1 {
 			indent = "  "
 			fmt.Fprintf(&b, "history %s, %s:\n", h.ID, cmp.Or(h.Origin(), "the first of its cluster"))
 		}
-		if !h.Chosen {
+		if h.Chosen {
+			own = backup.Own(c.Stored, h.Cluster)
+		}
+		if !h.Chosen || h.Cluster != onNewHost.Cluster {
 			flag = " --history " + h.ID
 		}
 		switch {
@@ -91,7 +96,7 @@ func restorableText(c *backup.Catalog, histories []plan.Restorable) string {
 			b.WriteString(indent + "no later time can be restored until the next backup: " + why + "\n")
 		}
 	}
-	if last := backup.LastTested(c.Stored); last != nil {
+	if last := backup.LastTested(own); last != nil {
 		b.WriteString(last.Name + " was verified at " + last.LastTest.At.UTC().Format(time.RFC3339))
 		if last.LastTest.ChecksumsOnly {
 			b.WriteString(", by its checksums only: a restore test needs a mysqld and backup.identity_file")

@@ -241,8 +241,8 @@ func (t *tree) choose(id string) (*branch, error) {
 func (t *tree) checkNotACopy(tip *branch) error {
 	for _, b := range slices.Backward(t.line(tip)) {
 		if b.Cluster != tip.Cluster && len(b.backups) > 0 && len(tip.Replaces) == 0 {
-			return coded.Refused(coded.CodeNoBackup, "the newest cluster in the store is a copy, and ha does not guess whether it or its original is to be replaced%s",
-				choices([]*branch{t.newestOf(b.Cluster), tip})).WithHint("add one of these flags")
+			return coded.Refused(coded.CodeNoBackup, "the newest cluster in the store, %s, was restored without --replace, and ha does not guess whether it or its original is to be replaced%s",
+				tip.Cluster, choices([]*branch{t.newestOf(b.Cluster), tip})).WithHint("add one of these flags")
 		}
 	}
 	return nil
@@ -254,8 +254,8 @@ func choices(branches []*branch) string {
 		return ""
 	}
 	var text strings.Builder
-	text.WriteString("; the choices are:")
-	for _, b := range branches {
+	text.WriteString("; the choices are, newest first:")
+	for _, b := range slices.Backward(branches) {
 		fmt.Fprintf(&text, "\n  --history %s  last active at %s", b.ID, stamp(b.seen))
 		if n := len(b.backups); n > 0 {
 			fmt.Fprintf(&text, ", backups since %s", stamp(b.backups[n-1].Began))
