@@ -49,7 +49,8 @@ type Job struct {
 	// Progress is called often with the current step, such as "loading shop.orders", and its details.
 	Progress func(step, detail string)
 
-	journalsOnly bool // only the rows that the mistake changed are copied
+	journalsOnly bool             // only the rows that the mistake changed are copied
+	triggering   []tablecopy.Name // the tables whose triggers may have made changes that the log does not show
 	pace         stream.Pace
 	lagChecked   time.Time
 }
@@ -104,6 +105,9 @@ func (j *Job) checkNames(ctx context.Context, primary *tablecopy.Session, left [
 // The copies get their names together, once all are verified.
 func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error) {
 	var result Result
+	if err := j.inspectMistake(ctx, source); err != nil {
+		return result, err
+	}
 	if len(j.Items) == 0 {
 		if err := j.findItems(ctx, source); err != nil {
 			return result, err

@@ -57,6 +57,47 @@ func (m *Mistake) mayChange(t *tablecopy.Table) bool {
 	})
 }
 
+// inspectMistake finds the tables with triggers, and leaves out the journals that an undo script has updated.
+func (j *Job) inspectMistake(ctx context.Context, source *tablecopy.Session) error {
+	if !j.Mistake.reversible() {
+		return nil
+	}
+	var kept []summary.Change
+	for _, c := range j.Mistake.Changes {
+		t, err := source.Describe(ctx, tablecopy.Name{Schema: c.Schema, Table: c.Table})
+		switch {
+		case err != nil:
+			return coded.Failed("read the restored data: %w", err)
+		case t == nil:
+		case t.IsJournal():
+			continue
+		case c.Uncounted && t.HasTriggers():
+			j.triggering = append(j.triggering, t.Name)
+		}
+		kept = append(kept, c)
+	}
+	j.Mistake.Changes = kept
+	return nil
+}
+
+// writes returns what the mistake may have done to t. A trigger cannot write to its own table.
+func (j *Job) writes(t *tablecopy.Table) tablecopy.Writes {
+	var may tablecopy.Writes
+	explained := t.FollowsParent()
+	hidden := slices.ContainsFunc(j.triggering, func(n tablecopy.Name) bool { return n != t.Name })
+	for _, c := range j.Mistake.Changes {
+		own := strings.EqualFold(c.Schema, t.Schema) && strings.EqualFold(c.Table, t.Table)
+		explained = explained || own
+		hidden = hidden || c.Uncounted && !c.IsDML() // a stored function
+		may.Updates = may.Updates || c.Uncounted || own && c.Kind == summary.Update || !own && t.FollowsParent() && losesData(c)
+		if c.IsDML() && c.Kind != summary.Update && (own || losesData(c) && t.DeletedWithParent()) {
+			may.InsertsOrDeletes = true
+		}
+	}
+	may.InsertsOrDeletes = may.InsertsOrDeletes || hidden || !explained
+	return may
+}
+
 // findItems takes the tables from the mistake. For a reversal it adds those that foreign keys may have changed, which
 // the binary log does not name.
 func (j *Job) findItems(ctx context.Context, source *tablecopy.Session) error {
@@ -97,7 +138,7 @@ func (j *Job) findItems(ctx context.Context, source *tablecopy.Session) error {
 
 // record applies the mistake on the restored server, and fills the journals of the tables.
 func (j *Job) record(ctx context.Context, source *tablecopy.Session, id string, all []*work) (err error) {
-	all = slices.DeleteFunc(slices.Clone(all), func(w *work) bool { return !j.Mistake.mayChange(w.Table) })
+	all = slices.DeleteFunc(slices.Clone(all), func(w *work) bool { return w.IsJournal() || !j.Mistake.mayChange(w.Table) })
 	if len(all) == 0 {
 		return nil
 	}
@@ -116,7 +157,7 @@ func (j *Job) record(ctx context.Context, source *tablecopy.Session, id string, 
 	}
 	for _, w := range all {
 		j.Progress("finding the changed rows of "+w.String(), "")
-		if err := source.Record(ctx, w.journal, j.Mistake.may(summary.Update)); err != nil {
+		if err := source.Record(ctx, w.journal, j.writes(w.Table)); err != nil {
 			return fmt.Errorf("find the changed rows of %s: %w", w.Name, err)
 		}
 	}

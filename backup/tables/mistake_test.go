@@ -23,6 +23,7 @@ type reversal struct {
 	query, want                  string // the rows in the end, with commas between them
 	listed                       string // the keys that the SQL lists
 	report                       string
+	logged                       []summary.Change // by default, an UPDATE statement
 }
 
 // reverse runs the job on one server, which serves as the restored server until the comparison.
@@ -42,6 +43,13 @@ func (s *server) reverse(schema, table string, c reversal) (Result, error) {
 		summary.Transaction{GTID: "0-1-7", Changes: []summary.Change{{Kind: summary.Update, Schema: schema, Table: table, Uncounted: true}}},
 		func(context.Context) error { s.mysql(use + c.mistake); return nil },
 	}}
+	if c.logged != nil {
+		job.Mistake.Changes = nil
+	}
+	for _, change := range c.logged {
+		change.Schema = schema
+		job.Mistake.Changes = append(job.Mistake.Changes, change)
+	}
 	if c.named {
 		job.Items, _ = Parse([]string{schema + "." + table}, "", "", binlog.Until{})
 	}
@@ -67,6 +75,26 @@ var reversals = []reversal{
 		want: "1 0,2 5", report: "its UPDATE is a comment"},
 	{name: "cascades", create: fourRows + children + "CREATE TABLE g (id INT PRIMARY KEY, c INT, FOREIGN KEY (c) REFERENCES c (id) ON DELETE SET NULL); INSERT INTO g VALUES (5, 7)",
 		mistake: "DELETE FROM t", query: "SELECT * FROM c ORDER BY 1; SELECT * FROM g", want: "7 1,8 2,5 7"},
+	{name: "a parent's key is taken", create: fourRows + children + `CREATE TABLE g (c INT, FOREIGN KEY (c) REFERENCES c (id) ON DELETE CASCADE); INSERT INTO g VALUES (7), (8);
+CREATE TABLE n (id INT PRIMARY KEY, t INT, FOREIGN KEY (t) REFERENCES t (id) ON DELETE SET NULL); INSERT INTO n VALUES (5, 1), (6, 2)`,
+		mistake: "DELETE FROM t", since: "INSERT INTO t VALUES (1, 9, 9)",
+		query: "SELECT * FROM c; SELECT * FROM g; SELECT * FROM n ORDER BY 1", want: "8 2,8,5 NULL,6 2", listed: "(1)(7)(5)ha_n"},
+	{name: "a parent's key is taken in a tree", create: `CREATE TABLE t (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES t (id) ON DELETE CASCADE);
+INSERT INTO t VALUES (9, NULL), (4, 9), (3, 4), (2, 3), (1, 2), (5, 9)`, mistake: "DELETE FROM t WHERE id = 9", meanwhile: "INSERT INTO t VALUES (4, NULL)",
+		want: "4 NULL,5 9,9 NULL", listed: "(1)(2)(3)(4)"},
+	{name: "a parent's old key is taken", create: fourRows + children, mistake: "UPDATE t SET id = id + 10", since: "INSERT INTO t VALUES (1, 9, 9)",
+		query: "SELECT * FROM c ORDER BY 1", want: "7 11,8 2", listed: "(1)(7)"},
+	{name: "a replaced row and an update elsewhere", create: twins + children, mistake: "UPDATE c SET t = 2; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
+		logged: []summary.Change{{Kind: summary.Update, Table: "c"}, {Kind: summary.Delete, Table: "t"}, {Kind: summary.Insert, Table: "t"}},
+		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "1 0,2 0,3 9", listed: "(3)"},
+	{name: "a replaced row in statement format", create: twins, mistake: "DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
+		logged: []summary.Change{{Kind: summary.Delete, Table: "t", Uncounted: true}, {Kind: summary.Insert, Table: "t", Uncounted: true}},
+		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "2 0,3 9", listed: "(1)(3)"},
+	{name: "a new column without a default", create: twins, mistake: "DELETE FROM t WHERE id = 1", since: "ALTER TABLE t CHANGE a n INT NOT NULL",
+		want: "2 0", listed: "(1)", report: "no value for n"},
+	{name: "a batch of an undo script", create: twins + "CREATE TABLE j (ha_row INT, ha_n INT PRIMARY KEY, ha_state INT); INSERT INTO j VALUES (1, 1, 1)",
+		logged:  []summary.Change{{Kind: summary.Update, Table: "t"}, {Kind: summary.Update, Table: "j"}},
+		mistake: "UPDATE t SET a = 1; UPDATE j SET ha_state = 2", want: "1 0,2 0"},
 	{name: "a unique value is taken", create: fourRows + children + "ALTER TABLE t ADD UNIQUE (b)", mistake: "DELETE FROM t", since: "INSERT INTO t VALUES (9, 9, 1)",
 		query: "SELECT * FROM c", want: "8 2", listed: "(1)(7)"},
 	{name: "an updated unique value is taken", create: fourRows + "ALTER TABLE t ADD UNIQUE (b)", mistake: "UPDATE t SET b = b + 10", since: "INSERT INTO t VALUES (9, 9, 1)",

@@ -183,6 +183,8 @@ func (t Table) lines(reversing bool) (lines []string) {
 		add(v.Undone > 0, "already as before: "+rows(v.Undone))
 		add(true, "changed again since, and skipped: "+sampled(v.Skipped, v.Key, v.SkippedKeys))
 		add(true, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
+		add(len(v.NoValue) > 0, "warning: the SQL leaves this table alone, because the deleted rows have no value for "+strings.Join(v.NoValue, ", ")+
+			"; give the column a default or its old name and repeat the command, or insert the rows from the journal")
 		add(v.AllOrNothing, "warning: old and new rows could not be matched, so the SQL reverses none of them if one was changed or deleted since")
 		add(len(v.Triggers) > 0, "warning: triggers ("+strings.Join(v.Triggers, ", ")+") can change the rows that the SQL puts back, and other tables")
 		for _, change := range v.ColumnChanges {

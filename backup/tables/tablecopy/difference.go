@@ -60,7 +60,9 @@ func columnChanges(old, live *Table) (changes []string) {
 		}
 	}
 	for _, c := range live.columns {
-		if _, ok := old.find(c.name); !ok {
+		if _, ok := old.find(c.name); !ok && c.required {
+			changes = append(changes, quote(c.name)+" is new, and has no default")
+		} else if !ok {
 			changes = append(changes, quote(c.name)+" is new, and gets its default in the rows that are put back")
 		}
 	}

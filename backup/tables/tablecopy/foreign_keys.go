@@ -12,6 +12,7 @@ type foreignKey struct {
 	child, parent      Name
 	columns            [][2]string // of the child and of the parent
 	onDelete, onUpdate bool        // whether such a change of the parent changes the child
+	deletes            bool        // ON DELETE CASCADE
 }
 
 // joins returns the condition that the row with the alias child refers to the row with the alias parent.
@@ -27,10 +28,10 @@ func (k foreignKey) holds(alias string) string {
 
 func (s *Session) foreignKeys(ctx context.Context, where string) (keys []foreignKey, err error) {
 	rows, err := s.text(ctx, "SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_NAME, DELETE_RULE, UPDATE_RULE"+
-		" FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE "+where)
+		" FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE "+where+" ORDER BY 1, 2, 5")
 	cascades := func(rule string) bool { return rule == "CASCADE" || rule == "SET NULL" }
 	for _, r := range rows {
-		k := foreignKey{child: Name{r[0], r[1]}, parent: Name{r[2], r[3]}, onDelete: cascades(r[5]), onUpdate: cascades(r[6])}
+		k := foreignKey{child: Name{r[0], r[1]}, parent: Name{r[2], r[3]}, onDelete: cascades(r[5]), onUpdate: cascades(r[6]), deletes: r[5] == "CASCADE"}
 		columns, err := s.text(ctx, "SELECT COLUMN_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE"+k.child.where()+
 			" AND REFERENCED_COLUMN_NAME IS NOT NULL AND CONSTRAINT_NAME = "+flavor.Quote(r[4]))
 		if err != nil {
@@ -66,6 +67,11 @@ func (t *Table) Cascades(deleted, updated bool) (children []Name) {
 // FollowsParent reports whether a change of another table can cascade to t.
 func (t *Table) FollowsParent() bool {
 	return slices.ContainsFunc(t.references, func(k foreignKey) bool { return k.onDelete || k.onUpdate })
+}
+
+// DeletedWithParent reports whether a deletion in another table can delete rows of t.
+func (t *Table) DeletedWithParent() bool {
+	return slices.ContainsFunc(t.references, func(k foreignKey) bool { return k.deletes })
 }
 
 // parentsFirst visits tables that will get rows, parents before their children. later lists the parents that cannot

@@ -22,7 +22,7 @@ const (
 // journalColumns precede the table's own columns in a journal. ha_state is the progress of the script. In a table
 // without a key, ha_rank says which of several identical rows is meant.
 const journalColumns = "ha_row ENUM('deleted', 'inserted', 'before', 'after') NOT NULL, ha_n BIGINT NOT NULL, " +
-	"ha_state ENUM('pending', 'done', 'skipped') NOT NULL DEFAULT 'pending', ha_rank BIGINT, PRIMARY KEY (ha_row, ha_n)"
+	"ha_state ENUM('pending', 'done', 'skipped', 'orphaned') NOT NULL DEFAULT 'pending', ha_rank BIGINT, PRIMARY KEY (ha_row, ha_n)"
 
 // scratchSchema is the only schema in which the agent's account can create tables.
 const scratchSchema = "ha"
@@ -39,6 +39,11 @@ type Journal struct {
 	changed        map[string]int64 // the number of updated rows, by changed column
 	// tied means that keys may have changed, and that it is not known for each new row which old row it was.
 	tied bool
+}
+
+// IsJournal reports whether t is the journal of an earlier reversal.
+func (t *Table) IsJournal() bool {
+	return len(t.columns) >= 3 && names(t.columns[:3], "") == "`ha_row`, `ha_n`, `ha_state`"
 }
 
 // OpenScratch lets the session create tables on a temporary server, outside its binary log.
@@ -83,14 +88,17 @@ func (s *Session) Track(ctx context.Context, t *Table, id string) (*Journal, err
 		"INSERT INTO "+j.snapshot.SQL()+" ("+list+") SELECT "+list+" FROM "+t.SQL(), "ANALYZE TABLE "+j.snapshot.SQL())
 }
 
-// Record fills the journal after the transaction. updates says whether the transaction may have updated rows.
-func (s *Session) Record(ctx context.Context, j *Journal, updates bool) error {
+// Writes says what a transaction may have done to a table.
+type Writes struct{ Updates, InsertsOrDeletes bool }
+
+// Record fills the journal after the transaction.
+func (s *Session) Record(ctx context.Context, j *Journal, may Writes) error {
 	if err := s.exec(ctx, append(j.differences(), "DROP TABLE "+j.snapshot.SQL())...); err != nil {
 		return err
 	}
 	err := s.measure(ctx, j)
-	mixed := func() bool { return updates && j.count[deletedRow] > 0 && j.count[insertedRow] > 0 }
-	if err == nil && mixed() {
+	mixed := func() bool { return may.Updates && j.count[deletedRow] > 0 && j.count[insertedRow] > 0 }
+	if j.tied = mixed(); err == nil && j.tied && !may.InsertsOrDeletes {
 		inPlace := j.count[beforeRow] > 0 // such a row may have taken the key of another, as in SET id = id + 1
 		err = s.matchMoved(ctx, j)
 		j.tied = inPlace || mixed()

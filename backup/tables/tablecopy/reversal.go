@@ -28,6 +28,8 @@ type Reversal struct {
 	AllOrNothing bool `json:"all_or_nothing,omitempty"`
 	// ColumnChanges describes the columns that were added, dropped or changed in the live table.
 	ColumnChanges []string `json:"column_changes,omitempty"`
+	// NoValue names the new columns that have no default. Deleted rows cannot be inserted, so the table is left alone.
+	NoValue []string `json:"no_value,omitempty"`
 	// Triggers names the live table's triggers, which the SQL can fire.
 	Triggers []string `json:"triggers,omitempty"`
 
@@ -56,6 +58,11 @@ func (s *Session) Review(ctx context.Context, j *Journal, copied Name, live *Tab
 		}
 		now, _ := live.find(c.name)
 		r.retyped = r.retyped || now.fullType != c.fullType || now.charset != c.charset || c.nullable && !now.nullable
+	}
+	for _, c := range live.stored() {
+		if old, ok := j.of.find(c.name); c.required && r.Deleted > 0 && (!ok || old.generated) {
+			r.NoValue = append(r.NoValue, c.name)
+		}
 	}
 	if r.Updated > 0 && len(r.changed) == 0 {
 		return nil, fmt.Errorf("%s no longer has the columns that the transaction changed", live.Name)

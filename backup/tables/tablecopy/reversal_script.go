@@ -25,7 +25,7 @@ type step struct {
 // steps returns the steps in the order in which they run.
 func (s *Script) steps() []step {
 	ordered := func(kind string) (some []step) {
-		with := slices.DeleteFunc(slices.Clone(s.reversals), func(r *Reversal) bool { return r.journal.count[kind] == 0 })
+		with := slices.DeleteFunc(slices.Clone(s.reversals), func(r *Reversal) bool { return r.journal.count[kind] == 0 || len(r.NoValue) > 0 })
 		var tables []*Table
 		for _, r := range with {
 			tables = append(tables, r.live)
@@ -49,21 +49,23 @@ func (s *Script) reversed() string {
 	var b, again strings.Builder
 	b.WriteString("SET SESSION sql_safe_updates = 0, sql_big_selects = 1, completion_type = 0, foreign_key_checks = 1" +
 		" /*M! , optimizer_switch = 'subquery_cache=off' */;\n" + // that cache ignores case
-		"SET @ha_from = 0, @ha_changed = 0;\n\n" +
+		"SET @ha_from = 0, @ha_changed = 0 /*!80000 , cte_max_recursion_depth = 4294967295 */ /*M! , max_recursive_iterations = 4294967295 */;\n\n" +
 		comment("Reverses one transaction. It is safe to interrupt this script, and to run it again.\n"+
 			"l is a live row, u is its entry in the journal, and a is an updated row as the transaction left it."))
 	for _, r := range s.reversals {
 		b.WriteString(r.preface())
 	}
+	b.WriteString(s.releaseOrphans())
 	steps := s.steps()
 	for i, st := range steps {
-		b.WriteString("\n" + st.prepare(i+1) + st.batches(i+1))
+		b.WriteString("\n" + st.prepare(i+1) + s.holdOrphans(st) + st.batches(i+1))
+		again.WriteString(s.holdOrphans(st))
 		if len(st.key) > 0 {
 			again.WriteString(st.batches(i + 1))
 		}
 	}
 	if len(steps) > 1 && again.Len() > 0 {
-		b.WriteString("\n" + comment("Retries the rows that a constraint refused, because a later step may have made way for them.") + again.String())
+		b.WriteString("\n" + comment("Retries the rows that a constraint refused, because a later step may have made way for them.") + s.releaseOrphans() + again.String())
 	}
 	b.WriteString("\n" + comment("Lists the rows that were not reversed."))
 	for _, r := range s.reversals {
@@ -104,8 +106,12 @@ func (r *Reversal) listing() string {
 	if r.AllOrNothing {
 		refused = "IF(" + r.conflicts() + ", 'held back, because rows were changed again', " + refused + ")"
 	}
+	if len(r.NoValue) > 0 {
+		refused = flavor.Quote("held back, because there is no value for " + strings.Join(r.NoValue, ", "))
+	}
 	return fmt.Sprintf("SELECT %s AS `table`, %s AS skipped_row, IF(u.ha_row = 'before', 'updated', u.ha_row) AS mistake,\n"+
-		"  IF(u.ha_state = 'skipped', '%s', %s) AS reason\n  FROM %s u WHERE u.ha_row <> 'after' AND u.ha_state <> 'done' ORDER BY u.ha_row, u.ha_n;\n",
+		"  CASE u.ha_state WHEN 'skipped' THEN '%s' WHEN 'orphaned' THEN 'its parent row was not put back' ELSE %s END AS reason\n"+
+		"  FROM %s u WHERE u.ha_row <> 'after' AND u.ha_state <> 'done' ORDER BY u.ha_row, u.ha_n;\n",
 		flavor.Quote(r.live.String()), r.label(), changed, refused, r.Journal.SQL())
 }
 

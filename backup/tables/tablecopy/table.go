@@ -73,6 +73,7 @@ type column struct {
 	name, kind, fullType, charset string
 	collation, defaultText        string
 	generated, virtual, nullable  bool
+	required                      bool // an INSERT must give a value
 	stamp                         bool // ON UPDATE CURRENT_TIMESTAMP
 	period                        bool // the start or end of a version in a system-versioned table
 }
@@ -83,6 +84,9 @@ type trigger struct{ name, event, mode, statement string }
 func (t *Table) stored() []column {
 	return slices.DeleteFunc(slices.Clone(t.columns), func(c column) bool { return c.generated })
 }
+
+// HasTriggers reports whether a change of t can run other statements.
+func (t *Table) HasTriggers() bool { return len(t.triggers) > 0 }
 
 // Uncopyable describes what t is if that prevents a copy whatever its engine, and returns "" otherwise.
 func (t *Table) Uncopyable() string {
@@ -164,11 +168,13 @@ func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
 }
 
 func (s *Session) readColumns(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT, COLLATION_NAME, IS_NULLABLE FROM information_schema.COLUMNS"+
+	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT, COLLATION_NAME, IS_NULLABLE,"+
+		" COLUMN_DEFAULT IS NULL FROM information_schema.COLUMNS"+
 		t.where()+" ORDER BY ORDINAL_POSITION")
 	for _, r := range rows {
 		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], defaultText: r[6],
 			collation: r[7], nullable: r[8] == "YES", stamp: strings.Contains(strings.ToLower(r[5]), "on update"),
+			required:  r[8] == "NO" && r[9] == "1" && r[4] == "" && !strings.Contains(r[5], "auto_increment"),
 			generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL"), period: r[4] == rowStart || r[4] == rowEnd})
 	}
 	return err
