@@ -2,9 +2,11 @@ package backup
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -38,4 +40,37 @@ func TestRestoreEndsWithMemoryChanges(t *testing.T) {
 	}
 	_, err = r.Rescue(ctx, quiet)
 	must(t, err)
+}
+
+// Rows that went from a MEMORY table into a durable one are not lost silently.
+func TestRestoreThatNeedsMemoryRows(t *testing.T) {
+	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	for _, name := range []string{"converted", "source", "moved", "truncated", "deleted", "recreated"} {
+		n.Exec("CREATE TABLE app."+name+" (id INT PRIMARY KEY) ENGINE=MEMORY", "INSERT INTO app."+name+" VALUES (1)")
+	}
+	path, _ := backUp(t, n)
+	inSession(t, n, "USE app", "UPDATE converted SET id = 2", "SET binlog_format = STATEMENT",
+		"TRUNCATE truncated", "ALTER TABLE truncated ENGINE=InnoDB", "DELETE FROM deleted", "INSERT INTO t (v) SELECT id FROM deleted",
+		"DROP TABLE recreated", "CREATE TABLE recreated (id INT PRIMARY KEY) ENGINE=MEMORY", "ALTER TABLE recreated ENGINE=InnoDB",
+		"ALTER TABLE source ADD engine INT", "DELETE FROM source WHERE id = 5", "CREATE VIEW w AS SELECT * FROM source",
+		"RENAME TABLE moved TO renamed", "ALTER TABLE renamed ENGINE 'InnoDB'", "ALTER TABLE converted ENGINE=InnoDB",
+		"INSERT INTO truncated SELECT id FROM app.`source`",
+		"INSERT INTO deleted SELECT id FROM source", "UPDATE t JOIN deleted USING (id) SET v = 'x'")
+
+	r := &Restore{Server: mysqltest.Config(t, t.TempDir()), StartTimeout: time.Minute, Backup: path, Logs: n.Config.DataDir, Member: true, Log: mysqltest.Logger(t)}
+	_, err := r.Run(ctx, quiet)
+	if coded.Word(err) != coded.CodeNotReached || !strings.Contains(err.Error(), "converts the MEMORY table app.renamed") {
+		t.Fatalf("got %v", err)
+	}
+	r.Fallback = true
+	m, err := r.Run(ctx, quiet)
+	must(t, err)
+	got := ""
+	for _, loss := range m.MemoryLosses {
+		got += " " + loss.Table
+	}
+	if got != " app.renamed app.converted app.truncated app.t" {
+		t.Errorf("the losses are %v", m.MemoryLosses)
+	}
 }

@@ -120,8 +120,26 @@ func tooLate(err error) error {
 	return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: %w", err).WithHint("use an older backup: `ha backup list`")
 }
 
+// checkMemory refuses a replay that needs the rows of MEMORY tables to get durable tables right.
+func (r *Restore) checkMemory(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored) (err error) {
+	if m.MemoryLosses, err = binlogs.MemoryLosses(ctx, m.Executed, m.Set); err != nil {
+		return coded.Failed("check the binary logs for MEMORY tables: %w", err)
+	}
+	if len(m.MemoryLosses) == 0 || r.Fallback {
+		return nil
+	}
+	first := m.MemoryLosses[0]
+	return coded.Refused(coded.CodeNotReached, "%s", first).
+		WithHint("use a later backup, or stop before it with --until %s; add --fallback to restore without those rows", first.GTID)
+}
+
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
-func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, progress func(Progress)) error {
+func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, stage int, progress func(Progress)) error {
+	if stage == 0 { // later histories began with empty MEMORY tables
+		if err := r.checkMemory(ctx, binlogs, m); err != nil {
+			return err
+		}
+	}
 	all := m.Set.Beyond(m.Executed).Count()
 	err := binlogs.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})

@@ -108,6 +108,8 @@ type Restored struct {
 	Moment time.Time `json:"moment,omitzero"`
 	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
+	// MemoryLosses lists the durable tables that may lack rows of MEMORY tables, which needs Restore.Fallback.
+	MemoryLosses []mysqlctl.MemoryLoss `json:"memory_losses,omitempty"`
 	// Abandoned holds the GTIDs that the backup has, but that the server which wrote the replayed logs did not have.
 	Abandoned string `json:"abandoned,omitempty"`
 	// UnknownEvents lists scheduled events that stay disabled because ha cannot determine whether they were enabled.
@@ -386,7 +388,7 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
-		err = r.replay(ctx, server.Binlogs, m, progress)
+		err = r.replay(ctx, server.Binlogs, m, stage, progress)
 	}
 	if err == nil && !r.Member && last {
 		r.executed, _, err = server.Binlogs.History(ctx)

@@ -177,6 +177,9 @@ func printGaps(prog *progress, m backup.Restored) {
 	if m.Unlogged != nil {
 		prog.line("warning: the restored data are incomplete: " + plan.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
+	for _, loss := range m.MemoryLosses {
+		prog.line("warning: the restored data may be incomplete: " + loss.String() + ". Check " + loss.Table + ", or restore a later backup")
+	}
 	if m.Abandoned != "" {
 		prog.line("warning: the restored data mix two histories: " + backup.DescribeDivergence(m))
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -138,8 +137,6 @@ func (f *memoryFilter) endsFilter(c summary.Change) bool {
 	})
 }
 
-var makesDurable = regexp.MustCompile(`(?is)^ALTER\b.*\bENGINE\W+(InnoDB|MyISAM|Aria)\b`)
-
 // nextStatement returns the first transaction still to be applied that ends the filter, or the zero value.
 func (f *memoryFilter) nextStatement(ctx context.Context, executed gtid.Set) (at flavor.RelayedTransaction, err error) {
 	for _, log := range f.replayLogs() {
@@ -160,9 +157,6 @@ func (f *memoryFilter) nextStatement(ctx context.Context, executed gtid.Set) (at
 			return at, fmt.Errorf("read %s: %w", filepath.Base(log), err)
 		case found.GTID == "":
 			continue
-		case makesDurable.MatchString(found.Statement):
-			return at, fmt.Errorf("%w: %s converts a MEMORY table whose rows are not in the backup (%s), so later moments need a later backup",
-				ErrApplier, found.GTID, found.Statement)
 		}
 		at.GTID, at.File = found.GTID, filepath.Base(log)
 		_, err = binlog.ReadTransactions(log, func(_ binlog.TxHeader, off, _ int64) error {

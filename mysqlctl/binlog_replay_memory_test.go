@@ -13,7 +13,7 @@ import (
 )
 
 // A replay goes on after changes to MEMORY rows that the backup lacks, and loses nothing else. It can then be continued
-// one transaction at a time, and still stops at a missing InnoDB row and at the conversion of an incomplete table.
+// one transaction at a time, and still stops at a missing InnoDB row.
 func TestReplayPassesMemoryTables(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
@@ -39,9 +39,6 @@ func TestReplayPassesMemoryTables(t *testing.T) {
 	}
 	next := logged("UPDATE app.a SET id = 8")
 	afterNext := p.MustStatus().Executed
-	p.Exec("UPDATE app.b SET v = 7")
-	conversion := logged("ALTER TABLE app.b ENGINE = InnoDB")
-	converted := p.MustStatus().Executed
 	p.Exec("FLUSH BINARY LOGS")
 	missing := logged("SET sql_log_bin = 0", "INSERT INTO app.a VALUES (1)", "SET sql_log_bin = 1", "DELETE FROM app.a WHERE id = 1")
 	logs, err := filepath.Glob(filepath.Join(p.Config.DataDir, "binlog.0?????"))
@@ -51,6 +48,9 @@ func TestReplayPassesMemoryTables(t *testing.T) {
 	r, err := n.Binlogs.PrepareReplay(ctx, have, logs, binlog.Until{GTID: next})
 	must(t, err)
 	must(t, n.Start(ctx))
+	if losses, err := n.Binlogs.MemoryLosses(ctx, have, r.Set); err != nil || len(losses) > 0 {
+		t.Errorf("losses: %v, %v", losses, err)
+	}
 	must(t, n.Binlogs.Replay(ctx, r.Set, 20*time.Second, func(uint64) {}))
 	const state = "SELECT CONCAT_WS(' ', (SELECT COUNT(*) FROM app.t), (SELECT id FROM app.a), (SELECT COUNT(w) FROM app.b))"
 	if got := n.Value(state); got != "3 7 0" {
@@ -60,13 +60,8 @@ func TestReplayPassesMemoryTables(t *testing.T) {
 	if got := n.Value(state); got != "3 8 0" {
 		t.Errorf("after one more transaction: %s", got)
 	}
-	stops := func(have gtid.Set, log string, at gtid.Set, reason string) {
-		t.Helper()
-		err := n.Binlogs.ReplayNext(ctx, have, log, at, 20*time.Second)
-		if err == nil || !strings.Contains(err.Error(), reason) {
-			t.Errorf("got %v, want %q", err, reason)
-		}
+	err = n.Binlogs.ReplayNext(ctx, afterNext, logs[len(logs)-1], missing, 20*time.Second)
+	if err == nil || !strings.Contains(err.Error(), "on table app.a;") {
+		t.Errorf("got %v for a missing row", err)
 	}
-	stops(afterNext, logs[len(logs)-2], conversion, "converts a MEMORY table")
-	stops(converted, logs[len(logs)-1], missing, "on table app.a;")
 }

@@ -32,6 +32,7 @@ func ScanLog(ctx context.Context, name string, more func(summary.Transaction) bo
 	}
 	scanner := summary.NewScanner(in)
 	defer scanner.Close()
+	scanner.Flows = true
 	done := false
 	err = scanner.Scan(func(t summary.Transaction) {
 		if !done && !more(t) {

@@ -20,6 +20,8 @@ type Scanner struct {
 	*binlog.Sequence
 	// Wanted, if set, selects transactions by their GTID event. The changes of the others are not decoded.
 	Wanted func(*binlog.TxHeader) bool
+	// Flows asks for Transaction.Flows.
+	Flows bool
 
 	wanted  bool // false between transactions
 	current builder
@@ -91,7 +93,11 @@ func (s *Scanner) describe(kind replication.EventType, b *body) {
 	case rowKinds[kind] != "":
 		s.current.add(countRows(b, kind, s.tables))
 	case kind == replication.QUERY_EVENT, kind == replication.EXECUTE_LOAD_QUERY_EVENT:
-		changes, text := readQuery(b, kind).describe()
+		q := readQuery(b, kind)
+		changes, text := q.describe()
+		if s.Flows && len(changes) > 0 {
+			s.current.Flows = append(s.current.Flows, q.flow(changes))
+		}
 		for _, c := range changes {
 			s.current.add(c)
 		}

@@ -40,6 +40,8 @@ type Transaction struct {
 	Changes []Change  `json:"changes"`
 	// Statement is the start of a statement other than DML, without comments and string literals.
 	Statement string `json:"statement,omitempty"`
+	// Flows describes the logged statements, if Scanner.Flows is set.
+	Flows []Flow `json:"-"`
 }
 
 // Change is what a transaction did to one table in one way. Table is empty for a change of a whole
