@@ -65,8 +65,11 @@ func (l link) absent() string {
 	if l.child != l.parent {
 		return query
 	}
-	return "WITH RECURSIVE ha_absent AS (" + query + "\n  UNION " + keys + "ha_absent p JOIN " + l.to.Journal.SQL() + " u ON " + l.joins("u", "p") +
-		" WHERE u.ha_row = 'deleted' AND u.ha_state <> 'done')\n  SELECT DISTINCT * FROM ha_absent"
+	// DISTINCT makes the server store and index these rows. The journal has no index on their columns.
+	both := append(slices.DeleteFunc(slices.Clone(l.own), func(c column) bool { return slices.Contains(l.parents, c) }), l.parents...)
+	deleted := "(SELECT DISTINCT " + names(both, "") + " FROM " + l.to.Journal.SQL() + " WHERE ha_row = 'deleted' AND ha_state <> 'done')"
+	return "WITH RECURSIVE ha_absent AS (" + query + "\n  UNION " + keys + "ha_absent p JOIN " + deleted + " u ON " + l.joins("u", "p") +
+		")\n  SELECT DISTINCT * FROM ha_absent"
 }
 
 // holdOrphans returns the statements that take the entries whose parent is absent out of a step.
