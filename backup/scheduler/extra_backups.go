@@ -95,7 +95,7 @@ func missingBackupReasons(all []backup.Stored, h history.History, last events) (
 		reasons = append(reasons, "the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
 	}
 	if noneSince(last.badLogs) {
-		reasons = append(reasons, "the restore test found the logs after the last backup damaged")
+		reasons = append(reasons, "the restore test could not replay the logs after the last backup")
 	}
 	if !slices.ContainsFunc(own, func(b backup.Stored) bool {
 		return b.History().ID == h.ID || b.History().ID == "" && !b.Began.Before(h.Began)

@@ -48,7 +48,7 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a test that was refused for lack of space copied nothing, so it can be retried soon
 			s.nextTest = time.Now().Add(restoreTestPause)
 		}
-		if word := coded.Word(err); word == coded.CodeBadLog || word == coded.CodeLogGap {
+		if word := coded.Word(err); word == coded.CodeBadLog || word == coded.CodeLogGap || word == coded.CodeNotReached {
 			s.needs.badLogs = time.Now()
 		}
 		return err

@@ -663,14 +663,14 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The server no longer has the logs that the archive needs next. (HA-ARCHIVE-GAP)'
-          description: 'Give `[archive]` another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it. Run `ha status` for details.'
+          description: 'Start any member that is down. The cluster''s own archive goes on after a minute, with a new backup. Give `[archive]` in ha.toml another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it. Run `ha status` for details.'
       - alert: HaArchiveDiverged
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-ARCHIVE-DIVERGED",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The archive has transactions that the cluster lost. (HA-ARCHIVE-DIVERGED)'
-          description: 'Keep that archive: it is the only copy of them. Give `[archive]` another directory, restart the agent and take a backup. Run `ha status` for details.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot. (HA-ARCHIVE-DIVERGED)'
+          description: 'Wait: archiving goes on in a new history once all agents run release 0.4.0 or later. Take a backup then. `ha restore --history` gets the lost transactions until they expire. Run `ha status` for details.'
       - alert: HaArchiveFailed
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-ARCHIVE-FAILED",severity!="info"})
         for: 5m
