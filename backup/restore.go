@@ -428,8 +428,8 @@ func (r *Restore) mark(m *Restored) error {
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.chosen.Backup.Where))
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
-		if len(m.Without) > 0 { // replication will not send the omitted rows, because their transactions are already in the GTID set
-			if err := datadir.MarkUnverified(r.data(), "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
+		if why := r.memberDoubt(m); why != "" {
+			if err := datadir.MarkUnverified(r.data(), why); err != nil {
 				return err
 			}
 		}
@@ -437,6 +437,17 @@ func (r *Restore) mark(m *Restored) error {
 		return err
 	}
 	return r.writeMarker(name, text+"\n", 0o644)
+}
+
+// memberDoubt says why a member's restored rows may differ from the primary's although their GTIDs do not, or returns "".
+func (r *Restore) memberDoubt(m *Restored) string {
+	switch {
+	case len(m.Without) > 0:
+		return "they are from a backup without the rows of " + NamesOf(m.Without)
+	case len(r.From.Running) == 0:
+		return "they were restored while no agent could confirm the backup's history"
+	}
+	return ""
 }
 
 // writeMarker writes a marker file into the restored data.

@@ -12,6 +12,7 @@ import (
 	"ha/backup/archive"
 	"ha/backup/plan"
 	"ha/internal/coded"
+	"ha/internal/history"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/xtra"
@@ -221,5 +222,12 @@ func TestDateIsNoGTIDOfMySQL(t *testing.T) {
 		if _, _, err := r.plan(t.Context()); coded.ExitCode(err) != want {
 			t.Errorf("a backup of the product %q: %v", product, err)
 		}
+	}
+}
+
+func TestMemberIsDoubtedUnlessItsClusterAnswered(t *testing.T) {
+	alone, confirmed := &Restore{}, &Restore{From: Locations{Running: history.Line{history.First("c")}}}
+	if a, c := alone.memberDoubt(&Restored{}), confirmed.memberDoubt(&Restored{}); a == "" || c != "" {
+		t.Errorf("without the cluster: %q; with it: %q", a, c)
 	}
 }

@@ -110,6 +110,9 @@ func (svc *Service) leave(ctx context.Context, s *raftfsm.State, old, next setti
 		return nil
 	}
 	store, err := svc.openStore(old)
+	if err == nil {
+		err = backup.CheckMounted(store, s.Cluster)
+	}
 	if err != nil {
 		return err
 	}

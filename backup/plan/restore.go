@@ -126,7 +126,7 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 		return nil, err
 	}
 	if req.Member {
-		tip = t.newestOf(tip.Cluster)
+		tip = cmp.Or(t.find(req.Own), t.newestOf(tip.Cluster))
 	}
 	if req.NamedLogs && unnamed < 0 && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
 		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
@@ -253,7 +253,7 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 		return coded.Refused(coded.CodeNoBackup, "%s is not a complete backup", req.Backup).WithHint(list)
 	case named != nil && named.Damage != "":
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", named.Where, named.Damage).WithHint(fallbackHint + "; " + list)
-	case named != nil && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
+	case named != nil && !req.toEnd() && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
 		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list)
 	case named != nil:
 		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)

@@ -100,6 +100,7 @@ func TestRefusals(t *testing.T) {
 		"outdated member":  {rollBack, plan.Request{Backup: "a6", NoLogs: true, Member: true}, coded.CodeBadLog, []string{"a-2 does not continue"}},
 		"never ran here":   {replaceBefore5, plan.Request{Undo: true, Until: binlog.Until{GTID: upTo(5).Minus(upTo(4))}}, coded.CodeNotReached, nil},
 		"original's time":  {copyBeside, plan.Request{Own: "b-1", Backup: "a1", Until: binlog.Until{Time: minute(7)}}, coded.CodeNotReached, nil},
+		"replaced member":  {replaceBefore5, plan.Request{Own: "b-1", Backup: "a1", NoLogs: true, Member: true}, coded.CodeBadLog, []string{"b-1 does not continue"}},
 		"too early":        {unchanged, untilMinute(0), coded.CodeNoBackup, []string{"from 2026-01-01T00:01:02Z to 2026-01-01T00:10:00Z"}},
 		"too late":         {unchanged, untilMinute(12), coded.CodeNotReached, []string{"2m0s before --until"}},
 		"gap":              {loseLog8, plan.Request{}, coded.CodeLogGap, []string{"before log9", "to 2026-01-01T00:07:00Z"}},
