@@ -49,8 +49,9 @@ type Job struct {
 	// Progress is called often with the current step, such as "loading shop.orders", and its details.
 	Progress func(step, detail string)
 
-	journalsOnly bool             // only the rows that the mistake changed are copied
-	triggering   []tablecopy.Name // the tables whose triggers may have made changes that the log does not show
+	journalsOnly bool              // only the rows that the mistake changed are copied
+	triggering   []tablecopy.Name  // the tables whose triggers may have made changes that the log does not show
+	effects      tablecopy.Effects // what the log and the foreign keys say about the mistake
 	pace         stream.Pace
 	lagChecked   time.Time
 }

@@ -39,13 +39,14 @@ func (s *server) Lag(context.Context) (node string, lag time.Duration, err error
 }
 
 // client runs a script with the server's client. Only MySQL reads /*!80000 comments, and only MariaDB /*M! comments.
-func (s *server) client(script string) ([]byte, error) {
+func (s *server) client(script string, options ...string) ([]byte, error) {
 	program := "mysql"
 	if mysqltest.OnMariaDB(s.t) {
 		program = "mariadb"
 	}
 	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), program),
 		"--no-defaults", "--default-character-set=utf8mb4", "-uroot", "-NS", s.Config.Socket)
+	cmd.Args = append(cmd.Args, options...)
 	cmd.Stdin = strings.NewReader(script)
 	return cmd.CombinedOutput()
 }

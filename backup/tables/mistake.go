@@ -57,14 +57,18 @@ func (m *Mistake) mayChange(t *tablecopy.Table) bool {
 	})
 }
 
-// inspectMistake finds the tables with triggers, and leaves out the journals that an undo script has updated.
+// inspectMistake finds what may have happened to each table, and leaves out the journals that an undo script has updated.
 func (j *Job) inspectMistake(ctx context.Context, source *tablecopy.Session) error {
 	if !j.Mistake.reversible() {
 		return nil
 	}
+	j.effects = tablecopy.Effects{}
 	var kept []summary.Change
 	for _, c := range j.Mistake.Changes {
 		t, err := source.Describe(ctx, tablecopy.Name{Schema: c.Schema, Table: c.Table})
+		if err == nil && t != nil {
+			err = source.Spread(ctx, j.effects, t, logged(c, t))
+		}
 		switch {
 		case err != nil:
 			return coded.Failed("read the restored data: %w", err)
@@ -80,21 +84,28 @@ func (j *Job) inspectMistake(ctx context.Context, source *tablecopy.Session) err
 	return nil
 }
 
+// logged returns what a change in the log can mean for its table.
+func logged(c summary.Change, t *tablecopy.Table) tablecopy.Writes {
+	switch {
+	case c.Kind == summary.Update:
+		return tablecopy.Updates
+	case c.Kind == summary.Delete:
+		return tablecopy.Deletes
+	case c.Uncounted: // REPLACE, or ON DUPLICATE KEY UPDATE
+		return tablecopy.Inserts | tablecopy.Updates | tablecopy.Deletes
+	case t.Versioned: // an update logs an insert too, for the history
+		return tablecopy.Unlogged
+	}
+	return tablecopy.Inserts
+}
+
 // writes returns what the mistake may have done to t. A trigger cannot write to its own table.
 func (j *Job) writes(t *tablecopy.Table) tablecopy.Writes {
-	var may tablecopy.Writes
-	explained := t.FollowsParent()
-	hidden := slices.ContainsFunc(j.triggering, func(n tablecopy.Name) bool { return n != t.Name })
-	for _, c := range j.Mistake.Changes {
-		own := strings.EqualFold(c.Schema, t.Schema) && strings.EqualFold(c.Table, t.Table)
-		explained = explained || own
-		hidden = hidden || c.Uncounted && !c.IsDML() // a stored function
-		may.Updates = may.Updates || c.Uncounted || own && c.Kind == summary.Update || !own && t.FollowsParent() && losesData(c)
-		if c.IsDML() && c.Kind != summary.Update && (own || losesData(c) && t.DeletedWithParent()) {
-			may.InsertsOrDeletes = true
-		}
+	may := j.effects.Of(t.Name)
+	function := slices.ContainsFunc(j.Mistake.Changes, func(c summary.Change) bool { return c.Uncounted && !c.IsDML() })
+	if may == 0 || function || slices.ContainsFunc(j.triggering, func(n tablecopy.Name) bool { return n != t.Name }) {
+		may |= tablecopy.Unlogged
 	}
-	may.InsertsOrDeletes = may.InsertsOrDeletes || hidden || !explained
 	return may
 }
 
@@ -155,11 +166,16 @@ func (j *Job) record(ctx context.Context, source *tablecopy.Session, id string, 
 	if err := j.Mistake.Apply(ctx); err != nil {
 		return fmt.Errorf("apply %s in the temporary server: %w", j.Mistake.GTID, err)
 	}
+	var journals []*tablecopy.Journal
 	for _, w := range all {
 		j.Progress("finding the changed rows of "+w.String(), "")
 		if err := source.Record(ctx, w.journal, j.writes(w.Table)); err != nil {
 			return fmt.Errorf("find the changed rows of %s: %w", w.Name, err)
 		}
+		journals = append(journals, w.journal)
+	}
+	if err := source.Group(ctx, journals, j.effects); err != nil {
+		return fmt.Errorf("follow the foreign keys of the changed rows: %w", err)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ INSERT INTO t VALUES (9, NULL), (4, 9), (3, 4), (2, 3), (1, 2), (5, 9)`, mistake
 		query: "SELECT * FROM c ORDER BY 1", want: "7 11,8 2", listed: "(1)(7)"},
 	{name: "a replaced row and an update elsewhere", create: twins + children, mistake: "UPDATE c SET t = 2; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
 		logged: []summary.Change{{Kind: summary.Update, Table: "c"}, {Kind: summary.Delete, Table: "t"}, {Kind: summary.Insert, Table: "t"}},
-		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "1 0,2 0,3 9", listed: "(3)"},
+		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "2 0,3 9", listed: "(7)(1)(3)"},
 	{name: "a replaced row in statement format", create: twins, mistake: "DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
 		logged: []summary.Change{{Kind: summary.Delete, Table: "t", Uncounted: true}, {Kind: summary.Insert, Table: "t", Uncounted: true}},
 		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "2 0,3 9", listed: "(1)(3)"},
@@ -107,7 +107,7 @@ INSERT INTO t VALUES (2, NULL, 1), (1, 2, 1), (3, NULL, 2)`, mistake: "DELETE FR
 		query: "SELECT * FROM t; SELECT * FROM c ORDER BY 1", want: "1 1 9,2 NULL 2,3 3 3,7 1,8 2,9 3", listed: "(4)"},
 	{name: "shifted keys", create: fourRows, mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC", want: "1 1 1,2 NULL 2,3 3 3,4 4 4"},
 	{name: "shifted keys and a later write", create: fourRows, mistake: "UPDATE t SET id = id + 1 WHERE id > 2 ORDER BY id DESC", since: "DELETE FROM t WHERE id = 4",
-		want: "1 1 1,2 NULL 2,5 4 4", listed: "(4)(3)"},
+		want: "1 1 1,2 NULL 2,5 4 4", listed: "(3)(5)(4)"},
 	{name: "keys that cannot be matched", create: twins, mistake: "UPDATE t SET id = id + 10", want: "1 0,2 0", report: "could not be matched"},
 	{name: "such keys and a later write", create: twins, mistake: "UPDATE t SET id = id + 10", meanwhile: "DELETE FROM t WHERE id = 11", want: "12 0", listed: "(1)(2)(11)(12)"},
 	{name: "an inserted row has got a child", create: twins + children, mistake: "UPDATE t SET a = 1; INSERT INTO t VALUES (3, 3), (4, 4)", since: "INSERT INTO c VALUES (9, 3)",
@@ -143,6 +143,13 @@ func TestReverse(t *testing.T) {
 	}
 	for i, c := range reversals {
 		run(c.name, func(s *server) { s.checkReversal(fmt.Sprint("s", i), c) })
+	}
+	for i, c := range identityCases {
+		run(c.name, func(s *server) { s.checkIdentity(fmt.Sprint("i", i), c) })
+	}
+	run("an error in a group", (*server).checkGroupError)
+	for seed := range uint64(randomMistakes) {
+		run(fmt.Sprint("random ", seed), func(s *server) { s.checkRandom(seed) })
 	}
 	const overwrite = `UPDATE types SET b = 'x', bits = 5, g = POINT(0, 0), f = 1.2345679, d = 0.3, n = 1, ts = NOW(), dt = NOW(), day = NOW(), tm = 1, y = 2000,
 e = '2', s = 'a', u = 1, l = 'x', w = 'x', sj = 'x', m = ' ', bn = 'x', hidden = 1 /*M! , uu = UUID(), i6 = '::1', i4 = '1.1.1.1', z = 'y' */ WHERE id < 3;`
@@ -199,6 +206,7 @@ func (s *server) reversed(schema, table string, c reversal) Result {
 }
 
 func (s *server) checkReversal(schema string, c reversal) {
+	defer s.mysql("DROP DATABASE " + schema) // MariaDB opens all tables to find foreign keys
 	use := anyTable + "USE " + schema + "; "
 	s.mysql("CREATE DATABASE " + schema + "; " + use + c.create)
 	r := s.reversed(schema, "t", c)

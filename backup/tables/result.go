@@ -71,6 +71,7 @@ func (j *Job) compare(ctx context.Context, primary *tablecopy.Session, all []*wo
 		}
 		result.Tables = append(result.Tables, w.result)
 	}
+	script.HoldBack()
 	result.SQL = script.String()
 }
 
@@ -185,7 +186,9 @@ func (t Table) lines(reversing bool) (lines []string) {
 		add(true, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
 		add(len(v.NoValue) > 0, "warning: the SQL leaves this table alone, because the deleted rows have no value for "+strings.Join(v.NoValue, ", ")+
 			"; give the column a default or its old name and repeat the command, or insert the rows from the journal")
-		add(v.AllOrNothing, "warning: old and new rows could not be matched, so the SQL reverses none of them if one was changed or deleted since")
+		add(v.AllOrNothing && v.HeldBack == "", "warning: old and new rows could not be matched with certainty, so the SQL reverses this table and those linked to it "+
+			"in one transaction, and changes nothing unless it can reverse every row")
+		add(v.HeldBack != "", "warning: the SQL leaves this table alone, because old and new rows could not be matched with certainty, and "+v.HeldBack)
 		add(len(v.Triggers) > 0, "warning: triggers ("+strings.Join(v.Triggers, ", ")+") can change the rows that the SQL puts back, and other tables")
 		for _, change := range v.ColumnChanges {
 			add(true, "column "+change)

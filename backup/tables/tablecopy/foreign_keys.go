@@ -20,6 +20,16 @@ func (k foreignKey) joins(child, parent string) string {
 	return joined(k.columns, " AND ", func(c [2]string) string { return child + "." + quote(c[0]) + " = " + parent + "." + quote(c[1]) })
 }
 
+// side finds the child's (0) or the parent's (1) columns in t, and reports whether it has them all.
+func (k foreignKey) side(i int, t *Table) (columns []column, ok bool) {
+	for _, both := range k.columns {
+		if c, ok := t.find(both[i]); ok {
+			columns = append(columns, c)
+		}
+	}
+	return columns, len(columns) == len(k.columns)
+}
+
 // holds returns the condition that the row with the given alias has a parent, or needs none.
 func (k foreignKey) holds(alias string) string {
 	return "(" + joined(k.columns, "", func(c [2]string) string { return alias + "." + quote(c[0]) + " IS NULL OR " }) +
@@ -33,7 +43,7 @@ func (s *Session) foreignKeys(ctx context.Context, where string) (keys []foreign
 	for _, r := range rows {
 		k := foreignKey{child: Name{r[0], r[1]}, parent: Name{r[2], r[3]}, onDelete: cascades(r[5]), onUpdate: cascades(r[6]), deletes: r[5] == "CASCADE"}
 		columns, err := s.text(ctx, "SELECT COLUMN_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE"+k.child.where()+
-			" AND REFERENCED_COLUMN_NAME IS NOT NULL AND CONSTRAINT_NAME = "+flavor.Quote(r[4]))
+			" AND REFERENCED_COLUMN_NAME IS NOT NULL AND CONSTRAINT_NAME = "+flavor.Quote(r[4])+" ORDER BY ORDINAL_POSITION")
 		if err != nil {
 			return nil, err
 		}
@@ -67,11 +77,6 @@ func (t *Table) Cascades(deleted, updated bool) (children []Name) {
 // FollowsParent reports whether a change of another table can cascade to t.
 func (t *Table) FollowsParent() bool {
 	return slices.ContainsFunc(t.references, func(k foreignKey) bool { return k.onDelete || k.onUpdate })
-}
-
-// DeletedWithParent reports whether a deletion in another table can delete rows of t.
-func (t *Table) DeletedWithParent() bool {
-	return slices.ContainsFunc(t.references, func(k foreignKey) bool { return k.deletes })
 }
 
 // parentsFirst visits tables that will get rows, parents before their children. later lists the parents that cannot

@@ -22,7 +22,7 @@ const (
 // journalColumns precede the table's own columns in a journal. ha_state is the progress of the script. In a table
 // without a key, ha_rank says which of several identical rows is meant.
 const journalColumns = "ha_row ENUM('deleted', 'inserted', 'before', 'after') NOT NULL, ha_n BIGINT NOT NULL, " +
-	"ha_state ENUM('pending', 'done', 'skipped', 'orphaned') NOT NULL DEFAULT 'pending', ha_rank BIGINT, PRIMARY KEY (ha_row, ha_n)"
+	"ha_state ENUM('pending', 'done', 'skipped', 'orphaned', 'checked') NOT NULL DEFAULT 'pending', ha_rank BIGINT, PRIMARY KEY (ha_row, ha_n)"
 
 // scratchSchema is the only schema in which the agent's account can create tables.
 const scratchSchema = "ha"
@@ -35,10 +35,16 @@ type Journal struct {
 	of             *Table
 	name, snapshot Name
 	columns, key   []column
-	count, last    map[string]int64 // the number of entries and the highest ha_n, by ha_row
-	changed        map[string]int64 // the number of updated rows, by changed column
-	// tied means that keys may have changed, and that it is not known for each new row which old row it was.
-	tied bool
+	count, last    map[string]int64  // the number of entries and the highest ha_n, by ha_row
+	changed        map[string]int64  // the number of updated rows, by changed column
+	uncertain      bool              // it is not known for each new row which old row it was
+	group          *group            // nil if the entries can be reversed one by one
+	children       map[string]string // in a group, checksums of the rows that refer to the entries, by foreign key
+}
+
+// kinds returns the kinds of change that the journal has.
+func (j *Journal) kinds() []string {
+	return slices.DeleteFunc([]string{deletedRow, beforeRow, insertedRow}, func(kind string) bool { return j.count[kind] == 0 })
 }
 
 // IsJournal reports whether t is the journal of an earlier reversal.
@@ -88,22 +94,16 @@ func (s *Session) Track(ctx context.Context, t *Table, id string) (*Journal, err
 		"INSERT INTO "+j.snapshot.SQL()+" ("+list+") SELECT "+list+" FROM "+t.SQL(), "ANALYZE TABLE "+j.snapshot.SQL())
 }
 
-// Writes says what a transaction may have done to a table.
-type Writes struct{ Updates, InsertsOrDeletes bool }
-
 // Record fills the journal after the transaction.
 func (s *Session) Record(ctx context.Context, j *Journal, may Writes) error {
 	if err := s.exec(ctx, append(j.differences(), "DROP TABLE "+j.snapshot.SQL())...); err != nil {
 		return err
 	}
 	err := s.measure(ctx, j)
-	mixed := func() bool { return may.Updates && j.count[deletedRow] > 0 && j.count[insertedRow] > 0 }
-	if j.tied = mixed(); err == nil && j.tied && !may.InsertsOrDeletes {
-		inPlace := j.count[beforeRow] > 0 // such a row may have taken the key of another, as in SET id = id + 1
-		err = s.matchMoved(ctx, j)
-		j.tied = inPlace || mixed()
+	if err == nil {
+		err = s.identifyRows(ctx, j, may)
 	}
-	if err != nil || j.count[deletedRow]+j.count[insertedRow]+j.count[beforeRow] == 0 {
+	if err != nil || len(j.kinds()) == 0 {
 		return err
 	}
 	j.Table, err = s.Describe(ctx, j.name)

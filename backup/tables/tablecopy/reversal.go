@@ -24,8 +24,10 @@ type Reversal struct {
 	Skipped     int64    `json:"skipped"`
 	Key         []string `json:"key,omitempty"`
 	SkippedKeys []string `json:"skipped_keys,omitempty"`
-	// AllOrNothing is true if old and new keys could not be matched. One skipped row then holds back the whole table.
+	// AllOrNothing is true if the identity of rows is uncertain here or in a linked table. One transaction reverses them all.
 	AllOrNothing bool `json:"all_or_nothing,omitempty"`
+	// HeldBack is the reason why the SQL does not try to reverse such tables.
+	HeldBack string `json:"held_back,omitempty"`
 	// ColumnChanges describes the columns that were added, dropped or changed in the live table.
 	ColumnChanges []string `json:"column_changes,omitempty"`
 	// NoValue names the new columns that have no default. Deleted rows cannot be inserted, so the table is left alone.
@@ -38,6 +40,9 @@ type Reversal struct {
 	changed []column // those that the updates changed, and that the live table stores
 	retyped bool     // a live column may not be able to hold its old values
 	settled string   // the statements that record which rows were found undone or skipped
+	added   []column // those that only the live table stores
+
+	checksBefore, checksAfter string // of the foreign keys, in a group
 }
 
 // Review compares the live table with a journal that was copied to this server. It locks and changes no rows.
@@ -50,7 +55,7 @@ func (s *Session) Review(ctx context.Context, j *Journal, copied Name, live *Tab
 		return nil, err
 	}
 	r := &Reversal{Journal: copied, Deleted: j.count[deletedRow], Updated: j.count[beforeRow], Inserted: j.count[insertedRow],
-		Key: j.of.key, AllOrNothing: j.tied, ColumnChanges: columnChanges(j.of, live),
+		Key: j.of.key, AllOrNothing: j.group != nil, ColumnChanges: columnChanges(j.of, live),
 		Triggers: mapped(live.triggers, func(g trigger) string { return g.name }), pair: p, journal: j}
 	for _, c := range p.columns {
 		if j.changed[c.name] > 0 {
@@ -60,24 +65,32 @@ func (s *Session) Review(ctx context.Context, j *Journal, copied Name, live *Tab
 		r.retyped = r.retyped || now.fullType != c.fullType || now.charset != c.charset || c.nullable && !now.nullable
 	}
 	for _, c := range live.stored() {
-		if old, ok := j.of.find(c.name); c.required && r.Deleted > 0 && (!ok || old.generated) {
+		if old, ok := j.of.find(c.name); ok && !old.generated {
+			continue
+		}
+		if r.added = append(r.added, c); c.required && r.Deleted > 0 {
 			r.NoValue = append(r.NoValue, c.name)
 		}
 	}
 	if r.Updated > 0 && len(r.changed) == 0 {
 		return nil, fmt.Errorf("%s no longer has the columns that the transaction changed", live.Name)
 	}
-	for _, kind := range r.kinds() {
+	for _, kind := range j.kinds() {
 		if err := s.review(ctx, r, kind); err != nil {
+			return nil, err
+		}
+	}
+	if r.AllOrNothing {
+		if err := s.guardLinks(ctx, r); err != nil {
 			return nil, err
 		}
 	}
 	return r, nil
 }
 
-// kinds returns the kinds of change that the journal has.
-func (r *Reversal) kinds() []string {
-	return slices.DeleteFunc([]string{deletedRow, beforeRow, insertedRow}, func(kind string) bool { return r.journal.count[kind] == 0 })
+// untouched returns the condition that a live row is exactly the given version, with no value in a column added since.
+func (r *Reversal) untouched(alias, version string) string {
+	return r.allEqual(alias, version) + joined(r.added, "", func(c column) string { return " AND " + alias + "." + quote(c.name) + " IS NULL" })
 }
 
 // review finds the entries of one kind that the script must leave alone, whatever happens to their rows until it runs.
@@ -122,6 +135,9 @@ func (r *Reversal) label() string {
 
 // states returns the tables and the expression that give the state of all entries. Without a key, it counts identical rows.
 func (r *Reversal) states(kind string) (from, state string) {
+	if len(r.key) > 0 && r.AllOrNothing && kind == beforeRow { // u and a may be different rows, so every column counts
+		return entries(r.Journal, kind), stateCase(r.exists("a", r.untouched("l", "a")), r.exists("u", r.allEqual("l", "u")))
+	}
 	if len(r.key) > 0 {
 		return entries(r.Journal, kind), r.state(kind)
 	}
@@ -175,18 +191,24 @@ func (r *Reversal) byKey() string {
 
 // state returns an expression with the state that the live table implies for an entry with a key.
 func (r *Reversal) state(kind string) string {
-	exists := func(version string, conditions ...string) string {
-		conditions = append(conditions, r.live.current("l")...)
-		return "EXISTS (SELECT 1 FROM " + r.byKey() + " WHERE " + strings.Join(append([]string{r.sameKey("l", version)}, conditions...), " AND ") + ")"
-	}
 	var pending, done string
 	switch kind {
 	case deletedRow:
-		pending, done = "NOT "+exists("u"), exists("u", r.allEqual("l", "u"))
+		pending, done = "NOT "+r.exists("u"), r.exists("u", r.allEqual("l", "u"))
 	case insertedRow:
-		pending, done = exists("u", r.allEqual("l", "u")), "NOT "+exists("u")
+		pending, done = r.exists("u", r.untouched("l", "u")), "NOT "+r.exists("u")
 	default:
-		pending, done = exists("a", r.has("a"), "("+joined(r.changed, " OR ", r.wrong)+")"), exists("u", r.has("u"))
+		pending, done = r.exists("a", r.has("a"), "("+joined(r.changed, " OR ", r.wrong)+")"), r.exists("u", r.has("u"))
 	}
+	return stateCase(pending, done)
+}
+
+// exists returns the condition that a live row has the key of the given version, and meets the other conditions.
+func (r *Reversal) exists(version string, conditions ...string) string {
+	conditions = slices.Concat([]string{r.sameKey("l", version)}, conditions, r.live.current("l"))
+	return "EXISTS (SELECT 1 FROM " + r.byKey() + " WHERE " + strings.Join(conditions, " AND ") + ")"
+}
+
+func stateCase(pending, done string) string {
 	return "CASE\n  WHEN " + pending + " THEN 'pending'\n  WHEN " + done + " THEN 'done'\n  ELSE 'skipped' END"
 }

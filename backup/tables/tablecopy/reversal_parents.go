@@ -23,16 +23,12 @@ func (s *Script) links(r *Reversal) []link {
 		if i < 0 {
 			continue
 		}
-		l := link{foreignKey: k, to: s.reversals[i]}
-		for _, c := range k.columns {
-			own, inChild := r.journal.Table.find(c[0])
-			if parent, inParent := l.to.journal.Table.find(c[1]); inChild && inParent {
-				l.own, l.parents = append(l.own, own), append(l.parents, parent)
-			}
-		}
+		own, inChild := k.side(0, r.journal.Table)
+		parents, inParent := k.side(1, s.reversals[i].journal.Table)
+		l := link{k, s.reversals[i], own, parents}
 		moved := slices.ContainsFunc(l.parents, func(c column) bool { return l.to.journal.changed[c.name] > 0 })
 		switch {
-		case len(l.own) < len(k.columns), l.to.Deleted == 0 && !moved:
+		case !inChild, !inParent, l.to.Deleted == 0 && !moved:
 		case l.to == r:
 			self = append(self, l)
 		default:

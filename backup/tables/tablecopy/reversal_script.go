@@ -13,7 +13,16 @@ import (
 )
 
 // Reverse adds the statements that reverse a transaction's changes to one table.
-func (s *Script) Reverse(r *Reversal) { s.reversals = append(s.reversals, r) }
+func (s *Script) Reverse(r *Reversal) {
+	switch i := slices.IndexFunc(s.groups, func(g []*Reversal) bool { return g[0].journal.group == r.journal.group }); {
+	case !r.AllOrNothing:
+		s.reversals = append(s.reversals, r)
+	case i < 0:
+		s.groups = append(s.groups, []*Reversal{r})
+	default:
+		s.groups[i] = append(s.groups[i], r)
+	}
+}
 
 // step reverses one kind of change in one table.
 type step struct {
@@ -23,9 +32,9 @@ type step struct {
 }
 
 // steps returns the steps in the order in which they run.
-func (s *Script) steps() []step {
+func steps(reversals []*Reversal) []step {
 	ordered := func(kind string) (some []step) {
-		with := slices.DeleteFunc(slices.Clone(s.reversals), func(r *Reversal) bool { return r.journal.count[kind] == 0 || len(r.NoValue) > 0 })
+		with := slices.DeleteFunc(slices.Clone(reversals), func(r *Reversal) bool { return r.journal.count[kind] == 0 || len(r.NoValue) > 0 })
 		var tables []*Table
 		for _, r := range with {
 			tables = append(tables, r.live)
@@ -43,7 +52,7 @@ func (s *Script) steps() []step {
 
 // reversed returns the part of the script that reverses a transaction.
 func (s *Script) reversed() string {
-	if len(s.reversals) == 0 {
+	if len(s.reversals)+len(s.groups) == 0 {
 		return ""
 	}
 	var b, again strings.Builder
@@ -52,19 +61,23 @@ func (s *Script) reversed() string {
 		"SET @ha_from = 0, @ha_changed = 0 /*!80000 , cte_max_recursion_depth = 4294967295 */ /*M! , max_recursive_iterations = 4294967295 */;\n\n" +
 		comment("Reverses one transaction. It is safe to interrupt this script, and to run it again.\n"+
 			"l is a live row, u is its entry in the journal, and a is an updated row as the transaction left it."))
+	b.WriteString(joined(s.groups, "", together))
+	if len(s.reversals) == 0 {
+		return b.String()
+	}
 	for _, r := range s.reversals {
 		b.WriteString(r.preface())
 	}
 	b.WriteString(s.releaseOrphans())
-	steps := s.steps()
-	for i, st := range steps {
+	all := steps(s.reversals)
+	for i, st := range all {
 		b.WriteString("\n" + st.prepare(i+1) + s.holdOrphans(st) + st.batches(i+1))
 		again.WriteString(s.holdOrphans(st))
 		if len(st.key) > 0 {
 			again.WriteString(st.batches(i + 1))
 		}
 	}
-	if len(steps) > 1 && again.Len() > 0 {
+	if len(all) > 1 && again.Len() > 0 {
 		b.WriteString("\n" + comment("Retries the rows that a constraint refused, because a later step may have made way for them.") + s.releaseOrphans() + again.String())
 	}
 	b.WriteString("\n" + comment("Lists the rows that were not reversed."))
@@ -76,23 +89,11 @@ func (s *Script) reversed() string {
 
 func (r *Reversal) use() string { return "USE " + quote(r.live.Schema) + ";\n" }
 
-// conflicts returns the variable that holds back a table that is reversed as a whole or not at all.
-func (r *Reversal) conflicts() string { return "@" + r.journal.name.Table }
-
 // preface returns the statements that precede all changes of live rows.
 func (r *Reversal) preface() string {
 	text := r.use() + r.live.triggerWarning()
-	if r.settled != "" && !r.AllOrNothing {
+	if r.settled != "" {
 		text += comment("These rows of "+r.live.String()+" had been changed again when this script was written.") + r.settled
-	}
-	if r.AllOrNothing {
-		text += comment("The old and new rows of "+r.live.String()+" could not be matched, so none is reversed if one was changed again.\n"+
-			"To reverse the others anyway, set this variable to 0. The table can then get a changed row in both versions.") +
-			"SELECT " + joined(r.kinds(), " + ", func(kind string) string {
-			from, state := r.states(kind)
-			// A row that is gone counts too: its old version must not come back.
-			return fmt.Sprintf("(SELECT COUNT(*) FROM %s WHERE u.ha_row = '%s' AND u.ha_state <> 'done' AND %s <> 'pending')", from, kind, state)
-		}) + " INTO " + r.conflicts() + ";\n"
 	}
 	return text
 }
@@ -103,16 +104,18 @@ func (r *Reversal) listing() string {
 	if len(r.Triggers) > 0 {
 		changed += ", or by a trigger"
 	}
-	if r.AllOrNothing {
-		refused = "IF(" + r.conflicts() + ", 'held back, because rows were changed again', " + refused + ")"
-	}
 	if len(r.NoValue) > 0 {
 		refused = flavor.Quote("held back, because there is no value for " + strings.Join(r.NoValue, ", "))
 	}
+	return r.list("CASE u.ha_state WHEN 'skipped' THEN '" + changed + "' WHEN 'orphaned' THEN 'its parent row was not put back' ELSE " + refused + " END")
+}
+
+// list returns the query for the entries that are not done, with an expression for the reason.
+func (r *Reversal) list(reason string) string {
 	return fmt.Sprintf("SELECT %s AS `table`, %s AS skipped_row, IF(u.ha_row = 'before', 'updated', u.ha_row) AS mistake,\n"+
-		"  CASE u.ha_state WHEN 'skipped' THEN '%s' WHEN 'orphaned' THEN 'its parent row was not put back' ELSE %s END AS reason\n"+
+		"  %s AS reason\n"+
 		"  FROM %s u WHERE u.ha_row <> 'after' AND u.ha_state <> 'done' ORDER BY u.ha_row, u.ha_n;\n",
-		flavor.Quote(r.live.String()), r.label(), changed, refused, r.Journal.SQL())
+		flavor.Quote(r.live.String()), r.label(), reason, r.Journal.SQL())
 }
 
 // size returns how many entries one batch has. Without a key, only LIMIT 1 can tell identical live rows apart.
@@ -125,11 +128,11 @@ func (st step) size() int64 {
 
 // due returns the condition that selects the entries of a batch.
 func (st step) due() string {
-	text := fmt.Sprintf("u.ha_row = '%s' AND u.ha_n BETWEEN @ha_from AND @ha_from + %d AND u.ha_state = 'pending'", st.kind, st.size()-1)
+	text := fmt.Sprintf("u.ha_row = '%s' AND u.ha_n BETWEEN @ha_from AND @ha_from + %d", st.kind, st.size()-1)
 	if st.AllOrNothing {
-		text += " AND " + st.conflicts() + " = 0"
+		return text + " AND u.ha_state = 'checked' AND @ha_obstacle IS NULL"
 	}
-	return text
+	return text + " AND u.ha_state = 'pending'"
 }
 
 // ignore returns the modifier that skips the rows that violate a constraint. It would also truncate values that no
@@ -146,6 +149,9 @@ func (st step) unchecked() bool { return st.kind == deletedRow && len(st.later) 
 
 // hasParents returns the conditions that keep an entry from being inserted as an orphan.
 func (st step) hasParents() (text string) {
+	if st.AllOrNothing { // a group is checked at its end
+		return ""
+	}
 	for _, k := range st.live.references {
 		lacking := slices.ContainsFunc(k.columns, func(c [2]string) bool { _, ok := st.journal.Table.find(c[0]); return !ok })
 		if !lacking && !slices.Contains(st.later, k.parent) {
@@ -182,7 +188,11 @@ func (st step) assignments(value func(column) string) string {
 
 // oneRow returns the end of a statement that changes one row, with the given alias, of a table without a key.
 func (st step) oneRow(alias string) string {
-	return "\n  WHERE EXISTS (SELECT 1 FROM " + entries(st.Journal, st.kind) + " WHERE " + st.due() + "\n  AND " + st.allEqual(alias, newVersion(st.kind)) + ") LIMIT 1"
+	same := st.allEqual(alias, "a")
+	if st.kind == insertedRow {
+		same = st.untouched(alias, "u")
+	}
+	return "\n  WHERE EXISTS (SELECT 1 FROM " + entries(st.Journal, st.kind) + " WHERE " + st.due() + "\n  AND " + same + ") LIMIT 1"
 }
 
 // revert returns the statement that gives updated rows their old values.
@@ -207,7 +217,10 @@ func (st step) remove() string {
 		return "DELETE FROM " + st.live.SQL() + st.oneRow(st.live.SQL())
 	}
 	text := "DELETE l FROM " + entries(st.Journal, st.kind) + " STRAIGHT_JOIN " + st.byKey() + " ON " + st.sameKey("l", "u")
-	where := "\n  WHERE " + st.due() + "\n  AND " + st.allEqual("l", "u")
+	where := "\n  WHERE " + st.due() + "\n  AND " + st.untouched("l", "u")
+	if st.AllOrNothing { // nothing cascades in a group
+		return text + where
+	}
 	for i, k := range st.live.referrers {
 		child := fmt.Sprint("child", i+1)
 		text += "\n  LEFT JOIN " + k.child.SQL() + " " + child + " ON " + k.joins(child, "l")
@@ -220,6 +233,8 @@ func (st step) remove() string {
 func (st step) record() string {
 	state, where := st.state(st.kind), st.due()
 	switch {
+	case len(st.key) > 0 && st.AllOrNothing:
+		state = "IF(" + state + " = 'done', 'done', 'checked')"
 	case len(st.key) > 0:
 	case st.kind == deletedRow:
 		state, where = "'done'", where+" AND @ha_changed > 0"+st.hasParents()
@@ -244,17 +259,21 @@ func (st step) prepare(n int) string {
 		fmt.Sprintf("PREPARE undo%d FROM \"%s\";\nPREPARE record%[1]d FROM \"%[3]s\";\n", n, doubleQuoted.Replace(change()), doubleQuoted.Replace(st.record()))
 }
 
-// batches returns a line for each transaction of the step with the number n.
+// batches returns a line for each batch of the step with the number n.
 func (st step) batches(n int) string {
 	count := ""
 	if len(st.key) == 0 {
 		count = " SET @ha_changed = ROW_COUNT();"
 	}
+	begin, commit := " START TRANSACTION;", " COMMIT;"
+	if st.AllOrNothing {
+		begin, commit = "", ""
+	}
 	var b strings.Builder
 	for from := int64(1); from <= st.journal.last[st.kind]; from += st.size() {
-		fmt.Fprintf(&b, "SET @ha_from = %d; START TRANSACTION; EXECUTE undo%d;%s EXECUTE record%[2]d; COMMIT;\n", from, n, count)
+		fmt.Fprintf(&b, "SET @ha_from = %d;%s EXECUTE undo%d;%s EXECUTE record%d;%s\n", from, begin, n, count, n, commit)
 	}
-	if st.unchecked() {
+	if st.unchecked() && !st.AllOrNothing {
 		return comment("The rows may refer to rows that are inserted later, so references to "+joined(st.later, ", ", Name.String)+" are not checked.") + withoutChecks(b.String())
 	}
 	return b.String()

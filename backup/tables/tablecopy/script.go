@@ -24,7 +24,8 @@ type Script struct {
 	// These are the parts of the script, in order.
 	defaults, checks, renames, foreignKeys, triggers string
 	repairs                                          []repair
-	reversals                                        []*Reversal
+	reversals                                        []*Reversal   // row by row
+	groups                                           [][]*Reversal // each in one transaction
 }
 
 // NewScript returns an empty script for this server.
