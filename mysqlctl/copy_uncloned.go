@@ -31,20 +31,10 @@ var rowFiles = map[string]string{"MyISAM": ".MYD", "CSV": ".CSV", "ARCHIVE": ".A
 // Uncloned returns the tables whose rows CLONE does not copy, as "schema.table (engine)". CLONE copies
 // all definitions but only InnoDB rows. No table is opened, because the first access to a MEMORY table
 // after a restart logs a transaction.
-func (s *Files) Uncloned(context.Context) ([]string, error) { return s.otherTableNames(hasRows) }
-
-// NeverCloned is like [Files.Uncloned], but includes the empty tables, as they are in a clone.
-func (s *Files) NeverCloned() ([]string, error) {
-	return s.otherTableNames(func(_ string, t tableFile) (bool, error) {
-		_, keeps := rowFiles[t.Object.Engine]
-		return keeps, nil
-	})
-}
-
-func (s *Files) otherTableNames(wanted func(base string, t tableFile) (bool, error)) ([]string, error) {
+func (s *Files) Uncloned(context.Context) ([]string, error) {
 	var found []string
 	err := s.otherTables(func(base string, t tableFile) error {
-		rows, err := wanted(base, t)
+		rows, err := hasRows(base, t)
 		if text := fmt.Sprintf("%s.%s (%s)", t.Object.Schema, t.Object.Name, t.Object.Engine); rows && !slices.Contains(found, text) {
 			found = append(found, text)
 		}

@@ -58,7 +58,7 @@ func (s *Script) reversed() string {
 	var b, again strings.Builder
 	b.WriteString("SET SESSION sql_safe_updates = 0, sql_big_selects = 1, completion_type = 0, foreign_key_checks = 1" +
 		" /*M! , optimizer_switch = 'subquery_cache=off' */;\n" + // that cache ignores case
-		"SET @ha_from = 0, @ha_changed = 0 /*!80000 , cte_max_recursion_depth = 4294967295 */ /*M! , max_recursive_iterations = 4294967295 */;\n\n" +
+		"SET @ha_from = 0, @ha_changed = 0 " + flavor.UnlimitedRecursion + ";\n\n" +
 		comment("Reverses one transaction. It is safe to interrupt this script, and to run it again.\n"+
 			"l is a live row, u is its entry in the journal, and a is an updated row as the transaction left it."))
 	b.WriteString(joined(s.groups, "", together))
@@ -202,13 +202,33 @@ func (st step) revert() string {
 			return "(SELECT u." + quote(c.name) + " FROM " + st.Journal.SQL() + " u WHERE u.ha_row = 'before' AND u.ha_n = @ha_from)"
 		}) + st.oneRow("l")
 	}
-	return "UPDATE " + st.ignore() + entries(st.Journal, st.kind) + "\n  STRAIGHT_JOIN " + st.byKey() + " ON " + st.sameKey("l", "a") +
+	ignore := st.ignore()
+	joins, free := st.referencedKeysFree()
+	if joins != "" { // MySQL 9 keeps the cascade of an update that IGNORE skips
+		ignore = ""
+	}
+	return "UPDATE " + ignore + entries(st.Journal, st.kind) + "\n  STRAIGHT_JOIN " + st.byKey() + " ON " + st.sameKey("l", "a") + joins +
 		st.assignments(func(c column) string {
 			if st.everywhere(c) && !st.automatic(c) {
 				return "u." + quote(c.name)
 			}
 			return "IF(" + st.wrong(c) + ", u." + quote(c.name) + ", l." + quote(c.name) + ")"
-		}) + "\n  WHERE " + st.due() + "\n  AND " + st.has("a")
+		}) + "\n  WHERE " + st.due() + "\n  AND " + st.has("a") + free
+}
+
+// referencedKeysFree returns the joins and the conditions that skip an entry if another row has taken its old values in
+// columns that a foreign key refers to. They are empty if the step changes no such column, or nothing cascades.
+func (st step) referencedKeysFree() (joins, free string) {
+	for i, k := range st.live.referrers {
+		columns, ok := k.side(1, st.journal.Table)
+		if !ok || st.AllOrNothing || !slices.ContainsFunc(columns, func(c column) bool { return st.journal.changed[c.name] > 0 }) {
+			continue
+		}
+		other := fmt.Sprint("other", i+1)
+		joins += "\n  LEFT JOIN " + st.live.SQL() + " " + other + " ON " + pair{live: st.live, key: columns}.sameKey(other, "u") + " AND NOT (" + st.sameKey(other, "a") + ")"
+		free += " AND " + other + "." + quote(st.key[0].name) + " IS NULL"
+	}
+	return joins, free
 }
 
 // remove returns the statement that deletes inserted rows. It keeps those that have children, which a cascade would change.
