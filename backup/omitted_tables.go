@@ -32,10 +32,13 @@ func (d *Donor) omittedTables(ctx context.Context, files *mysqlctl.Files, allowe
 // its version is that of a commit.
 var listsOmitted = regexp.MustCompile(`^v?(0\.([2-9]|\d\d)|[1-9]\d*\.)`)
 
-// findOmitted lists the tables without rows for a manifest that may not do so itself. files are the restored ones.
-func findOmitted(m *xtra.Manifest, files *mysqlctl.Files) (err error) {
-	if len(m.Without) == 0 && m.ClusterRecord == nil && m.Packed == nil && !listsOmitted.MatchString(m.HA) {
-		m.Without, err = files.NeverCloned()
+// firstReleaseFormat is the newest manifest format of release 0.1.0.
+const firstReleaseFormat = 2
+
+// findOmitted lists the tables without rows for a manifest that may not do so itself. It asks the restored server.
+func findOmitted(ctx context.Context, m *xtra.Manifest, restored *mysqlctl.Cloner) (err error) {
+	if len(m.Without) == 0 && m.ClusterRecord == nil && m.Format <= firstReleaseFormat && !listsOmitted.MatchString(m.HA) {
+		m.Without, err = restored.NeverCloned(ctx)
 	}
 	return err
 }

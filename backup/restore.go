@@ -353,9 +353,6 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
-	if err := findOmitted(&m.Manifest, server.Files); err != nil {
-		return coded.Failed("list the tables that CLONE does not copy: %w", err)
-	}
 	m.Set = m.Executed
 	for stage := 0; ; stage++ {
 		if err := r.openStage(ctx, server, m, stage, progress); err != nil || stage >= len(r.staged)-1 {
@@ -386,6 +383,9 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	} else if err != nil && ctx.Err() == nil {
 		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).
 			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
+	}
+	if err == nil && stage == 0 {
+		err = findOmitted(ctx, &m.Manifest, server.Cloner)
 	}
 	if err == nil && replay {
 		err = r.replay(ctx, server.Binlogs, m, stage, progress)

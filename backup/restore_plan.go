@@ -21,6 +21,8 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/history"
 	"ha/internal/wait"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/flavor/detect"
 	"ha/xtra"
 )
 
@@ -163,7 +165,7 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 // explainDate replaces a refusal if --until has the form of MariaDB's GTIDs although no backup has such GTIDs. It is
 // then probably a date, such as 27-12-2026.
 func (r *Restore) explainDate(err error) error {
-	if r.Until.GTID.State() == nil || r.catalog == nil || len(r.catalog.Stored) == 0 || slices.ContainsFunc(r.catalog.Stored, func(b Stored) bool { return b.Executed.State() != nil }) {
+	if r.Until.GTID.State() == nil || r.catalog == nil || len(r.catalog.Stored) == 0 || slices.ContainsFunc(r.catalog.Stored, func(b Stored) bool { return !detect.ForProduct(b.Server()).Has(flavor.OwnUUID) }) {
 		return err
 	}
 	return coded.Usage("--until is neither a time nor a GTID of MySQL").WithHint("use a time with its zone, like 2026-01-31T12:00:00Z")

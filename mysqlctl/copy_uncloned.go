@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // tableFile is the .sdi file that mysqld writes for a table that is not InnoDB.
@@ -40,6 +42,18 @@ func (s *Files) Uncloned(context.Context) ([]string, error) {
 		}
 		return err
 	})
+	slices.Sort(found)
+	return found, err
+}
+
+// NeverCloned is like [Files.Uncloned], but asks the server and includes empty tables, as they are in a clone.
+func (s *Cloner) NeverCloned(ctx context.Context) (found []string, err error) {
+	rows, err := s.conn.textRows(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE ENGINE <> 'InnoDB' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas)
+	for _, row := range rows {
+		if _, keeps := rowFiles[row[2]]; keeps {
+			found = append(found, fmt.Sprintf("%s.%s (%s)", row[0], row[1], row[2]))
+		}
+	}
 	slices.Sort(found)
 	return found, err
 }
