@@ -130,6 +130,11 @@ INSERT INTO t VALUES (2, NULL, 1), (1, 2, 1), (3, NULL, 2)`, mistake: "DELETE FR
 		meanwhile: "UPDATE t SET a = 2 WHERE id = 1", want: "1 2,2 0", listed: "(1)"},
 	{name: "a total that triggers keep", create: fourRows + children + `CREATE TRIGGER less AFTER DELETE ON c FOR EACH ROW UPDATE t SET b = b - 1 WHERE id = OLD.t;
 CREATE TRIGGER more AFTER INSERT ON c FOR EACH ROW UPDATE t SET b = b + 1 WHERE id = NEW.t`, mistake: "DELETE FROM c", want: "1 1 1,2 NULL 2,3 3 3,4 4 4", report: "triggers (less, more)"},
+	{name: "such a total in a table of uncertain rows", create: twins + `CREATE TABLE pay (id INT PRIMARY KEY); INSERT INTO pay VALUES (7);
+CREATE TRIGGER less AFTER DELETE ON pay FOR EACH ROW UPDATE t SET a = a - 1 WHERE id = 1;
+CREATE TRIGGER more AFTER INSERT ON pay FOR EACH ROW UPDATE t SET a = a + 1 WHERE id = 1`, mistake: "DELETE FROM t WHERE id = 2; DELETE FROM pay",
+		logged: []summary.Change{{Kind: summary.Delete, Table: "t"}, {Kind: summary.Delete, Table: "pay"}, {Kind: summary.Update, Table: "t"}},
+		want:   "1 -1", listed: "(2)(1)(7)", report: "could repeat or miss a change"},
 }
 
 func TestReverse(t *testing.T) {

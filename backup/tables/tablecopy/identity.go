@@ -145,8 +145,9 @@ func (s *Session) strayed(ctx context.Context, j *Journal, k foreignKey, parent 
 
 // group is a set of tables that are reversed in one transaction, or not at all.
 type group struct {
-	members []*Journal // those with entries
-	lacks   []Name     // linked tables that may have changed too, and have no journal
+	members  []*Journal // those with entries
+	lacks    []Name     // linked tables that may have changed too, and have no journal
+	triggers *Journal   // a member with triggers, whose effects one transaction could not account for
 }
 
 // Group ties each table with uncertain rows to those that foreign keys link it to. It follows [Session.Record].
@@ -172,6 +173,7 @@ func (s *Session) Group(ctx context.Context, journals []*Journal, e Effects) err
 			new(group).add(j, byName, e)
 		}
 	}
+	groupForTriggers(journals, byName, e)
 	for _, j := range journals {
 		if j.Table != nil && j.group != nil {
 			if err := s.noteChildren(ctx, j); err != nil {
@@ -180,6 +182,22 @@ func (s *Session) Group(ctx context.Context, journals []*Journal, e Effects) err
 		}
 	}
 	return nil
+}
+
+// groupForTriggers puts all tables into one group if there is a group and a changed table has triggers. A trigger links
+// tables as a foreign key does, but which ones is unknown.
+func groupForTriggers(journals []*Journal, byName map[Name]*Journal, e Effects) {
+	i := slices.IndexFunc(journals, func(j *Journal) bool { return j.Table != nil && j.of.HasTriggers() })
+	if i < 0 || !slices.ContainsFunc(journals, func(j *Journal) bool { return j.group != nil }) {
+		return
+	}
+	all := &group{triggers: journals[i]}
+	for _, j := range journals {
+		j.group = nil
+	}
+	for _, j := range journals {
+		all.add(j, byName, e)
+	}
 }
 
 func (g *group) add(j *Journal, byName map[Name]*Journal, e Effects) {

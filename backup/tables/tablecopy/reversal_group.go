@@ -94,6 +94,9 @@ func (s *Session) guardLinks(ctx context.Context, r *Reversal) error {
 
 // obstacle returns why the group gets no SQL, or "". reviewed has the members that could be compared with a live table.
 func (g *group) obstacle(reviewed []*Reversal) string {
+	if g.triggers != nil {
+		return "the triggers of " + g.triggers.of.String() + " could repeat or miss a change; put the rows back from the journals by hand"
+	}
 	if len(g.lacks) > 0 {
 		return "the transaction may also have changed " + joined(g.lacks, ", ", Name.String) + "; name all linked tables with --table"
 	}

@@ -221,7 +221,7 @@ func (st step) revert() string {
 func (st step) referencedKeysFree() (joins, free string) {
 	for i, k := range st.live.referrers {
 		columns, ok := k.side(1, st.journal.Table)
-		if !ok || st.AllOrNothing || !slices.ContainsFunc(columns, func(c column) bool { return st.journal.changed[c.name] > 0 }) {
+		if !ok || !k.onUpdate || st.AllOrNothing || !slices.ContainsFunc(columns, func(c column) bool { return st.journal.changed[c.name] > 0 }) {
 			continue
 		}
 		other := fmt.Sprint("other", i+1)
