@@ -50,5 +50,8 @@ type Info struct {
 // UnlimitedRecursion continues a SET statement, and lifts the limit of recursive queries on every server.
 const UnlimitedRecursion = "/*!80000 , cte_max_recursion_depth = 4294967295 */ /*M! , max_recursive_iterations = 4294967295 */"
 
-// ReadOnlyQuery returns read_only as 0 or 1 on every server. From MariaDB 12 on, the variable itself is a word.
-const ReadOnlyQuery = "SELECT CONCAT(@@global.read_only) NOT IN ('0', 'OFF')"
+// ReadOnlyExpr is read_only as 0 or 1 on every server. From MariaDB 12 on, the variable itself is a word.
+const ReadOnlyExpr = "CONCAT(@@global.read_only) NOT IN ('0', 'OFF')"
+
+// ReadOnlyQuery returns the value of ReadOnlyExpr.
+const ReadOnlyQuery = "SELECT " + ReadOnlyExpr

@@ -12,15 +12,12 @@ import (
 
 var errReadOnly = errors.New("the server is read-only")
 
-// readOnlyFlag is 1 on a read-only server, and else 0. From MariaDB 12, the variable is a word such as OFF or NO_LOCK.
-const readOnlyFlag = "(CONCAT(@@global.read_only) NOT IN ('0', 'OFF'))"
-
 // unlessReadOnly makes an INSERT fail with an overflow if read_only is set. Unlike a separate check it has no race,
 // because read_only cannot be turned on while the statement runs.
-const unlessReadOnly = " RETURNING ~0 + " + readOnlyFlag
+const unlessReadOnly = " RETURNING ~0 + (" + flavor.ReadOnlyExpr + ")"
 
 func (s *Session) isReadOnly(ctx context.Context) (bool, error) {
-	n, err := s.count(ctx, "SELECT "+readOnlyFlag)
+	n, err := s.count(ctx, flavor.ReadOnlyQuery)
 	return n != 0, err
 }
 
