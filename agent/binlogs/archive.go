@@ -204,10 +204,8 @@ func (svc *Archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}
 	if s.Line().Current().ID != svc.to.Stored.Running.Current().ID { // the new history's transactions need a new archive
 		return set, false, changed
 	}
-	if s = s.WithReceiverAsPrimary(); s.Phase != raftfsm.PhaseSettled {
-		return s.Floor, false, changed
-	}
-	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed
+	s = s.WithReceiverAsPrimary()
+	return s.Mark().Executed, s.Phase == raftfsm.PhaseSettled, changed
 }
 
 // Problems reports why the archive or its bucket is behind.
