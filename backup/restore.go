@@ -485,7 +485,7 @@ func unusable(path string, err error) error {
 
 // LocationOf returns the location of a backup in the form that `ha backup list` accepts.
 func LocationOf(path string) string {
-	if strings.Contains(path, "://") {
+	if isURL(path) {
 		return path[:strings.LastIndex(path, "/")]
 	}
 	return filepath.Dir(filepath.Clean(path))

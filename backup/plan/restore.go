@@ -107,19 +107,19 @@ func Restore(c *Contents, req Request) (Plan, error) {
 
 // subject returns the history that a request is about, and gives it the logs that the operator vouches for.
 func (t *tree) subject(req *Request) (tip *branch, err error) {
-	unnamed := slices.IndexFunc(t.Archives, func(x archive.Index) bool { return req.NamedLogs && len(x.Line) == 0 && len(t.Archives) == 1 })
+	unnamed := req.NamedLogs && len(t.Archives) == 1 && len(t.Archives[0].Line) == 0
 	tip, err = t.choose(req.History)
-	if i := slices.IndexFunc(t.Backups, func(k Backup) bool { return k.Where == req.Backup }); i >= 0 && req.History == "" {
-		k := &t.Backups[i]
+	if k := t.named(req); k != nil && req.History == "" {
 		leadsTo := func(b *branch) bool {
-			if b == nil || req.NoLogs || unnamed >= 0 {
+			if b == nil || req.NoLogs || unnamed {
 				return false
 			}
 			return slices.Contains(t.line(b), t.of(k))
 		}
 		candidates := []*branch{t.find(req.Own), tip, t.newestOf(k.Cluster)}
-		if tip, err = t.of(k), nil; slices.ContainsFunc(candidates, leadsTo) {
-			tip = candidates[slices.IndexFunc(candidates, leadsTo)]
+		tip, err = t.of(k), nil
+		if i := slices.IndexFunc(candidates, leadsTo); i >= 0 {
+			tip = candidates[i]
 		}
 	}
 	if err != nil {
@@ -128,24 +128,24 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 	if req.Member {
 		tip = cmp.Or(t.find(req.Own), t.newestOf(tip.Cluster))
 	}
-	if req.NamedLogs && unnamed < 0 && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
+	if req.NamedLogs && !unnamed && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
 		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
 	}
-	if req.NamedLogs = unnamed >= 0; req.NamedLogs {
+	if req.NamedLogs = unnamed; unnamed {
 		for _, b := range t.branches {
 			b.archives, b.doubtful, b.forks, b.archived, b.ended = nil, nil, nil, gtid.Set{}, ""
 		}
-		tip.archives = []*archive.Index{&t.Archives[unnamed]}
+		tip.archives = []*archive.Index{&t.Archives[0]}
 	}
 	return tip, nil
 }
 
 // lineFor returns the part of a history's line that leads to the stop point.
-func (t *tree) lineFor(tip *branch, until binlog.Until) ([]*branch, *coded.Error) {
-	line := t.line(tip)
+func (t *tree) lineFor(tip *branch, req *Request) ([]*branch, *coded.Error) {
+	line, until := t.line(tip), req.Until
 	if until.Time.IsZero() {
 		for i, b := range slices.Backward(line) {
-			if i > 0 && b.RestoredBefore != "" && b.RestoredBefore == until.Transaction() { // the same restore again
+			if !req.Undo && i > 0 && b.RestoredBefore != "" && b.RestoredBefore == until.Transaction() { // the same restore again
 				return line[:i], nil
 			}
 			if b.Fork.IsEmpty() {
@@ -165,10 +165,7 @@ func (t *tree) lineFor(tip *branch, until binlog.Until) ([]*branch, *coded.Error
 
 // plan tries each backup of a history, newest first.
 func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
-	line, refusal := t.lineFor(tip, req.Until)
-	if req.Undo && req.Until.Time.IsZero() {
-		line = t.line(tip)
-	}
+	line, refusal := t.lineFor(tip, &req)
 	if refusal != nil {
 		return Plan{}, refusal
 	}
