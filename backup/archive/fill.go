@@ -44,15 +44,15 @@ func (a *Archive) lacks(set gtid.Set) error {
 	return err
 }
 
-// gapPatience is how long a temporary archive waits for a member that has the missing transactions.
-const gapPatience = time.Minute
+// gapTimeout is how long a temporary archive waits for a member that has the missing transactions.
+const gapTimeout = time.Minute
 
 // skipGap makes a temporary archive continue at the server's oldest log. The planner sees the gap in the GTID sets.
 func (a *Archive) skipGap(ctx context.Context) (skipped bool, err error) {
 	if a.gapSince.IsZero() {
 		a.gapSince = time.Now()
 	}
-	if !a.cfg.Temporary || time.Since(a.gapSince) < gapPatience || !a.store.AtBoundary() {
+	if !a.cfg.Temporary || time.Since(a.gapSince) < gapTimeout || !a.store.AtBoundary() {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)

@@ -358,9 +358,9 @@ func TestTemporaryArchive(t *testing.T) {
 	purged := r.executed()
 	start(true, 0)
 	r.problem(coded.CodeArchiveGap)
-	start(false, gapPatience)
+	start(false, gapTimeout)
 	r.problem(coded.CodeArchiveGap)
-	start(true, gapPatience)
+	start(true, gapTimeout)
 	r.write(1, "after the gap")
 	logs := indexOf(t, r.inBucket("")).Logs
 	if i := slices.IndexFunc(logs, func(l Log) bool { return l.Before.Equal(purged) }); i < 1 || !logs[i-1].After.Equal(before) {

@@ -178,7 +178,7 @@ func (c *cluster) lose(name string) {
 	c.Helper()
 	c.step("%s is lost", name)
 	c.kill(name, sandbox.KillHost)
-	polltest.Succeeds(c, patience, "the files are deleted", func() error { return os.RemoveAll(c.box.NodeDir(name)) }) // a copy tool may still write
+	polltest.Succeeds(c, stepTimeout, "the files are deleted", func() error { return os.RemoveAll(c.box.NodeDir(name)) }) // a copy tool may still write
 	c.box.Nodes = slices.DeleteFunc(c.box.Nodes, func(n sandbox.Node) bool { return n.Name == name })
 }
 

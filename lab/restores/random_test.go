@@ -163,7 +163,7 @@ func (g *game) failOver() {
 	primary, replica := c.first(), c.join()
 	c.write()
 	kept, at := slices.Clone(c.rows), nextSecond()
-	polltest.Succeeds(g, patience, "the replica has all rows", func() error {
+	polltest.Succeeds(g, stepTimeout, "the replica has all rows", func() error {
 		return kept.compare(g.rowsAt(filepath.Join(replica.home, "mysqld.sock")), at)
 	})
 	c.kill(replica.name, sandbox.KillHost)

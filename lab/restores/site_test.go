@@ -24,8 +24,8 @@ import (
 
 var all = flag.Bool("all", false, "also run the long scenarios")
 
-// patience limits each wait and each command.
-const patience = 3 * time.Minute
+// stepTimeout limits each wait and each command.
+const stepTimeout = 3 * time.Minute
 
 func long(t *testing.T) {
 	t.Helper()
@@ -68,7 +68,7 @@ func (s *site) must(err error) {
 	}
 }
 
-func (s *site) ctx() context.Context { return mysqltest.Ctx(s, patience) }
+func (s *site) ctx() context.Context { return mysqltest.Ctx(s, stepTimeout) }
 
 func (s *site) step(format string, args ...any) {
 	s.Helper()
@@ -78,7 +78,7 @@ func (s *site) step(format string, args ...any) {
 // await polls only once a second, because most conditions start a process.
 func (s *site) await(what string, condition func() (ok bool, state string)) {
 	s.Helper()
-	polltest.Succeeds(s, patience, what, polltest.Described(func() (bool, string) {
+	polltest.Succeeds(s, stepTimeout, what, polltest.Described(func() (bool, string) {
 		ok, state := condition()
 		if !ok {
 			time.Sleep(time.Second)
