@@ -7,7 +7,21 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+
+	"ha/internal/sqllex"
 )
+
+// Mode holds what decides the meaning of a session's SQL.
+type Mode struct {
+	sqllex.Mode
+	// Sequences is true if the server has sequences and their functions.
+	Sequences bool
+	// Switches has an entry for each boolean variable whose assignments [Scan] must list.
+	Switches map[string]string
+}
+
+// Span is a range of bytes in a statement.
+type Span = sqllex.Span
 
 // Flags describe what a statement may do.
 type Flags uint32
@@ -81,16 +95,16 @@ type Effects struct {
 
 // Scan describes a command, which may have several statements.
 func Scan(sql []byte, mode Mode) Effects {
-	s := scanner{lexer: lexer{sql: sql, mode: mode}, Effects: Effects{Flags: OnlySettings}}
+	s := scanner{Lexer: sqllex.New(sql, mode.Mode), mode: mode, Effects: Effects{Flags: OnlySettings}}
 	for {
-		for s.accept("(", ";") {
+		for s.Accept("(", ";") {
 		}
-		first := s.next()
-		if first.kind == end {
+		first := s.Next()
+		if first.Kind == sqllex.End {
 			break
 		}
 		earlier := s.Flags
-		s.statement(first, s.lexer)
+		s.statement(first, s.Lexer)
 		s.expressions(first)
 		if s.statements++; s.statements > 1 { // it reads what the statements before it have left
 			own := ReadsRowCount | ReadsWarnings
@@ -100,28 +114,29 @@ func Scan(sql []byte, mode Mode) Effects {
 			s.Flags = s.Flags&^own | earlier&own | Conditional
 		}
 	}
-	if s.sawConditional {
+	if s.SawConditional {
 		s.Flags |= Conditional
 	}
 	if !mode.Sequences && s.Has(SetsLastValue|ReadsLastValue) { // stored functions often have these names
 		s.Flags = s.Flags&^(SetsLastValue|ReadsLastValue) | Opaque
 	}
-	if s.unsure {
+	if s.Unsure {
 		s.Flags |= Opaque
 	}
 	return s.Effects
 }
 
 type scanner struct {
-	lexer
+	sqllex.Lexer
 	Effects
+	mode       Mode
 	statements int // before the current one
 }
 
 // statement records the effects that the kind of a statement implies. l is positioned after its first word.
-func (s *scanner) statement(first token, l lexer) {
+func (s *scanner) statement(first sqllex.Token, l sqllex.Lexer) {
 	var buffer [40]byte
-	switch string(first.upper(&buffer)) {
+	switch string(first.Upper(&buffer)) {
 	case "SET":
 		s.set(&l)
 		return
@@ -134,9 +149,9 @@ func (s *scanner) statement(first token, l lexer) {
 	case "UPDATE", "DELETE":
 		s.Flags |= UsesTables
 	case "BEGIN":
-		s.flagIf(!l.accept("WORK", ";", ""), Opaque) // a compound statement
+		s.flagIf(!l.Accept("WORK", ";", ""), Opaque) // a compound statement
 	case "SHOW":
-		s.flagIf(l.accept("WARNINGS", "ERRORS", "COUNT"), ReadsWarnings)
+		s.flagIf(l.Accept("WARNINGS", "ERRORS", "COUNT"), ReadsWarnings)
 	case "GET":
 		s.Flags |= ReadsWarnings | ReadsRowCount
 	case "CREATE":
@@ -148,10 +163,10 @@ func (s *scanner) statement(first token, l lexer) {
 	case "HANDLER", "BACKUP":
 		s.Flags |= BindsToServer
 	case "LOCK":
-		s.flagIf(l.accept("INSTANCE"), BindsToServer)
+		s.flagIf(l.Accept("INSTANCE"), BindsToServer)
 	case "FLUSH":
-		for t := l.next(); !t.is(";", ""); t = l.next() {
-			s.flagIf(t.is("LOCK", "EXPORT"), BindsToServer)
+		for t := l.Next(); !t.Is(";", ""); t = l.Next() {
+			s.flagIf(t.Is("LOCK", "EXPORT"), BindsToServer)
 		}
 	case "RENAME":
 		s.Flags |= Renames
@@ -171,19 +186,19 @@ func (s *scanner) flagIf(condition bool, flags Flags) {
 	}
 }
 
-func (s *scanner) set(l *lexer) {
+func (s *scanner) set(l *sqllex.Lexer) {
 	switch {
-	case l.accept("ROLE"):
+	case l.Accept("ROLE"):
 		s.Flags |= SetsRole
 		return
-	case l.accept("RESOURCE"):
+	case l.Accept("RESOURCE"):
 		s.Flags |= BindsToServer
 		return
-	case l.accept("STATEMENT"): // SET STATEMENT variable = value FOR statement
-		for t := l.next(); !t.is("FOR", ";", ""); {
-			t = l.next()
+	case l.Accept("STATEMENT"): // SET STATEMENT variable = value FOR statement
+		for t := l.Next(); !t.Is("FOR", ";", ""); {
+			t = l.Next()
 		}
-		if inner := l.next(); inner.is("SET") {
+		if inner := l.Next(); inner.Is("SET") {
 			s.Flags |= Opaque
 		} else {
 			s.statement(inner, *l)
@@ -196,74 +211,74 @@ func (s *scanner) set(l *lexer) {
 
 // assignment reads one assignment of a SET statement, and reports whether another follows. global is the scope that the
 // last scope keyword has chosen.
-func (s *scanner) assignment(l *lexer, global *bool) bool {
-	if l.accept("GLOBAL", "PERSIST", "PERSIST_ONLY") {
+func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
+	if l.Accept("GLOBAL", "PERSIST", "PERSIST_ONLY") {
 		*global = true
-	} else if l.accept("SESSION", "LOCAL") {
+	} else if l.Accept("SESSION", "LOCAL") {
 		*global = false
 	}
-	name := l.next()
+	name := l.Next()
 	span, session := name.Span, !*global
-	if name.is("@@") {
-		if name, session = l.next(), true; l.accept(".") {
-			session, name = name.is("SESSION", "LOCAL"), l.next()
+	if name.Is("@@") {
+		if name, session = l.Next(), true; l.Accept(".") {
+			session, name = name.Is("SESSION", "LOCAL"), l.Next()
 		}
 	}
-	s.flagIf(name.is("CHARACTER", "CHARSET", "CHAR") || name.is("NAMES") && l.peek().is("DEFAULT"), SetsCollation)
-	s.flagIf(name.is("ROLE", "AUTHORIZATION"), BindsToServer)
-	if name.is("NAMES", "character_set_connection", "collation_connection") {
+	s.flagIf(name.Is("CHARACTER", "CHARSET", "CHAR") || name.Is("NAMES") && l.Peek().Is("DEFAULT"), SetsCollation)
+	s.flagIf(name.Is("ROLE", "AUTHORIZATION"), BindsToServer)
+	if name.Is("NAMES", "character_set_connection", "collation_connection") {
 		s.Collation = ""
 	}
 	value := *l
-	t := l.next()
-	for depth := 0; !t.is(";", "") && (depth > 0 || !t.is(",")); t = l.next() {
+	t := l.Next()
+	for depth := 0; !t.Is(";", "") && (depth > 0 || !t.Is(",")); t = l.Next() {
 		switch span.End = t.End; {
-		case t.is("("):
+		case t.Is("("):
 			depth++
-		case t.is(")"):
+		case t.Is(")"):
 			depth--
-		case t.is("COLLATE") && name.is("NAMES") && !l.peek().is("DEFAULT"):
-			s.Collation = strings.ToLower(string(l.peek().text))
+		case t.Is("COLLATE") && name.Is("NAMES") && !l.Peek().Is("DEFAULT"):
+			s.Collation = strings.ToLower(string(l.Peek().Text))
 		}
 	}
-	name.kind = word
+	name.Kind = sqllex.Word
 	if session && len(s.mode.Switches) > 0 {
-		if lower := strings.ToLower(string(name.text)); s.mode.Switches[lower] != "" {
+		if lower := strings.ToLower(string(name.Text)); s.mode.Switches[lower] != "" {
 			s.Switches = append(s.Switches, Switch{lower, booleanValue(value)})
 		}
 	}
-	unusual := name.is("session_track_state_change", "session_track_transaction_info")
-	if session && (unusual || name.is("session_track_system_variables", "session_track_schema")) {
+	unusual := name.Is("session_track_state_change", "session_track_transaction_info")
+	if session && (unusual || name.Is("session_track_system_variables", "session_track_schema")) {
 		s.flagIf(unusual, WantsAllReports)
-		if s.Has(OnlySettings) && !l.sawConditional && !l.unsure { // otherwise this may be the body of a stored program
+		if s.Has(OnlySettings) && !l.SawConditional && !l.Unsure { // otherwise this may be the body of a stored program
 			s.Trackers = append(s.Trackers, span)
 		} else {
 			s.Flags |= ChangesTrackers
 		}
 	}
-	return t.is(",")
+	return t.Is(",")
 }
 
 // booleanValue returns ON or OFF if the rest of an assignment is such a constant, and "" otherwise.
-func booleanValue(l lexer) string {
-	if !l.accept("=") {
+func booleanValue(l sqllex.Lexer) string {
+	if !l.Accept("=") {
 		return ""
 	}
-	switch value := l.next(); {
-	case !l.next().is(",", ";", ""):
-	case value.is("1", "ON", "TRUE"):
+	switch value := l.Next(); {
+	case !l.Next().Is(",", ";", ""):
+	case value.Is("1", "ON", "TRUE"):
 		return "ON"
-	case value.is("0", "OFF", "FALSE"):
+	case value.Is("0", "OFF", "FALSE"):
 		return "OFF"
 	}
 	return ""
 }
 
-func (s *scanner) create(l *lexer) {
-	for l.accept("OR", "REPLACE") {
+func (s *scanner) create(l *sqllex.Lexer) {
+	for l.Accept("OR", "REPLACE") {
 	}
-	temporary := l.accept("TEMPORARY")
-	if l.accept("TABLE", "SEQUENCE") {
+	temporary := l.Accept("TEMPORARY")
+	if l.Accept("TABLE", "SEQUENCE") {
 		s.Flags |= CreatesTable | Inserts | UsesTables
 		if temporary {
 			s.Creates = append(s.Creates, tableName(l))
@@ -271,63 +286,63 @@ func (s *scanner) create(l *lexer) {
 	}
 }
 
-func (s *scanner) drop(l *lexer) {
-	if l.accept("PREPARE") {
+func (s *scanner) drop(l *sqllex.Lexer) {
+	if l.Accept("PREPARE") {
 		s.Drops = append(s.Drops, statementName(l))
 		return
 	}
-	l.accept("TEMPORARY")
-	for more := l.accept("TABLE", "TABLES"); more; more = l.accept(",") {
+	l.Accept("TEMPORARY")
+	for more := l.Accept("TABLE", "TABLES"); more; more = l.Accept(",") {
 		s.Drops = append(s.Drops, tableName(l))
 	}
 }
 
-func tableName(l *lexer) Object {
-	for l.accept("IF", "NOT", "EXISTS") {
+func tableName(l *sqllex.Lexer) Object {
+	for l.Accept("IF", "NOT", "EXISTS") {
 	}
-	table := Object{Table: true, Name: string(l.next().text)}
-	if l.accept(".") {
-		table.Schema, table.Name = table.Name, string(l.next().text)
+	table := Object{Table: true, Name: string(l.Next().Text)}
+	if l.Accept(".") {
+		table.Schema, table.Name = table.Name, string(l.Next().Text)
 	}
 	return table
 }
 
-func statementName(l *lexer) Object { return Object{Name: string(bytes.ToLower(l.next().text))} }
+func statementName(l *sqllex.Lexer) Object { return Object{Name: string(bytes.ToLower(l.Next().Text))} }
 
-func (s *scanner) kill(l *lexer) {
-	for l.accept("HARD", "SOFT", "CONNECTION", "QUERY") {
+func (s *scanner) kill(l *sqllex.Lexer) {
+	for l.Accept("HARD", "SOFT", "CONNECTION", "QUERY") {
 	}
-	number := l.next()
-	l.accept(";")
-	if id, err := strconv.ParseUint(string(number.text), 10, 32); err == nil && s.statements == 0 && l.next().kind == end {
+	number := l.Next()
+	l.Accept(";")
+	if id, err := strconv.ParseUint(string(number.Text), 10, 32); err == nil && s.statements == 0 && l.Next().Kind == sqllex.End {
 		s.Kill, s.KillAt = uint32(id), number.Span
 	}
 }
 
 // expressions reads the rest of a statement, and notes the functions and variables that it uses.
-func (s *scanner) expressions(previous token) {
-	var before token // the token before the current name, which may have several parts
+func (s *scanner) expressions(previous sqllex.Token) {
+	var before sqllex.Token // the token before the current name, which may have several parts
 	var buffer [40]byte
 	qualified := false
-	for t := s.next(); t.kind != end; previous, t = t, s.next() {
-		if t.kind == symbol {
+	for t := s.Next(); t.Kind != sqllex.End; previous, t = t, s.Next() {
+		if t.Kind == sqllex.Symbol {
 			switch {
-			case t.text[0] == ';':
+			case t.Text[0] == ';':
 				return
-			case t.is("@"):
+			case t.Is("@"):
 				s.Flags |= UserVariables
-			case t.text[0] == '(' && previous.kind != symbol:
+			case t.Text[0] == '(' && previous.Kind != sqllex.Symbol:
 				s.call(before, previous, qualified)
 			}
 			continue
 		}
-		if qualified = previous.is("."); !qualified {
+		if qualified = previous.Is("."); !qualified {
 			before = previous
 		}
-		if before.is("@@") {
-			s.Flags |= systemVariables[string(t.upper(&buffer))]
-		} else if t.kind == word && !isDigit(t.text[0]) {
-			s.Flags |= keywordFlags(t.upper(&buffer), previous)
+		if before.Is("@@") {
+			s.Flags |= systemVariables[string(t.Upper(&buffer))]
+		} else if t.Kind == sqllex.Word && t.Text[0] > '9' {
+			s.Flags |= keywordFlags(t.Upper(&buffer), previous)
 		}
 	}
 }
@@ -337,7 +352,7 @@ var systemVariables = map[string]Flags{
 	"LAST_GTID": ReadsLastValue, "PSEUDO_THREAD_ID": ReadsConnectionID,
 }
 
-func keywordFlags(keyword []byte, previous token) Flags {
+func keywordFlags(keyword []byte, previous sqllex.Token) Flags {
 	switch string(keyword) {
 	case "FROM":
 		return UsesTables
@@ -346,13 +361,13 @@ func keywordFlags(keyword []byte, previous token) Flags {
 	case "RENAME":
 		return Renames
 	case "CURRVAL":
-		if previous.is(".") {
+		if previous.Is(".") {
 			return ReadsLastValue
 		}
 	case "VALUE":
-		if previous.is("PREVIOUS") {
+		if previous.Is("PREVIOUS") {
 			return ReadsLastValue
-		} else if previous.is("NEXT") {
+		} else if previous.Is("NEXT") {
 			return SetsLastValue
 		}
 	case "NEXTVAL":
@@ -362,12 +377,12 @@ func keywordFlags(keyword []byte, previous token) Flags {
 }
 
 // call notes a name that is followed by an opening parenthesis.
-func (s *scanner) call(before, name token, qualified bool) {
-	if before.is("INTO", "INSERT", "REPLACE", "IGNORE", "TABLE", "WITH", "RECURSIVE", "AS") {
+func (s *scanner) call(before, name sqllex.Token, qualified bool) {
+	if before.Is("INTO", "INSERT", "REPLACE", "IGNORE", "TABLE", "WITH", "RECURSIVE", "AS") {
 		return // a table with a list of columns
 	}
 	var buffer [40]byte
-	upper := name.upper(&buffer)
+	upper := name.Upper(&buffer)
 	switch string(upper) {
 	case "GET_LOCK":
 		s.Locks++
@@ -377,7 +392,7 @@ func (s *scanner) call(before, name token, qualified bool) {
 	case "RELEASE_ALL_LOCKS":
 		s.Flags |= ReleasesAllLocks
 	case "LAST_INSERT_ID":
-		if s.peek().is(")") {
+		if s.Peek().Is(")") {
 			s.Flags |= ReadsInsertID
 		} else {
 			s.Flags |= SetsInsertID
@@ -394,5 +409,5 @@ func (s *scanner) call(before, name token, qualified bool) {
 	default:
 		s.flagIf(!stateless[string(upper)], Opaque)
 	}
-	s.flagIf(qualified || name.kind == quoted, Opaque)
+	s.flagIf(qualified || name.Kind == sqllex.Quoted, Opaque)
 }

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"ha/internal/sqllex"
 )
 
 var examples = map[string]Effects{
@@ -24,11 +26,11 @@ var examples = map[string]Effects{
 	"SELECT PREVIOUS VALUE FOR s":                     {Flags: Selects | ReadsLastValue},
 	"FLUSH TABLES WITH READ LOCK":                     {Flags: BindsToServer},
 	"DO get_lock('a', 0)":                             {Flags: Opaque, Locks: 1},
-	"KILL QUERY 12":                                   {Kill: 12, KillAt: Span{11, 13}},
+	"KILL QUERY 12":                                   {Kill: 12, KillAt: Span{Start: 11, End: 13}},
 	"KILL 12 + 1":                                     {},
 	"SET NAMES a COLLATE 'B'":                         {Flags: OnlySettings, Collation: "b"},
 	"SET NAMES a COLLATE b, NAMES c":                  {Flags: OnlySettings},
-	"SET a=1, session_track_schema=IF(1,0,0), b=2":    {Flags: OnlySettings, Trackers: []Span{{9, 39}}},
+	"SET a=1, session_track_schema=IF(1,0,0), b=2":    {Flags: OnlySettings, Trackers: []Span{{Start: 9, End: 39}}},
 	"SET GLOBAL a=1, session_track_schema=0":          {Flags: OnlySettings},
 	"DO 1; SET session_track_schema=0":                {Flags: Conditional | ChangesTrackers},
 	"DROP TEMPORARY TABLE IF EXISTS a.`b`, c":         {Drops: []Object{{true, "a", "b"}, {true, "", "c"}}},
@@ -44,12 +46,12 @@ func TestScan(t *testing.T) {
 }
 
 func TestModeDecidesWhereAStringEnds(t *testing.T) {
-	for sql, mode := range map[string]Mode{
+	for sql, mode := range map[string]sqllex.Mode{
 		`SELECT '\', f() -- '`:      {NoBackslashEscapes: true},
 		`SELECT 1 "\", f() -- "`:    {ANSIQuotes: true},
 		"SELECT '\xbf\\', f() -- '": {DoubleByte: true},
 	} {
-		if Scan([]byte(sql), Mode{}).Has(Opaque) || !Scan([]byte(sql), mode).Has(Opaque) {
+		if Scan([]byte(sql), Mode{}).Has(Opaque) || !Scan([]byte(sql), Mode{Mode: mode}).Has(Opaque) {
 			t.Errorf("%s: the call must be seen with %+v only", sql, mode)
 		}
 	}
@@ -61,7 +63,7 @@ func FuzzScan(f *testing.F) {
 		f.Add([]byte(sql), false)
 	}
 	f.Fuzz(func(t *testing.T, sql []byte, other bool) {
-		e, last := Scan(sql, Mode{NoBackslashEscapes: other, ANSIQuotes: other, DoubleByte: other, Sequences: other}), 0
+		e, last := Scan(sql, Mode{Mode: sqllex.Mode{NoBackslashEscapes: other, ANSIQuotes: other, DoubleByte: other}, Sequences: other}), 0
 		if e.Kill != 0 {
 			e.Trackers = append(e.Trackers, e.KillAt)
 		}
