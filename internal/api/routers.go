@@ -16,8 +16,18 @@ type RouterStatus struct {
 	ReadSessions int      `json:"read_sessions"`
 	// WithoutPassword counts the sessions that cannot be moved because the router cannot repeat their login.
 	WithoutPassword int `json:"without_password"`
+	// LockHolders lists the first of the sessions that a switchover would wait for.
+	LockHolders []LockHolder `json:"lock_holders,omitempty"`
 	// LastChange is what happened to the sessions when Epoch began.
 	LastChange SessionCounts `json:"last_change"`
+}
+
+// LockHolder is a session on the primary that holds a named lock or a table lock.
+type LockHolder struct {
+	Connection uint32 `json:"connection"` // its ID on the primary
+	User       string `json:"user"`
+	Client     string `json:"client"` // the client's address, without the port
+	Lock       string `json:"lock"`   // such as "table lock" or "named lock 'cron'"
 }
 
 // SessionCounts is what happened to the sessions of a primary that was replaced.

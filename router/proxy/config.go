@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"time"
 
+	"ha/internal/api"
+	messages "ha/internal/api/routing"
 	"ha/internal/hostnames"
 )
 
@@ -29,6 +31,10 @@ type Config struct {
 	// result is keyed by connection ID and omits sessions without such state. Survey must fail rather than return an
 	// incomplete result. It is not called for servers whose sessions can list their own user variables.
 	Survey func(ctx context.Context, server string, sessions []uint32) (map[uint32]HiddenState, error)
+	// HideCrashes repeats the statements that a crash has left without effect, and reports a lost transaction as a deadlock.
+	HideCrashes bool
+	// Resolve asks the named primary what became of a commit on its predecessor. If it is nil, such sessions are closed.
+	Resolve func(ctx context.Context, primary string, commit messages.Commit) (messages.Outcome, error)
 	// Names has the IP addresses of the servers. It may be nil.
 	Names *hostnames.Book
 	Log   *slog.Logger
@@ -81,6 +87,8 @@ type Stats struct {
 	Waiting int
 	// WithoutPassword counts the sessions that cannot be moved because the router cannot repeat their login.
 	WithoutPassword int
+	// LockHolders lists the first of the sessions that a switchover would wait for.
+	LockHolders []api.LockHolder
 
 	// These count from the start of the proxy.
 	Accepted     uint64
