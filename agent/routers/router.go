@@ -1,6 +1,7 @@
 package routers
 
 import (
+	"context"
 	"errors"
 	"net"
 	"reflect"
@@ -55,7 +56,9 @@ func (r *router) setStatus(st *api.RouterStatus) {
 }
 
 // run exchanges messages until the connection fails. It signals surveys when the router asks for one.
-func (r *router) run(surveys chan<- struct{}) error {
+func (r *router) run(ctx context.Context, surveys chan<- struct{}, commits *resolver) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	defer close(r.gone)
 	go r.send()
 	for {
@@ -69,6 +72,9 @@ func (r *router) run(surveys chan<- struct{}) error {
 		if m.Done != 0 {
 			r.done.Store(m.Done)
 			wait.Signal(r.progress)
+		}
+		for _, q := range m.Questions {
+			commits.ask(ctx, q, r.queueAnswer)
 		}
 		if m.Survey.ID != 0 {
 			r.mu.Lock()
@@ -107,9 +113,16 @@ func (r *router) queueView(view routing.View, step *routing.Step) {
 	if step != nil {
 		r.next.Step = step
 	}
-	if r.next != (routing.FromAgent{}) || time.Since(r.sentAt) > routing.Heartbeat-wait.Beat/2 {
+	if r.next.View != nil || step != nil || time.Since(r.sentAt) > routing.Heartbeat-wait.Beat/2 {
 		wait.Signal(r.queued)
 	}
+}
+
+func (r *router) queueAnswer(a routing.Answer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next.Answers = append(r.next.Answers, a)
+	wait.Signal(r.queued)
 }
 
 func (r *router) takeSurveyRequest() (request routing.SurveyRequest) {

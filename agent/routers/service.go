@@ -32,6 +32,7 @@ type Service struct {
 	listener net.Listener
 	steps    atomic.Uint64 // the ID of the last step
 	surveys  chan struct{} // signals that a router waits for a survey
+	commits  *resolver
 
 	mu      sync.Mutex
 	routers map[*router]struct{}
@@ -39,7 +40,8 @@ type Service struct {
 
 // New returns the service for the authenticated connections from l.
 func New(env *component.Env, l net.Listener, sources Sources) *Service {
-	return &Service{Viewer: newViewer(env, sources), env: env, listener: l, surveys: make(chan struct{}, 1), routers: map[*router]struct{}{}}
+	return &Service{Viewer: newViewer(env, sources), env: env, listener: l, surveys: make(chan struct{}, 1), routers: map[*router]struct{}{},
+		commits: newResolver(sources.Resolve)}
 }
 
 // Routes serves the list of routers to commands.
@@ -54,7 +56,7 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) accept(context.Context) {
+func (s *Service) accept(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, maxRouters)
@@ -65,7 +67,7 @@ func (s *Service) accept(context.Context) {
 		}
 		select {
 		case slots <- struct{}{}:
-			wg.Go(func() { s.serve(conn); <-slots })
+			wg.Go(func() { s.serve(ctx, conn); <-slots })
 		default:
 			s.env.Log.Debug("too many routers", "remote", conn.RemoteAddr(), "limit", maxRouters)
 			_ = conn.Close()
@@ -73,7 +75,7 @@ func (s *Service) accept(context.Context) {
 	}
 }
 
-func (s *Service) serve(conn net.Conn) {
+func (s *Service) serve(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	r, err := greet(conn)
 	if err != nil {
@@ -86,7 +88,7 @@ func (s *Service) serve(conn net.Conn) {
 	wait.Signal(s.changed)
 	log := s.env.Log.With("router", r.status.Load().Name, "host", r.host)
 	log.Info("router connected")
-	err = r.run(s.surveys)
+	err = r.run(ctx, s.surveys, s.commits)
 	s.mu.Lock()
 	delete(s.routers, r)
 	s.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 // startGrace is how long a starting agent may report nothing about its mysqld, so that routers keep using the server.
 const startGrace = 5 * time.Second
 
-// Sources are the facts that other components own. None of the functions may block.
+// Sources are the facts that other components own. Only Resolve may block.
 type Sources struct {
 	// Node returns this node as health checks see it.
 	Node func() web.Node
@@ -30,6 +30,8 @@ type Sources struct {
 	Trust func(raftfsm.NodeID) routing.Trust
 	// Lost returns the nodes that `ha recover` has given up.
 	Lost func() []raftfsm.NodeID
+	// Resolve finds out what became of an interrupted commit. It is called concurrently, and may be nil.
+	Resolve func(context.Context, routing.Commit) routing.Outcome
 }
 
 // Viewer sends this agent's view of the cluster to the routers.
@@ -70,7 +72,7 @@ func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
 	defer v.pushing.Unlock()
 	s, changed := v.env.Cluster.Watch()
 	view := routing.View{Node: v.env.ID, Lost: v.sources.Lost(), Cluster: clusterOf(&s), PrimaryTrust: v.sources.Trust(s.Primary)}
-	view.Addresses = v.addresses(&s)
+	view.Protocol, view.Addresses = routing.Protocol, v.addresses(&s)
 	if epoch := v.writable.Load(); epoch != nil {
 		view.Writable, view.Demoted = *epoch, *epoch == 0
 	}

@@ -38,16 +38,20 @@ type agent struct {
 	stop   context.CancelFunc
 	queued chan struct{} // signals that next is due
 
-	mu         sync.Mutex
-	hangUp     context.CancelCauseFunc // nil while there is no connection
-	next       routing.FromRouter
-	status     *api.RouterStatus
-	lastSurvey uint64
-	surveys    map[uint64]chan routing.Survey // the callers that wait, by ID
+	mu           sync.Mutex
+	hangUp       context.CancelCauseFunc // nil while there is no connection
+	next         routing.FromRouter
+	status       *api.RouterStatus
+	lastSurvey   uint64
+	surveys      map[uint64]chan routing.Survey // the callers that wait, by ID
+	protocol     int                            // the agent's, from its last view
+	lastQuestion uint64
+	questions    map[uint64]chan routing.Outcome // by ID; closed when the connection ends
 }
 
 func newAgent(cfg *Config, addr string, status *api.RouterStatus, stop context.CancelFunc) *agent {
-	return &agent{cfg: cfg, addr: addr, status: status, stop: stop, queued: make(chan struct{}, 1), surveys: map[uint64]chan routing.Survey{}}
+	return &agent{cfg: cfg, addr: addr, status: status, stop: stop, queued: make(chan struct{}, 1), surveys: map[uint64]chan routing.Survey{},
+		questions: map[uint64]chan routing.Outcome{}}
 }
 
 func readCredential(path string) (wire.Credential, error) {
@@ -137,6 +141,7 @@ func (a *agent) exchange(ctx context.Context, received func(routing.FromAgent)) 
 		if m.Survey != nil {
 			a.answered(*m.Survey)
 		}
+		a.resolved(m)
 		received(m)
 	}
 }
@@ -151,6 +156,10 @@ func (a *agent) send(ctx context.Context, conn *routing.Conn[routing.FromAgent, 
 		a.mu.Lock()
 		m := a.next
 		a.next = routing.FromRouter{}
+		if n := routing.MaxQuestions; len(m.Questions) > n {
+			m.Questions, a.next.Questions = m.Questions[:n], m.Questions[n:]
+			wait.Signal(a.queued)
+		}
 		a.mu.Unlock()
 		if err := conn.Send(m); err != nil {
 			return err
@@ -191,6 +200,10 @@ func (a *agent) closed() {
 	a.mu.Lock()
 	last := a.lastSurvey
 	a.hangUp = nil
+	for _, waiting := range a.questions {
+		close(waiting)
+	}
+	clear(a.questions)
 	a.mu.Unlock()
 	a.answered(routing.Survey{ID: last, Err: connectionLost})
 }

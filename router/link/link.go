@@ -100,11 +100,16 @@ func (l *Link) Agents() int {
 	return len(l.reached)
 }
 
+// agentOf returns the agent of the named member, or nil if it is not reached.
+func (l *Link) agentOf(name string) *agent {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reached[name]
+}
+
 // Survey implements [proxy.Config.Survey] by asking the server's agent about the given connection IDs.
 func (l *Link) Survey(ctx context.Context, server string, sessions []uint32) (map[uint32]proxy.HiddenState, error) {
-	l.mu.Lock()
-	a := l.reached[server]
-	l.mu.Unlock()
+	a := l.agentOf(server)
 	if a == nil {
 		return nil, fmt.Errorf("the agent of %s is unreachable", server)
 	}

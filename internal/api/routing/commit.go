@@ -2,6 +2,21 @@ package routing
 
 import "time"
 
+// MaxQuestions keeps a message within its size limit.
+const MaxQuestions = 50
+
+// Question asks the primary's agent about a commit.
+type Question struct {
+	ID uint64 `json:"id"`
+	Commit
+}
+
+// Answer answers the [Question] with the same ID. Answers come in any order.
+type Answer struct {
+	ID uint64 `json:"id"`
+	Outcome
+}
+
 // Commit describes a COMMIT, or a write in autocommit, that was sent to a primary and never answered.
 type Commit struct {
 	// Server is the name of the member that it was sent to, and Epoch the latest epoch that the router knew then.

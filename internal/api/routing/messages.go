@@ -13,6 +13,10 @@ import (
 	"ha/raftfsm"
 )
 
+// Protocol is the version of these messages. Release 0.3.0 sends none, and knows nothing of commits, catalogs and the
+// wait for locks.
+const Protocol = 1
+
 // FromRouter is a message to an agent. An empty message is a heartbeat.
 type FromRouter struct {
 	// Status is in the first message, and is sent again when it changes.
@@ -22,6 +26,8 @@ type FromRouter struct {
 	// Done is the ID of a [Step] that the router has finished.
 	Done   uint64        `json:"done,omitempty"`
 	Survey SurveyRequest `json:"survey,omitzero"`
+	// Questions has at most [MaxQuestions] entries.
+	Questions []Question `json:"questions,omitempty"`
 }
 
 // FromAgent is a message to a router. An empty message is a heartbeat.
@@ -29,13 +35,15 @@ type FromAgent struct {
 	// View is sent when it changes.
 	View *View `json:"view,omitempty"`
 	// Step is never sent before a View that knows of its switchover.
-	Step   *Step   `json:"step,omitempty"`
-	Survey *Survey `json:"survey,omitempty"`
+	Step    *Step    `json:"step,omitempty"`
+	Survey  *Survey  `json:"survey,omitempty"`
+	Answers []Answer `json:"answers,omitempty"`
 }
 
 // View is what one agent knows.
 type View struct {
-	Node raftfsm.NodeID `json:"node"`
+	Protocol int            `json:"protocol,omitempty"`
+	Node     raftfsm.NodeID `json:"node"`
 	// Lost lists the nodes that `ha recover` has given up.
 	Lost    []raftfsm.NodeID `json:"lost,omitempty"`
 	Cluster Cluster          `json:"cluster"`
