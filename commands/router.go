@@ -32,6 +32,8 @@ func routerCommand() *cli.Command {
 			&cli.DurationFlag{Name: "max-lag", EnvVars: env("MAX_LAG"), Value: router.DefaultMaxLag, Usage: "use only replicas that are at most `TIME` behind"},
 			&cli.BoolFlag{Name: "read-fallback", EnvVars: env("READ_FALLBACK"), Usage: "route the read port to the primary while no replica can be used"},
 			&cli.DurationFlag{Name: "wait", EnvVars: env("WAIT"), Value: router.DefaultWait, Usage: "`TIME` that a client waits for a server before it gets an error"},
+			&cli.BoolFlag{Name: "hide-crashes", EnvVars: env("HIDE_CRASHES"), Value: true, Usage: "repeat statements that a crash left without effect, and report a lost transaction as error 1213; =false turns it off"},
+			&cli.BoolFlag{Name: "resolve-commits", EnvVars: env("RESOLVE_COMMITS"), Value: true, Usage: "answer a commit that a crash interrupted, if its outcome can be proven; =false turns it off"},
 			&cli.IntFlag{Name: "max-connections", EnvVars: env("MAX_CONNECTIONS"), Value: router.DefaultMaxConnections, Usage: "maximum `NUMBER` of client connections"},
 			&cli.StringFlag{Name: "max-packet", EnvVars: env("MAX_PACKET"), Value: "1GiB", Usage: "`SIZE` of the largest command that a client may send"},
 			&cli.StringFlag{Name: "server-tls", EnvVars: env("SERVER_TLS"), Value: "verify", Usage: "`MODE` of TLS to the servers: verify or off"},
@@ -69,6 +71,7 @@ func routerOptions(c *cli.Context) (router.Options, error) {
 		Name: c.String("name"), Agents: addressList(c, "agent"), CredentialFile: c.String("credential-file"), StateDir: c.String("state-dir"),
 		Listen: addressList(c, "listen"), ReadListen: addressList(c, "read-listen"), HTTP: c.String("http"), AllowRemote: c.Bool("allow-remote"),
 		MaxLag: c.Duration("max-lag"), ReadFallback: c.Bool("read-fallback"), Wait: c.Duration("wait"), StopTimeout: c.Duration("stop-timeout"),
+		HideCrashes: c.Bool("hide-crashes"), ResolveCommits: c.Bool("resolve-commits"),
 		ServerTLS: c.String("server-tls") == "verify", TLSCert: c.String("tls-cert"), TLSKey: c.String("tls-key"),
 	}
 	if !c.IsSet("listen") {

@@ -61,6 +61,12 @@ var Metrics = []Metric{
 			put(float64(n), reason)
 		}
 	}},
+	{"ha_router_interrupted_commits_total", "Commits that a primary never answered; the outcome is `committed`, `rolled_back` or `unknown`",
+		[]string{"outcome"}, func(s *snapshot, put emit) {
+			put(float64(s.Commits.Committed), "committed")
+			put(float64(s.Commits.RolledBack), "rolled_back")
+			put(float64(s.Commits.Unknown), "unknown")
+		}},
 	single("ha_router_connections_accepted_total", "Connections that the router accepted",
 		func(s *snapshot) uint64 { return s.Accepted }),
 	single("ha_router_connections_refused_total", "Connections that were over the limit, or got no server in time",

@@ -50,6 +50,8 @@ type Options struct {
 	MaxPacket      int64
 	Threads        int // default: half the cores
 
+	HideCrashes, ResolveCommits bool
+
 	ServerTLS       bool
 	TLSCert, TLSKey string
 }

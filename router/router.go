@@ -82,10 +82,14 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	if o.MaxConnections, err = connectionLimit(o.MaxConnections, openFileLimit(), log); err != nil {
 		return nil, err
 	}
-	p, err := proxy.New(proxy.Config{
+	config := proxy.Config{
 		Wait: o.Wait, MaxConnections: o.MaxConnections, MaxPacket: int(o.MaxPacket), ReadFallback: o.ReadFallback,
-		ClientTLS: offered, Survey: l.Survey, Names: names, Log: log,
-	})
+		ClientTLS: offered, Survey: l.Survey, HideCrashes: o.HideCrashes, Names: names, Log: log,
+	}
+	if o.ResolveCommits {
+		config.Resolve = l.Resolve
+	}
+	p, err := proxy.New(config)
 	if err != nil {
 		return nil, err
 	}

@@ -18,12 +18,19 @@ type ClientSession struct {
 	Switches map[string]string
 	// ListUserVariables selects the names of the session's user variables. It is empty if only an administrator can.
 	ListUserVariables string
+	// ListChangedVariables selects the names of the system variables that differ from those of a new session. It is empty
+	// if the trackers report what stored programs set.
+	ListChangedVariables string
 	// KeepsWarnings is true if warnings remain until a statement uses a table, and not just until the next statement.
 	KeepsWarnings bool
 	// Sequences is true if NEXTVAL and LASTVAL are built in.
 	Sequences bool
 	// AdminsWrite is true if some accounts can write to a read-only server.
 	AdminsWrite bool
+	// TracksGTIDs is true if the server has session_track_gtids. Otherwise it reports the variable last_gtid.
+	TracksGTIDs bool
+	// SoftKill, if set, replaces the verb of KILL QUERY, which would confirm a commit that waits for its acknowledgement.
+	SoftKill string
 	// SetRole returns the statement that activates the roles that CURRENT_ROLE() has returned, or "" if there are none.
 	SetRole func(current string) string
 }

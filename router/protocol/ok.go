@@ -6,18 +6,17 @@ import (
 
 // okPacket is an OK packet of a server that tracks sessions. Its slices refer to the packet.
 type okPacket struct {
-	insertID            uint64
-	status, warnings    uint16
-	statusAt, trackedAt int // offsets in the packet
-	untrackedSize       int // length of the packet without the trackers' reports
-	tracked             []byte
+	affectedRows, insertID uint64
+	status, warnings       uint16
+	statusAt, trackedAt    int // offsets in the packet
+	untrackedSize          int // length of the packet without the trackers' reports
+	tracked                []byte
 }
 
 func parseOK(packet []byte) (ok okPacket, err error) {
 	d := decoder{rest: packet}
 	d.bytes(1)
-	d.number() // affected rows
-	ok.insertID = d.number()
+	ok.affectedRows, ok.insertID = d.number(), d.number()
 	ok.statusAt = len(packet) - len(d.rest)
 	ok.status, ok.warnings = uint16(d.fixed(2)), uint16(d.fixed(2))
 	ok.untrackedSize = len(packet) - len(d.rest)
@@ -39,14 +38,14 @@ func parseEOF(packet []byte) (okPacket, error) {
 }
 
 // writeOK buffers an OK or EOF packet with only the reports that the client expects. It may modify the packet.
-func (c *Conn) writeOK(packet []byte, ok okPacket) {
+func (c *Conn) writeOK(packet []byte, ok okPacket, hideGTIDs bool) {
 	var kept []byte
 	if c.Capabilities&mysql.CLIENT_SESSION_TRACK != 0 {
 		if c.AllReports {
 			c.WritePacket(packet)
 			return
 		}
-		kept = usualReports(ok.tracked)
+		kept = usualReports(ok.tracked, hideGTIDs)
 	}
 	switch len(kept) {
 	case 0:
@@ -60,12 +59,12 @@ func (c *Conn) writeOK(packet []byte, ok okPacket) {
 }
 
 // usualReports removes, in place, the kinds of reports that only the router has turned on. Some drivers misread them.
-func usualReports(tracked []byte) []byte {
+func usualReports(tracked []byte, hideGTIDs bool) []byte {
 	kept := tracked[:0]
 	for d := (decoder{rest: tracked}); d.more(); {
 		report := d.rest
 		tracker := Tracker(d.fixed(1))
-		if d.counted(); tracker != TrackStateChange && tracker != TrackCharacteristics && tracker != TrackTransaction {
+		if d.counted(); tracker != TrackStateChange && tracker != TrackCharacteristics && tracker != TrackTransaction && (tracker != TrackGTID || !hideGTIDs) {
 			kept = append(kept, report[:len(report)-len(d.rest)]...)
 		}
 	}
@@ -78,7 +77,7 @@ func (c *Conn) SendOK(packet []byte) error {
 	if err != nil {
 		return err
 	}
-	c.writeOK(packet, ok)
+	c.writeOK(packet, ok, false)
 	return c.Flush()
 }
 
@@ -95,7 +94,7 @@ const (
 	TrackVariable Tracker = iota
 	TrackSchema
 	TrackStateChange
-	_ // GTIDs
+	TrackGTID
 	TrackCharacteristics
 	TrackTransaction
 )
@@ -112,6 +111,9 @@ func (r *Reply) EachChange(f func(tracker Tracker, name, value []byte)) error {
 				f(tracker, d.counted(), d.counted())
 			}
 		case TrackSchema, TrackCharacteristics, TrackTransaction:
+			f(tracker, nil, d.counted())
+		case TrackGTID:
+			d.number() // the encoding, of which there is one
 			f(tracker, nil, d.counted())
 		case TrackStateChange:
 			f(tracker, nil, nil)

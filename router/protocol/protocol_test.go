@@ -107,7 +107,7 @@ func FuzzReply(f *testing.F) {
 				server.Capabilities = mysql.CLIENT_DEPRECATE_EOF
 			}
 			var r Reply
-			return errors.Join(r.Relay(command, server, client, 1), r.EachChange(func(Tracker, []byte, []byte) {}))
+			return errors.Join(r.Relay(command, server, client, Options{StatementID: 1}), r.EachChange(func(Tracker, []byte, []byte) {}))
 		}
 		_ = relay(nil)
 		filtered := reading(nil)

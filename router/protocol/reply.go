@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"cmp"
+	"errors"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 )
@@ -10,8 +11,13 @@ import (
 // ComStmtBulkExecute is MariaDB's command that executes a prepared statement for many rows.
 const ComStmtBulkExecute byte = 0xfa
 
+// statusReadOnly is the status flag of a read-only transaction.
+const statusReadOnly = 0x2000
+
 // Reply summarizes a server's whole answer to one command.
 type Reply struct {
+	// Begun is true once any part of the answer has been passed on.
+	Begun bool
 	// Err is the error that ended the answer, or nil.
 	Err *Error
 	// Status is the last status that the server sent, if HasStatus is true. An error has none.
@@ -23,6 +29,10 @@ type Reply struct {
 	InsertID uint64
 	// ResultSet is true if the answer had a result set.
 	ResultSet bool
+	// RowCount is what ROW_COUNT() returns after the last result.
+	RowCount int64
+	// Peeked is true if [Options.PeekRow] has found a row, and One if its value was 1.
+	Peeked, One bool
 	// Unreported is true if the last result announced a change of the session's state but did not describe it.
 	Unreported bool
 	// Statement and Parameters are the server's ID and the number of parameters of a newly prepared statement.
@@ -42,13 +52,29 @@ type Column struct {
 	Unsigned bool
 }
 
+// Options say how an answer is passed on.
+type Options struct {
+	// StatementID is given to the client if the command prepares a statement.
+	StatementID uint32
+	// HideGTIDs removes the reports of GTIDs, for a client that has not asked for them.
+	HideGTIDs bool
+	// ReadOnly hides the read-only transaction that the router has put around the command. If the command tries to write,
+	// Relay returns [ErrWrites] and does not pass the server's error on.
+	ReadOnly bool
+	// PeekRow reads the value of a result that has one row and one column.
+	PeekRow bool
+}
+
+// ErrWrites means that a statement cannot run in a read-only transaction.
+var ErrWrites = errors.New("the statement is not a plain read")
+
 // Relay copies the answer to a command from a server to a client, and summarizes it in r. The end of the answer stays in
-// the client's buffer. If the command prepares a statement, the client is given statementID.
-func (r *Reply) Relay(command byte, server, client *Conn, statementID uint32) error {
+// the client's buffer.
+func (r *Reply) Relay(command byte, server, client *Conn, o Options) error {
 	*r = Reply{tracked: r.tracked[:0]}
 	server.grow()
 	server.downstream = client
-	err := replyReader{r, server, client}.read(command, statementID)
+	err := replyReader{r, o, server, client}.read(command)
 	server.downstream = nil
 	server.Shrink()
 	return err
@@ -71,7 +97,7 @@ func (c *Conn) Do(commands ...[]byte) ([]Reply, error) {
 			return nil, err
 		}
 		for ; done < sent; done++ {
-			if err := replies[done].Relay(commands[done][0], c, nil, 0); err != nil {
+			if err := replies[done].Relay(commands[done][0], c, nil, Options{}); err != nil {
 				return nil, err
 			}
 		}
@@ -93,10 +119,11 @@ func Query(sql string) []byte { return Command(mysql.COM_QUERY, sql) }
 // replyReader follows the packets of one answer. client is nil if the command was the router's own.
 type replyReader struct {
 	*Reply
+	Options
 	server, client *Conn
 }
 
-func (r replyReader) read(command byte, statementID uint32) error {
+func (r replyReader) read(command byte) error {
 	switch command {
 	case mysql.COM_STMT_CLOSE, mysql.COM_STMT_SEND_LONG_DATA:
 		return nil
@@ -104,7 +131,7 @@ func (r replyReader) read(command byte, statementID uint32) error {
 		_, err := r.pass()
 		return err
 	case mysql.COM_STMT_PREPARE:
-		return r.prepared(statementID)
+		return r.prepared()
 	case mysql.COM_FIELD_LIST, mysql.COM_STMT_FETCH, mysql.COM_BINLOG_DUMP, mysql.COM_BINLOG_DUMP_GTID:
 		return r.rows()
 	}
@@ -119,6 +146,7 @@ func (r replyReader) read(command byte, statementID uint32) error {
 func (r replyReader) pass() ([]byte, error) {
 	packet, err := r.server.ReadPacket(maxFrame)
 	if err == nil && r.client != nil {
+		r.Begun = true
 		r.client.WritePacket(packet)
 	}
 	return packet, err
@@ -161,7 +189,11 @@ func (r replyReader) end() error {
 	case len(packet) == 0:
 		return ErrMalformed
 	case packet[0] == mysql.ERR_HEADER:
-		if r.Err = ParseError(packet); r.client != nil {
+		if r.Err = ParseError(packet); r.ReadOnly && r.Err.Code == mysql.ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION {
+			return ErrWrites
+		}
+		if r.client != nil {
+			r.Begun = true
 			r.client.WritePacket(packet)
 		}
 		return nil
@@ -173,12 +205,20 @@ func (r replyReader) end() error {
 	if err != nil {
 		return err
 	}
+	if r.RowCount = int64(ok.affectedRows); packet[0] == mysql.EOF_HEADER {
+		r.RowCount = -1
+	}
+	if r.ReadOnly {
+		ok.status &^= mysql.SERVER_STATUS_IN_TRANS | statusReadOnly
+		le.PutUint16(packet[ok.statusAt:], ok.status)
+	}
 	r.Status, r.HasStatus = ok.status, true
 	r.Warned, r.InsertID = r.Warned || ok.warnings > 0, cmp.Or(ok.insertID, r.InsertID)
 	r.Unreported = ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && ok.tracked == nil
 	r.tracked = append(r.tracked, ok.tracked...)
 	if r.client != nil {
-		r.client.writeOK(packet, ok)
+		r.Begun = true
+		r.client.writeOK(packet, ok, r.HideGTIDs)
 	}
 	return nil
 }
@@ -213,7 +253,12 @@ func (r replyReader) rows() error {
 		case err != nil:
 		case first == mysql.ERR_HEADER || first == mysql.EOF_HEADER && length < maxFrame: // a value of 16 MB begins like EOF
 			return r.end()
+		case r.PeekRow:
+			var row []byte
+			row, err = r.pass()
+			r.Peeked, r.One = true, string(row) == "\x011" || bytes.HasPrefix(row, []byte{0, 0, 1}) // the text and the binary protocol
 		case r.client != nil:
+			r.Begun = true
 			err = r.server.copyPacket(r.client)
 		default:
 			err = r.keepRow()
@@ -270,7 +315,7 @@ func (r replyReader) localFile() error {
 	return r.end()
 }
 
-func (r replyReader) prepared(statementID uint32) error {
+func (r replyReader) prepared() error {
 	first, _, err := r.server.peek()
 	if err != nil {
 		return err
@@ -291,7 +336,8 @@ func (r replyReader) prepared(statementID uint32) error {
 		return d.err
 	}
 	if r.client != nil {
-		le.PutUint32(packet[1:], statementID)
+		le.PutUint32(packet[1:], r.StatementID)
+		r.Begun = true
 		r.client.WritePacket(packet)
 	}
 	if err := r.columns(parameters); err != nil || r.Err != nil {
@@ -299,3 +345,6 @@ func (r replyReader) prepared(statementID uint32) error {
 	}
 	return r.columns(columns)
 }
+
+// BeginUnrequested numbers the next packet as MySQL does one that answers no command.
+func (c *Conn) BeginUnrequested() { c.sequence = 0 }

@@ -90,7 +90,7 @@ func (s *session) withdrawn() error {
 func (s *session) ready(e *sqlscan.Effects) error {
 	return s.await(func(v *view) error {
 		b := s.backend.Load()
-		if b.socket.gone.Load() || b.replaced(v) {
+		if b.socket.closed() || b.replaced(v) {
 			if err := s.relocate(v); err != nil {
 				return err
 			}
@@ -102,6 +102,10 @@ func (s *session) ready(e *sqlscan.Effects) error {
 		case b != s.arrivedOn && s.withdrawn() != nil:
 			return s.withdrawn()
 		case b.replaced(v):
+			return heldBack
+		case b != s.arrivedOn && b.socket.closed():
+			return unreachable(b.target, net.ErrClosed)
+		case e.TakesLock() && s.port == Write && s.proxy.lockGate.closed() && s.state.Unfinished() == "":
 			return heldBack
 		case v.steady() || b.Address != v.primaryAddress:
 			return nil

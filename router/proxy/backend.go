@@ -33,8 +33,10 @@ type backend struct {
 	greeting protocol.Greeting
 	// reject reports that another server has answered, and returns true if the server has a further address to try.
 	reject func() bool
-	// term is the view's term in which the server was the primary, or 0 for a replica.
-	term atomic.Uint64
+	// tenure is the last one in which the server was the primary, or nil for a replica. epoch is that of the first.
+	tenure   atomic.Pointer[tenure]
+	epoch    uint64
+	openedAt time.Duration // by clock
 	// lostAt is when the session first found the connection closed.
 	lostAt time.Time
 }
@@ -69,12 +71,12 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 		return nil, err
 	}
 	addr, peer := t.Address, conn.RemoteAddr()
-	b := &backend{target: t, cluster: v.Cluster, reject: func() bool { return p.config.Names.Reject(addr, peer) }}
+	b := &backend{target: t, cluster: v.Cluster, epoch: v.epoch, openedAt: clock(), reject: func() bool { return p.config.Names.Reject(addr, peer) }}
 	if b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) }); err != nil {
 		return nil, err
 	}
 	if b.conn = protocol.NewConn(b.socket); t.Address == v.primaryAddress {
-		b.term.Store(v.term)
+		b.tenure.Store(v.tenure)
 	} else {
 		b.socket.limitSilence(30 * time.Second) // no promotion ends the wait for a replica whose host is gone
 	}
@@ -92,6 +94,18 @@ func (b *backend) timed(exchange func() error) error {
 	_ = b.socket.SetDeadline(time.Now().Add(loginTimeout))
 	defer func() { _ = b.socket.SetDeadline(time.Time{}) }()
 	return exchange()
+}
+
+// Do runs commands of the router's own with a deadline. It closes the connection if that is no longer usable.
+func (b *backend) Do(commands ...[]byte) (replies []protocol.Reply, err error) {
+	err = b.timed(func() error {
+		replies, err = b.conn.Do(commands...)
+		return err
+	})
+	if err != nil && refusal(err) == nil {
+		_ = b.socket.Close()
+	}
+	return replies, err
 }
 
 // setUp runs a step on a connection that no session uses yet. It closes the connection if the step fails or the server
@@ -162,9 +176,29 @@ func (b *backend) quit() {
 	_ = b.socket.Close()
 }
 
+// timedOut returns the error with which MySQL has closed an idle connection after wait_timeout, or nil.
+func (b *backend) timedOut() *protocol.Error {
+	if !b.socket.hungUp() { // the read would block
+		return nil
+	}
+	packet, _ := b.conn.ReadPacket(protocol.MaxLoginPacket)
+	if e := protocol.ParseError(packet); e.Code == errInactive && packet[0] == mysql.ERR_HEADER {
+		return e
+	}
+	return nil
+}
+
+// term returns the last term in which the server was the primary, or 0 for a replica.
+func (b *backend) term() uint64 {
+	if t := b.tenure.Load(); t != nil {
+		return t.term
+	}
+	return 0
+}
+
 // fromEarlierTerm reports whether the server was the primary before the last promotion.
 func (b *backend) fromEarlierTerm(v *view) bool {
-	term := b.term.Load()
+	term := b.term()
 	return term != 0 && term < v.term
 }
 
@@ -178,6 +212,7 @@ const (
 	errConnectionKilled = 1927 // MariaDB
 	errOfflineMode      = 3032
 	errSessionKilled    = 3169
+	errInactive         = 4031
 )
 
 // refusal returns the error that a server has sent, unless it only says that the server is unavailable for now.

@@ -36,115 +36,170 @@ func (s *session) handle(packet []byte) error {
 	default:
 		err = s.otherCommand(packet)
 	}
-	if errors.Is(err, errCanceled) && packet[0] != mysql.COM_STMT_SEND_LONG_DATA { // which has no answer
-		return s.client.SendError(errCanceled)
+	if answer := ownAnswer(err); answer != nil && packet[0] != mysql.COM_STMT_SEND_LONG_DATA { // which has no answer
+		return s.client.SendError(answer)
 	}
 	if err != nil {
 		return err
 	}
+	s.publishLock(s.state.Lock()) // before the client can act on it
 	return s.client.Flush()
 }
 
-// forward sends a command to the server exactly once, and copies the answer to the client.
-func (s *session) forward(packet []byte, statementID uint32) error {
-	b := s.backend.Load()
-	s.relaying.Store(b)
-	defer s.relaying.Store(nil)
-	b.conn.WriteCommand(packet)
-	_ = b.conn.Flush() // if this fails, the server may have said why before it disconnected
-	err := s.reply.Relay(packet[0], b.conn, s.client, statementID)
-	if err != nil && !s.socket.gone.Load() {
-		return fmt.Errorf("%w: %w", inFlight, err)
+// ownAnswer returns err if it is an answer of the router's own after which the session goes on.
+func ownAnswer(err error) *protocol.Error {
+	if e, _ := errors.AsType[*protocol.Error](err); e == errCanceled || e == state.ErrTransactionLost {
+		return e
+	}
+	return nil
+}
+
+// request is a command on its way to a server.
+type request struct {
+	packet  []byte
+	effects *sqlscan.Effects
+	// runs is true if the command runs a statement.
+	runs      bool
+	statement *state.Statement // the prepared one that it refers to
+	options   protocol.Options
+}
+
+// noEffect describes the commands that run no statement and change at most the session.
+var noEffect = sqlscan.Effects{Kind: sqlscan.Setting}
+
+func (s *session) newRequest(packet []byte, e *sqlscan.Effects, runs bool) request {
+	return request{packet: packet, effects: e, runs: runs, options: s.state.RelayOptions(e)}
+}
+
+// execute gets the answer to a request into the client's buffer, from the next server if this one fails.
+func (s *session) execute(r *request) error {
+	if err := s.admit(r); err != nil {
+		return err
+	}
+	before := s.backend.Load().tenure.Load().position()
+	err := s.forward(r)
+	if errors.Is(err, inFlight) && !s.reply.Begun {
+		return s.recover(r, before, err)
 	}
 	return err
 }
 
-// admit returns once the session may run a statement.
-func (s *session) admit(e *sqlscan.Effects) error {
-	if err := s.ready(e); err != nil {
-		return err
+// admit returns once the session may send a request.
+func (s *session) admit(r *request) error {
+	for {
+		if err := s.ready(r.effects); err != nil || !r.runs {
+			return err
+		}
+		b := s.backend.Load()
+		if r.effects.Has(sqlscan.ReadsConnectionID) {
+			s.readIDs.add(b.greeting.ConnectionID)
+		}
+		s.client.AllReports = s.client.AllReports || r.effects.Has(sqlscan.WantsAllReports)
+		if err := s.state.Admit(b, r.effects); err == nil || !isNetworkError(err) {
+			return err
+		}
 	}
-	b := s.backend.Load()
-	if e.Has(sqlscan.ReadsConnectionID) {
-		s.readIDs.add(b.greeting.ConnectionID)
-	}
-	s.client.AllReports = s.client.AllReports || e.Has(sqlscan.WantsAllReports)
-	return s.state.Admit(b.conn, e)
 }
 
-func (s *session) query(packet []byte) error {
-	e := s.state.Scan(packet[1:])
-	if err := s.admit(&e); err != nil {
+// forward sends a request to the server exactly once, copies the answer to the client, and records its effects.
+func (s *session) forward(r *request) error {
+	b, packet, command := s.backend.Load(), r.packet, r.packet[0]
+	if r.statement != nil {
+		packet = r.statement.Translate(packet)
+	}
+	s.relaying.Store(b)
+	b.conn.WriteCommand(packet)
+	_ = b.conn.Flush() // if this fails, the server may have said why before it disconnected
+	err := s.reply.Relay(command, b.conn, s.client, r.options)
+	s.relaying.Store(nil)
+	if err != nil && !s.socket.gone.Load() {
+		return fmt.Errorf("%w: %w", inFlight, err)
+	} else if err != nil {
 		return err
 	}
-	if len(e.Trackers) > 0 {
-		packet = protocol.Query(string(state.KeepTrackers(packet[1:], &e)))
+	if r.statement != nil {
+		s.state.Statements.Record(command, r.statement, &s.reply)
 	}
-	if e.Kill != 0 {
-		return s.kill(packet, &e)
+	if !r.runs {
+		s.state.RecordCommand(&s.reply)
+		return nil
 	}
-	return s.run(packet, &e)
-}
-
-// run forwards a statement and records its effects.
-func (s *session) run(packet []byte, e *sqlscan.Effects) error {
-	if err := s.forward(packet, 0); err != nil {
-		return err
+	b.tenure.Load().noteAnswer(s.state.RecordStatement(r.effects, &s.reply))
+	if s.state.NeedsConfirmation(&s.reply) {
+		_ = s.state.Confirm(b, &s.reply) // if the server has failed, the answer is still valid
 	}
-	s.state.RecordStatement(e, &s.reply)
 	return nil
 }
 
+// scan describes the statement of COM_QUERY or COM_STMT_PREPARE, and returns the command as the server is to get it.
+func (s *session) scan(packet []byte) ([]byte, *sqlscan.Effects) {
+	s.effects = s.state.Scan(packet[1:])
+	if packet[0] == mysql.COM_STMT_PREPARE && len(s.effects.Trackers) > 0 { // the assignment may have a parameter
+		return packet, &s.effects
+	}
+	if sql := s.state.Rewrite(packet[1:], &s.effects); sql != nil {
+		packet = protocol.Command(packet[0], string(sql))
+	}
+	return packet, &s.effects
+}
+
+func (s *session) query(packet []byte) error {
+	packet, e := s.scan(packet)
+	r := s.newRequest(packet, e, true)
+	if e.Kill != 0 {
+		return s.kill(&r)
+	}
+	return s.execute(&r)
+}
+
 func (s *session) prepare(packet []byte) error {
-	e := s.state.Scan(packet[1:])
-	if err := s.ready(&e); err != nil {
+	packet, e := s.scan(packet)
+	r := s.newRequest(packet, &sqlscan.Effects{Kind: noEffect.Kind, Flags: e.Flags & sqlscan.ReadsDiagnostics}, false)
+	r.options.StatementID = s.state.Statements.NextID()
+	if err := s.execute(&r); err != nil {
 		return err
 	}
-	if err := s.forward(packet, s.state.Statements.NextID()); err != nil {
-		return err
-	}
-	s.state.RecordPrepare(packet, &e, &s.reply)
+	s.state.RecordPrepare(packet, e, &s.reply)
 	return nil
 }
 
 // useStatement runs a command that refers to a prepared statement.
-func (s *session) useStatement(packet []byte) (err error) {
-	command, st := packet[0], s.state.Statements.Find(packet)
-	executes := command == mysql.COM_STMT_EXECUTE || command == protocol.ComStmtBulkExecute
-	switch {
-	case st == nil:
+func (s *session) useStatement(packet []byte) error {
+	st := s.state.Statements.Find(packet)
+	if st == nil {
 		return s.otherCommand(packet)
-	case executes:
-		err = s.admit(&st.Effects)
-	case command != mysql.COM_STMT_CLOSE: // it has no answer, so it does not matter whether the server is still there
-		err = s.ready(&st.Effects)
 	}
-	if err != nil {
-		return err
+	r := s.newRequest(packet, &noEffect, false)
+	if packet[0] == mysql.COM_STMT_EXECUTE || packet[0] == protocol.ComStmtBulkExecute {
+		r = s.newRequest(packet, &st.Effects, true)
 	}
-	if err := s.forward(st.Translate(packet), 0); err != nil {
-		return err
+	if r.statement = st; packet[0] == mysql.COM_STMT_CLOSE { // it has no answer, so the server need not be there
+		return s.forward(&r)
 	}
-	if s.state.Statements.Record(command, st, &s.reply); executes {
-		s.state.RecordStatement(&st.Effects, &s.reply)
-	} else {
-		s.state.RecordCommand(&s.reply)
+	err := s.execute(&r)
+	if r.runs && ownAnswer(err) != nil {
+		_ = s.state.Statements.Refuse(s.backend.Load(), st, packet) // a server that has failed has forgotten it too
 	}
-	return nil
+	return err
 }
 
 func (s *session) otherCommand(packet []byte) error {
-	if err := s.ready(&sqlscan.Effects{}); err != nil {
+	r := s.newRequest(packet, &noEffect, false)
+	switch packet[0] {
+	case mysql.COM_PING, mysql.COM_INIT_DB, mysql.COM_STATISTICS, mysql.COM_FIELD_LIST, mysql.COM_SET_OPTION, mysql.COM_RESET_CONNECTION:
+	case mysql.COM_CHANGE_USER:
+		if err := s.admit(&r); err != nil {
+			return err
+		}
+		former := s.state
+		err := s.changeUser(packet)
+		s.state.Inherit(former)
 		return err
+	default:
+		r.effects = &sqlscan.Effects{Kind: sqlscan.Other}
 	}
-	if packet[0] == mysql.COM_CHANGE_USER {
-		return s.changeUser(packet)
-	}
-	if err := s.forward(packet, 0); err != nil {
+	if err := s.execute(&r); err != nil || s.reply.Err != nil {
 		return err
-	}
-	if s.state.RecordCommand(&s.reply); s.reply.Err != nil {
-		return nil
 	}
 	switch packet[0] {
 	case mysql.COM_RESET_CONNECTION:

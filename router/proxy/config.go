@@ -1,8 +1,9 @@
 // Package proxy forwards MySQL sessions to a server, and moves them when that server is replaced. It knows nothing
 // about agents: its owner supplies the [Routes] and announces switchovers.
 //
-// Start at session.go and command.go. switchover.go holds new transactions, move.go moves one session, and kill.go
-// handles KILL. Whether a session can be moved is decided in router/state.
+// Start at session.go and command.go. switchover.go holds new transactions, locks.go waits for locks, move.go moves
+// one session, and recover.go answers what a crash has interrupted.
+// Whether a session can be moved is decided in router/state.
 package proxy
 
 import (
@@ -16,7 +17,7 @@ import (
 	"ha/internal/hostnames"
 )
 
-// Config configures a [Proxy]. Only Survey is optional.
+// Config configures a [Proxy]. Survey, Resolve and Names are optional.
 type Config struct {
 	// Wait is how long a login or a statement waits for a server before it gets an error.
 	Wait           time.Duration
@@ -96,10 +97,14 @@ type Stats struct {
 	FailedLogins uint64
 	Moved        uint64
 	Closed       map[string]uint64 // sessions that could not be moved, by reason
+	Commits      Commits
 
 	// LastChange is the outcome of the latest change of the primary.
 	LastChange Change
 }
+
+// Commits counts the commits that the failure of a primary has interrupted, by their outcome.
+type Commits struct{ Committed, RolledBack, Unknown uint64 }
 
 // Change is what happened to the sessions of a primary that was replaced.
 type Change struct {

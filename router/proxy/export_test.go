@@ -19,3 +19,8 @@ func (p *Proxy) Holding() bool { return p.routing.view().gate != gateOpen }
 func (p *Proxy) HasClients() bool {
 	return len(p.sessions.filter(func(s *session, _ *backend) bool { return !s.socket.gone.Load() })) > 0
 }
+
+// Relaying reports whether any session waits for its server's answer.
+func (p *Proxy) Relaying() bool {
+	return len(p.sessions.filter(func(s *session, _ *backend) bool { return s.relaying.Load() != nil })) > 0
+}

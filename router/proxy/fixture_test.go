@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/internal/catalog"
 	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
@@ -34,7 +36,7 @@ func TestOnServers(t *testing.T) {
 		name string
 		run  func(*testing.T, pair)
 	}{
-		{"State", testState}, {"Switches", testSwitches}, {"PreparedStatements", testPreparedStatements}, {"RandomSessions", testRandomSessions},
+		{"State", testState}, {"PreparedStatements", testPreparedStatements}, {"Recovery", testRecovery}, {"Locks", testLocks},
 		{"Packets", testPackets}, {"Kill", testKill}, {"Logins", testLogins}, {"Switchover", testSwitchover},
 		{"Limits", testLimits}, {"ReadPort", testReadPort}, {"Replacement", testReplacement}, {"Probe", testProbe},
 		{"Crash", testCrash}, // kills a server
@@ -59,6 +61,7 @@ func startPair(t *testing.T) pair {
 		"CREATE TABLE a.t (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(40))", "CREATE TABLE a.audited (v INT)",
 		"CREATE TABLE a.name AS SELECT 'a' AS v", "CREATE TABLE b.name AS SELECT 'b' AS v", "CREATE TABLE c.name AS SELECT 'c' AS v",
 		"CREATE PROCEDURE a.two() BEGIN SELECT 1; SELECT 2; END",
+		"CREATE PROCEDURE a.found() SELECT FOUND_ROWS()",
 		"CREATE PROCEDURE a.zone() SET time_zone = '+03:00'",
 		"CREATE PROCEDURE a.zone_then_fail() BEGIN SET time_zone = '+04:00'; SIGNAL SQLSTATE '45000'; END",
 		"CREATE PROCEDURE a.begin_then_fail() BEGIN START TRANSACTION; SIGNAL SQLSTATE '45000'; END",
@@ -69,6 +72,8 @@ func startPair(t *testing.T) pair {
 		"CREATE FUNCTION a.take() RETURNS INT NO SQL RETURN GET_LOCK(HEX(CONNECTION_ID()), 0)",
 		"CREATE VIEW a.taking AS SELECT a.take() AS v",
 		"CREATE TRIGGER a.audit BEFORE INSERT ON a.audited FOR EACH ROW SET @audited = NEW.v, @parent = LAST_INSERT_ID()",
+		"CREATE TABLE a.quiet (v INT)", "CREATE TRIGGER a.quiet BEFORE INSERT ON a.quiet FOR EACH ROW DO @quiet := NEW.v",
+		"CREATE TABLE a.scratch (v INT) ENGINE=MyISAM",
 		"CREATE ROLE reader", "GRANT SELECT ON c.* TO reader")
 	servers.createUser("u", "IDENTIFIED BY '"+password+"'")
 	servers.exec("GRANT ALL ON b.* TO u", "GRANT ALL ON `ä`.* TO u", "GRANT RELOAD ON *.* TO u", "GRANT reader TO u")
@@ -105,6 +110,7 @@ var clientTLS = sync.OnceValue(func() *tls.Config {
 // router is a proxy in front of a pair. The test plays the part of the agents.
 type router struct {
 	*proxy.Proxy
+	t           *testing.T
 	servers     pair
 	write, read string
 	primary     int
@@ -113,7 +119,8 @@ type router struct {
 }
 
 func startRouter(t *testing.T, servers pair, edit ...func(*proxy.Config)) *router {
-	config := proxy.Config{Wait: timeout, MaxConnections: 1000, MaxPacket: 1 << 30, ClientTLS: clientTLS(), Survey: servers.survey, Log: mysqltest.Logger(t)}
+	config := proxy.Config{Wait: timeout, MaxConnections: 1000, MaxPacket: 1 << 30, ClientTLS: clientTLS(),
+		HideCrashes: true, Survey: servers.survey, Log: mysqltest.Logger(t)}
 	for _, f := range edit {
 		f(&config)
 	}
@@ -127,7 +134,7 @@ func startRouter(t *testing.T, servers pair, edit ...func(*proxy.Config)) *route
 		go func() { _ = p.Serve(l, port) }()
 		return l.Addr().String()
 	}
-	r := &router{Proxy: p, servers: servers, write: listen(proxy.Write), read: listen(proxy.Read)}
+	r := &router{Proxy: p, t: t, servers: servers, write: listen(proxy.Write), read: listen(proxy.Read)}
 	r.promote(0)
 	return r
 }
@@ -138,6 +145,9 @@ func (r *router) server(i int) proxy.Server {
 
 func (r *router) promote(i int) {
 	r.primary, r.epoch = i, r.epoch+1
+	objects, err := r.servers[i].Primary.Catalog(r.t.Context())
+	must(r.t, err)
+	r.SetCatalog(catalog.Catalog{Epoch: r.epoch, Objects: objects})
 	r.SetRoutes(proxy.Routes{Epoch: r.epoch, Primary: new(r.server(i))})
 }
 
@@ -173,7 +183,20 @@ func oldProtocol(c *client.Conn) error {
 func newProtocol(c *client.Conn) error { return c.SetCapability(mysql.CLIENT_SESSION_TRACK) }
 
 func logIn(t *testing.T, address, user, password string, options ...client.Option) (*client.Conn, error) {
-	c, err := client.Connect(address, user, password, "a", append(options, func(c *client.Conn) error {
+	return logInFrom(t, nil, address, user, password, options...)
+}
+
+var lastAddress atomic.Uint32
+
+// ownAddress returns a loopback address for a client that shares no named locks with others.
+func ownAddress() net.Addr {
+	n := lastAddress.Add(1)
+	return &net.TCPAddr{IP: net.IPv4(127, 1, byte(n>>8), byte(n))}
+}
+
+func logInFrom(t *testing.T, from net.Addr, address, user, password string, options ...client.Option) (*client.Conn, error) {
+	dialer := net.Dialer{LocalAddr: from, Timeout: timeout}
+	c, err := client.ConnectWithDialer(t.Context(), "", address, user, password, "a", dialer.DialContext, append(options, func(c *client.Conn) error {
 		c.ReadTimeout = timeout
 		_ = c.SetCapability(mysql.CLIENT_MULTI_STATEMENTS)
 		_ = c.SetCapability(mysql.CLIENT_MULTI_RESULTS)
@@ -188,7 +211,12 @@ func logIn(t *testing.T, address, user, password string, options ...client.Optio
 
 func connect(t *testing.T, address string, options ...client.Option) *client.Conn {
 	t.Helper()
-	c, err := logIn(t, address, "u", password, options...)
+	return connectFrom(t, nil, address, options...)
+}
+
+func connectFrom(t *testing.T, from net.Addr, address string, options ...client.Option) *client.Conn {
+	t.Helper()
+	c, err := logInFrom(t, from, address, "u", password, options...)
 	must(t, err)
 	return c
 }

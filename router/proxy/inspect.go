@@ -51,7 +51,10 @@ func (p *Proxy) inspect(ctx context.Context, sessions []*session, limit int) {
 			}
 		}
 	})
-	surveyOf := p.survey(ctx, server, ids)
+	surveyOf, err := p.survey(ctx, server, ids)
+	if err != nil {
+		p.config.Log.Warn("cannot list the sessions' locks and user variables, so only clean sessions will be moved", "server", server, "err", err)
+	}
 	var needed, optional []*session
 	whenIdle(ctx, activeFirst(slices.Collect(maps.Keys(due))), func(s *session) {
 		if survey := surveyOf(due[s].backend); survey != nil {
@@ -98,28 +101,30 @@ func inParallel(ctx context.Context, sessions []*session, f func(*session)) {
 }
 
 // survey asks an administrator about the sessions on a server. The returned function gives nil if that has failed.
-func (p *Proxy) survey(ctx context.Context, server string, ids []uint32) func(*backend) *state.Survey {
+func (p *Proxy) survey(ctx context.Context, server string, ids []uint32) (func(*backend) *state.Survey, error) {
 	none := func(*backend) *state.Survey { return nil }
 	if server == "" || p.config.Survey == nil {
-		return none
+		return none, nil
 	}
 	hidden, err := p.config.Survey(ctx, server, ids)
 	if err != nil {
-		p.config.Log.Warn("cannot list the sessions' locks and user variables, so only clean sessions will be moved", "server", server, "err", err)
-		return none
+		return none, err
 	}
 	return func(b *backend) *state.Survey {
 		if b.Name != server {
 			return nil
 		}
 		return new(state.Survey(hidden[b.greeting.ConnectionID]))
-	}
+	}, nil
 }
 
 func (s *session) inspect(survey *state.Survey) {
 	b := s.backend.Load()
-	err := s.guarded(func() error { return b.timed(func() error { return s.state.Inspect(b.conn, survey) }) })
+	s.refresh()
+	err := s.guarded(func() error { return s.state.Inspect(b, survey) })
+	s.refresh()
 	if _, lost := errors.AsType[state.Reason](err); lost {
+		s.closeJob()
 		_ = s.countFailure(err)
 		s.disconnect()
 	} else if err != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
-	"ha/router/sqlscan"
 )
 
 // recentIDs holds the last values of CONNECTION_ID() that a client has read. Only its own session adds to it.
@@ -39,30 +38,34 @@ func (r *recentIDs) has(id uint32) bool {
 var errCanceled = protocol.Errorf(mysql.ER_QUERY_INTERRUPTED, "query execution was interrupted")
 
 // kill runs a KILL statement with the number that its victim has now, on the victim's server.
-func (s *session) kill(packet []byte, e *sqlscan.Effects) error {
+func (s *session) kill(r *request) error {
+	if err := s.admit(r); err != nil {
+		return err
+	}
+	e := r.effects
 	victims := s.victims(e.Kill)
 	if len(victims) == 0 {
-		return s.run(packet, e)
+		return s.forward(r)
 	}
 	victim := victims[0]
-	own, b, sql := s.backend.Load(), victim.backend.Load(), packet[1:]
+	own, b, sql := s.backend.Load(), victim.backend.Load(), r.packet[1:]
 	former := victim.id != e.Kill && (b.Address != own.Address || b.greeting.ConnectionID != e.Kill)
 	if len(victims) > 1 || former && own.mayHaveThread(e.Kill) {
 		return s.client.SendError(protocol.Errorf(mysql.ER_NO_SUCH_THREAD,
 			"thread id %d is ambiguous, because a session had it on another server: connect to the server directly", e.Kill))
 	}
-	packet = protocol.Query(fmt.Sprintf("%s%d%s", sql[:e.KillAt.Start], b.greeting.ConnectionID, sql[e.KillAt.End:]))
+	r.packet = protocol.Query(fmt.Sprintf("%s%d%s", sql[:e.KillAt.Start], b.greeting.ConnectionID, sql[e.KillAt.End:]))
 	var err error
 	switch {
 	case b.socket.gone.Load():
 		err = errors.New("it is being moved")
 	case b.Address == own.Address:
-		if err = s.run(packet, e); err == nil && s.reply.Err == nil {
+		if err = s.forward(r); err == nil && s.reply.Err == nil {
 			victim.canceled.Store(true)
 		}
 		return err
 	default:
-		err = s.runElsewhere(b.target, packet)
+		err = s.runElsewhere(b.target, r.packet)
 	}
 	if err == nil {
 		victim.canceled.Store(true)
@@ -73,11 +76,7 @@ func (s *session) kill(packet []byte, e *sqlscan.Effects) error {
 
 // mayHaveThread reports whether the session can see a thread with this ID on its server, or cannot tell.
 func (b *backend) mayHaveThread(id uint32) bool {
-	var replies []protocol.Reply
-	err := b.timed(func() (err error) {
-		replies, err = b.conn.Do(protocol.Query(fmt.Sprintf("SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %d LIMIT 1", id)))
-		return err
-	})
+	replies, err := b.Do(protocol.Query(fmt.Sprintf("SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %d LIMIT 1", id)))
 	return err != nil || len(replies[0].Rows) > 0
 }
 
@@ -100,8 +99,6 @@ func (s *session) runElsewhere(t target, command []byte) error {
 		return err
 	}
 	defer b.quit()
-	return b.timed(func() error {
-		_, err := b.conn.Do(command)
-		return err
-	})
+	_, err = b.Do(command)
+	return err
 }

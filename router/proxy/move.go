@@ -13,9 +13,12 @@ import (
 	"ha/router/state"
 )
 
-// obstacle returns why the session cannot be moved, or "".
-func (s *session) obstacle() state.Reason {
+// obstacle returns why the session cannot be moved, or "". rollBack allows giving up its transaction.
+func (s *session) obstacle(rollBack bool) state.Reason {
 	why := s.state.Obstacle()
+	if rollBack {
+		why = s.state.ObstacleAfterRollback()
+	}
 	if why == "" && !s.account.Load().credential.Repeatable() {
 		return noPassword
 	}
@@ -25,30 +28,49 @@ func (s *session) obstacle() state.Reason {
 // relocate moves a session whose connection is lost or whose server was replaced. After any error but [notYet], the session
 // must be closed.
 func (s *session) relocate(v *view) error {
-	old := s.backend.Load()
-	if old.cluster != v.Cluster { // the restored data may lack what the session has written or read
-		return clusterReplaced
+	if e := s.backend.Load().timedOut(); e != nil {
+		return e
 	}
-	t, stillListed := findTarget(v.targets(s.port), old.Address)
-	unexplained := stillListed && !old.fromEarlierTerm(v)
-	if why := s.obstacle(); why != "" {
+	rollBack := s.proxy.config.HideCrashes || s.resolved
+	if why := s.obstacle(rollBack); why != "" && s.backend.Load().cluster == v.Cluster {
 		return why
 	}
+	t, err := s.successor(v)
+	if err != nil {
+		return err
+	}
+	if why := s.obstacle(rollBack); why != "" { // now with the catalog of the new primary
+		return why
+	}
+	if s.jobLostLock() {
+		return jobLostLock
+	}
+	return s.moveTo(v, t)
+}
+
+// successor returns the server that takes the place of the session's own.
+func (s *session) successor(v *view) (target, error) {
+	old := s.backend.Load()
+	t, stillListed := findTarget(v.targets(s.port), old.Address)
+	if old.cluster != v.Cluster { // the restored data may lack what the session has written or read
+		return t, clusterReplaced
+	}
+	unexplained := stillListed && !old.fromEarlierTerm(v)
 	if unexplained {
 		if err := s.checkFailed(v, t); err != nil {
-			return err
+			return t, err
 		}
 	}
 	t, found := s.proxy.routing.pick(v, s.port)
 	switch {
 	case !found && v.gate != gateOpen:
-		return heldBack
+		return t, heldBack
 	case !found:
-		return unavailable(v, s.port)
+		return t, unavailable(v, s.port)
 	case unexplained && t.Address == old.Address:
-		return notYet(old.Name + " has closed the connection, and no agent has named another server")
+		return t, notYet(old.Name + " has closed the connection, and no agent has named another server")
 	}
-	return s.moveTo(v, t)
+	return t, s.checkCatalog(v)
 }
 
 // checkFailed finds out why a server that is still in the routes has closed the session's connection. If the server works,
@@ -57,6 +79,12 @@ func (s *session) checkFailed(v *view, t target) error {
 	old := s.backend.Load()
 	if old.lostAt.IsZero() {
 		old.lostAt = time.Now()
+	}
+	if !s.account.Load().credential.Repeatable() { // only the agents can tell
+		if time.Since(old.lostAt) < newsDelay {
+			return nil
+		}
+		return net.ErrClosed
 	}
 	b, _, err := s.proxy.connect(v, t, s.account.Load(), "")
 	if refusal(err) != nil {
@@ -73,7 +101,7 @@ func (s *session) checkFailed(v *view, t target) error {
 	}) != nil {
 		return nil
 	}
-	if demoted := old.term.Load() != 0 && readOnly; demoted && time.Since(old.lostAt) < newsDelay {
+	if demoted := old.term() != 0 && readOnly; demoted && time.Since(old.lostAt) < newsDelay {
 		return nil
 	}
 	return net.ErrClosed
@@ -89,7 +117,7 @@ func (b *backend) readOnly() (bool, error) {
 // session that cannot be moved stays.
 func (s *session) leaveUnlisted(v *view) {
 	b := s.backend.Load()
-	if _, listed := findTarget(v.readers, b.Address); listed || clock() < s.stayUntil || s.obstacle() != "" {
+	if _, listed := findTarget(v.readers, b.Address); listed || clock() < s.stayUntil || s.obstacle(false) != "" || !s.state.Explained() {
 		return
 	}
 	if t, found := s.proxy.routing.pick(v, Read); found && s.moveTo(v, t) != nil {
@@ -135,7 +163,7 @@ func (s *session) restoreOn(v *view, b *backend, schema string) (err error) {
 	old := s.backend.Load()
 	var term uint64
 	if old.fromEarlierTerm(v) {
-		term = old.term.Load()
+		term = old.term()
 	}
 	s.proxy.counters.count(term, "")
 	s.backend.Store(b)

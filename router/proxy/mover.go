@@ -75,7 +75,7 @@ func (s *session) rescue() {
 	wasGone := b.socket.gone.Load()
 	if !wasGone && !b.replaced(v) {
 		if b.fromEarlierTerm(v) { // its server was promoted again
-			b.term.Store(v.term)
+			b.tenure.Store(v.tenure)
 		}
 		return
 	}
@@ -84,7 +84,11 @@ func (s *session) rescue() {
 			return
 		}
 		err := s.guarded(func() error { return s.relocate(v) })
-		if _, retry := errors.AsType[notYet](err); err != nil && !retry {
+		if e := refusal(err); e != nil && e.Code == errInactive {
+			s.serverError = e
+			s.ended.Store(true)
+			_ = s.socket.SetReadDeadline(time.Now()) // only its own goroutine may write to the client
+		} else if _, retry := errors.AsType[notYet](err); err != nil && !retry {
 			_ = s.countFailure(err)
 			s.disconnect()
 		}

@@ -22,6 +22,7 @@ type Proxy struct {
 	routing  routing
 	sessions registry
 	counters counters
+	lockGate lockGate
 
 	wakeMover chan struct{}
 	stop      context.CancelFunc

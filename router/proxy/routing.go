@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"ha/router/state"
 )
 
 // gate determines which commands may reach the primary.
@@ -33,10 +35,10 @@ type view struct {
 	stopping bool
 	// writers has the primary, if any, and readers the servers of the read port.
 	writers, readers []target
-	// term counts the promotions that the proxy has seen. primaryAddress and primaryEpoch describe the last one.
-	term           uint64
+	// tenure and primaryAddress describe the last promotion.
+	*tenure
 	primaryAddress string
-	primaryEpoch   uint64
+	catalog        *state.Catalog
 	// outdated is closed when there is a newer view.
 	outdated chan struct{}
 }
@@ -70,7 +72,7 @@ type routing struct {
 
 func (r *routing) init(readFallback bool) {
 	r.readFallback = readFallback
-	r.current.Store(&view{Routes: Routes{Why: "the router has not reached an agent yet"}, outdated: make(chan struct{})})
+	r.current.Store(&view{Routes: Routes{Why: "the router has not reached an agent yet"}, tenure: new(tenure), catalog: new(state.Catalog), outdated: make(chan struct{})})
 }
 
 func (r *routing) view() *view { return r.current.Load() }
@@ -100,8 +102,8 @@ func (r *routing) setRoutes(routes Routes) bool {
 		var primary []Server
 		if p := routes.Primary; p != nil {
 			primary = []Server{*p}
-			if p.Address != v.primaryAddress || routes.Epoch != v.primaryEpoch {
-				v.term, v.primaryAddress, v.primaryEpoch = v.term+1, p.Address, routes.Epoch
+			if p.Address != v.primaryAddress || routes.Epoch != v.epoch {
+				v.tenure, v.primaryAddress = &tenure{term: v.term + 1, epoch: routes.Epoch, beganAt: clock()}, p.Address
 			}
 		}
 		readers := routes.Replicas

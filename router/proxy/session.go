@@ -12,6 +12,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
+	"ha/router/sqlscan"
 	"ha/router/state"
 )
 
@@ -21,6 +22,7 @@ const (
 	noPassword      state.Reason = "password unknown"
 	loginRefused    state.Reason = "login refused"
 	clusterReplaced state.Reason = "cluster replaced"
+	jobLostLock     state.Reason = "named lock of another session"
 )
 
 // lingerTime is how long a command may go on after its client has disconnected.
@@ -45,15 +47,21 @@ type session struct {
 	lastActive atomic.Int64            // when the last command began or ended, by clock
 	readIDs    recentIDs
 	standby    atomic.Pointer[standby]
-	canceled   atomic.Bool             // KILL has named the session since its command arrived
-	relaying   atomic.Pointer[backend] // the one whose answer is being copied
+	canceled   atomic.Bool                // KILL has named the session since its command arrived
+	relaying   atomic.Pointer[backend]    // the one whose answer is being copied
+	lock       atomic.Pointer[state.Lock] // nil if it holds none
 	waiting    atomic.Bool
 	moving     atomic.Bool // the mover has taken the session
 	ended      atomic.Bool
 
-	mu    sync.Mutex
-	state *state.Session
-	reply protocol.Reply
+	mu      sync.Mutex
+	state   *state.Session
+	reply   protocol.Reply
+	effects sqlscan.Effects // of the current command
+	// resolved is true while the session is moved after a commit whose outcome is proven.
+	resolved bool
+	// serverError is what the server has said when it closed the idle connection.
+	serverError *protocol.Error
 	// surveyed is the last moment that a survey has covered.
 	surveyed inspection
 	// unfinishedSince is when the session last had no unfinished work, by clock.
@@ -91,6 +99,11 @@ func (s *session) serve() {
 		s.canceled.Store(false)
 		more = s.work(func() error {
 			switch {
+			case s.serverError != nil:
+				if err != nil { // no command has arrived
+					s.client.BeginUnrequested()
+				}
+				return s.serverError
 			case errors.Is(err, protocol.ErrTooLarge):
 				return protocol.Errorf(mysql.ER_NET_PACKET_TOO_LARGE, "got a packet bigger than %d bytes (--max-packet)", limit)
 			case err != nil:
@@ -98,6 +111,7 @@ func (s *session) serve() {
 			case s.ended.Load() || len(packet) == 0:
 				return net.ErrClosed
 			}
+			s.refresh()
 			return s.handle(packet)
 		})
 	}
@@ -111,7 +125,9 @@ func (s *session) work(step func() error) (ok bool) {
 	err := s.guarded(step)
 	if err == nil {
 		now := clock()
-		if s.lastActive.Store(int64(now)); s.state.Unfinished() == "" {
+		s.lastActive.Store(int64(now))
+		s.effects = sqlscan.Effects{}
+		if s.refresh(); s.state.Unfinished() == "" {
 			s.unfinishedSince = 0
 		} else if s.unfinishedSince == 0 {
 			s.unfinishedSince = now
@@ -123,11 +139,12 @@ func (s *session) work(step func() error) (ok bool) {
 	if why := s.countFailure(err); why != "" && why != inFlight {
 		message = protocol.Errorf(mysql.ER_ABORTING_CONNECTION, "the session was closed because it could not be moved (%v); this statement was not run", err)
 	}
-	if message != nil {
+	if message != nil && !errors.Is(err, errAnswered) {
 		_ = s.socket.SetWriteDeadline(time.Now().Add(lingerTime))
 		_ = s.client.SendError(message)
 	}
 	s.abort()
+	s.publishLock(state.Lock{})
 	s.proxy.sessions.remove(s)
 	return false
 }
@@ -147,6 +164,9 @@ func (s *session) guarded(step func() error) (err error) {
 func (s *session) countFailure(err error) state.Reason {
 	why, _ := errors.AsType[state.Reason](err)
 	if why != "" && !s.ended.Load() && s.account.Load() != nil {
+		if s.noteLostLock(); why == state.ValueLost && s.state.Lock().Named {
+			s.closeJob()
+		}
 		s.proxy.countClosed(s, why, err)
 	}
 	return why

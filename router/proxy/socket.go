@@ -39,6 +39,14 @@ func newSocket(conn net.Conn, h *hangups, onHangup func()) (s *socket, err error
 	return s, err
 }
 
+// closed is like gone, but does not depend on the goroutine that watches for hangups, which may be late.
+func (s *socket) closed() bool {
+	if !s.gone.Load() && s.hungUp() {
+		s.gone.Store(true)
+	}
+	return s.gone.Load()
+}
+
 func (s *socket) Close() error {
 	s.gone.Store(true)
 	s.unwatch()

@@ -17,6 +17,7 @@ type socketIO struct {
 	count int
 	errno syscall.Errno
 	try   func(fd uintptr) (done bool) // kept, to save an allocation for each call
+	poll  func(fd uintptr)             // likewise
 }
 
 func (o *socketIO) attempt(fd uintptr) bool {
@@ -61,6 +62,20 @@ func (s *socket) Write(p []byte) (written int, err error) {
 		written += n
 	}
 	return written, err
+}
+
+func (o *socketIO) pollHangup(fd uintptr) {
+	watched, noWait := unix.PollFd{Fd: int32(fd), Events: unix.POLLRDHUP}, unix.Timespec{}
+	_, _, _ = unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&watched)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+	o.count = int(watched.Revents)
+}
+
+// hungUp asks the kernel whether the other end has closed the connection.
+func (s *socket) hungUp() bool {
+	if s.io.poll == nil {
+		s.io.poll = s.io.pollHangup
+	}
+	return s.raw.Control(s.io.poll) != nil || s.io.count != 0
 }
 
 // limitSilence makes the connection fail if the other host acknowledges nothing for the given time. 0 is the system's default.

@@ -21,3 +21,4 @@ func watchHangups() (*hangups, error)                          { return nil, err
 func (*hangups) watch(syscall.RawConn, func()) (func(), error) { return nil, errNeedsLinux }
 func (*hangups) close()                                        {}
 func (*socket) limitSilence(time.Duration)                     {}
+func (*socket) hungUp() bool                                   { return false }

@@ -69,8 +69,8 @@ func (s *session) takeStandby(v *view, t target) *backend {
 		b.quit()
 		return nil
 	}
-	b.target = t
-	b.term.Store(v.term)
+	b.target, b.epoch = t, v.epoch
+	b.tenure.Store(v.tenure)
 	b.socket.limitSilence(0)
 	return b
 }

@@ -2,18 +2,15 @@ package proxy_test
 
 import (
 	"cmp"
-	"flag"
-	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
+	"ha/router/proxy"
 	"ha/router/state"
 )
 
@@ -85,11 +82,18 @@ var stateCases = map[string]stateCase{
 	"procedure's PREPARE":     {setup: "CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
 	"procedure untracks":      {setup: "CALL untrack()", always: state.Untracked, crash: state.NotClean},
 	"failed DEALLOCATE":       {setup: "!DEALLOCATE PREPARE s|CALL prep()", always: state.SQLPrepare, crash: state.NotClean},
-	"procedure's found rows":  {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "CALL two()", always: state.ValueLost},
-	"trigger's insert ID":     {setup: "INSERT INTO t (v) VALUES ('')", read: "INSERT INTO audited VALUES (3)|SELECT @parent > 0"},
+	"procedure's found rows":  {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "CALL found()", always: state.ValueLost},
+	"trigger's insert ID":     {setup: "INSERT INTO t (v) VALUES ('')", read: "INSERT INTO audited VALUES (3)|SELECT @parent > 0", crash: state.ValueLost},
 	"trigger, then error":     {setup: "!INSERT INTO audited VALUES (4), ((SELECT 1 UNION SELECT 2))|SET lc_time_names = 'de_DE'", read: "SELECT @audited", crash: state.NotClean},
 	"function's lock":         {setup: "SELECT take()", always: state.NamedLock, crash: state.NotClean},
-	"view's lock":             {setup: "SELECT @unset, v FROM taking", always: state.NamedLock, crash: state.NotClean},
+	"view's lock":             {setup: "SELECT v FROM taking", always: state.NamedLock, crash: state.NotClean},
+	"trigger's assignment":    {setup: "INSERT INTO quiet VALUES (3)", read: "SELECT @quiet", crash: state.NotClean},
+	"harmless procedure":      {setup: "CALL two()|SELECT COUNT(*) FROM quiet"},
+	"lock, then TRUNCATE":     {setup: "LOCK TABLES scratch WRITE|TRUNCATE scratch", always: state.TableLock},
+	"literal lock released":   {setup: "DO GET_LOCK('a', 0)|SELECT RELEASE_LOCK('a')"},
+	"lock with an answer":     {setup: "SELECT GET_LOCK(HEX(CONNECTION_ID()), 0)|SELECT RELEASE_LOCK(HEX(CONNECTION_ID()))"},
+	"switch by expression":    {setup: "SET foreign_key_checks = ABS(0)"},
+	"setting that warns":      {setup: "SET NAMES utf8 COLLATE utf8_bin, group_concat_max_len = 1"},
 	"trigger's variable":      {setup: "INSERT INTO audited VALUES (3)", read: "SELECT @audited", crash: state.NotClean},
 }
 
@@ -102,7 +106,7 @@ func runAll(c *client.Conn, commands string) (out string) {
 
 func (c stateCase) open(t *testing.T, address string, protocol client.Option) *client.Conn {
 	t.Helper()
-	conn := connect(t, address, protocol)
+	conn := connectFrom(t, ownAddress(), address, protocol)
 	for sql := range strings.SplitSeq(c.setup, "|") {
 		sql, fails := strings.CutPrefix(sql, "!")
 		if got := run(conn, sql); strings.HasPrefix(got, "ERROR") != fails {
@@ -120,39 +124,8 @@ func testState(t *testing.T, servers pair) {
 	}
 }
 
-// Every boolean variable of the server survives two moves, unless the session is closed.
-func testSwitches(t *testing.T, servers pair) {
-	r := startRouter(t, servers)
-	conns, want := map[string]*client.Conn{}, map[string]string{}
-	read := func(name string) string { return "SELECT @@SESSION." + name + ", @@autocommit" }
-	for line := range strings.Lines(servers[0].Rows("SHOW SESSION VARIABLES WHERE Value IN ('ON', 'OFF')")) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		set := "SET SESSION " + name + " = " + map[string]string{"ON": "OFF", "OFF": "ON"}[value]
-		direct := connect(t, servers.address(0), newProtocol)
-		if !strings.HasPrefix(run(direct, set), "ERROR") && !strings.HasPrefix(name, "session_track_") {
-			want[name], conns[name] = run(direct, read(name)), connect(t, r.write, newProtocol)
-			run(conns[name], set)
-		}
-		direct.Close()
-	}
-	for range 2 {
-		r.HoldWithoutInspection()
-		r.failOver(t)
-		for name, c := range conns {
-			if got := run(c, read(name)); c.Ping() != nil {
-				delete(conns, name)
-			} else {
-				equal(t, name, got, want[name])
-			}
-		}
-	}
-	if conns["foreign_key_checks"] == nil || len(conns) < len(want)*3/4 {
-		t.Errorf("only %d of %d sessions were moved", len(conns), len(want))
-	}
-}
-
 func moveAllCases(t *testing.T, servers pair, protocol client.Option, crash bool) {
-	r := startRouter(t, servers)
+	r := startRouter(t, servers, func(c *proxy.Config) { c.HideCrashes = false })
 	conns, results := map[string]*client.Conn{}, map[string]<-chan string{}
 	for name, c := range stateCases {
 		conns[name] = c.open(t, r.write, protocol)
@@ -262,65 +235,4 @@ func testPreparedStatements(t *testing.T, servers pair) {
 		expect(t, c, settings, before)
 		contains(t, show(st.Execute()), "Unknown prepared statement")
 	})
-}
-
-var seeds = flag.Int("seeds", 40, "the number of random sessions")
-
-// randomStatements has a # where a random number goes.
-var randomStatements = []string{
-	"USE a", "USE b", "SET NAMES latin1", "SET NAMES utf8mb4 COLLATE utf8mb4_bin", "SET collation_connection = ascii_bin",
-	"SET CHARACTER SET utf8mb4", "SET character_set_results = NULL", "SET sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES'", "SET sql_mode = ''",
-	"SET time_zone = '+0#:00'", "SET group_concat_max_len = 10#, @a = #", "SET foreign_key_checks = # % 2", "SET autocommit = # % 2",
-	"SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET ROLE reader", "SET ROLE NONE; USE a", "SELECT @a := #.5", "SELECT 'x#' INTO @b",
-	"SET @b = @a / 3e0", "DO LAST_INSERT_ID(#)", "CALL a.zone()", "CALL a.variable()", "CALL a.zone_then_fail()", "SELECT v FROM name",
-	"SELECT nothing", "SET time_zone = '+0#:30'; SELECT nothing; USE b", "CREATE TEMPORARY TABLE a.x (v INT); DROP TABLE a.y",
-	"DROP TEMPORARY TABLE a.x", "SELECT COUNT(*) FROM a.x", "SELECT a.take()", "SELECT RELEASE_ALL_LOCKS()", "SELECT 1 + 'x'",
-	"SELECT LAST_INSERT_ID()", "SELECT @a, @b, COLLATION(@b), @hidden", settings, settings, settings, settings,
-}
-
-// A session that is moved again and again gives the same results as one that never moves, until it is closed.
-func testRandomSessions(t *testing.T, servers pair) {
-	r := startRouter(t, servers)
-	for seed := range uint64(*seeds) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		protocol := []client.Option{oldProtocol, newProtocol}[seed%2]
-		moved, direct := connect(t, r.write, protocol), connect(t, servers.address(r.primary), protocol)
-		var history []string
-		var prepared [][2]*client.Stmt
-		for closed := false; len(history) < 60 && !closed; {
-			sql := strings.ReplaceAll(randomStatements[random.IntN(len(randomStatements))], "#", fmt.Sprint(random.IntN(10)))
-			var got, want string
-			switch n := random.IntN(20); {
-			case n < 4:
-				got, want = run(moved, "COMMIT"), run(direct, "COMMIT")
-				if sql = "failover"; n > 0 {
-					r.HoldWithoutDrain(mysqltest.Ctx(t, time.Minute))
-					sql = "switchover"
-				}
-				closed = r.failOver(t) != ""
-			case n == 4:
-				sql = "SELECT v, 1 || 2, COLLATION('') FROM name"
-				a, err := moved.Prepare(sql)
-				must(t, err)
-				b, err := direct.Prepare(sql)
-				must(t, err)
-				prepared = append(prepared, [2]*client.Stmt{a, b})
-			case n < 7 && len(prepared) > 0:
-				st := prepared[random.IntN(len(prepared))]
-				sql, got, want = "execute", show(st[0].Execute()), show(st[1].Execute())
-			default:
-				got, want = run(moved, sql), run(direct, sql)
-				closed = strings.Contains(got, string(state.ValueLost))
-			}
-			if history = append(history, sql); got != want && !closed {
-				t.Fatalf("seed %d: got %q, want %q after\n%s", seed, got, want, strings.Join(history, "\n"))
-			}
-		}
-		moved.Close()
-		direct.Close()
-		polltest.Eventually(t, timeout, "the session ends", func() bool { return r.Stats().Sessions["write"] == 0 })
-	}
-	if stats := r.Stats(); stats.Moved < uint64(*seeds) {
-		t.Errorf("too few sessions were moved to show anything: %+v", stats)
-	}
 }

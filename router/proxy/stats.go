@@ -9,11 +9,16 @@ import (
 	"ha/router/state"
 )
 
-// newsDelay is how long after losing a connection the proxy may learn that its server has failed.
-const newsDelay = 2 * time.Second
+const (
+	// newsDelay is how long after losing a connection the proxy usually knows that its server has failed.
+	newsDelay = 2 * time.Second
+	// maxNewsDelay applies if the primary has answered nothing since.
+	maxNewsDelay = time.Minute
+)
 
 type counters struct {
 	accepted, refused, failedLogins atomic.Uint64
+	committed, rolledBack, unknown  atomic.Uint64 // interrupted commits
 
 	mu     sync.Mutex
 	moved  uint64
@@ -47,12 +52,10 @@ func (c *counters) count(term uint64, why state.Reason) {
 // countClosed records a session that could not be moved. If the connection is lost while the server seems healthy, it counts only
 // once the server turns out to have failed, because KILL and wait_timeout look the same.
 func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
-	b, account, port := s.backend.Load(), s.account.Load(), s.port
-	term := b.term.Load()
+	b, port, lostAt := s.backend.Load(), s.port, clock()
+	term, tenure, details := b.term(), b.tenure.Load(), append(s.details(), "reason", string(why))
 	count := func() {
 		p.counters.count(term, why)
-		details := []any{"user", account.login.User, "client", s.socket.RemoteAddr().String(), "server", b.Name,
-			"connection_id", b.greeting.ConnectionID, "reason", string(why)}
 		if cause.Error() != string(why) {
 			details = append(details, "err", cause)
 		}
@@ -71,22 +74,31 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 		count()
 	default:
 		p.running.Go(func() {
-			for timeout := time.After(newsDelay); !disturbed(v); v = p.routing.view() {
-				select {
-				case <-v.outdated:
-				case <-timeout:
+			for ; !tenure.outlived(lostAt) && !v.stopping && clock()-lostAt < maxNewsDelay; v = p.routing.view() {
+				if disturbed(v) {
+					count()
 					return
 				}
+				select {
+				case <-v.outdated:
+				case <-time.After(newsDelay):
+				}
 			}
-			count()
 		})
 	}
+}
+
+// details describes the session for the log.
+func (s *session) details() []any {
+	b := s.backend.Load()
+	return []any{"user", s.account.Load().login.User, "client", s.socket.RemoteAddr().String(), "server", b.Name, "connection_id", b.greeting.ConnectionID}
 }
 
 // Stats describes the sessions.
 func (p *Proxy) Stats() Stats {
 	c, v := &p.counters, p.routing.view()
 	stats := Stats{Sessions: map[Port]int{Write: 0, Read: 0}, Accepted: c.accepted.Load(), Refused: c.refused.Load(), FailedLogins: c.failedLogins.Load()}
+	stats.LockHolders, stats.Commits = p.listHolders(), Commits{c.committed.Load(), c.rolledBack.Load(), c.unknown.Load()}
 	for _, s := range p.sessions.all() {
 		stats.Sessions[s.port]++
 		if s.waiting.Load() {
@@ -105,7 +117,7 @@ func (p *Proxy) Stats() Stats {
 	defer c.mu.Unlock()
 	stats.Moved, stats.Closed = c.moved, maps.Clone(c.closed)
 	if v.term > 1 {
-		stats.LastChange.Epoch = v.primaryEpoch
+		stats.LastChange.Epoch = v.epoch
 		if change := c.changes[v.term-1]; change != nil {
 			stats.LastChange.Moved, stats.LastChange.Closed = change.Moved, maps.Clone(change.Closed)
 		}

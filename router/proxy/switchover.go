@@ -49,6 +49,7 @@ func (p *Proxy) Hold(ctx context.Context) {
 
 // Release ends a hold. The sessions go on with the primary of the current routes.
 func (p *Proxy) Release() {
+	p.lockGate.until.Store(0)
 	if p.routing.view().gate != gateOpen {
 		p.routing.update(func(v *view) { v.gate = gateOpen })
 		wait.Signal(p.wakeMover)

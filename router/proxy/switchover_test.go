@@ -108,7 +108,7 @@ func testSwitchover(t *testing.T, servers pair) {
 		r.Hold(mysqltest.Ctx(t, timeout))
 		send(t, c, protocol.Query("INSERT INTO t (v) VALUES ('late')")...)
 		r.awaitWaiting(t, 1)
-		r.promote(1)
+		r.SetRoutes(proxy.Routes{Epoch: r.epoch + 1, Primary: new(r.server(1))})
 		r.Release()
 		r.awaitWaiting(t, 0) // it is connecting
 		c.Close()
@@ -208,6 +208,7 @@ func testCrash(t *testing.T, servers pair) {
 	idle, busy, open := connect(t, r.write), connect(t, r.write), connect(t, r.write)
 	expect(t, idle, "USE b", "")
 	expect(t, open, "BEGIN", "")
+	expect(t, open, "SELECT v FROM name", "a")
 	result := inBackground(busy, insert)
 	awaitRunning(t, servers[0], insert)
 	servers[0].Signal(syscall.SIGKILL)
@@ -221,6 +222,6 @@ func testCrash(t *testing.T, servers pair) {
 	r.failOver(t)
 	must(t, <-login)
 	expect(t, idle, "SELECT v FROM name", "b")
-	contains(t, run(open, "COMMIT"), "connection was bad")
+	contains(t, run(open, "COMMIT"), "ERROR 1213")
 	equal(t, "repetitions", servers[1].Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO = ?", insert), "0")
 }

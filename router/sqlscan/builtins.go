@@ -2,15 +2,16 @@ package sqlscan
 
 import "strings"
 
-// stateless holds the words before a parenthesis that leave nothing in the session. Any other word may name a stored or
-// loadable function, so a missing entry errs on the safe side.
-var stateless = func() map[string]bool {
+// The words before a parenthesis that are not taken for [Calls]. A missing entry errs on the safe side.
+var isKeyword, isBuiltIn = setOf(keywords), setOf(functions)
+
+func setOf(words string) map[string]bool {
 	set := make(map[string]bool)
-	for name := range strings.FieldsSeq(keywords + functions) {
-		set[name] = true
+	for word := range strings.FieldsSeq(words) {
+		set[word] = true
 	}
 	return set
-}()
+}
 
 const keywords = `
 	AGAINST ALL AND ANY AS BETWEEN BY CASE CHECK COLUMNS DEFAULT DISTINCT DISTINCTROW DIV DO ELSE EXCEPT EXISTS EXPLAIN

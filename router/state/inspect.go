@@ -24,7 +24,7 @@ func (s *Session) NeedsSurvey() bool { return s.dialect.ListUserVariables == "" 
 // NeedsInspection reports whether an inspection could change how the session is moved.
 func (s *Session) NeedsInspection() bool {
 	why := cmp.Or(s.pinned, s.variables.obstacle(), s.Unfinished())
-	return (s.executed != s.inspectedAt || s.unclean) && (why == "" || why == NamedLock && s.NeedsSurvey())
+	return (s.executed != s.inspectedAt || s.unclean) && (why == "" || why == NamedLock && !s.Lock().Certain)
 }
 
 // NoteSurvey keeps a session from passing as clean if a survey has found state in it, in case no inspection follows.
@@ -32,9 +32,12 @@ func (s *Session) NoteSurvey(survey *Survey) {
 	s.unclean = s.unclean || survey.Locks || len(survey.Variables) > 0
 }
 
+// NoteNoLocks notes that a survey, which is still valid, has found no lock.
+func (s *Session) NoteNoLocks() { s.locks.releaseNamed() }
+
 // Inspect reads from the server what the trackers do not report. survey is nil if there is none; a session that needs
 // one then remains as clean as it was. After an error, the connection must not be used any more.
-func (s *Session) Inspect(server *protocol.Conn, survey *Survey) error {
+func (s *Session) Inspect(server Server, survey *Survey) error {
 	s.leftovers.overwritten()
 	err := s.inspect(server, survey)
 	if _, refused := errors.AsType[*protocol.Error](err); refused {
@@ -44,16 +47,17 @@ func (s *Session) Inspect(server *protocol.Conn, survey *Survey) error {
 	return err
 }
 
-func (s *Session) inspect(server *protocol.Conn, survey *Survey) (err error) {
+func (s *Session) inspect(server Server, survey *Survey) (err error) {
 	if err := s.readSettings(server); err != nil {
 		return err
 	}
-	if s.unclean {
-		if err := s.readSwitches(server); err != nil {
-			return err
-		}
+	if err := s.confirmLocks(server, nil); err != nil {
+		return err
 	}
-	if !s.NeedsSurvey() && s.Unfinished() == "" {
+	if s.inTransaction() || s.locks.tables || s.Lock().Certain {
+		return nil
+	}
+	if !s.NeedsSurvey() {
 		if survey, err = s.surveySelf(server); err != nil {
 			return err
 		}
@@ -61,35 +65,51 @@ func (s *Session) inspect(server *protocol.Conn, survey *Survey) (err error) {
 	if survey == nil {
 		return nil
 	}
+	if s.locks.surveyed(survey.Locks); survey.Locks {
+		return nil
+	}
 	var found Reason
-	if survey.Locks {
-		found = NamedLock
-	} else if s.namedLocks = 0; s.suspect {
+	if s.suspect || !s.Explained() {
 		found, err = s.findObjects(server)
 	}
 	if err == nil && found == "" {
 		s.userVariables, found, err = readUserVariables(server, survey.Variables)
 	}
 	if err == nil {
-		s.found, s.unclean, s.inspectedAt = found, false, s.executed
+		s.found, s.unclean, s.used, s.inspectedAt = found, false, usage{}, s.executed
 	}
 	return err
 }
 
-func (s *Session) readSettings(server *protocol.Conn) error {
-	replies, err := doQuietly(server,
-		protocol.Query("DO 0"), // its OK packet has the reports for which an error or an EOF packet had no room
-		selectBinary("LAST_INSERT_ID()", "CURRENT_ROLE()", "@@session_track_system_variables",
-			"@@session_track_schema AND @@session_track_state_change", "@@session_track_transaction_info"),
-		protocol.Query("SET @@SESSION.collation_connection=@@SESSION.collation_connection"))
-	for i := range replies {
-		if changed, _ := s.track(&replies[i], ""); changed && i == 0 {
-			s.suspect, s.unclean = true, true
-		}
+func (s *Session) readSettings(server Server) error {
+	replies, err := server.Do(protocol.Query("DO 0")) // its OK packet has the reports for which an error or an EOF packet had no room
+	if err != nil {
+		return err
 	}
+	if s.track(&replies[0], "").changed {
+		s.ranUnseenCode()
+	}
+	if s.begun() { // a stored program has begun it and then failed
+		s.transaction.unexplained = true
+	}
+	if err := s.findChangedVariables(server); err != nil {
+		return err
+	}
+	settings, context := s.querySettings(), s.parseContext()
+	replies, err = doQuietly(server, settings.command,
+		selectBinary("LAST_INSERT_ID()", "CURRENT_ROLE()", "@@session_track_system_variables",
+			"@@session_track_schema AND @@session_track_state_change", "@@session_track_transaction_info", "DATABASE()"))
+	values, err := onlyRow(replies, 0, err)
 	row, err := onlyRow(replies, 1, err)
 	if err != nil {
 		return err
+	}
+	if s.adoptSettings(settings, values); s.preparedUnseen && context != s.parseContext() {
+		s.Pin(Untracked)
+	}
+	s.unseen, s.preparedUnseen = false, false
+	if row[5] == nil { // it was dropped
+		s.schema = ""
 	}
 	s.leftovers.setInsertID(string(row[0]))
 	if s.setRole = s.dialect.SetRole(string(row[1])); s.setRole == "" && s.roleChanged {
@@ -101,9 +121,24 @@ func (s *Session) readSettings(server *protocol.Conn) error {
 	return nil
 }
 
+// findChangedVariables lists the system variables that unseen code may have set without a report.
+func (s *Session) findChangedVariables(server Server) error {
+	if !s.unseen || s.dialect.ListChangedVariables == "" {
+		return nil
+	}
+	replies, err := doQuietly(server, protocol.Query(s.dialect.ListChangedVariables))
+	if err != nil {
+		return err
+	}
+	for _, row := range replies[0].Rows {
+		s.unconfirmed.unreported = append(s.unconfirmed.unreported, cmp.Or(s.dialect.Aliases[string(row[0])], string(row[0])))
+	}
+	return nil
+}
+
 // surveySelf replaces the administrator on a server that shows no one the named locks. The only way to count them is to
 // release them, so it returns [NamedLock] as an error if there were any.
-func (s *Session) surveySelf(server *protocol.Conn) (*Survey, error) {
+func (s *Session) surveySelf(server Server) (*Survey, error) {
 	replies, err := server.Do(selectBinary("RELEASE_ALL_LOCKS()"), protocol.Query(s.dialect.ListUserVariables))
 	if len(replies) > 0 && len(replies[0].Rows) > 0 && string(replies[0].Rows[0][0]) != "0" {
 		return nil, NamedLock
@@ -118,13 +153,14 @@ func (s *Session) surveySelf(server *protocol.Conn) (*Survey, error) {
 	return &survey, nil
 }
 
-const showCounters = "SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_create_table','Com_create_temporary_table'," +
+const showCounters = "/*M! SET STATEMENT sql_select_limit=100 FOR */ " +
+	"SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_create_table','Com_create_temporary_table'," +
 	"'Com_create_sequence','Com_prepare_sql','Com_dealloc_sql','Com_ha_open','Com_flush','Com_lock_instance','Com_backup'," +
 	"'Com_backup_lock','Com_set_resource_group')"
 
 // findObjects looks for objects that stored programs have created. No server lists them all, but the session's statement
 // counters include the statements of stored programs.
-func (s *Session) findObjects(server *protocol.Conn) (Reason, error) {
+func (s *Session) findObjects(server Server) (Reason, error) {
 	replies, err := server.Do(protocol.Query(showCounters))
 	if err != nil {
 		return "", err

@@ -3,9 +3,9 @@
 package state
 
 import (
-	"cmp"
 	"strconv"
 
+	"ha/internal/catalog"
 	"ha/router/protocol"
 	"ha/router/sqlscan"
 )
@@ -15,23 +15,22 @@ import (
 type leftovers struct {
 	// lost holds the flags of the statements that would read a wrong value.
 	lost sqlscan.Flags
-	// insertID is LAST_INSERT_ID(), or its most likely value if insertIDChanged is true. A move restores even that, for
-	// triggers, whose reads the router cannot see. restoredID is the value that the last move restored.
-	insertID, restoredID uint64
-	insertIDChanged      bool
-	usedSequence         bool
-	warned               bool
+	// insertID is LAST_INSERT_ID(), unless insertIDChanged is true.
+	insertID        uint64
+	insertIDChanged bool
+	usedSequence    bool
+	warned          bool
 	// calculated is true after SQL_CALC_FOUND_ROWS, and readsCounts once the session has read a row count.
 	calculated, readsCounts bool
 }
 
 func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings bool) {
 	// The ID in an OK packet is not LAST_INSERT_ID(): it may be one that the statement supplied itself.
-	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
-		l.insertID, l.insertIDChanged = cmp.Or(r.InsertID, l.insertID), true
+	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque|sqlscan.Calls) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
+		l.insertID, l.insertIDChanged = 0, true
 	}
 	l.lost &^= sqlscan.ReadsRowCount
-	if e.Has(sqlscan.Selects|sqlscan.Opaque) && r.ResultSet && r.Err == nil {
+	if e.Has(sqlscan.Selects|sqlscan.Opaque|sqlscan.Calls) && r.ResultSet && r.Err == nil {
 		l.lost &^= sqlscan.ReadsFoundRows
 	}
 	if warned := r.Warned || r.Err != nil; warned || !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables)) {
@@ -54,26 +53,34 @@ func (l *leftovers) overwritten() {
 func (l *leftovers) moved() {
 	l.overwritten()
 	l.lost |= sqlscan.ReadsLastValue
-	if l.restoredID = l.insertID; l.insertIDChanged {
-		l.lost, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, false
+	if l.insertIDChanged {
+		l.lost, l.insertID, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, 0, false
 	}
 }
 
-// setInsertID notes the server's LAST_INSERT_ID(). A lost value has been replaced if it is not the restored one.
+// setInsertID notes the server's LAST_INSERT_ID(). A lost value has been replaced if it is not 0.
 func (l *leftovers) setInsertID(value string) {
 	l.insertID, _ = strconv.ParseUint(value, 10, 64)
-	if l.insertIDChanged = false; l.insertID != l.restoredID {
+	if l.insertIDChanged = false; l.insertID != 0 {
 		l.lost &^= sqlscan.ReadsInsertID
 	}
 }
 
-// readByPrograms returns the values that a stored program is assumed to read: those that the client has set on purpose.
-func (l *leftovers) readByPrograms() sqlscan.Flags {
-	reads := sqlscan.ReadsInsertID
-	if l.calculated {
+// readByPrograms returns the values that the triggers, views and routines of a statement may read. Code that is not in the
+// catalog is assumed to read those that the client has set on purpose.
+func (s *Session) readByPrograms(e *sqlscan.Effects) (reads sqlscan.Flags) {
+	l, traits := &s.leftovers, s.catalog.traitsOf(e.Refs)
+	unseen := e.Has(sqlscan.Opaque) || e.Has(sqlscan.Calls) && !s.catalog.known()
+	if unseen || traits.Has(catalog.ReadsInsertID) {
+		reads |= sqlscan.ReadsInsertID
+	}
+	if traits.Has(catalog.ReadsDiagnostics) {
+		reads |= sqlscan.ReadsDiagnostics
+	}
+	if unseen && l.calculated {
 		reads |= sqlscan.ReadsFoundRows
 	}
-	if l.usedSequence {
+	if l.usedSequence && (unseen || e.Has(sqlscan.Calls) || traits.Has(catalog.LeavesState)) {
 		reads |= sqlscan.ReadsLastValue
 	}
 	return reads
@@ -84,12 +91,13 @@ func (s *Session) ExpectsFollowUp() bool {
 	return s.leftovers.warned || s.leftovers.calculated || s.leftovers.readsCounts
 }
 
-// Admit returns [ValueLost] if a statement would read a value that a move or an inspection has lost.
-func (s *Session) Admit(server *protocol.Conn, e *sqlscan.Effects) error {
-	l, reads := &s.leftovers, e.Flags
-	if reads.Has(sqlscan.Opaque) {
-		reads |= l.readByPrograms()
+// Admit returns [ValueLost] if a statement would read a value that a move or an inspection has lost, and
+// [ErrTransactionLost] if it belongs to a transaction that has ended with its server.
+func (s *Session) Admit(server Server, e *sqlscan.Effects) error {
+	if err := s.reportLoss(server, e); err != nil || s.leftovers.lost == 0 {
+		return err
 	}
+	l, reads := &s.leftovers, e.Flags|s.readByPrograms(e)
 	if (reads & l.lost).Has(sqlscan.ReadsInsertID) && l.insertIDChanged {
 		replies, err := server.Do(selectBinary("LAST_INSERT_ID()"))
 		row, err := onlyRow(replies, 0, err)

@@ -16,8 +16,12 @@ import (
 const clearWarnings = "DO (SELECT 1 FROM (SELECT 1) t)"
 
 // Start turns the trackers on in a new session.
-func (s *Session) Start(server *protocol.Conn) error {
-	replies, err := doQuietly(server, protocol.Query(enableTrackers+s.assignments()))
+func (s *Session) Start(server Server) error {
+	commands := [][]byte{protocol.Query(enableTrackers + s.assignments())}
+	if s.dialect.TracksGTIDs {
+		commands = append(commands, protocol.Query(trackGTIDs))
+	}
+	replies, err := doQuietly(server, commands...)
 	if err != nil {
 		return err
 	}
@@ -34,7 +38,10 @@ func (s *Session) assignments() string {
 	var b strings.Builder
 	if len(s.variables.list) == 0 {
 		for _, name := range []string{"autocommit", "sql_mode", "time_zone", s.dialect.Isolation, "character_set_client", "character_set_results", "collation_connection"} {
-			b.WriteString(",@@SESSION." + name + "=@@SESSION." + name)
+			b.WriteString("," + selfAssignment(name))
+		}
+		if s.dialect.TracksGTIDs {
+			b.WriteString("," + selfAssignment(gtidTracker))
 		}
 	}
 	// autocommit comes first, because the trackers may report all switches under the name of the first one.
@@ -51,7 +58,7 @@ func (s *Session) assignments() string {
 }
 
 // doQuietly runs commands and removes their warnings, which are not the client's.
-func doQuietly(server *protocol.Conn, commands ...[]byte) ([]protocol.Reply, error) {
+func doQuietly(server Server, commands ...[]byte) ([]protocol.Reply, error) {
 	replies, err := server.Do(commands...)
 	if err == nil && slices.ContainsFunc(replies, func(r protocol.Reply) bool { return r.Warned }) {
 		_, err = server.Do(protocol.Query(clearWarnings))
@@ -72,9 +79,10 @@ func (s *Session) LoginSchema() string {
 }
 
 // Restore recreates the session on a server that it has just logged in to. If it fails, the state is unchanged.
-func (s *Session) Restore(server *protocol.Conn, loginSchema string) error {
-	plan := s.planRestore(loginSchema)
-	replies, err := doQuietly(server, plan.commands...)
+func (s *Session) Restore(server Server, loginSchema string) error {
+	plan, settings := s.planRestore(loginSchema), s.querySettings()
+	replies, err := doQuietly(server, append(plan.commands, settings.command)...)
+	values, err := onlyRow(replies, len(plan.commands), err)
 	if err != nil {
 		return err
 	}
@@ -82,7 +90,15 @@ func (s *Session) Restore(server *protocol.Conn, loginSchema string) error {
 	for i := range replies {
 		restored.track(&replies[i], "")
 	}
-	if err := s.compare(restored); err != nil {
+	if restored.schema != s.schema || restored.Unfinished() != "" {
+		return fmt.Errorf("%w: the schema or the transaction differs", NotRestored)
+	}
+	for _, v := range s.differences(settings, values) { // a server adjusts a value that is out of its range
+		if !slices.Contains(s.unreported(), v.name) {
+			return fmt.Errorf("%w: the new server has another value for %s", NotRestored, v.name)
+		}
+	}
+	if err := s.resume(server, restored); err != nil {
 		return err
 	}
 	for i, st := range plan.prepares {
@@ -91,26 +107,32 @@ func (s *Session) Restore(server *protocol.Conn, loginSchema string) error {
 	if len(s.variables.list) == 0 { // the old server failed before Start
 		s.variables = restored.variables
 	}
-	s.status, s.suspect, s.counts = restored.status, false, counts{}
+	s.adoptSettings(settings, values)
+	s.status, s.transaction = restored.status, restored.transaction
+	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
 	s.leftovers.moved()
 	return nil
 }
 
-// compare checks that the new server reports the settings that the session had. A server adjusts a value that is out of
-// its range instead of refusing it.
-func (s *Session) compare(restored *Session) error {
-	if restored.schema != s.schema || restored.Unfinished() != "" {
-		return fmt.Errorf("%w: the schema or the transaction differs", NotRestored)
+// resume turns the reports of GTIDs on, and opens the session's transaction in restored.
+func (s *Session) resume(server Server, restored *Session) error {
+	var commands [][]byte
+	if s.dialect.TracksGTIDs {
+		commands = append(commands, protocol.Query(trackGTIDs))
 	}
-	for _, want := range s.variables.list {
-		if s.dialect.Switches[want.name] != "" { // it may not be reported, and cannot be adjusted
-			continue
-		}
-		got := restored.variables.get(want.name, counterpart(want.name))
-		// A collation has several names, and is never adjusted.
-		if got.name == "" || got.value != want.value && !isCollation(got.name) {
-			return fmt.Errorf("%w: the new server has another value for %s", NotRestored, want.name)
-		}
+	first, t := len(commands), s.transaction
+	for _, sql := range s.reopen() {
+		commands = append(commands, protocol.Query(sql))
+	}
+	replies, err := server.Do(commands...)
+	if err != nil {
+		return err
+	}
+	if s.inTransaction() {
+		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active, lost: t.active}
+	}
+	for i := first; i < len(replies); i++ {
+		restored.track(&replies[i], "")
 	}
 	return nil
 }
@@ -129,10 +151,14 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 		p.add(s.setRole)
 	}
 	set := append([]string{enableTrackers + s.assignments()}, s.userVariables...)
-	if id := s.leftovers.insertID; id != 0 {
+	if id := s.leftovers.insertID; id != 0 && !s.leftovers.insertIDChanged {
 		set = append(set, variable{"last_insert_id", fmt.Sprint(id)}.assignment())
 	}
 	p.add(strings.Join(set, ","))
+	readOnly := s.variables.get("transaction_read_only", "tx_read_only")
+	if readOnly.name != "" { // a write cannot even be prepared in a read-only session
+		p.add("SET SESSION TRANSACTION READ WRITE")
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.Statements.byID)) {
 		st := s.Statements.byID[id]
 		p.enter(st.context)
@@ -140,6 +166,12 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 		p.commands = append(p.commands, st.command)
 	}
 	p.enter(s.parseContext())
+	if readOnly.name != "" {
+		p.add("SET " + readOnly.assignment())
+	}
+	for _, sql := range s.unconfirmed.statements {
+		p.add(sql)
+	}
 	return p
 }
 

@@ -1,13 +1,12 @@
 // Package state follows the state of a client's session, and recreates it on another server. It alone decides whether a
 // session can be moved.
 //
-// It has three sources. The server's trackers report system variables, the schema and transactions. The text of each
-// statement shows what the trackers may have missed. Before a switchover, an inspection reads the rest from the server.
-// Start at session.go.
+// The server's trackers and the text of each statement suggest what has changed, and the server is asked to confirm it
+// (confirm.go). The agents' catalog says what triggers, views and routines may have done (catalog.go). Before a
+// switchover, an inspection reads the rest (inspect.go). Start at session.go.
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -43,20 +42,27 @@ const (
 // maxObjects limits how many temporary tables and SQL statements are followed by name.
 const maxObjects = 256
 
+// Server runs commands of the router's own in a session, as [protocol.Conn.Do] does.
+type Server interface {
+	Do(commands ...[]byte) ([]protocol.Reply, error)
+}
+
 // Session is the state of one session. It is not safe for concurrent use.
 type Session struct {
 	Statements Statements
 
-	dialect   *flavor.ClientSession
-	status    uint16
-	schema    string
-	variables variables
-	leftovers leftovers
-	// pendingTransaction is true from SET TRANSACTION until the end of the transaction that it applies to.
-	pendingTransaction bool
-	tablesLocked       bool
-	namedLocks         int // an estimate
-	objects            []sqlscan.Object
+	dialect     *flavor.ClientSession
+	status      uint16
+	schema      string
+	variables   variables
+	leftovers   leftovers
+	unconfirmed unconfirmed
+	transaction transaction
+	commits     commits
+	locks       locks
+	catalog     *Catalog
+	used        usage // since the last inspection or move
+	objects     []sqlscan.Object
 	// pinned is a reason that lasts until the session is reset.
 	pinned Reason
 
@@ -67,10 +73,10 @@ type Session struct {
 
 	// unclean is true if, since the last inspection, the session has run something whose effect the trackers can miss.
 	unclean bool
+	// unseen is true if that was code which the router cannot read, and preparedUnseen if a statement was prepared since.
+	unseen, preparedUnseen bool
 	// suspect is true if code that the router cannot see may have created objects on this server.
 	suspect bool
-	// reportsDue is true if a trigger may have run in a statement that failed. Its reports come with a later answer.
-	reportsDue bool
 	// roleChanged is true if the session may have left its default roles.
 	roleChanged bool
 	counts
@@ -92,7 +98,7 @@ func New(dialect *flavor.ClientSession, schema string) *Session {
 // AfterReset returns the state that COM_RESET_CONNECTION leaves. [Session.Start] must be called next.
 func (s *Session) AfterReset() *Session {
 	return &Session{
-		dialect: s.dialect, schema: s.schema, Statements: Statements{lastID: s.Statements.lastID},
+		dialect: s.dialect, schema: s.schema, Statements: Statements{lastID: s.Statements.lastID}, commits: s.commits,
 		roleChanged: s.roleChanged, unclean: s.roleChanged, // servers differ in whether they keep the roles
 	}
 }
@@ -108,33 +114,61 @@ func (s *Session) Status() uint16 {
 // Scan describes a statement as this session would run it.
 func (s *Session) Scan(sql []byte) sqlscan.Effects {
 	mode := s.variables.mode
-	mode.Sequences, mode.Switches = s.dialect.Sequences, s.dialect.Switches
+	mode.Sequences, mode.Schema = s.dialect.Sequences, s.schema
 	return sqlscan.Scan(sql, mode)
+}
+
+// RelayOptions returns how the answer to a command is to be passed on.
+func (s *Session) RelayOptions(e *sqlscan.Effects) protocol.Options {
+	return protocol.Options{HideGTIDs: s.variables.hideGTIDs, PeekRow: e.Has(sqlscan.ReturnsLock) || e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional)}
+}
+
+// Rewrite returns a statement as the server is to run it, and updates e. It returns nil if nothing changes.
+func (s *Session) Rewrite(sql []byte, e *sqlscan.Effects) []byte {
+	soften := s.dialect.SoftKill != "" && len(e.HardKills) > 0
+	if soften {
+		for _, at := range slices.Backward(e.HardKills) {
+			sql = slices.Concat(sql[:at.Start], []byte(s.dialect.SoftKill), sql[at.End:])
+		}
+		*e = s.Scan(sql)
+	} else if len(e.Trackers) == 0 {
+		return nil
+	}
+	return keepTrackers(sql, e)
 }
 
 // Unfinished returns the work that the client has begun and is likely to finish soon, or "".
 func (s *Session) Unfinished() Reason {
-	switch {
-	case s.tablesLocked:
-		return TableLock
-	case s.status&mysql.SERVER_STATUS_IN_TRANS != 0 || s.pendingTransaction:
+	if s.inTransaction() && !s.locks.tables {
 		return OpenTransaction
+	}
+	return s.resources()
+}
+
+// resources returns what the session holds on its server, apart from a transaction.
+func (s *Session) resources() Reason {
+	switch {
+	case s.locks.tables:
+		return TableLock
 	case len(s.Statements.open) > 0:
 		return s.Statements.open[0].unfinished
 	case len(s.objects) > 0 && s.objects[0].Table:
 		return TemporaryTable
 	case len(s.objects) > 0:
 		return SQLPrepare
-	case s.namedLocks > 0:
+	case s.locks.holdsNamed():
 		return NamedLock
 	}
 	return ""
 }
 
-// Obstacle returns why the session cannot be moved with what is known now, or "".
-func (s *Session) Obstacle() Reason {
-	why := cmp.Or(s.Unfinished(), s.pinned, s.variables.obstacle(), s.found)
-	if why == "" && s.unclean {
+// Obstacle returns why the session cannot be moved with what is known now, or "". If it [Session.NeedsCatalog], it
+// must also be [Session.Explained].
+func (s *Session) Obstacle() Reason { return s.obstacle(s.Unfinished()) }
+
+func (s *Session) obstacle(unfinished Reason) Reason {
+	why := cmp.Or(unfinished, s.pinned, s.variables.obstacle(), s.found)
+	if why == "" && (s.unclean || s.unconfirmed.computed || s.locks.inexact) {
 		return NotClean
 	}
 	return why
@@ -142,96 +176,46 @@ func (s *Session) Obstacle() Reason {
 
 // RecordCommand notes the answer to a command that runs no statement.
 func (s *Session) RecordCommand(r *protocol.Reply) {
-	if changed, _ := s.track(r, ""); changed && s.reportsDue {
-		s.suspect, s.unclean = true, true
-	}
+	s.track(r, "")
 	s.leftovers.warned = s.leftovers.warned || r.Warned || r.Err != nil
 }
 
-// RecordStatement notes a statement and its answer.
-func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) {
+// RecordStatement notes a statement and its answer. It returns the GTID of the transaction that it has committed, or "".
+func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid string) {
 	s.executed++
-	changed, charset := s.track(r, e.Collation)
-	if r.Err != nil && s.status&mysql.SERVER_STATUS_AUTOCOMMIT == 0 {
-		s.status |= mysql.SERVER_STATUS_IN_TRANS // an error has no status, but the statement may have begun a transaction
+	commits := s.begin(e)
+	reports := s.track(r, e.Collation)
+	if commits || reports.gtid != "" {
+		gtid = s.recordCommit(e, r, reports.gtid)
 	}
-	if e.Has(sqlscan.Opaque) || changed && (s.reportsDue || !e.Has(sqlscan.OnlySettings)) || r.Unreported && s.Unfinished() == "" {
-		s.suspect, s.unclean = true, true
+	s.recordTransaction(e, r)
+	s.locks.record(e, r)
+	if e.Has(sqlscan.Opaque) || reports.changed && !e.Has(sqlscan.OnlySettings|sqlscan.Calls) {
+		s.ranUnseenCode()
 	}
-	s.reportsDue = r.Err != nil && e.Has(sqlscan.UsesTables) || s.reportsDue && (r.Err != nil || r.ResultSet)
+	if e.Has(sqlscan.Calls) || r.Unreported && s.Unfinished() == "" { // it may be too new for the catalog
+		s.suspect, s.unseen = true, true
+	}
 	partial := r.Err != nil && e.Has(sqlscan.OnlySettings) // a failed SET may have changed some variables
-	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || charset && e.Has(sqlscan.Conditional) || partial {
+	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || reports.charset && e.Has(sqlscan.Conditional) || partial {
 		s.unclean = true
 	}
-	s.roleChanged = s.roleChanged || e.Has(sqlscan.SetsRole|sqlscan.Opaque)
+	s.roleChanged = s.roleChanged || e.Has(sqlscan.SetsRole|sqlscan.Calls)
 	switch {
 	case e.Has(sqlscan.BindsToServer | sqlscan.ReadsLastValue):
 		s.Pin(ServerBound)
 	case e.Has(sqlscan.ChangesTrackers) || len(e.Trackers) > 0:
 		s.Pin(Untracked)
 	}
-	s.recordSwitches(e, r)
+	s.recordSettings(e, r, reports.variables)
 	s.recordObjects(e, r.Err == nil)
 	s.leftovers.record(e, r, s.dialect.KeepsWarnings)
-}
-
-// track applies the status and the trackers' reports. changed is true if the server has reported a change of any kind,
-// and charset if the connection's character set has changed.
-func (s *Session) track(r *protocol.Reply, collation string) (changed, charset bool) {
-	if r.HasStatus {
-		s.status = r.Status
-	}
-	var reported []variable
-	newSchema := false
-	err := r.EachChange(func(tracker protocol.Tracker, name, value []byte) {
-		switch tracker {
-		case protocol.TrackVariable:
-			if !volatile[string(name)] {
-				reported = append(reported, variable{cmp.Or(s.dialect.Aliases[string(name)], string(name)), string(value)})
-			}
-		case protocol.TrackSchema:
-			s.schema, newSchema = string(value), true
-		case protocol.TrackStateChange:
-			changed = true
-		case protocol.TrackCharacteristics:
-			s.pendingTransaction = len(value) > 0
-		case protocol.TrackTransaction:
-			s.tablesLocked = bytes.ContainsRune(value, 'L')
-		}
-	})
-	if err != nil {
-		s.Pin(Untracked)
-	}
-	for _, v := range reported {
-		switch v.name {
-		case "last_insert_id", "identity":
-			s.leftovers.insertIDChanged = true
-			continue
-		case "character_set_connection":
-			charset = true
-		}
-		s.variables.set(v.name, v.value)
-	}
-	for _, v := range reported { // a collation overrides the character set that was reported with it
-		if isCollation(v.name) {
-			s.variables.set(v.name, v.value)
-		}
-	}
-	if charset && collation != "" { // the trackers omit the collation of SET NAMES
-		s.variables.set("collation_connection", collation)
-	}
-	if newSchema {
-		s.variables.remove("character_set_database", "collation_database")
-	}
-	return changed, charset
+	return gtid
 }
 
 // recordObjects assumes that whatever may have been created exists, until it has certainly been dropped.
 func (s *Session) recordObjects(e *sqlscan.Effects, succeeded bool) {
 	certain := succeeded && !e.Has(sqlscan.Conditional)
-	if s.namedLocks = max(0, s.namedLocks+e.Locks); certain && e.Has(sqlscan.ReleasesAllLocks) {
-		s.namedLocks = 0
-	}
 	if certain && e.Has(sqlscan.CreatesTable) {
 		s.tablesCreated++
 	}

@@ -63,9 +63,10 @@ func (ss *Statements) NextID() uint32 {
 
 // RecordPrepare notes the answer to COM_STMT_PREPARE, for which NextID was called last.
 func (s *Session) RecordPrepare(command []byte, e *sqlscan.Effects, r *protocol.Reply) {
-	if s.RecordCommand(r); r.Err != nil {
+	if r.Err != nil {
 		return
 	}
+	s.preparedUnseen = s.unseen
 	ss := &s.Statements
 	if ss.byID == nil {
 		ss.byID = make(map[uint32]*Statement)
@@ -109,10 +110,22 @@ func (st *Statement) Translate(command []byte) []byte {
 	case command[flagAt]&hasTypes != 0:
 		st.types = append(st.types[:0], command[typesAt:min(len(command), typesAt+2*st.parameters)]...)
 	case st.needsTypes:
+		command = slices.Concat(command[:typesAt], st.types, command[typesAt:])
 		command[flagAt] |= hasTypes
-		return slices.Concat(command[:typesAt], st.types, command[typesAt:])
 	}
 	return command
+}
+
+// Refuse notes an execution that the router has answered itself. The server still lacks its parameter types, and must
+// forget the parameters that were sent ahead.
+func (ss *Statements) Refuse(server Server, st *Statement, command []byte) error {
+	st.Translate(command)
+	if st.needsTypes = len(st.types) > 0; st.unfinished == "" {
+		return nil
+	}
+	ss.Record(mysql.COM_STMT_RESET, st, nil)
+	_, err := server.Do(binary.LittleEndian.AppendUint32([]byte{mysql.COM_STMT_RESET}, st.serverID))
+	return err
 }
 
 // Record notes the answer to a command for a statement.

@@ -17,7 +17,7 @@ const (
 )
 
 // readUserVariables returns assignments that recreate the named user variables with their types, or why there are none.
-func readUserVariables(server *protocol.Conn, names []string) (assignments []string, why Reason, err error) {
+func readUserVariables(server Server, names []string) (assignments []string, why Reason, err error) {
 	if len(names) > maxUserVariables {
 		return nil, UserVariables, nil
 	}

@@ -18,9 +18,9 @@ var trackerSettings = map[string]string{
 const enableTrackers = "SET session_track_system_variables='*',session_track_schema=ON,session_track_state_change=ON," +
 	"session_track_transaction_info=CHARACTERISTICS"
 
-// KeepTrackers returns sql with each assignment to a tracker replaced by one that changes nothing, and updates e. Drivers
+// keepTrackers returns sql with each assignment to a tracker replaced by one that changes nothing, and updates e. Drivers
 // make such assignments to get reports, all of which they get anyway.
-func KeepTrackers(sql []byte, e *sqlscan.Effects) []byte {
+func keepTrackers(sql []byte, e *sqlscan.Effects) []byte {
 	for _, at := range slices.Backward(e.Trackers) {
 		replacement := "session_track_schema=ON"
 		if sql[at.Start] == '@' {
@@ -32,15 +32,22 @@ func KeepTrackers(sql []byte, e *sqlscan.Effects) []byte {
 	return sql
 }
 
+// gtidTracker makes MySQL report the GTID of each commit. A session notes the value that its client has chosen, and the
+// server has OWN_GTID in place of OFF.
+const (
+	gtidTracker = "session_track_gtids"
+	trackGTIDs  = "SET session_track_gtids=IF(@@session_track_gtids='OFF','OWN_GTID',@@session_track_gtids)"
+)
+
 // volatile holds the read-only variables that the trackers report.
-var volatile = map[string]bool{"statement_id": true, "last_gtid": true, "in_transaction": true}
+var volatile = map[string]bool{"statement_id": true, "in_transaction": true}
 
 // serverBound holds the variables that tie a session to its server, unless they have the given value. For most, the
 // reported value does not show whether the setting is still in effect.
 var serverBound = map[string]string{
 	"sql_log_bin": "ON", "gtid_next": "AUTOMATIC", "profiling": "OFF", "pseudo_replica_mode": "OFF", "pseudo_slave_mode": "OFF",
 	"timestamp": "", "insert_id": "", "rand_seed1": "", "rand_seed2": "", "pseudo_thread_id": "", "gtid_seq_no": "", "server_id": "",
-	"original_commit_timestamp": "", "resultset_metadata": "FULL",
+	"original_commit_timestamp": "", "resultset_metadata": "FULL", "system_versioning_asof": "DEFAULT", "statement_id": "",
 }
 
 // nullable holds the variables whose empty value in a report means NULL.
@@ -69,10 +76,35 @@ func (v variable) assignment() string {
 	return fmt.Sprintf("%s_utf8mb4 X'%x'", target, v.value)
 }
 
+// condition returns an expression that is true if the server's variable has this value.
+func (v variable) condition() string {
+	return fmt.Sprintf("IFNULL(%s,X'') IN (X'%x',X'%x')", asBinary("@@SESSION."+v.name), v.value, asNumber(v.value))
+}
+
+// asNumber returns a boolean value as a SELECT may show it, and any other value unchanged.
+func asNumber(value string) string {
+	switch value {
+	case "ON":
+		return "1"
+	case "OFF":
+		return "0"
+	}
+	return value
+}
+
+func onOff(on bool) string {
+	if on {
+		return "ON"
+	}
+	return "OFF"
+}
+
 // variables holds the system variables of a session in the order in which they were last set, because some change others.
 type variables struct {
 	list []variable
 	mode sqlscan.Mode
+	// hideGTIDs is true if only the router wants the reports of GTIDs.
+	hideGTIDs bool
 }
 
 func isCollation(name string) bool { return strings.HasPrefix(name, "collation_") }
@@ -87,10 +119,12 @@ func counterpart(name string) string {
 
 func (vs *variables) set(name, value string) {
 	vs.remove(name, counterpart(name))
-	if value == "" || value != trackerSettings[name] && value != serverBound[name] {
+	if value == "" || asNumber(value) != asNumber(trackerSettings[name]) && asNumber(value) != asNumber(serverBound[name]) {
 		vs.list = append(vs.list, variable{name, value})
 	}
 	switch name {
+	case gtidTracker:
+		vs.hideGTIDs = value == "OFF"
 	case "sql_mode":
 		vs.mode.ANSIQuotes = strings.Contains(value, "ANSI_QUOTES")
 		vs.mode.NoBackslashEscapes = strings.Contains(value, "NO_BACKSLASH_ESCAPES")

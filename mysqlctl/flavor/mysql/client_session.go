@@ -5,6 +5,7 @@ import "ha/mysqlctl/flavor"
 var mysqlClientSession = flavor.ClientSession{
 	DefaultPlugin: "caching_sha2_password",
 	Isolation:     "transaction_isolation",
+	TracksGTIDs:   true,
 	SetRole: func(current string) string {
 		if current == "NONE" {
 			return ""

@@ -1,0 +1,149 @@
+// This file answers a command whose server has failed before it sent any part of the answer.
+
+package proxy
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	messages "ha/internal/api/routing"
+
+	"ha/router/protocol"
+	"ha/router/sqlscan"
+	"ha/router/state"
+)
+
+// errAnswered ends a session whose client has its answer.
+var errAnswered = errors.New("the interrupted statement was answered")
+
+// recover returns lost, for which the client sees a lost connection, unless it finds a truthful answer. before is the
+// position of the server's log before the request was sent.
+func (s *session) recover(r *request, before position, lost error) error {
+	if !isNetworkError(lost) { // the answer was malformed
+		return lost
+	}
+	s.closeBackend()
+	s.state.Interrupt(r.effects)
+	how := s.recovery(r)
+	if how == state.Impossible {
+		return lost
+	}
+	var next target
+	err := s.await(func(v *view) (err error) {
+		next, err = s.successor(v)
+		return err
+	})
+	if err != nil {
+		if how == state.Resolve && !errors.Is(err, net.ErrClosed) {
+			s.countCommit(messages.Outcome{Why: err.Error()})
+		}
+		return lost
+	}
+	switch how = s.recovery(r); how { // now with the catalog of the new primary
+	case state.Impossible:
+		return lost
+	case state.Resolve:
+		return s.answerCommit(r, s.resolve(next, before), lost)
+	}
+	if r.effects.Kind == sqlscan.Commit { // it had nothing to write
+		s.state.Resolved(true)
+	}
+	if err := s.repeat(r, how); err == nil || errors.Is(err, state.ErrTransactionLost) {
+		return err
+	}
+	return lost
+}
+
+func (s *session) recovery(r *request) state.Recovery {
+	how, config := s.state.Recovery(r.effects), &s.proxy.config
+	switch {
+	case how == state.Resolve && config.Resolve != nil && s.port == Write:
+	case how != state.Resolve && config.HideCrashes && s.obstacle(true) == "":
+	default:
+		return state.Impossible
+	}
+	return how
+}
+
+// repeat sends a request to the next server. It does so only once, because the request may be what crashes servers.
+func (s *session) repeat(r *request, how state.Recovery) error {
+	if err := s.admit(r); err != nil {
+		return err
+	}
+	b := s.backend.Load()
+	if r.options.ReadOnly = how == state.RepeatReadOnly; r.options.ReadOnly {
+		if _, err := b.Do(protocol.Query("START TRANSACTION READ ONLY")); err != nil {
+			return err
+		}
+	}
+	err := s.forward(r)
+	if err == nil && r.options.ReadOnly {
+		err = s.state.EndReadOnly(b)
+	}
+	return err
+}
+
+// resolve asks the agent of the next primary for the outcome of the session's commit.
+func (s *session) resolve(next target, before position) messages.Outcome {
+	b := s.backend.Load()
+	last, certain := s.state.LastCommit()
+	ctx, cancel := context.WithTimeout(next.listed, s.proxy.config.Wait)
+	defer cancel()
+	outcome, err := s.proxy.config.Resolve(ctx, next.Name, messages.Commit{Server: b.Name, Epoch: b.epoch,
+		Connection: b.greeting.ConnectionID, Age: clock() - b.openedAt, Last: last, After: before.gtid})
+	switch {
+	case err != nil:
+		outcome = messages.Outcome{Why: err.Error()}
+	case outcome.Committed && !certain:
+		outcome = messages.Outcome{Why: "the transaction that was found may be an earlier one of this connection"}
+	}
+	s.countCommit(outcome)
+	return outcome
+}
+
+// answerCommit gives the client a proven outcome, even if its session must then be closed.
+func (s *session) answerCommit(r *request, outcome messages.Outcome, lost error) error {
+	// The row count and the insert ID of a write in autocommit are unknown.
+	if !outcome.RolledBack && (!outcome.Committed || r.effects.Kind != sqlscan.Commit) {
+		return lost
+	}
+	s.state.Resolved(outcome.Committed)
+	s.resolved = true
+	defer func() { s.resolved = false }()
+	err := s.admit(r) // it reports a rollback
+	if errors.Is(err, state.ErrTransactionLost) {
+		return err
+	}
+	var answer error
+	if outcome.RolledBack {
+		answer = s.client.SendError(state.ErrTransactionLost)
+	} else {
+		status := s.state.Status() &^ mysql.SERVER_STATUS_IN_TRANS
+		if err == nil {
+			err = s.state.EndCommitted(s.backend.Load())
+			status = s.state.Status()
+		}
+		if answer = s.client.Send(protocol.OKPacket(status)); err == nil {
+			return answer
+		}
+	}
+	return errors.Join(errAnswered, err, answer)
+}
+
+func (s *session) countCommit(outcome messages.Outcome) {
+	c, log := &s.proxy.counters, s.proxy.config.Log.With(s.details()...)
+	switch {
+	case outcome.Committed:
+		c.committed.Add(1)
+		log.Info("an interrupted commit has taken place", "gtid", outcome.GTID)
+	case outcome.RolledBack:
+		c.rolledBack.Add(1)
+		log.Info("an interrupted commit was rolled back")
+	default:
+		c.unknown.Add(1)
+		log.Warn("the outcome of an interrupted commit is unknown", "why", outcome.Why)
+	}
+}

@@ -1,0 +1,119 @@
+package proxy_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/go-mysql-org/go-mysql/client"
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/internal/api/routing"
+	"ha/internal/polltest"
+	"ha/mysqlctl/mysqltest"
+	"ha/router/proxy"
+)
+
+// interrupt sends a command that the primary never answers, and promotes the other server. The old one still runs the
+// command afterwards.
+func (r *router) interrupt(t *testing.T, command func() string) string {
+	t.Helper()
+	old := r.servers[r.primary]
+	old.Freeze()
+	defer old.Thaw()
+	result := make(chan string, 1)
+	go func() { result <- command() }()
+	polltest.Eventually(t, timeout, "the command is sent", r.Relaying)
+	r.failOver(t)
+	return <-result
+}
+
+func testRecovery(t *testing.T, servers pair) {
+	const (
+		insert = "INSERT INTO ledger VALUES (1)"
+		rows   = "COMMIT|SELECT COUNT(*) FROM ledger"
+		closed = "connection was bad"
+		lost   = "ERROR 1213 (40001)"
+	)
+	servers.exec("CREATE TABLE a.ledger (v INT)")
+	committed, rolledBack := routing.Outcome{Committed: true}, routing.Outcome{RolledBack: true}
+	for name, c := range map[string]struct {
+		setup, interrupted, answer string
+		then, want                 string
+		outcome                    routing.Outcome
+		unhidden                   bool
+	}{
+		"SET":                     {interrupted: "SET time_zone = '+01:00'", then: "SELECT @@time_zone", want: "+01:00"},
+		"BEGIN":                   {interrupted: "BEGIN", then: insert + "|ROLLBACK|" + rows, want: "0"},
+		"read":                    {interrupted: "SELECT v FROM name", answer: "a", then: insert + "|ROLLBACK|" + rows, want: "1"},
+		"read, turned off":        {interrupted: "SELECT v FROM name", answer: closed, unhidden: true},
+		"locking read":            {interrupted: "SELECT v FROM name FOR UPDATE", answer: closed},
+		"first statement":         {setup: "BEGIN", interrupted: insert, then: rows, want: "1"},
+		"after a savepoint":       {setup: "SET autocommit = 0|SAVEPOINT s", interrupted: insert, then: "ROLLBACK TO s|" + rows, want: "0"},
+		"characteristics":         {setup: "SET TRANSACTION READ ONLY|BEGIN", interrupted: insert, answer: "ERROR 1792"},
+		"snapshot":                {setup: "START TRANSACTION WITH CONSISTENT SNAPSHOT", interrupted: insert, answer: lost},
+		"second statement":        {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "BEGIN|" + insert + "|" + rows, want: "1"},
+		"SHOW in a transaction":   {setup: "BEGIN|" + insert, interrupted: "SHOW TABLES LIKE 'x'", then: "COMMIT", want: lost},
+		"ROLLBACK":                {setup: "BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
+		"CALL":                    {setup: "SET autocommit = 0", interrupted: "CALL two()", answer: lost},
+		"nontransactional table":  {setup: "BEGIN", interrupted: "INSERT INTO scratch VALUES (1)", answer: closed},
+		"COMMIT of reads":         {setup: "BEGIN|SELECT v FROM name", interrupted: "COMMIT", then: rows, want: "0"},
+		"COMMIT that took place":  {setup: insert + "|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, unhidden: true, then: rows, want: "0"},
+		"COMMIT that did not":     {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: rows, want: "0"},
+		"COMMIT without proof":    {setup: "BEGIN|" + insert, interrupted: "COMMIT", answer: closed},
+		"COMMIT, then closed":     {setup: "SET @a = 1|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, then: "DO 0", want: closed},
+		"COMMIT after unseen one": {setup: "BEGIN|" + insert + "|!DROP TABLE x|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, answer: closed},
+		"write that took place":   {interrupted: insert, outcome: committed, answer: closed},
+		"write that did not":      {interrupted: insert, outcome: rolledBack, answer: lost, then: rows, want: "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			servers[1].Exec("DELETE FROM a.ledger")
+			r := startRouter(t, servers, func(config *proxy.Config) {
+				config.HideCrashes = !c.unhidden
+				config.Resolve = func(context.Context, string, routing.Commit) (routing.Outcome, error) { return c.outcome, nil }
+			})
+			conn := stateCase{setup: cmp.Or(c.setup, "DO 0")}.open(t, r.write, newProtocol)
+			check := func(got, want string) {
+				t.Helper()
+				if want == closed || strings.HasPrefix(want, "ERROR") {
+					contains(t, got, want)
+				} else {
+					equal(t, "answer", strings.TrimSpace(got), want)
+				}
+			}
+			if check(r.interrupt(t, func() string { return run(conn, c.interrupted) }), c.answer); c.then != "" {
+				check(runAll(conn, c.then), c.want)
+			}
+		})
+	}
+	t.Run("a driver sees a lost transaction as open until its error", func(t *testing.T) {
+		r := startRouter(t, servers)
+		c := stateCase{setup: "BEGIN|" + insert}.open(t, r.write, oldProtocol)
+		equal(t, "ping", r.interrupt(t, func() string { return fmt.Sprint(c.Ping()) }), "<nil>")
+		var st *client.Stmt
+		equal(t, "prepare", r.interrupt(t, func() string {
+			var err error
+			st, err = c.Prepare("SELECT CONCAT('x', ?)")
+			return fmt.Sprint(err)
+		}), "<nil>")
+		equal(t, "open", c.IsInTransaction(), true)
+		send(t, c, mysql.COM_STMT_SEND_LONG_DATA, 1, 0, 0, 0, 0, 0, 'y')
+		contains(t, show(st.Execute("1")), lost)
+		contains(t, run(c, "SHOW WARNINGS"), "1213")
+		equal(t, "result", r.interrupt(t, func() string { return show(st.Execute("2")) }), "x2")
+		equal(t, "open", c.IsInTransaction(), false)
+	})
+	t.Run("wait_timeout", func(t *testing.T) {
+		mysqltest.SkipOnMariaDB(t, "it sends no error")
+		direct, routed := connect(t, servers.address(0)), connect(t, startRouter(t, servers).write)
+		expect(t, direct, "SET wait_timeout = 1", "")
+		expect(t, routed, "SET wait_timeout = 1", "")
+		want, _ := io.ReadAll(direct.Conn.Conn)
+		got, _ := io.ReadAll(routed.Conn.Conn)
+		contains(t, string(want), "inactivity")
+		equal(t, "last packet", string(got), string(want))
+	})
+}

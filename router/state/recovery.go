@@ -1,0 +1,121 @@
+// This file decides what can be done for a command or a transaction whose server has failed.
+
+package state
+
+import (
+	"fmt"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/router/protocol"
+	"ha/router/sqlscan"
+)
+
+// Recovery is a way to answer a command that the server has not answered.
+type Recovery int
+
+// The ways to recover.
+const (
+	// Impossible means that the client must see a lost connection.
+	Impossible Recovery = iota
+	// Repeat means that the command had no effect. If its transaction was active, it gets [ErrTransactionLost] instead.
+	Repeat
+	// RepeatReadOnly is like Repeat, if the command succeeds in a read-only transaction.
+	RepeatReadOnly
+	// Resolve means that the command has committed either the whole transaction or nothing.
+	Resolve
+)
+
+// ErrTransactionLost is what a client gets in place of a lost connection. Retry loops know its number and its first words.
+var ErrTransactionLost = &protocol.Error{Code: mysql.ER_LOCK_DEADLOCK, State: "40001",
+	Message: "Deadlock found when trying to get lock; try restarting transaction [" + protocol.RouterPrefix + "rolled back by a change of server]"}
+
+// Interrupt notes a command that was sent and not answered.
+func (s *Session) Interrupt(e *sqlscan.Effects) {
+	if s.begin(e); e.Kind == sqlscan.Batch && s.defersCommit() { // it is never repeated
+		s.status |= mysql.SERVER_STATUS_IN_TRANS
+		s.transaction.active = true
+	}
+}
+
+// Recovery returns how to answer the interrupted command. The answer is final once the next primary's catalog has been
+// consulted and [Session.Explained] is true.
+func (s *Session) Recovery(e *sqlscan.Effects) Recovery {
+	t := &s.transaction
+	commits := s.mayCommit(e, t.used.traits)
+	switch {
+	case commits && (e.Kind == sqlscan.Commit || e.Kind == sqlscan.Write) && t.atomic() && s.logsNormally():
+		return Resolve
+	case commits:
+		return Impossible
+	case e.Kind == sqlscan.Read && !s.defersCommit() && len(e.Refs) > 0:
+		return RepeatReadOnly
+	}
+	return Repeat
+}
+
+// Resolved notes the outcome of an interrupted commit. What is left is an empty transaction for the COMMIT to end, or a
+// lost one.
+func (s *Session) Resolved(committed bool) {
+	t := &s.transaction
+	*t = transaction{opening: t.opening, active: !committed}
+	s.status |= mysql.SERVER_STATUS_IN_TRANS
+}
+
+// EndCommitted commits that empty transaction, which leaves the session as its own COMMIT would have.
+func (s *Session) EndCommitted(server Server) error {
+	replies, err := server.Do(protocol.Query("COMMIT"))
+	if err == nil {
+		s.RecordStatement(&sqlscan.Effects{Kind: sqlscan.Commit}, &replies[0])
+	}
+	return err
+}
+
+// ObstacleAfterRollback is like [Session.Obstacle], if the open transaction may be given up.
+func (s *Session) ObstacleAfterRollback() Reason {
+	t := &s.transaction
+	if s.inTransaction() && (!t.atomic() || t.active && !s.begun() && !t.savepoint || !t.active && t.pending && len(t.opening) == 0) {
+		return s.Obstacle()
+	}
+	return s.obstacle(s.resources())
+}
+
+// reopen returns the statements that take the place of the transaction on another server.
+func (s *Session) reopen() []string {
+	if s.inTransaction() && s.transaction.active {
+		return []string{"START TRANSACTION READ ONLY"}
+	}
+	return s.transaction.opening
+}
+
+// reportLoss returns [ErrTransactionLost] for the first statement that a deadlock could have ended, and leaves the session as
+// a deadlock would. A driver might swallow the error of a SET or SHOW of its own.
+func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
+	if !s.transaction.lost || e.Kind == sqlscan.Rollback || e.Kind == sqlscan.Setting && !e.Has(sqlscan.SetsAutocommit|sqlscan.Calls) {
+		return nil
+	}
+	lost := ErrTransactionLost
+	replies, err := server.Do(protocol.Query("ROLLBACK AND NO CHAIN NO RELEASE"), // the second is for SHOW WARNINGS
+		protocol.Query(fmt.Sprintf("SIGNAL SQLSTATE '%s' SET MYSQL_ERRNO=%d,MESSAGE_TEXT='%s'", lost.State, lost.Code, lost.Message)))
+	if len(replies) == 0 || replies[0].Err != nil {
+		return err
+	}
+	s.track(&replies[0], "")
+	s.transaction = transaction{}
+	s.leftovers.record(&sqlscan.Effects{}, &replies[1], false)
+	return lost
+}
+
+// EndReadOnly ends the transaction in which a read was repeated, after the read has been recorded.
+func (s *Session) EndReadOnly(server Server) error {
+	replies, err := server.Do(protocol.Query("COMMIT AND NO CHAIN NO RELEASE"))
+	if err != nil {
+		return err
+	}
+	s.track(&replies[0], "")
+	s.transaction = transaction{}
+	if s.leftovers.lost |= sqlscan.ReadsRowCount; s.leftovers.warned && !s.dialect.KeepsWarnings {
+		s.leftovers.lost |= sqlscan.ReadsWarnings
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+
+	"ha/router/protocol"
+)
+
+// reports is what the trackers have said in one answer.
+type reports struct {
+	variables []variable
+	// changed is true for a change of any kind, and charset for one of the connection's character set.
+	changed, charset bool
+	gtid             string
+}
+
+// track applies the status and the trackers' reports. collation is that of a SET NAMES.
+func (s *Session) track(r *protocol.Reply, collation string) reports {
+	var changed, charset bool
+	var gtid string
+	if r.HasStatus {
+		s.status = r.Status
+	}
+	var reported []variable
+	newSchema := false
+	err := r.EachChange(func(tracker protocol.Tracker, name, value []byte) {
+		switch tracker {
+		case protocol.TrackVariable:
+			if string(name) == "last_gtid" {
+				gtid = string(value)
+			} else if !volatile[string(name)] {
+				reported = append(reported, variable{cmp.Or(s.dialect.Aliases[string(name)], string(name)), string(value)})
+			}
+		case protocol.TrackGTID:
+			gtid = string(value)
+		case protocol.TrackSchema:
+			s.schema, newSchema = string(value), true
+		case protocol.TrackStateChange:
+			changed = true
+		case protocol.TrackCharacteristics:
+			s.transaction.pending = len(value) > 0
+		case protocol.TrackTransaction:
+			s.locks.tables = s.locks.tables || bytes.ContainsRune(value, 'L')
+		}
+	})
+	if err != nil {
+		s.Pin(Untracked)
+	}
+	for _, v := range reported {
+		switch v.name {
+		case "last_insert_id", "identity":
+			s.leftovers.insertIDChanged = true
+			continue
+		case "character_set_connection":
+			charset = true
+		}
+		s.variables.set(v.name, v.value)
+	}
+	for _, v := range reported { // a collation overrides the character set that was reported with it
+		if isCollation(v.name) {
+			s.variables.set(v.name, v.value)
+		}
+	}
+	if charset && collation != "" { // the trackers omit the collation of SET NAMES
+		s.variables.set("collation_connection", collation)
+	}
+	if newSchema {
+		s.variables.remove("character_set_database", "collation_database")
+	}
+	return reports{reported, changed, charset, gtid}
+}
