@@ -125,6 +125,7 @@ type Primary struct {
 	writeLock writeLock
 	barriers  barriers
 	scheduler pausedScheduler
+	catalog   catalogCopy
 }
 
 // Monitor reads the server's status, and checks and corrects its variables.

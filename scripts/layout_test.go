@@ -31,6 +31,7 @@ type rule struct {
 var rules = map[string]rule{
 	// Helpers and shared vocabulary.
 	"internal":             {layer: 0},
+	"internal/catalog":     {layer: 0, also: "internal/sqllex"},
 	"internal/crypt":       {layer: 0, also: "internal/coded"},
 	"internal/fsutil":      {layer: 0, also: "internal/platform"},
 	"internal/hostnames":   {layer: 0, also: "internal/fsutil internal/wait"},
@@ -59,6 +60,7 @@ var rules = map[string]rule{
 	"mysqlctl/binlog/*":       {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/logstore":       {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/conn":           {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
+	"mysqlctl/stored":         {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
 	"mysqlctl/compare":        {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
 	"backup/tables/tablecopy": {layer: 1, also: "mysqlctl/flavor mysqlctl/flavor/detect mysqlctl/conn"},
 	"mysqlctl/temporary":      {layer: 1, also: "mysqlctl"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,12 +15,13 @@ import (
 	"ha/internal/wait"
 )
 
-// router is the connection of one router. Queuing a message never blocks: what has not been sent yet is replaced.
+// router is the connection of one router. Queuing a message never blocks: a view that has not been sent yet is replaced.
 type router struct {
-	raw    net.Conn
-	conn   *routing.Conn[routing.FromRouter, routing.FromAgent]
-	host   string
-	maxLag time.Duration
+	raw      net.Conn
+	conn     *routing.Conn[routing.FromRouter, routing.FromAgent]
+	host     string
+	maxLag   time.Duration
+	protocol int
 
 	status   atomic.Pointer[api.RouterStatus]
 	done     atomic.Uint64 // the ID of the last step that it has finished
@@ -32,6 +34,9 @@ type router struct {
 	view   routing.View // the last one queued
 	sentAt time.Time
 	survey routing.SurveyRequest // what the router waits for
+	// catalogs are all sent, because each may be the only one with some object. The deadline for sending limits them.
+	catalogs   []edition
+	hasCatalog bool // one has been queued
 }
 
 // greet reads a router's first message.
@@ -45,7 +50,7 @@ func greet(raw net.Conn) (*router, error) {
 	if m.Status == nil {
 		return nil, errors.New("the first message has no status")
 	}
-	r.maxLag = m.MaxLag
+	r.maxLag, r.protocol = m.MaxLag, m.Protocol
 	r.setStatus(m.Status)
 	return r, nil
 }
@@ -92,14 +97,35 @@ func (r *router) send() {
 			return
 		case <-r.queued:
 		}
-		r.mu.Lock()
-		m := r.next
-		r.next, r.sentAt = routing.FromAgent{}, time.Now()
-		r.mu.Unlock()
-		if r.conn.Send(m) != nil {
+		if r.conn.Send(r.takeMessage()) != nil {
 			_ = r.raw.Close()
 			return
 		}
+	}
+}
+
+func (r *router) takeMessage() routing.FromAgent {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.next
+	r.next, r.sentAt = routing.FromAgent{}, time.Now()
+	if len(r.catalogs) > 0 && r.view.Cluster.ID != "" {
+		if m.View == nil && m.Step == nil { // these must not wait for a large catalog
+			m.Catalog = r.catalogs[0].message()
+			r.catalogs = slices.Delete(r.catalogs, 0, 1)
+		}
+		wait.Signal(r.queued)
+	}
+	return m
+}
+
+// queueCatalog queues a catalog if it has changed or is the first.
+func (r *router) queueCatalog(e edition, changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if changed || !r.hasCatalog {
+		r.catalogs, r.hasCatalog = append(r.catalogs, e), true
+		wait.Signal(r.queued)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"ha/agent/component"
 	"ha/internal/api"
 	"ha/internal/wait"
+	"ha/mysqlctl/stored"
 )
 
 // maxRouters keeps routers from using up the agent's file descriptors.
@@ -28,11 +29,12 @@ const maxRouters = 2000
 type Service struct {
 	component.Defaults
 	*Viewer
-	env      *component.Env
-	listener net.Listener
-	steps    atomic.Uint64 // the ID of the last step
-	surveys  chan struct{} // signals that a router waits for a survey
-	commits  *resolver
+	env         *component.Env
+	listener    net.Listener
+	steps       atomic.Uint64 // the ID of the last step
+	surveys     chan struct{} // signals that a router waits for a survey
+	commits     *resolver
+	readCatalog func(ctx context.Context, complete bool) (stored.Reading, error)
 
 	mu      sync.Mutex
 	routers map[*router]struct{}
@@ -40,8 +42,10 @@ type Service struct {
 
 // New returns the service for the authenticated connections from l.
 func New(env *component.Env, l net.Listener, sources Sources) *Service {
-	return &Service{Viewer: newViewer(env, sources), env: env, listener: l, surveys: make(chan struct{}, 1), routers: map[*router]struct{}{},
+	s := &Service{Viewer: newViewer(env, sources), env: env, listener: l, surveys: make(chan struct{}, 1), routers: map[*router]struct{}{},
 		commits: newResolver(sources.Resolve)}
+	s.readCatalog = s.readFromMysqld
+	return s
 }
 
 // Routes serves the list of routers to commands.
@@ -52,7 +56,7 @@ func (s *Service) Routes(mux *http.ServeMux) {
 // Run serves routers until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	context.AfterFunc(ctx, func() { _ = s.listener.Close() }) // also closes the connections
-	component.RunBounded(ctx, s.accept, s.publish, s.answerSurveys)
+	component.RunBounded(ctx, s.accept, s.publish, s.answerSurveys, s.watchCatalog)
 	return nil
 }
 
@@ -86,6 +90,7 @@ func (s *Service) serve(ctx context.Context, conn net.Conn) {
 	s.routers[r] = struct{}{}
 	s.mu.Unlock()
 	wait.Signal(s.changed)
+	wait.Signal(s.catalogDue)
 	log := s.env.Log.With("router", r.status.Load().Name, "host", r.host)
 	log.Info("router connected")
 	err = r.run(ctx, s.surveys, s.commits)
@@ -106,6 +111,11 @@ func (s *Service) all() []*router {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Keys(s.routers))
+}
+
+// current returns the routers that are not of release 0.3.0.
+func (s *Service) current() []*router {
+	return slices.DeleteFunc(s.all(), func(r *router) bool { return r.protocol == 0 })
 }
 
 // Connected reports whether any router is connected.

@@ -39,6 +39,8 @@ type Viewer struct {
 	env     *component.Env
 	sources Sources
 	changed chan struct{}
+	// catalogDue signals a new role or a new router.
+	catalogDue chan struct{}
 	// writable is the epoch in which mysqld accepts writes, or 0. It is nil until the node has found out.
 	writable atomic.Pointer[uint64]
 
@@ -47,7 +49,7 @@ type Viewer struct {
 }
 
 func newViewer(env *component.Env, sources Sources) *Viewer {
-	return &Viewer{env: env, sources: sources, changed: make(chan struct{}, 1), starting: time.Now().Add(startGrace)}
+	return &Viewer{env: env, sources: sources, changed: make(chan struct{}, 1), catalogDue: make(chan struct{}, 1), starting: time.Now().Add(startGrace)}
 }
 
 // Promoted announces that mysqld accepts writes.
@@ -59,6 +61,7 @@ func (v *Viewer) Demoted(bool) { v.setWritable(0) }
 func (v *Viewer) setWritable(epoch uint64) {
 	if old := v.writable.Swap(&epoch); old == nil || *old != epoch {
 		wait.Signal(v.changed)
+		wait.Signal(v.catalogDue)
 	}
 }
 

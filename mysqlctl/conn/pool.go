@@ -64,11 +64,12 @@ type Pool struct {
 	slots          chan struct{}
 	Flavor         flavor.Flavor // set before the pool is shared
 
-	mu       sync.Mutex
-	free     []*Session
-	trackers []*Tracker      // the trackers that are not in use
-	ids      map[uint64]bool // the connection IDs of all open sessions
-	closed   bool
+	mu         sync.Mutex
+	free       []*Session
+	trackers   []*Tracker      // the trackers that are not in use
+	ids        map[uint64]bool // the connection IDs of all open sessions
+	background *Session        // nil while it is in use
+	closed     bool
 }
 
 // NewPool returns a pool without sessions. proc is nil if the process is not known.
@@ -131,7 +132,11 @@ func (p *Pool) openOn(ctx context.Context, db *sql.DB) (*Session, error) {
 func (p *Pool) NeedsSessions(trackers int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.ids) <= ReadySessions+trackers // <= because p.ids also includes the session reserved for emergencies
+	open := len(p.ids)
+	if p.background != nil {
+		open--
+	}
+	return open <= ReadySessions+trackers // <= because p.ids also includes the session reserved for emergencies
 }
 
 // SessionIDs returns the ids of all open sessions.
@@ -219,8 +224,8 @@ func warm[S any](ctx context.Context, n int, get func(context.Context) (S, error
 // CloseFree closes the idle sessions.
 func (p *Pool) CloseFree() {
 	p.mu.Lock()
-	free, trackers := p.free, p.trackers
-	p.free, p.trackers = nil, nil
+	free, trackers := append(p.free, p.background), p.trackers
+	p.free, p.trackers, p.background = nil, nil, nil
 	p.mu.Unlock()
 	for _, c := range free {
 		c.Close()

@@ -31,6 +31,7 @@ type Flavor interface {
 	ReadOnly
 	Sessions
 	ClientSessions
+	Catalog
 	Accounts
 	Cloning
 	Copies

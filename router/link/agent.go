@@ -126,7 +126,7 @@ func (a *agent) exchange(ctx context.Context, received func(routing.FromAgent)) 
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	conn := routing.ToAgent(raw)
 	a.queue(func(m *routing.FromRouter) {
-		a.hangUp, *m = hangUp, routing.FromRouter{Status: a.status, MaxLag: a.cfg.MaxLag}
+		a.hangUp, *m = hangUp, routing.FromRouter{Protocol: routing.Protocol, Status: a.status, MaxLag: a.cfg.MaxLag}
 	})
 	var sender sync.WaitGroup
 	defer sender.Wait()

@@ -16,6 +16,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/api/routing"
+	"ha/internal/catalog"
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/hostnames"
@@ -54,6 +55,7 @@ type Config struct {
 // Proxy is the part of [proxy.Proxy] that a link controls.
 type Proxy interface {
 	SetRoutes(proxy.Routes)
+	SetCatalog(catalog.Catalog)
 	Prepare(ctx context.Context, next *proxy.Server)
 	Hold(context.Context)
 	Release()
@@ -70,6 +72,7 @@ type Link struct {
 	// Only Run uses these.
 	topology *topology
 	routes   proxy.Routes
+	catalogs catalogs
 	agents   map[string]*agent // by address
 
 	mu       sync.Mutex
@@ -168,6 +171,7 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 		if l.setRoutes(p, l.topology.routes(time.Now())) {
 			report.Reset(movingInterval)
 		}
+		l.catalogs.deliver(p)
 		hold.follow(l.topology.Cluster, l.routes)
 		if step := e.Step; step != nil && l.topology.awaits(e.from.addr, *step) {
 			hold.begin(ctx, *step, l.topology.next(), func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
@@ -199,9 +203,11 @@ func (l *Link) connect(ctx context.Context, wg *sync.WaitGroup, status *api.Rout
 
 // learn passes a view, or the loss of a connection, to the topology.
 func (l *Link) learn(e event) {
-	switch {
-	case l.agents[e.from.addr] != e.from:
+	if l.agents[e.from.addr] != e.from {
 		return
+	}
+	defer l.catalogs.learn(l.topology, e, time.Now())
+	switch {
 	case e.err != nil:
 		l.topology.disconnected(e.from.addr, e.err)
 	case e.View != nil:

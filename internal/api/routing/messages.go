@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/catalog"
 	"ha/raftfsm"
 )
 
@@ -19,6 +20,8 @@ const Protocol = 1
 
 // FromRouter is a message to an agent. An empty message is a heartbeat.
 type FromRouter struct {
+	// Protocol is in the first message.
+	Protocol int `json:"protocol,omitempty"`
 	// Status is in the first message, and is sent again when it changes.
 	Status *api.RouterStatus `json:"status,omitempty"`
 	// MaxLag, in the first message, is the lag limit for [Server.Readable].
@@ -38,6 +41,19 @@ type FromAgent struct {
 	Step    *Step    `json:"step,omitempty"`
 	Survey  *Survey  `json:"survey,omitempty"`
 	Answers []Answer `json:"answers,omitempty"`
+	// Catalog comes from the primary's agent, after a View: at first, after a promotion, and when it changes.
+	Catalog *Catalog `json:"catalog,omitempty"`
+}
+
+// CatalogInterval is how often agents check whether the catalog has changed.
+const CatalogInterval = time.Second
+
+// Catalog is the catalog of the agent's mysqld.
+type Catalog struct {
+	catalog.Catalog
+	// Vanished, if positive, is the time since the agent first noticed the newest object with traits that is gone again.
+	// A router that has had no catalogs for that long has missed the object.
+	Vanished time.Duration `json:"vanished,omitempty"`
 }
 
 // View is what one agent knows.

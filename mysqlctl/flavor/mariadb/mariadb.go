@@ -31,6 +31,7 @@ type mariaDB struct {
 	semiSync
 	readOnly
 	sessions
+	catalogs
 	accounts
 	cloning
 	memory

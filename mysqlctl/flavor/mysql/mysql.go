@@ -21,6 +21,7 @@ type mysqlFlavor struct {
 	semiSyncPart
 	readOnlyPart
 	sessionsPart
+	catalogPart
 	accountsPart
 	cloningPart
 	binlogPart
@@ -65,7 +66,7 @@ func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.In
 func newMySQL(d dialect) flavor.Flavor {
 	return &mysqlFlavor{
 		serverPart{d}, monitorPart{d}, gtidsPart{}, replicationPart{d}, applierPart{d}, semiSyncPart{d}, readOnlyPart{},
-		sessionsPart{}, accountsPart{d}, cloningPart{}, binlogPart{d}, diagnosticsPart{d}, externalPart{d}, memoryPart{},
+		sessionsPart{}, catalogPart{}, accountsPart{d}, cloningPart{}, binlogPart{d}, diagnosticsPart{d}, externalPart{d}, memoryPart{},
 	}
 }
 
