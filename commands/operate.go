@@ -58,6 +58,9 @@ func operate(c *cli.Context, o operation) error {
 				return err
 			}
 			printWarnings(prog, plan)
+			if o.path == api.PathSwitchover && c.Bool("dry-run") && !plan.Already {
+				plan.LockHolders = lockHolders(ctx, client, "?fresh")
+			}
 			if plan.Already || c.Bool("dry-run") {
 				return printResult(c, plan, o.planText(plan))
 			}
@@ -136,6 +139,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		q = url.Values{"index": {strconv.FormatUint(b.Index, 10)}, "removed": {string(b.Target)}}
 	}
 	var lastPrinted uint64
+	holders := map[api.LockHolder]bool{}
 	for n := 0; ; n++ {
 		var out api.Outcome
 		actx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -167,6 +171,9 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		if out.Doing != "" {
 			prog.update(out.Doing)
 		}
+		if o.path == api.PathSwitchover && err == nil && n%10 == 5 {
+			showHolders(ctx, client, prog, holders)
+		}
 		if o.ask.Gone && n%10 == 9 { // with --gone, repeat the removal request: it succeeds once the cluster no longer depends on the node
 			actx, cancel := context.WithTimeout(ctx, pollTimeout)
 			_, err := o.begin(actx, client, false)
@@ -190,7 +197,7 @@ func (o *operation) planText(b api.Begun) string {
 	if b.Loss != "" {
 		text += "MAY BE LOST: " + b.Loss + "\n"
 	}
-	return text + "Nothing was changed.\n"
+	return text + holdersText(b.LockHolders) + "Nothing was changed.\n"
 }
 
 // answer prints the operation's outcome. If the operation failed, it returns the reason as an error.

@@ -2,7 +2,10 @@ package commands
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/urfave/cli/v2"
 
@@ -62,6 +65,46 @@ func latestSessions(ctx context.Context, client *api.Client) *api.SessionReport 
 		return nil
 	}
 	return awaitSessions(ctx, client, st.Epoch)
+}
+
+// lockHolders returns the routed sessions that a switchover waits for. query is "?fresh" to have the routers asked.
+func lockHolders(ctx context.Context, client *api.Client, query string) (holders []api.LockHolder) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var routers []api.RouterStatus
+	_, _ = client.Get(ctx, api.PathRouters+query, &routers) // the switchover does not depend on the list
+	for _, r := range routers {
+		holders = append(holders, r.LockHolders...)
+	}
+	return holders
+}
+
+// describeHolder drops control characters, because applications choose the names of locks.
+func describeHolder(h api.LockHolder) string {
+	text := fmt.Sprintf("connection %d (%s from %s): %s", h.Connection, h.User, h.Client, h.Lock)
+	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
+}
+
+// holdersText is the part of a dry run that names the lock holders.
+func holdersText(holders []api.LockHolder) string {
+	if len(holders) == 0 {
+		return ""
+	}
+	lines := []string{"It would wait, for at most five times router_drain, until these sessions release their locks:"}
+	for _, h := range holders {
+		lines = append(lines, describeHolder(h))
+	}
+	return strings.Join(lines, "\n  ") + "\n"
+}
+
+// showHolders prints the lock holders that are not in shown, and adds them.
+func showHolders(ctx context.Context, client *api.Client, prog *progress, shown map[api.LockHolder]bool) {
+	for _, h := range lockHolders(ctx, client, "") {
+		if !shown[h] {
+			shown[h] = true
+			prog.line("waiting for " + describeHolder(h))
+		}
+	}
 }
 
 // listRouters returns the routers of the first agent that lists them, or none.

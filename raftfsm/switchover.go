@@ -143,7 +143,7 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	d.accounts.unlockOnReplicas(p) // the account of an acker that moves to the target may be locked there
 	d.explain("preparing to hand over to %s", to.Name)
 	d.recheck(50 * time.Millisecond)
-	if ready && !d.awaitsRouters(r) && !d.catchesUpAgain(p) {
+	if ready && !d.awaitsRouters(r, p) && !d.catchesUpAgain(p) {
 		d.out.Do = nil
 		d.revoke(switchoverTo(to.Name))
 	}

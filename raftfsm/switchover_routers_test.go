@@ -24,6 +24,10 @@ func TestSwitchoverDrainsRouters(t *testing.T) {
 			v.Nodes[1].Orders[0].Age = time.Second
 			v.Nodes[0].Report.Executed = v.Nodes[0].Report.Executed.Union(gtid.MustParse(uuidA + ":99999"))
 		}, 0, false},
+		"locks were awaited": {RoutersUnasked, func(_ *State, v *View) {
+			v.Nodes[1].Orders[0].Age = time.Second
+			v.Nodes[0].Report.Executed = v.Nodes[0].Report.Executed.Union(gtid.MustParse(uuidA + ":99999"))
+		}, 0, false},
 		"another limit":       {RoutersUnasked, func(s *State, _ *View) { s.Policy.RouterDrain = time.Second }, time.Second, false},
 		"little time is left": {RoutersUnasked, func(_ *State, v *View) { v.RequestAge = timeout - 3*time.Second }, time.Second, false},
 		"the time is over":    {RoutersDraining, func(_ *State, v *View) { v.RequestAge = timeout + time.Millisecond }, 0, true},
@@ -39,6 +43,21 @@ func TestSwitchoverDrainsRouters(t *testing.T) {
 		d := Decide(s, v)
 		if d.DrainRouters != c.drain || (len(d.Commit) > 0) != c.revoke || c.revoke && d.Commit[0].Kind != CmdRevoke {
 			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+func TestWaitForLocksFitsTheTimeout(t *testing.T) {
+	for _, c := range []struct {
+		timeout, want int // in seconds
+		urgent        bool
+	}{{0, 10, false}, {20, 10, false}, {10, 4, false}, {20, 7, true}, {10, 2, true}, {3, 0, true}} {
+		s, v := healthyThree(t)
+		s.Request = &Request{Kind: RequestSwitchover, Target: "b", Index: s.AuthIndex, Timeout: time.Duration(c.timeout) * time.Second, EndBlockers: c.urgent}
+		ready := Order{Token: Token{Epoch: s.Epoch, Index: s.AuthIndex, Step: 1}, To: "b", Op: OpReady, Await: v.Nodes[0].Report.Executed}
+		v.Routers, v.Nodes[1].Orders = RoutersUnasked, []OrderView{{Order: ready, Answer: &Answer{OK: true}}}
+		if d := Decide(s, v); d.AwaitLocks != time.Duration(c.want)*time.Second || d.DrainRouters == 0 {
+			t.Errorf("%+v: %+v", c, d)
 		}
 	}
 }

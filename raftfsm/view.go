@@ -126,6 +126,8 @@ type Decision struct {
 	Handover NodeID
 	// DrainRouters, if positive, starts to drain the routers, and is the time limit for each of the two steps.
 	DrainRouters time.Duration
+	// AwaitLocks is how long the routers may wait for sessions that hold locks, before those steps.
+	AwaitLocks time.Duration
 	// Recheck is how soon Decide must run again even if nothing happens, or 0 if no timeout is pending.
 	Recheck time.Duration
 	// Why tells the operator what is being done or waited for, and why.

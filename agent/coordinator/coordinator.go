@@ -166,7 +166,7 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 	}
 	d := raftfsm.Decide(s, v)
 	c.setActivity(s, d.Why, d.Subject)
-	c.drainRouters(ctx, &s, d.DrainRouters)
+	c.drainRouters(ctx, &s, d.AwaitLocks, d.DrainRouters)
 	if len(d.Commit) > 0 {
 		return c.commit(ctx, d.Commit), commitPause
 	}

@@ -23,17 +23,20 @@ type router struct {
 	maxLag   time.Duration
 	protocol int
 
-	status   atomic.Pointer[api.RouterStatus]
-	done     atomic.Uint64 // the ID of the last step that it has finished
-	progress chan struct{} // signals a change of done
-	gone     chan struct{} // closed when the connection has ended
-	queued   chan struct{} // signals that next is due
+	status    atomic.Pointer[api.RouterStatus]
+	done      atomic.Uint64 // the ID of the last step that it has finished
+	refreshed atomic.Uint64 // the last request for its status that it has answered
+	progress  chan struct{} // signals a change of done
+	gone      chan struct{} // closed when the connection has ended
+	queued    chan struct{} // signals that next is due
 
-	mu     sync.Mutex
-	next   routing.FromAgent
-	view   routing.View // the last one queued
-	sentAt time.Time
-	survey routing.SurveyRequest // what the router waits for
+	mu        sync.Mutex
+	next      routing.FromAgent
+	view      routing.View // the last one queued
+	sentAt    time.Time
+	survey    routing.SurveyRequest // what the router waits for
+	refresh   uint64                // the last request for its status
+	owesSince time.Time             // the time of the first such request that is unanswered
 	// catalogs are all sent, because each may be the only one with some object. The deadline for sending limits them.
 	catalogs   []edition
 	hasCatalog bool // one has been queued
@@ -73,6 +76,9 @@ func (r *router) run(ctx context.Context, surveys chan<- struct{}, commits *reso
 		}
 		if m.Status != nil {
 			r.setStatus(m.Status)
+		}
+		if m.Refreshed != 0 {
+			r.refreshed.Store(m.Refreshed)
 		}
 		if m.Done != 0 {
 			r.done.Store(m.Done)
@@ -130,12 +136,14 @@ func (r *router) queueCatalog(e edition, changed bool) {
 }
 
 // queueView queues a view if it has changed, a step if there is one, and otherwise a heartbeat if one is due.
-func (r *router) queueView(view routing.View, step *routing.Step) {
+// executed goes with the next message.
+func (r *router) queueView(view routing.View, step *routing.Step, executed string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !reflect.DeepEqual(view, r.view) {
 		r.view, r.next.View = view, &view
 	}
+	r.next.Executed = executed
 	if step != nil {
 		r.next.Step = step
 	}

@@ -18,6 +18,7 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/internal/api"
+	"ha/internal/api/routing"
 	"ha/internal/wait"
 	"ha/mysqlctl/stored"
 )
@@ -50,7 +51,12 @@ func New(env *component.Env, l net.Listener, sources Sources) *Service {
 
 // Routes serves the list of routers to commands.
 func (s *Service) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+api.PathRouters, rpc.Get(func(context.Context) ([]api.RouterStatus, error) { return s.List(), nil }))
+	mux.HandleFunc("GET "+api.PathRouters, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("fresh") {
+			s.refresh(r.Context(), routing.Heartbeat)
+		}
+		rpc.Reply(w, s.List(), nil)
+	})
 }
 
 // Run serves routers until ctx ends.

@@ -86,11 +86,15 @@ func (v *Viewer) push(to []*router, step *routing.Step) <-chan struct{} {
 	}
 	report := v.env.LastReport()
 	offered := known && !raftfsm.PartialCopy(&s, &report)
+	executed := ""
+	if view.Writable != 0 && node.Primary() {
+		executed = report.Executed.String()
+	}
 	for _, r := range to {
 		if time.Now().After(v.starting) {
 			view.Server = &routing.Server{Readable: offered && node.Replica(r.maxLag), Trust: trust}
 		}
-		r.queueView(view, step)
+		r.queueView(view, step, executed)
 	}
 	return changed
 }

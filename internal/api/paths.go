@@ -13,7 +13,7 @@ const (
 	// GET → Status; refused by an agent that is not the coordinator.
 	PathCoordinator  = "/v1/coordinator"
 	PathCertificates = "/v1/mysqld/certificates" // GET → mysqlctl.Certificates of the agent's mysqld
-	PathRouters      = "/v1/routers"             // GET → []RouterStatus, the routers that are connected to this agent
+	PathRouters      = "/v1/routers"             // GET → []RouterStatus, the routers that are connected to this agent; ?fresh asks them first
 	PathBootstrap    = "/v1/bootstrap"           // GET → Candidate
 )
 

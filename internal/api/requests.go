@@ -39,6 +39,8 @@ type Begun struct {
 	Epoch   uint64         `json:"epoch"`             // the current epoch
 	// Plan describes the steps that will carry out the request.
 	Plan []string `json:"plan"`
+	// LockHolders is added by the command to the dry run of a switchover.
+	LockHolders []LockHolder `json:"lock_holders,omitempty"`
 	// Warnings lists risks that do not prevent the request.
 	Warnings []Issue `json:"warnings,omitempty"`
 	// Loss describes which acknowledged rows may be lost; empty if none.

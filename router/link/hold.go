@@ -35,6 +35,8 @@ func (h *holder) begin(ctx context.Context, step routing.Step, next *proxy.Serve
 		h.log.Info("holding transactions back for a switchover", "epoch", step.Epoch)
 	case h.expired != nil:
 		run = func(context.Context) {}
+	case step.Locks:
+		run = h.proxy.AwaitLocks
 	}
 	ctx, cancel := context.WithTimeout(ctx, step.Within*9/10) // leaves time for the answer
 	previous, idle := h.idle, make(chan struct{})
@@ -65,8 +67,6 @@ func (h *holder) release() {
 		cancel()
 	}
 	<-h.idle
-	if h.expired != nil {
-		h.proxy.Release()
-	}
+	h.proxy.Release() // the wait for locks needs it too
 	*h = holder{proxy: h.proxy, log: h.log}
 }

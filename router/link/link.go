@@ -30,6 +30,8 @@ const (
 	firstContact = time.Second
 	// movingInterval is how often the sessions are reported while some are being moved.
 	movingInterval = 50 * time.Millisecond
+	// maxLockHolders keeps the status within the size limit of a message.
+	maxLockHolders = 20
 )
 
 // Config configures a [Link].
@@ -56,6 +58,8 @@ type Config struct {
 type Proxy interface {
 	SetRoutes(proxy.Routes)
 	SetCatalog(catalog.Catalog)
+	SetExecuted(epoch uint64, gtids string)
+	AwaitLocks(context.Context)
 	Prepare(ctx context.Context, next *proxy.Server)
 	Hold(context.Context)
 	Release()
@@ -158,6 +162,11 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 			return nil
 		case e = <-l.events:
 			l.learn(e)
+			if e.Refresh != 0 {
+				status = l.status(p)
+				report.Reset(l.report(status))
+				e.from.queue(func(m *routing.FromRouter) { m.Refreshed = e.Refresh })
+			}
 		case <-hold.expired:
 			l.cfg.Log.Warn("the switchover has not ended in time: transactions are no longer held back")
 			hold.release()
@@ -172,6 +181,7 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 			report.Reset(movingInterval)
 		}
 		l.catalogs.deliver(p)
+		l.passExecuted(p, e)
 		hold.follow(l.topology.Cluster, l.routes)
 		if step := e.Step; step != nil && l.topology.awaits(e.from.addr, *step) {
 			hold.begin(ctx, *step, l.topology.next(), func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
@@ -281,6 +291,13 @@ func (l *Link) setRoutes(p Proxy, now proxy.Routes) (changed bool) {
 	return true
 }
 
+// passExecuted gives the proxy the GTIDs in a message, if that comes from the primary of its routes.
+func (l *Link) passExecuted(p Proxy, e event) {
+	if e.Executed != "" && l.routes.Primary != nil && l.topology.views[e.from.addr].Writable == l.routes.Epoch {
+		p.SetExecuted(l.routes.Epoch, e.Executed)
+	}
+}
+
 // report sends the status, or a heartbeat, to all agents. It returns the time until the next report.
 func (l *Link) report(status *api.RouterStatus) time.Duration {
 	for _, a := range l.agents {
@@ -295,7 +312,8 @@ func (l *Link) report(status *api.RouterStatus) time.Duration {
 func (l *Link) status(p Proxy) *api.RouterStatus {
 	stats := p.Stats()
 	st := &api.RouterStatus{Name: l.cfg.Name, Version: l.cfg.Version, Listen: l.cfg.Listen, Epoch: l.routes.Epoch, Why: l.routes.Why,
-		Replicas: names(l.routes.Replicas), Sessions: stats.Sessions[proxy.Write], ReadSessions: stats.Sessions[proxy.Read], WithoutPassword: stats.WithoutPassword}
+		Replicas: names(l.routes.Replicas), Sessions: stats.Sessions[proxy.Write], ReadSessions: stats.Sessions[proxy.Read], WithoutPassword: stats.WithoutPassword,
+		LockHolders: stats.LockHolders[:min(len(stats.LockHolders), maxLockHolders)]}
 	if l.routes.Primary != nil {
 		st.Primary = l.routes.Primary.Name
 	}

@@ -29,6 +29,8 @@ type FromRouter struct {
 	// Done is the ID of a [Step] that the router has finished.
 	Done   uint64        `json:"done,omitempty"`
 	Survey SurveyRequest `json:"survey,omitzero"`
+	// Refreshed is the last [FromAgent.Refresh] that the status is newer than.
+	Refreshed uint64 `json:"refreshed,omitempty"`
 	// Questions has at most [MaxQuestions] entries.
 	Questions []Question `json:"questions,omitempty"`
 }
@@ -41,6 +43,10 @@ type FromAgent struct {
 	Step    *Step    `json:"step,omitempty"`
 	Survey  *Survey  `json:"survey,omitempty"`
 	Answers []Answer `json:"answers,omitempty"`
+	// Refresh asks for the current status. It increases with each request.
+	Refresh uint64 `json:"refresh,omitempty"`
+	// Executed is a set of GTIDs that the primary of [View.Writable] has executed. It is sent about once a second.
+	Executed string `json:"executed,omitempty"`
 	// Catalog comes from the primary's agent, after a View: at first, after a promotion, and when it changes.
 	Catalog *Catalog `json:"catalog,omitempty"`
 }
@@ -124,11 +130,12 @@ type Trust struct {
 	Why   string `json:"why,omitempty"`   // why the server cannot be verified
 }
 
-// Step is the coordinator's request to prepare for a switchover, or to hold transactions back.
+// Step is the coordinator's request to wait for locks, to prepare for a switchover, or to hold transactions back.
 type Step struct {
 	ID      uint64        `json:"id"`
 	Request uint64        `json:"request"` // see Cluster.Planned
 	Epoch   uint64        `json:"epoch"`   // the epoch that is to end
+	Locks   bool          `json:"locks,omitempty"`
 	Hold    bool          `json:"hold,omitempty"`
 	Within  time.Duration `json:"within"` // how long the coordinator waits
 }
