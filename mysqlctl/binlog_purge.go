@@ -43,6 +43,9 @@ func (s *Binlogs) List() ([]Binlog, error) {
 	return files, nil
 }
 
+// Paths returns the paths of the binary logs, oldest first.
+func (s *Binlogs) Paths() ([]string, error) { return s.files.binlogFiles() }
+
 // BinlogSize returns the size of the active binary log in bytes. It runs no SQL.
 func (s *Binlogs) BinlogSize() (int64, error) {
 	names, err := s.files.binlogFiles()

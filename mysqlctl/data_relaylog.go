@@ -56,6 +56,9 @@ func (s *relayFiles) list() ([]string, error) {
 	return files, err
 }
 
+// RelayPaths returns the paths of the relay logs, oldest first.
+func (s *Replica) RelayPaths() ([]string, error) { return s.relay.list() }
+
 // readRelay reads the relay log. It reads it again if the applier has purged a file meanwhile.
 func (s *relayFiles) readRelay(executed gtid.Set) (binlog.Relay, error) {
 	files, err := s.list()

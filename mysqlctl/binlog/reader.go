@@ -12,12 +12,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math/bits"
 	"os"
 	"strings"
 	"time"
+
+	"hash/crc32"
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
@@ -65,6 +66,7 @@ type binlogReader struct {
 	torn       int64    // offset of a trailing incomplete transaction, or 0
 	stray      event    // the last unexpected event outside a transaction
 	gtids      gtidCollector
+	payload    payloadBuffers
 	databases  []string // databases created by the transactions that rollbackObstacle has examined
 	// The callback each, if set, is called for every complete transaction.
 	each func(transaction) error

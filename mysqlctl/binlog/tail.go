@@ -3,10 +3,8 @@
 package binlog
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/go-mysql-org/go-mysql/replication"
-	"github.com/klauspost/compress/zstd"
 
 	"ha/mysqlctl/gtid"
 )
@@ -154,7 +151,8 @@ func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, t
 		}
 		return fmt.Sprintf("ends in %.10q without an XID, so crash recovery would not roll it back", q.Query), nil
 	case replication.TRANSACTION_PAYLOAD_EVENT:
-		kind, err := r.lastCompressedEvent(last)
+		var kind replication.EventType
+		err := r.eachCompressed(last, func(start []byte) { kind = replication.EventType(start[4]) })
 		if err != nil {
 			return "", fmt.Errorf("%w: event at %d: %w", ErrUnreadable, last.off, err)
 		}
@@ -213,87 +211,6 @@ func hasXID(vars []byte) bool {
 		}
 	}
 	return false
-}
-
-// lastCompressedEvent returns the type of the last event in a compressed transaction. It decompresses
-// the transaction as a stream, because it may not fit in memory.
-func (r *binlogReader) lastCompressedEvent(e event) (kind replication.EventType, err error) {
-	end := e.end()
-	if r.checksums {
-		end -= checksumSize
-	}
-	body := io.NewSectionReader(r.file, e.off+headerSize, end-e.off-headerSize)
-	packed := bufio.NewReaderSize(body, windowSize)
-	compression := uint64(replication.NONE)
-	for {
-		field, err := packedInt(packed)
-		if err != nil {
-			return 0, err
-		}
-		if field == replication.OTW_PAYLOAD_HEADER_END_MARK {
-			break
-		}
-		if _, err := packedInt(packed); err != nil { // skip the length of the field
-			return 0, err
-		}
-		value, err := packedInt(packed)
-		if err != nil {
-			return 0, err
-		}
-		if field == replication.OTW_PAYLOAD_COMPRESSION_TYPE_FIELD {
-			compression = value
-		}
-	}
-	events := packed
-	switch compression {
-	case replication.NONE:
-	case replication.ZSTD:
-		unpacked, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
-		if err != nil {
-			return 0, err
-		}
-		defer unpacked.Close()
-		events = bufio.NewReaderSize(unpacked, windowSize)
-	default:
-		return 0, fmt.Errorf("unknown compression type %d", compression)
-	}
-	for {
-		var h [headerSize]byte
-		if _, err := io.ReadFull(events, h[:]); errors.Is(err, io.EOF) {
-			return kind, nil
-		} else if err != nil {
-			return 0, err
-		}
-		kind = replication.EventType(h[4])
-		size := int64(binary.LittleEndian.Uint32(h[sizeOffset:]))
-		if size < headerSize {
-			return 0, fmt.Errorf("invalid compressed event of %d bytes", size)
-		}
-		if _, err := io.CopyN(io.Discard, events, size-headerSize); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// packedInt reads MySQL's length-encoded integer.
-func packedInt(r io.ByteReader) (uint64, error) {
-	first, err := r.ReadByte()
-	if err != nil || first < 251 {
-		return uint64(first), err
-	}
-	n := map[byte]int{252: 2, 253: 3, 254: 8}[first]
-	if n == 0 {
-		return 0, fmt.Errorf("invalid first byte %d of a length-encoded integer", first)
-	}
-	var value uint64
-	for i := range n {
-		b, err := r.ReadByte()
-		if err != nil {
-			return 0, err
-		}
-		value |= uint64(b) << (8 * i)
-	}
-	return value, nil
 }
 
 // changesMemory reports whether a transaction changes only rows of MEMORY tables. Such changes are lost when
