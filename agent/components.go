@@ -5,6 +5,7 @@ import (
 
 	"ha/agent/backups"
 	"ha/agent/binlogs"
+	"ha/agent/commits"
 	"ha/agent/component"
 	"ha/agent/container/firststart"
 	"ha/agent/cutover"
@@ -43,6 +44,7 @@ type earlyComponents struct {
 	monitor   *monitor.Service
 	comparer  *integrity.Comparer
 	routers   *routers.Service
+	commits   *commits.Service
 	restart   *restart.Service
 }
 
@@ -57,11 +59,12 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
 	e.comparer = integrity.NewComparer(env)
-	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp})
+	e.commits = commits.New(env, func() bool { return e.routers.Connected() })
+	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp, Resolve: e.commits.Resolve})
 	e.restart = restart.NewService(env, conn)
 	e.all = configured(
 		vip,
-		e.routers,
+		e.routers, e.commits,
 		endpoint.NewHooks(env),
 		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
 		cutover.New(env, conn),

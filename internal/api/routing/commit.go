@@ -29,6 +29,8 @@ type Commit struct {
 	// it has reported to any connection of the router in Epoch, before the commit was sent. Either may be empty.
 	Last  string `json:"last,omitempty"`
 	After string `json:"after,omitempty"`
+	// Before is a GTID set that the server had logged in Epoch before the commit was sent. It may be empty.
+	Before string `json:"before,omitempty"`
 }
 
 // Outcome is what is proven about a [Commit]. At most one of its flags is set.

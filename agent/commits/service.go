@@ -1,0 +1,173 @@
+// Package commits tells routers whether a commit took effect, if a change of primary left it without an answer.
+// "Interrupted commits" in docs/design/safety.md has the proof. Start at [Service.Resolve].
+package commits
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"sync"
+	"time"
+
+	"ha/agent/cluster/rpc"
+	"ha/agent/component"
+	"ha/internal/api"
+	"ha/internal/api/routing"
+	"ha/internal/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// Relay logs are short-lived around a change of primary, so they are listed every quickPoll for quickPeriod.
+const (
+	quickPoll   = 20 * time.Millisecond
+	quickPeriod = 3 * time.Second
+)
+
+// Service collects evidence while the node is a replica, and answers questions when it has become the primary.
+type Service struct {
+	component.Defaults
+	env    *component.Env
+	routed func() bool
+	relay  heldLogs
+
+	mu        sync.Mutex
+	journal   journal
+	state     *raftfsm.State         // as last observed
+	changed   chan struct{}          // closed when state is replaced
+	inquiries map[[2]uint64]*inquiry // by the commit's epoch and the current one
+}
+
+// New returns the service. It keeps relay logs open only while routed reports that a router is connected.
+func New(env *component.Env, routed func() bool) *Service {
+	return &Service{env: env, routed: routed, state: new(raftfsm.State), changed: make(chan struct{}), inquiries: map[[2]uint64]*inquiry{}}
+}
+
+// Routes serves this node's position to the primary's agent.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathHolds, rpc.Get(func(ctx context.Context) (gtid.Set, error) {
+		n := svc.env.Node()
+		if n == nil || n.Mysqld == nil {
+			return gtid.Set{}, coded.Failed("the agent manages no mysqld")
+		}
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel()
+		pos, err := n.Mysqld.Replica.Position(ctx)
+		return pos.All(), err
+	}))
+}
+
+// RunWithMysqld follows the epochs and the relay log until ctx ends.
+func (svc *Service) RunWithMysqld(ctx context.Context) error {
+	if svc.env.Node().Admin != nil {
+		component.RunBounded(ctx, svc.watch)
+	}
+	return nil
+}
+
+func (svc *Service) watch(ctx context.Context) {
+	defer svc.relay.close()
+	admin := svc.env.Node().Admin
+	first, changed := svc.env.Cluster.Watch()
+	var quickUntil time.Time
+	for s := &first; ctx.Err() == nil; {
+		svc.observe(s)
+		pause := wait.Next()
+		var paths []string
+		if svc.routed() && admin.Process.Alive() {
+			paths, _ = admin.Replica.RelayPaths() // readLog reports an error that lasts
+			if time.Now().Before(quickUntil) {
+				pause = quickPoll
+			}
+		}
+		svc.relay.update(time.Now(), paths)
+		if s.Rebuilding(svc.env.ID) { // the copy may need the space
+			svc.relay.close()
+		}
+		select {
+		case <-changed:
+			var next raftfsm.State
+			if next, changed = svc.env.Cluster.Watch(); next.AuthIndex != s.AuthIndex {
+				quickUntil = time.Now().Add(quickPeriod)
+			}
+			s = &next
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (svc *Service) observe(s *raftfsm.State) {
+	now := time.Now()
+	process, ordered := svc.env.Node().Admin.Process.ProcessID(), svc.env.LastReport().Token.Epoch
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	svc.journal.observe(now, s, process, ordered)
+	maps.DeleteFunc(svc.inquiries, func(_ [2]uint64, q *inquiry) bool { return now.Sub(q.begun) > keepFor })
+	if s != svc.state {
+		close(svc.changed)
+		svc.state, svc.changed = s, make(chan struct{})
+	}
+}
+
+// Resolve returns what can be proven about a commit. It waits until this node is the settled primary of a later epoch,
+// or ctx ends.
+func (svc *Service) Resolve(ctx context.Context, c routing.Commit) routing.Outcome {
+	out := svc.resolve(ctx, c, time.Now().Add(-c.Age))
+	svc.env.Log.Debug("looked up an interrupted commit", "commit", c, "outcome", out)
+	return out
+}
+
+func (svc *Service) resolve(ctx context.Context, c routing.Commit, opened time.Time) routing.Outcome {
+	s := svc.awaitSettled(ctx, c.Epoch)
+	if s == nil {
+		return unknown("this node has not completed a promotion since the commit")
+	}
+	if r := svc.env.LastReport(); raftfsm.HasProblem(&r, coded.CodeBinlogFilter) {
+		return unknown("the primary keeps some changes out of its binary log")
+	}
+	q, why := svc.inquiry(s, c)
+	if q == nil {
+		return unknown(why)
+	}
+	out, err := q.answer(ctx, c, opened)
+	if err != nil {
+		return unknown("cannot look up the commit: " + err.Error())
+	}
+	return out
+}
+
+// awaitSettled returns a state in which this node is the settled primary of a later epoch, or nil if ctx ends first.
+func (svc *Service) awaitSettled(ctx context.Context, after uint64) *raftfsm.State {
+	for {
+		svc.mu.Lock()
+		s, changed := svc.state, svc.changed
+		svc.mu.Unlock()
+		// The lease shows that the state is not an old one.
+		if s.Epoch > after && s.Phase == raftfsm.PhaseSettled && s.Primary == svc.env.ID && svc.env.LastReport().LeaseEpoch == s.Epoch {
+			return s
+		}
+		select {
+		case <-changed:
+		case <-time.After(wait.Next()):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// inquiry returns the inquiry for a commit's epoch, or why there can be no proof.
+func (svc *Service) inquiry(s *raftfsm.State, c routing.Commit) (*inquiry, string) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	way, why := svc.journal.succession(s, c.Epoch, c.Server)
+	if why != "" {
+		return nil, why
+	}
+	key := [2]uint64{c.Epoch, s.Epoch}
+	if svc.inquiries[key] == nil {
+		svc.inquiries[key] = svc.newInquiry(s, way)
+	}
+	return svc.inquiries[key], ""
+}
