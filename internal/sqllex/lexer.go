@@ -4,6 +4,7 @@ package sqllex
 import (
 	"bytes"
 	"strings"
+	"unicode/utf8"
 )
 
 // Mode holds the settings of a session that change how its SQL is read.
@@ -97,9 +98,8 @@ func (l *Lexer) Next() Token {
 	}
 	switch c := l.sql[start]; {
 	case isWordByte(c):
-		for kind = Word; l.pos < len(l.sql) && isWordByte(l.sql[l.pos]); {
-			l.pos++
-		}
+		kind = Word
+		l.word()
 	case c == '\'' || c == '"' || c == '`':
 		return l.quoted(c)
 	case l.at("@@"):
@@ -126,6 +126,58 @@ func (l *Lexer) Accept(options ...string) bool {
 	return found
 }
 
+// Name returns the identifier that a token of this lexer stands for. Unlike the other methods, it allocates.
+func (l *Lexer) Name(t Token) string {
+	if t.Kind != Quoted {
+		return string(t.Text)
+	}
+	quote := string(l.sql[t.Start])
+	return strings.ReplaceAll(string(t.Text), quote+quote, quote)
+}
+
+func (l *Lexer) word() {
+	start, end, bits := l.pos, l.pos, byte(0)
+	for ; end < len(l.sql) && isWordByte(l.sql[end]); end++ {
+		bits |= l.sql[end]
+	}
+	if l.pos = end; isDigit(l.sql[start]) {
+		l.pos = l.numberEnd(start, end)
+	}
+	if text := l.sql[start:end]; bits >= utf8.RuneSelf {
+		const latin1Space = 0xa0
+		cut := l.mode.DoubleByte && l.sql[end-1] >= utf8.RuneSelf && end < len(l.sql) && l.sql[end] >= '@'
+		l.Unsure = l.Unsure || cut || bytes.IndexByte(text, latin1Space) >= 0 && !utf8.Valid(text)
+	}
+}
+
+// numberEnd returns where a word that begins with a digit ends. A keyword may follow a fraction or an exponent directly,
+// as in 1.0INTO, while 1st and db.1st are names.
+func (l *Lexer) numberEnd(start, end int) int {
+	digits := l.skipDigits(start)
+	if digits == end {
+		return end
+	}
+	before, fraction := bytes.CutSuffix(l.sql[:start], []byte("."))
+	before = bytes.TrimRight(before, "0123456789")
+	if n := len(before); n > 0 && (isWordByte(before[n-1]) || strings.IndexByte("`\"@.", before[n-1]) >= 0) {
+		return end
+	}
+	if exponent := l.skipDigits(digits + 1); l.sql[digits]|0x20 == 'e' && exponent > digits+1 {
+		return exponent
+	}
+	if fraction {
+		return digits
+	}
+	return end
+}
+
+func (l *Lexer) skipDigits(from int) int {
+	for from < len(l.sql) && isDigit(l.sql[from]) {
+		from++
+	}
+	return from
+}
+
 func (l *Lexer) quoted(quote byte) Token {
 	start := l.pos
 	escapes := !l.mode.NoBackslashEscapes && (quote == '\'' || quote == '"' && !l.mode.ANSIQuotes)
@@ -140,6 +192,7 @@ func (l *Lexer) quoted(quote byte) Token {
 			i++
 		case c == quote:
 			l.pos = i + 1
+			l.checkConditional(start)
 			return Token{Quoted, l.sql[start+1 : i], Span{start, l.pos}}
 		}
 	}
@@ -154,16 +207,18 @@ func (l *Lexer) skipSpace() {
 			l.pos++
 		case c > '/':
 			return
-		case c == '#', l.at("--") && (l.pos+2 == len(l.sql) || l.sql[l.pos+2] <= ' '):
+		case c == '#', l.at("--") && (l.pos+2 == len(l.sql) || l.sql[l.pos+2] <= ' ' || l.sql[l.pos+2] == 0x7f):
 			l.skipPast("\n")
 		case l.at("/*!"), l.at("/*M!"):
-			for l.skipPast("!"); l.pos < len(l.sql) && isDigit(l.sql[l.pos]); {
-				l.pos++
+			l.skipPast("!")
+			if digits := l.skipDigits(l.pos) - l.pos; digits >= 5 { // a shorter number is not a version
+				l.pos += min(digits, 6)
 			}
 			l.inConditional, l.SawConditional = true, true
 		case l.at("/*"):
-			l.pos += 2
-			l.skipPast("*/")
+			if l.pos += 2; !l.skipPast("*/") {
+				l.Unsure = true
+			}
 		case l.inConditional && l.at("*/"):
 			l.pos, l.inConditional = l.pos+2, false
 		default:
@@ -172,7 +227,18 @@ func (l *Lexer) skipSpace() {
 	}
 }
 
-func (l *Lexer) skipPast(text string) {
-	_, rest, _ := bytes.Cut(l.sql[l.pos:], []byte(text))
+func (l *Lexer) skipPast(text string) (found bool) {
+	start := l.pos
+	_, rest, found := bytes.Cut(l.sql[start:], []byte(text))
 	l.pos = len(l.sql) - len(rest)
+	l.checkConditional(start)
+	return found
+}
+
+// checkConditional examines the string or comment that was just read. A server that skips the conditional comment around
+// it does not recognize it, and may find the end of that comment elsewhere.
+func (l *Lexer) checkConditional(start int) {
+	if text := l.sql[start:l.pos]; l.inConditional && (bytes.Contains(text, []byte("*/")) || bytes.Contains(text, []byte("/*"))) {
+		l.Unsure = true
+	}
 }
