@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"ha/internal/sqllex"
 	"ha/mysqlctl/binlog"
 )
 
@@ -110,74 +111,56 @@ func replayEventStatements(statements []eventStatement, events []scheduledEvent,
 // parseEventStatement parses CREATE EVENT or ALTER EVENT up to the event's comment or body. schema is the
 // default schema of the session that ran it.
 func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
-	l := &lexer{rest: query}
-	l.next()
-	create := l.accept("CREATE")
-	if !create && !l.accept("ALTER") {
+	l := sqllex.New([]byte(query), sqllex.Mode{})
+	create := l.Accept("CREATE")
+	if !create && !l.Accept("ALTER") {
 		return st, false
 	}
-	if create && l.accept("OR") {
-		l.accept("REPLACE")
+	if create && l.Accept("OR") {
+		l.Accept("REPLACE")
 	}
-	if l.accept("DEFINER") && l.accept("=") {
-		l.next() // skip the definer's user name
-		if l.accept("(") {
-			l.accept(")")
-		} else if l.accept("@") {
-			for l.next(); l.accept("."); {
-				l.next()
+	if l.Accept("DEFINER") && l.Accept("=") {
+		l.Next() // skip the definer's user name
+		if l.Accept("(") {
+			l.Accept(")")
+		} else if l.Accept("@") {
+			for l.Next(); l.Accept("."); {
+				l.Next()
 			}
 		}
 	}
-	if !l.accept("EVENT") {
+	if !l.Accept("EVENT") {
 		return st, false
 	}
-	st.ifNotExists = l.accept("IF") && l.accept("NOT") && l.accept("EXISTS")
-	st.event = l.eventName(schema)
+	st.ifNotExists = l.Accept("IF") && l.Accept("NOT") && l.Accept("EXISTS")
+	st.event = readEventName(&l, schema)
 	st.renamed, st.sets, st.enabled = st.event, create, create
-	for !l.ended && !l.accept("DO") && !l.accept("COMMENT") {
+	for l.Peek().Kind != sqllex.End && !l.Accept("DO") && !l.Accept("COMMENT") {
 		switch {
-		case l.accept("RENAME") && l.accept("TO"):
-			st.renamed = l.eventName(schema)
-		case l.accept("ENABLE"):
+		case l.Accept("RENAME") && l.Accept("TO"):
+			st.renamed = readEventName(&l, schema)
+		case l.Accept("ENABLE"):
 			st.sets, st.enabled = true, true
-		case l.accept("DISABLE"): // including DISABLE ON REPLICA
+		case l.Accept("DISABLE"): // including DISABLE ON REPLICA
 			st.sets, st.enabled = true, false
 		default:
-			l.next()
+			l.Next()
 		}
 	}
 	return st, true
 }
 
-// lexer splits SQL into words, quoted texts and single characters.
-type lexer struct {
-	rest          string
-	token         string
-	quoted, ended bool
-}
-
-// accept consumes the current token if it is the given keyword or character.
-func (l *lexer) accept(word string) bool {
-	if l.quoted || !strings.EqualFold(l.token, word) {
-		return false
-	}
-	l.next()
-	return true
-}
-
-func (l *lexer) eventName(schema string) eventName {
-	n := eventName{schema, l.identifier()}
-	if l.accept(".") {
-		n = eventName{n.name, l.identifier()}
+func readEventName(l *sqllex.Lexer, schema string) eventName {
+	n := eventName{schema, readIdentifier(l)}
+	if l.Accept(".") {
+		n = eventName{n.name, readIdentifier(l)}
 	}
 	return n
 }
 
-// identifier consumes and returns the current token. A token that is not valid UTF-8 is read as Latin-1.
-func (l *lexer) identifier() string {
-	text := l.token
-	l.next()
+// readIdentifier consumes and returns the next token. A token that is not valid UTF-8 is read as Latin-1.
+func readIdentifier(l *sqllex.Lexer) string {
+	text := l.Name(l.Next())
 	if utf8.ValidString(text) {
 		return text
 	}
@@ -186,36 +169,4 @@ func (l *lexer) identifier() string {
 		b.WriteRune(rune(c))
 	}
 	return b.String()
-}
-
-func (l *lexer) next() {
-	for { // skip comments, but read the content of a /*! version comment as SQL
-		l.rest = binlog.SkipComments(l.rest)
-		if rest, ok := strings.CutPrefix(l.rest, "/*!"); ok {
-			l.rest = strings.TrimLeft(rest, "0123456789")
-		} else if l.rest, ok = strings.CutPrefix(l.rest, "*/"); !ok {
-			break
-		}
-	}
-	l.token, l.quoted, l.ended = "", false, l.rest == ""
-	if l.ended {
-		return
-	}
-	if mark := l.rest[:1]; strings.Contains("`'\"", mark) {
-		for l.quoted = true; strings.HasPrefix(l.rest, mark); { // a doubled quote character is a literal quote
-			var part string
-			part, l.rest, _ = strings.Cut(l.rest[1:], mark)
-			l.token += mark + part
-		}
-		l.token = l.token[1:]
-		return
-	}
-	end := strings.IndexFunc(l.rest, func(r rune) bool {
-		return r < 128 && r != '_' && r != '$' && (r < '0' || r > '9') && (r|0x20 < 'a' || r|0x20 > 'z')
-	})
-	if end < 0 {
-		end = len(l.rest)
-	}
-	end = max(end, 1)
-	l.token, l.rest = l.rest[:end], l.rest[end:]
 }

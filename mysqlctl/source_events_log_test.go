@@ -11,6 +11,7 @@ func TestEventStateFromStatements(t *testing.T) {
 		{"enabled", []string{create + "DO ALTER EVENT e DISABLE"}},
 		{"enabled", []string{create + "COMMENT 'disable' DO DO 1"}},
 		{"disabled", []string{create + "ON COMPLETION NOT PRESERVE DISABLE DO DO 1"}},
+		{"disabled", []string{`CREATE DEFINER='o\'x'@h EVENT e ON SCHEDULE EVERY 2--1 DAY /*M!100100 DISABLE */ DO DO 1`}},
 		{"disabled", []string{"/*!50106 CREATE*/ /*!50117 DEFINER=event@localhost*/ /*!50106 EVENT `e` ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1 */"}},
 		{"disabled", []string{create + "DO DO 1", "/* x */ alter definer = current_user() event `app`.E -- enable\n disable"}},
 		{"disabled", []string{create + "DISABLE DO DO 1", "ALTER EVENT e COMMENT 'enable'"}},

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"ha/internal/sqllex"
 	"ha/mysqlctl/gtid"
 )
 
@@ -21,9 +21,18 @@ import (
 // waits for its acknowledgement, the next is logged behind it, and the one before has only just been released.
 const unfinishedGroups = 3
 
-// recoverableDDL matches the statements that MariaDB completes after a crash, or that take effect before they are logged.
-var recoverableDDL = regexp.MustCompile(`(?is)^(truncate|optimize|(create|alter|drop|rename)\s+(or\s+replace\s+)?` +
-	`((unique|fulltext|spatial|temporary|online|ignore)\s+)*(tables?|database|schema|index|sequence|view))\b`)
+// recoverableDDL reports whether MariaDB completes a statement after a crash, or it takes effect before it is logged.
+func recoverableDDL(statement string) bool {
+	l := sqllex.New([]byte(statement), sqllex.Mode{})
+	if !l.Accept("CREATE", "ALTER", "DROP", "RENAME") {
+		return l.Accept("TRUNCATE", "OPTIMIZE") && !l.SawConditional
+	}
+	object := l.Next()
+	for object.Is("OR", "REPLACE", "UNIQUE", "FULLTEXT", "SPATIAL", "TEMPORARY", "ONLINE", "IGNORE") {
+		object = l.Next()
+	}
+	return object.Is("TABLE", "TABLES", "DATABASE", "SCHEMA", "INDEX", "SEQUENCE", "VIEW") && !l.SawConditional
+}
 
 // Rollback describes what MariaDB's crash recovery must undo, so that a server has only the transactions to keep.
 // The recovery rolls back the transactions at the end of the log that are only prepared, and truncates the log.
@@ -239,5 +248,5 @@ func (r *binlogReader) survivesCrash(t transaction, inMemory func(schema, table 
 		return r.changesMemory(t, inMemory)
 	}
 	query, err := r.query(last)
-	return changesNoRow(query) || recoverableDDL.MatchString(SkipComments(query)), err
+	return changesNoRow(query) || recoverableDDL(query), err
 }

@@ -9,19 +9,21 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"ha/internal/sqllex"
 	"ha/mysqlctl/gtid"
 )
 
 // maxGTIDEventSize is an upper bound on the size of a GTID event. A header that claims more is corrupt.
 const maxGTIDEventSize = 4096
 
-// createsDatabase matches CREATE DATABASE, also after leading comments.
-var createsDatabase = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*create\s+(database|schema)\s`)
+func createsDatabase(statement []byte) bool {
+	l := sqllex.New(statement, sqllex.Mode{})
+	return l.Accept("CREATE") && l.Accept("DATABASE", "SCHEMA")
+}
 
 // Tail describes the transactions that are to be cut off the end of a binary log file.
 type Tail struct {
@@ -138,7 +140,7 @@ func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, t
 		switch {
 		case !ok:
 			return "", fmt.Errorf("%w: %T at %d", ErrUnreadable, parsed, last.off)
-		case hasXID(q.StatusVars) && createsDatabase.Match(q.Query):
+		case hasXID(q.StatusVars) && createsDatabase(q.Query):
 			r.databases = append(r.databases, string(q.Schema))
 			return "", nil
 		case hasXID(q.StatusVars), strings.HasPrefix(string(q.Query), "XA COMMIT"), strings.HasPrefix(string(q.Query), "XA ROLLBACK"):

@@ -6,13 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ha/internal/sqllex"
 )
 
 // This file handles column defaults that use one of MariaDB's sequences. A copy lacks them, because it could not
 // be created once the sequence is dropped, and would otherwise draw numbers from the live sequence.
-
-// sequenceCall matches a string literal, or else a call that names a sequence.
-var sequenceCall = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|\b(?:nextval|lastval|setval)\((` + quotedName + `)\.(` + quotedName + `)`)
 
 // sequenceDefault is the default of a column.
 type sequenceDefault struct{ column, expression string }
@@ -25,13 +24,15 @@ type sequence struct {
 	schemaOptions string
 }
 
-func unquote(name string) string { return strings.ReplaceAll(name[1:len(name)-1], "``", "`") }
-
 // sequencesIn returns the sequences that an expression uses. The server always prints their schemas.
 func sequencesIn(expression string) (found []Name) {
-	for _, m := range sequenceCall.FindAllStringSubmatch(expression, -1) {
-		if m[1] != "" {
-			found = append(found, Name{unquote(m[1]), unquote(m[2])})
+	l := sqllex.New([]byte(expression), sqllex.Mode{})
+	for t := l.Next(); t.Kind != sqllex.End; t = l.Next() {
+		if !t.Is("nextval", "lastval", "setval") || !l.Accept("(") {
+			continue
+		}
+		if schema := l.Next(); schema.Kind == sqllex.Quoted && l.Accept(".") {
+			found = append(found, Name{l.Name(schema), l.Name(l.Next())})
 		}
 	}
 	return found

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-mysql-org/go-mysql/replication"
+
+	"ha/internal/sqllex"
 )
 
 const (
@@ -97,68 +99,21 @@ func (t token) name() string {
 
 // tokens splits the statement. It drops comments, but keeps the content of executable comments.
 func (q query) tokens() (out []token) {
-	spaced, executable := false, false
-	for rest := q.text; rest != ""; {
-		t, size := token{spaced: spaced}, 1
-		spaced = true
-		switch c := rest[0]; {
-		case c <= ' ':
-		case strings.HasPrefix(rest, "/*!"), strings.HasPrefix(rest, "/*M!"):
-			size, executable = len(rest)-len(strings.TrimLeft(rest[through(rest, "!"):], "0123456789")), true
-		case executable && strings.HasPrefix(rest, "*/"):
-			size, executable = 2, false
-		case strings.HasPrefix(rest, "/*"):
-			size = 2 + through(rest[2:], "*/")
-		case c == '#', strings.HasPrefix(rest, "--") && (len(rest) == 2 || rest[2] <= ' '):
-			size = through(rest, "\n")
-		default:
-			t.kind, size = q.measure(rest)
-			t.raw, spaced = rest[:size], false
-			out = append(out, t)
+	mode := sqllex.Mode{ANSIQuotes: q.sqlMode&modeANSIQuotes != 0, NoBackslashEscapes: q.sqlMode&modeNoBackslashEscapes != 0}
+	l, end := sqllex.New([]byte(q.text), mode), 0
+	for next := l.Next(); next.Kind != sqllex.End; next = l.Next() {
+		t := token{kind: literal, raw: q.text[next.Start:next.End], spaced: next.Start > end}
+		switch {
+		case next.Kind == sqllex.Symbol:
+			t.kind = symbol
+		case next.Kind == sqllex.Word:
+			t.kind = word
+		case t.raw[0] == '`', t.raw[0] == '"' && mode.ANSIQuotes:
+			t.kind = quotedName
 		}
-		rest = rest[size:]
+		out, end = append(out, t), next.End
 	}
 	return out
-}
-
-// through returns the length of text up to and including end, or its whole length.
-func through(text, end string) int {
-	_, after, _ := strings.Cut(text, end)
-	return len(text) - len(after)
-}
-
-// measure returns the kind and length of the token at the start of text.
-func (q query) measure(text string) (tokenKind, int) {
-	switch c := text[0]; {
-	case c == '`', c == '"' && q.sqlMode&modeANSIQuotes != 0:
-		return quotedName, quotedSize(text, false)
-	case c == '\'', c == '"':
-		return literal, quotedSize(text, q.sqlMode&modeNoBackslashEscapes == 0)
-	}
-	size := 0
-	for size < len(text) && inWord(text[size]) {
-		size++
-	}
-	if size == 0 {
-		return symbol, 1
-	}
-	return word, size
-}
-
-func inWord(c byte) bool {
-	return c >= utf8.RuneSelf || c == '_' || c == '$' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
-}
-
-func quotedSize(text string, escapes bool) int {
-	for i := 1; i < len(text); i++ {
-		switch {
-		case text[i] == '\\' && escapes, text[i] == text[0] && i+1 < len(text) && text[i+1] == text[0]:
-			i++
-		case text[i] == text[0]:
-			return i + 1
-		}
-	}
-	return len(text)
 }
 
 // shown formats a statement for display. It replaces string literals other than account names, and
