@@ -9,6 +9,8 @@ type ClientSessions interface {
 type ClientSession struct {
 	// DefaultPlugin is the authentication plugin to greet clients with.
 	DefaultPlugin string
+	// SignsCertificate is true if clients may expect a signature for the TLS certificate at the end of a login.
+	SignsCertificate bool
 	// Isolation is the name of the variable with the isolation level.
 	Isolation string
 	// Aliases maps the second name of a system variable to its first.

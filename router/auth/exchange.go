@@ -3,6 +3,7 @@ package auth
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 
@@ -14,46 +15,49 @@ const moreData = 0x01
 
 // Exchange is one login of a client.
 type Exchange struct {
-	credential Credential
+	credential *Credential
 	client     *protocol.Conn // nil if the router logs in by itself
 	kind       clientKind
 	// asked is true once the client has sent its password. It then expects only the result.
 	asked bool
+	// refusesByDefault is true if the driver needs an option to send its password without TLS.
+	refusesByDefault bool
+	// publicKey is the account's, if it has logged in with ed25519 or parsec.
+	publicKey []byte
 }
 
 // Begin starts the login of a client that has answered a greeting with the given nonce.
 func (v *Vault) Begin(client *protocol.Conn, login protocol.Login, nonce []byte) *Exchange {
-	e := &Exchange{credential: Credential{vault: v, user: login.User}, client: client}
-	e.kind = clientKind{fmt.Sprintf("%.128s", login.User), fmt.Sprintf("%.64s", login.ClientName())}
+	e := &Exchange{credential: &Credential{vault: v, user: login.User, clientNonce: nonce}, client: client, refusesByDefault: refusesByDefault(login)}
+	e.credential.unchecked.Store(true)
+	e.kind = clientKind{fmt.Sprintf("%.128s", login.User), fmt.Sprintf("%.64s", login.Attribute("_client_name"))}
 	e.setProof(proof{login.Plugin, nonce, login.Response})
 	return e
 }
 
 func (e *Exchange) setProof(p proof) {
-	c := &e.credential
+	c := e.credential
 	c.proof, c.secret = p, c.vault.find(c.user, p)
 }
 
-// Credential returns what is known about the client's password so far.
-func (e *Exchange) Credential() *Credential {
-	c := e.credential
-	return &c
-}
+// Credential returns what is known about the client's password, once the server has answered or failed.
+func (e *Exchange) Credential() *Credential { return e.credential }
 
 // LogIn passes the login on to the server that chose the nonce. It returns the server's OK packet for [Exchange.Confirm].
 // A [*protocol.Error] is for the client.
-func (e *Exchange) LogIn(server *protocol.Conn, login protocol.Login) ([]byte, error) {
+func (e *Exchange) LogIn(server *protocol.Conn, on Server, login protocol.Login) ([]byte, error) {
 	server.WritePacket(login.Packet())
-	return e.runAndLearn(server)
+	return e.runAndLearn(server, on)
 }
 
 // ChangeUser is like LogIn, for COM_CHANGE_USER. The client's response may be for the nonce of an earlier server, so the
 // router names a plugin that does not exist, which makes the server send a new challenge.
-func (e *Exchange) ChangeUser(server *protocol.Conn, login protocol.Login) ([]byte, error) {
+func (e *Exchange) ChangeUser(server *protocol.Conn, on Server, login protocol.Login, previous *Credential) ([]byte, error) {
+	e.credential.clientNonce = previous.clientNonce
 	login.Plugin, login.Response = "ha_router", nil
 	e.setProof(proof{})
 	server.WriteCommand(login.ChangeUserPacket())
-	return e.runAndLearn(server)
+	return e.runAndLearn(server, on)
 }
 
 // Confirm tells the client that it is logged in.
@@ -64,33 +68,46 @@ func (e *Exchange) Confirm(ok []byte) error {
 	return e.client.SendOK(ok)
 }
 
-func (e *Exchange) runAndLearn(server *protocol.Conn) ([]byte, error) {
-	c := &e.credential
+func (e *Exchange) runAndLearn(server *protocol.Conn, on Server) ([]byte, error) {
+	c, began := e.credential, time.Now()
 	ok, err := e.run(server, c.proof.plugin, c.proof.nonce)
-	switch {
-	case err != nil:
+	if err != nil {
+		c.vault.noteFailure(c.user, c.secret, on, err)
 		return nil, err
+	}
+	c.unchecked.Store(false)
+	if err := e.learn(server); err != nil {
+		return nil, err
+	}
+	if e.asked && !e.client.Secure() {
+		c.vault.clients.setWilling(e.kind, true)
+	}
+	if c.secret != nil && c.vault.store(c.user, c.secret, on, began) {
+		c.vault.retire(c.user, c.secret, on, readDefinition(server))
+	}
+	return ok, nil
+}
+
+// learn finds out what it can about a password that the server has accepted.
+func (e *Exchange) learn(server *protocol.Conn) error {
+	switch c := e.credential; {
 	case c.secret != nil:
+	case c.proof.plugin == ed25519 || c.proof.plugin == parsec:
+		e.publicKey = readDefinition(server).publicKey(c.proof.plugin)
 	case c.proof.plugin != native && c.proof.plugin != cachingSHA2:
 	case c.proof.empty():
 		c.secret = newSecret(nil)
 	case c.proof.plugin == native:
-		// MariaDB shows every account its own hash. An error here only leaves the secret unknown.
-		if replies, err := server.Do(protocol.Query("SHOW CREATE USER CURRENT_USER()")); err == nil && len(replies[0].Rows) > 0 {
-			c.secret = recoverDigest(c.proof, replies[0].Rows[0][0])
-		}
+		c.secret = readDefinition(server).recoverDigest(c.proof)
 	default:
 		if err := e.askIfWilling(); err != nil {
-			return nil, err
+			return err
 		}
 		if c.secret != nil && !c.secret.produces(c.proof) { // the server has checked only the proof
 			c.secret = nil
 		}
 	}
-	if c.secret != nil {
-		c.vault.store(c.user, c.secret)
-	}
-	return ok, nil
+	return nil
 }
 
 // run answers the server until it accepts or refuses the login. It involves the client only if the secret is unknown.
@@ -128,7 +145,7 @@ func (e *Exchange) run(server *protocol.Conn, plugin string, nonce []byte) ([]by
 }
 
 func (e *Exchange) switchPlugin(server *protocol.Conn, request []byte, plugin string, nonce []byte) error {
-	c := &e.credential
+	c := e.credential
 	if plugin == native && c.secret == nil { // after the switch, the client would never send its password
 		if err := e.askIfWilling(); err != nil {
 			return err
@@ -138,6 +155,9 @@ func (e *Exchange) switchPlugin(server *protocol.Conn, request []byte, plugin st
 		response, err := e.relay(request)
 		if err != nil {
 			return err
+		}
+		if plugin == native {
+			c.clientNonce = nonce
 		}
 		if e.setProof(proof{plugin, nonce, response}); plugin != sha256 {
 			server.WritePacket(response)

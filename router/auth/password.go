@@ -25,14 +25,14 @@ func (e *Exchange) canAsk() bool {
 	return e.client != nil && !e.asked && e.credential.proof.plugin == cachingSHA2 && !e.credential.proof.empty()
 }
 
-// askIfWilling asks for a password that only the router needs, unless such a client has refused before.
+// askIfWilling asks for a password that only the router needs, unless such a client is likely to refuse.
 func (e *Exchange) askIfWilling() error {
 	if !e.canAsk() {
 		return nil
 	}
-	if vault := e.credential.vault; !e.client.Secure() {
-		defer vault.takeTurn(e.kind)()
-		if vault.hasRefused(e.kind) {
+	if clients := e.credential.vault.clients; !e.client.Secure() {
+		defer clients.takeTurn(e.kind)()
+		if !clients.mayAsk(e.kind, e.refusesByDefault) {
 			return nil
 		}
 	}
@@ -41,15 +41,11 @@ func (e *Exchange) askIfWilling() error {
 
 // requirePassword gets a password that the server has asked for.
 func (e *Exchange) requirePassword() error {
-	switch vault := e.credential.vault; {
+	switch {
 	case e.credential.secret.supports(cachingSHA2):
 		return nil
 	case !e.canAsk():
 		return ErrNotRepeatable
-	case !e.client.Secure() && vault.hasRefused(e.kind):
-		vault.setRefused(e.kind, false) // ask again next time, when the advice may have been followed
-		return protocol.Errorf(mysql.ER_ACCESS_DENIED_ERROR, "the server needs the password of '%s', which this client does not send without TLS: %s",
-			e.kind.user, passwordAdvice)
 	}
 	return e.ask()
 }
@@ -60,17 +56,17 @@ func (e *Exchange) ask() error {
 		err = e.receivePassword(response)
 	}
 	willing := bytes.Equal(response, keyRequests[cachingSHA2])
-	if vault := e.credential.vault; err != nil && !willing && !e.client.Secure() {
-		vault.setRefused(e.kind, true)
-		vault.log.Warn("a client did not send its password without TLS, so this login failed and its later sessions cannot be moved",
-			"user", e.kind.user, "driver", e.kind.driver, "fix", passwordAdvice+"; after allowing the key, restart the router")
+	if clients := e.credential.vault.clients; err != nil && !willing && !e.client.Secure() {
+		clients.setWilling(e.kind, false)
+		clients.log.Warn("a login failed because the client does not send its password without TLS",
+			"user", e.kind.User, "driver", e.kind.Driver, "fix", passwordAdvice)
 	}
 	return err
 }
 
 // receivePassword reads the client's password, beginning with its first message.
 func (e *Exchange) receivePassword(message []byte) (err error) {
-	c := &e.credential
+	c := e.credential
 	encrypted := !e.client.Secure() && !(proof{response: message}).empty()
 	if bytes.Equal(message, keyRequests[c.proof.plugin]) {
 		if message, err = e.relay(append([]byte{moreData}, c.vault.publicKey...)); err != nil {

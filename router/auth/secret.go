@@ -5,8 +5,6 @@ package auth
 import (
 	"crypto/sha1"
 	"crypto/subtle"
-	"encoding/hex"
-	"regexp"
 	"slices"
 
 	"github.com/go-mysql-org/go-mysql/mysql"
@@ -17,6 +15,12 @@ const (
 	native      = mysql.AUTH_NATIVE_PASSWORD
 	cachingSHA2 = mysql.AUTH_CACHING_SHA2_PASSWORD
 	sha256      = mysql.AUTH_SHA256_PASSWORD
+)
+
+// MariaDB's plugins that store a public key, as clients name them.
+const (
+	ed25519 = "client_ed25519"
+	parsec  = "parsec"
 )
 
 // proof is a client's answer to a server's challenge.
@@ -49,8 +53,7 @@ func (s *secret) scramble(plugin string, nonce []byte) []byte {
 	case s.hasPassword && len(s.password) == 0:
 		return nil
 	case plugin == native:
-		stored := sha1.Sum(s.digest[:])
-		return nativeXOR(s.digest[:], nonce, stored[:])
+		return nativeXOR(s.digest[:], nonce, s.nativeHash())
 	default:
 		return mysql.CalcCachingSha2Password(nonce, s.password)
 	}
@@ -66,18 +69,8 @@ func nativeXOR(value, nonce, storedHash []byte) []byte {
 	return mysql.Xor(value, mask[:])
 }
 
-var nativeHash = regexp.MustCompile(`'\*([0-9A-F]{40})'`)
-
-// recoverDigest derives the secret from a proof of mysql_native_password and the account's CREATE USER statement, as the
-// server does to check the proof. It returns nil if the statement has no matching hash.
-func recoverDigest(p proof, createUser []byte) *secret {
-	for _, match := range nativeHash.FindAllSubmatch(createUser, -1) {
-		stored, _ := hex.DecodeString(string(match[1]))
-		var s secret
-		copy(s.digest[:], nativeXOR(p.response, p.nonce, stored))
-		if s.produces(p) {
-			return &s
-		}
-	}
-	return nil
+// nativeHash returns what a server stores for mysql_native_password.
+func (s *secret) nativeHash() []byte {
+	hash := sha1.Sum(s.digest[:])
+	return hash[:]
 }

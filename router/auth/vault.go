@@ -13,30 +13,19 @@ import (
 	"time"
 )
 
-const (
-	// secretsPerUser allows for a second password, and for a password that is being changed.
-	secretsPerUser = 4
-	// maxRefusals bounds the memory that clients can use without logging in.
-	maxRefusals = 1024
-	// askWait is how long a login waits for the outcome of asking another client of the same kind for its password.
-	askWait = 250 * time.Millisecond
-)
+// passwordsPerUser allows for a second password, and for a password that is being changed.
+const passwordsPerUser = 4
 
 // Vault keeps the passwords that servers have accepted, in memory only. It is safe for concurrent use.
 type Vault struct {
 	key       *rsa.PrivateKey
 	publicKey []byte // in PEM format
-	log       *slog.Logger
+	clients   *clients
 
-	mu      sync.Mutex
-	secrets map[string][]*secret // by user, newest first
-	// refusals holds the clients that would not send their password over an unencrypted connection.
-	refusals map[clientKind]bool
-	asking   map[clientKind]chan struct{}
+	mu        sync.Mutex
+	passwords map[string][]*history // by user; the one that a client has used last comes first
+	trying    map[trial]chan struct{}
 }
-
-// clientKind groups clients that are probably configured alike.
-type clientKind struct{ user, driver string }
 
 // NewVault returns an empty vault.
 func NewVault(log *slog.Logger) (*Vault, error) {
@@ -44,13 +33,17 @@ func NewVault(log *slog.Logger) (*Vault, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newVault(key, log)
+}
+
+func newVault(key *rsa.PrivateKey, log *slog.Logger) (*Vault, error) {
 	der, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	if err != nil {
 		return nil, err
 	}
 	return &Vault{
-		key: key, publicKey: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), log: log,
-		secrets: map[string][]*secret{}, refusals: map[clientKind]bool{}, asking: map[clientKind]chan struct{}{},
+		key: key, publicKey: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), clients: newClients(log),
+		passwords: map[string][]*history{}, trying: map[trial]chan struct{}{},
 	}, nil
 }
 
@@ -58,66 +51,65 @@ func NewVault(log *slog.Logger) (*Vault, error) {
 func (v *Vault) find(user string, p proof) *secret {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, s := range v.secrets[user] {
+	for _, h := range v.passwords[user] {
 		switch {
-		case !s.produces(p):
+		case !h.secret.produces(p):
 		case p.plugin == native: // the client has not shown that it knows more than the digest
-			return &secret{digest: s.digest}
+			return &secret{digest: h.secret.digest}
 		default:
-			return s
+			return h.secret
 		}
 	}
 	return nil
 }
 
-func (v *Vault) store(user string, s *secret) {
+// historyOf returns nil for a password that was never accepted, or has been forgotten. The caller holds mu.
+func (v *Vault) historyOf(user string, s *secret) *history {
+	for _, h := range v.passwords[user] {
+		if h.secret.digest == s.digest {
+			return h
+		}
+	}
+	return nil
+}
+
+// store records that a server has accepted a client's login, which began at the given time. It reports whether the
+// password is a new one for a known user.
+func (v *Vault) store(user string, s *secret, on Server, began time.Time) (changed bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	same := func(other *secret) bool { return other.digest == s.digest }
-	if !s.hasPassword && slices.ContainsFunc(v.secrets[user], same) {
+	h := v.historyOf(user, s)
+	others := slices.DeleteFunc(v.passwords[user], func(other *history) bool { return other == h })
+	if h == nil {
+		h, changed = &history{secret: s, since: began, servers: map[string]*verdicts{}}, len(others) > 0
+	} else if s.hasPassword {
+		h.secret = s
+	}
+	h.accept(on, began)
+	v.passwords[user] = slices.Insert(others[:min(len(others), passwordsPerUser-1)], 0, h)
+	return changed
+}
+
+// retire stops the use of the passwords that a new one has replaced, as far as the account's definition tells.
+func (v *Vault) retire(user string, newer *secret, on Server, account definition) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for i, h := range v.passwords[user] {
+		mayLag := !on.Primary && !h.cluster.accepted.IsZero()
+		if h.secret.digest != newer.digest && !mayLag && !account.worthTrying(h.secret, i) {
+			h.cluster.refused = time.Now()
+		}
+	}
+}
+
+// noteFailure records the error of a login, if it says that the password is wrong.
+func (v *Vault) noteFailure(user string, s *secret, on Server, err error) {
+	if s == nil || !wrongPassword(err) {
 		return
 	}
-	others := slices.DeleteFunc(v.secrets[user], same)
-	v.secrets[user] = slices.Insert(others[:min(len(others), secretsPerUser-1)], 0, s)
-}
-
-func (v *Vault) hasRefused(kind clientKind) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.refusals[kind]
-}
-
-func (v *Vault) setRefused(kind clientKind, refused bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if !refused {
-		delete(v.refusals, kind)
-	} else if len(v.refusals) < maxRefusals {
-		v.refusals[kind] = true
-	}
-}
-
-// takeTurn waits briefly while another client of this kind is asked for its password. If a pool opens many connections at
-// once and its driver refuses, only one of them fails.
-func (v *Vault) takeTurn(kind clientKind) (done func()) {
-	v.mu.Lock()
-	turn, taken := v.asking[kind]
-	if !taken {
-		turn = make(chan struct{})
-		v.asking[kind] = turn
-	}
-	v.mu.Unlock()
-	if taken {
-		select {
-		case <-turn:
-		case <-time.After(askWait):
-		}
-		return func() {}
-	}
-	return func() {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		delete(v.asking, kind)
-		close(turn)
+	if h := v.historyOf(user, s); h != nil {
+		h.refuse(on, v.passwords[user])
 	}
 }

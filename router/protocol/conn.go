@@ -34,8 +34,9 @@ type Conn struct {
 	// AllReports is true for a client that has itself asked for reports on state changes or transactions.
 	AllReports bool
 
-	conn     net.Conn
-	sequence byte // of the next frame
+	conn      net.Conn
+	encrypted bool
+	sequence  byte // of the next frame
 
 	unread []byte // received data, in small or large
 	small  [768]byte
@@ -57,14 +58,13 @@ func (c *Conn) StartTLS(side func(net.Conn, *tls.Config) *tls.Conn, config *tls.
 		return err
 	}
 	secure := side(&prefixedConn{c.conn, slices.Clone(c.unread)}, config)
-	c.conn, c.unread = secure, nil
+	c.conn, c.unread, c.encrypted = secure, nil, true
 	return secure.Handshake()
 }
 
 // Secure reports whether MySQL would send a password over this connection without encrypting it first.
 func (c *Conn) Secure() bool {
-	_, encrypted := c.conn.(*tls.Conn)
-	return encrypted || c.conn.LocalAddr().Network() == "unix"
+	return c.encrypted || c.conn.LocalAddr().Network() == "unix"
 }
 
 // prefixedConn returns data that were read too early, before it reads from the connection.

@@ -9,7 +9,7 @@ import (
 )
 
 // Supported are the capabilities under which this package can follow a session.
-const Supported = (mysql.CLIENT_DEPRECATE_EOF<<1 - 1) &^ mysql.CLIENT_COMPRESS
+const Supported = (mysql.CLIENT_DEPRECATE_EOF<<1 - 1) | Compression
 
 // SupportedExtended are the supported capabilities of MariaDB's own: bulk operations and extended type information.
 const SupportedExtended uint32 = 1<<2 | 1<<3
@@ -153,10 +153,10 @@ func (l Login) ChangeUserPacket() []byte {
 	return appendCounted(appendTerminated(p, l.Plugin), l.Attributes)
 }
 
-// ClientName returns the name of the client's driver, or "".
-func (l Login) ClientName() string {
+// Attribute returns a connection attribute, or "".
+func (l Login) Attribute(name string) string {
 	for d := (decoder{rest: l.Attributes}); d.more(); {
-		if key, value := d.counted(), d.counted(); string(key) == "_client_name" {
+		if key, value := d.counted(), d.counted(); string(key) == name {
 			return string(value)
 		}
 	}
@@ -169,4 +169,21 @@ func ParseAuthSwitch(packet []byte) (plugin string, nonce []byte) {
 	d.bytes(1)
 	plugin = d.terminated()
 	return plugin, bytes.Clone(d.rest[:min(len(d.rest), nonceSize)])
+}
+
+// WithMessage returns an OK packet with another message. A malformed packet is returned as it is.
+func WithMessage(ok, message []byte) []byte {
+	d := decoder{rest: ok}
+	d.bytes(1)
+	d.number() // affected rows
+	d.number() // insert ID
+	d.bytes(4) // status and warnings
+	head := ok[:len(ok)-len(d.rest)]
+	if d.more() {
+		d.counted()
+	}
+	if d.err != nil {
+		return ok
+	}
+	return append(appendCounted(slices.Clip(head), message), d.rest...)
 }

@@ -84,7 +84,7 @@ func FuzzHandshake(f *testing.F) {
 		}
 		if l, err := ParseLogin(packet); err == nil {
 			l.Capabilities |= LoginCapabilities
-			if again, err := ParseLogin(l.Packet()); err != nil || !bytes.Equal(l.Packet(), again.Packet()) || l.ClientName() != again.ClientName() {
+			if again, err := ParseLogin(l.Packet()); err != nil || !bytes.Equal(l.Packet(), again.Packet()) || l.Attribute("_client_name") != again.Attribute("_client_name") {
 				t.Fatalf("%+v became %+v, %v", l, again, err)
 			}
 		}

@@ -154,15 +154,19 @@ func isNetworkError(err error) bool {
 
 // connect logs an account in without its client. It returns the server's OK packet too.
 func (p *Proxy) connect(v *view, t target, a *account, schema string) (b *backend, ok []byte, err error) {
-	if b, err = p.dial(v, t); err != nil {
-		return nil, nil, err
-	}
-	err = b.setUp(func() error {
-		login, err := b.negotiate(a.login)
-		if login.Schema = schema; err == nil {
-			ok, err = a.credential.LogIn(b.conn, login, b.greeting.Nonce)
+	ctx, cancel := context.WithTimeout(t.listed, loginTimeout)
+	defer cancel()
+	err = a.credential.Try(ctx, t.loginServer(v), func() (err error) {
+		if b, err = p.dial(v, t); err != nil {
+			return err
 		}
-		return err
+		return b.setUp(func() error {
+			login, err := b.negotiate(a.login)
+			if login.Schema = schema; err == nil {
+				ok, err = a.credential.LogIn(b.conn, login, b.greeting.Nonce)
+			}
+			return err
+		})
 	})
 	return b, ok, err
 }

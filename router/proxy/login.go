@@ -37,7 +37,7 @@ func (s *session) logIn() error {
 	err = b.timed(func() error {
 		forServer, err := b.negotiate(login)
 		if err == nil {
-			ok, err = exchange.LogIn(b.conn, forServer)
+			ok, err = exchange.LogIn(b.conn, b.loginServer(s.proxy.routing.view()), forServer)
 		}
 		return err
 	})
@@ -59,6 +59,11 @@ func (s *session) logIn() error {
 		return s.loginError(err)
 	}
 	return s.confirm(exchange, ok, a, dialect)
+}
+
+// loginServer describes the target to the vault.
+func (t target) loginServer(v *view) auth.Server {
+	return auth.Server{Name: t.Name, Primary: t.Address == v.primaryAddress}
 }
 
 var errDemoted = errors.New("it is read-only, and no agent has named another primary")
@@ -116,7 +121,7 @@ func (s *session) firstBackend(open func(*view, target) (*backend, error)) error
 // greet sends a server's greeting to the client, without the features that the router lacks, and reads the answer.
 func (s *session) greet(g protocol.Greeting, dialect *flavor.ClientSession) (login protocol.Login, err error) {
 	g.ConnectionID, g.Plugin = s.id, dialect.DefaultPlugin
-	g.Capabilities, g.Extended = g.Capabilities&protocol.Supported|mysql.CLIENT_SSL, g.Extended&protocol.SupportedExtended
+	g.Capabilities, g.Extended = g.Capabilities&protocol.Supported|mysql.CLIENT_SSL|mysql.CLIENT_COMPRESS, g.Extended&protocol.SupportedExtended
 	if err := s.client.Send(g.Packet()); err != nil {
 		return login, err
 	}
@@ -132,12 +137,10 @@ func (s *session) greet(g protocol.Greeting, dialect *flavor.ClientSession) (log
 	if login, err = protocol.ParseLogin(packet); err != nil {
 		return login, protocol.Errorf(mysql.ER_HANDSHAKE_ERROR, "bad handshake")
 	}
-	compress := login.Capabilities&mysql.CLIENT_COMPRESS != 0
 	login.Capabilities &= g.Capabilities | mysql.CLIENT_LONG_PASSWORD // MariaDB recognizes its own clients by the lack of this
 	login.Extended &= g.Extended
-	if s.client.Capabilities = login.Capabilities; compress {
-		return login, protocol.Errorf(mysql.ER_HANDSHAKE_ERROR, "compression is not supported: turn it off in the client")
-	}
+	s.client.Capabilities = login.Capabilities
+	login.Capabilities &^= protocol.Compression // it ends at the router
 	return login, nil
 }
 
@@ -177,9 +180,13 @@ func withAddressHint(e *protocol.Error) *protocol.Error {
 func (s *session) confirm(exchange *auth.Exchange, ok []byte, a *account, dialect *flavor.ClientSession) error {
 	s.state = state.New(dialect, a.login.Schema)
 	s.account.Store(a)
+	if dialect.SignsCertificate && a.login.Capabilities&mysql.CLIENT_SSL != 0 {
+		ok = exchange.Sign(ok, s.proxy.config.ClientTLS.Certificates[0].Certificate[0])
+	}
 	if err := exchange.Confirm(ok); err != nil {
 		return err
 	}
+	s.client.StartCompression()
 	s.client.Shrink()
 	s.startTracking()
 	return nil
@@ -213,7 +220,7 @@ func (s *session) changeUser(packet []byte) error {
 	exchange := s.proxy.vault.Begin(s.client, login, nil)
 	var ok []byte
 	err = b.timed(func() (err error) {
-		ok, err = exchange.ChangeUser(b.conn, login)
+		ok, err = exchange.ChangeUser(b.conn, b.loginServer(s.proxy.routing.view()), login, s.account.Load().credential)
 		return err
 	})
 	if err != nil {

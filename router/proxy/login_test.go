@@ -3,7 +3,10 @@ package proxy_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +104,10 @@ func testLogins(t *testing.T, servers pair) {
 		r.onPrimary(t, c)
 		equal(t, "closed", r.switchOver(t), "password unknown")
 	})
+	t.Run("client that verifies", func(t *testing.T) { testVerifyingClient(t, servers) })
+	t.Run("driver that refuses by default", func(t *testing.T) { testDriverThatRefusesByDefault(t, servers) })
+	t.Run("compression", func(t *testing.T) { testCompression(t, servers) })
+	t.Run("old passwords", func(t *testing.T) { testOldPasswords(t, servers) })
 }
 
 func testChangeUser(t *testing.T, servers pair) {
@@ -164,10 +171,6 @@ func testPasswordRefused(t *testing.T, servers pair) {
 	must(t, err)
 	equal(t, "sessions without a password", r.Stats().WithoutPassword, 1)
 
-	servers[0].Exec("FLUSH PRIVILEGES")
-	_, err = cautiousLogIn(t, r.write)
-	contains(t, err, "allowPublicKeyRetrieval")
-
 	connect(t, r.write) // another client of the account supplies the password
 	equal(t, "closed", r.failOver(t), "")
 	_, err = c.Do(protocol.Query("DO 0"))
@@ -184,4 +187,56 @@ func testLoginToFormerPrimary(t *testing.T, servers pair) {
 	defer servers[0].Exec("SET GLOBAL read_only = OFF")
 	_, err := logIn(t, r.write, "u", password)
 	contains(t, err, "read-only")
+}
+
+func testOldPasswords(t *testing.T, servers pair) {
+	for user, c := range map[string]struct {
+		limit          int      // of failed logins
+		used           []string // each by a pool; the password ends up as "new"
+		retain, closed string
+	}{
+		"unseen":   {2, []string{"a"}, "", "login refused"},
+		"strict":   {1, []string{"a", "new"}, "", "login refused"},
+		"several":  {3, []string{"a", "b", "c"}, "", "login refused"},
+		"back":     {2, []string{"new", "a", "new"}, "", "login refused"},
+		"retained": {3, []string{"a", "new"}, " RETAIN CURRENT PASSWORD", ""},
+	} {
+		t.Run(user, func(t *testing.T) {
+			if c.retain != "" {
+				mysqltest.SkipOnMariaDB(t, "it cannot retain a password")
+			}
+			servers.createUser(user, "IDENTIFIED BY 'first'")
+			if mysqltest.OnMariaDB(t) {
+				servers.exec(fmt.Sprint("SET GLOBAL max_password_errors = ", c.limit))
+				defer servers.exec("SET GLOBAL max_password_errors = DEFAULT")
+			} else {
+				servers.exec(fmt.Sprintf("ALTER USER %s FAILED_LOGIN_ATTEMPTS %d PASSWORD_LOCK_TIME 1", user, c.limit))
+			}
+			r := startRouter(t, servers)
+			var current []*client.Conn
+			for _, pw := range c.used {
+				servers.exec("ALTER USER " + user + " IDENTIFIED BY '" + pw + "'" + c.retain)
+				for range 4 {
+					conn, err := logIn(t, r.write, user, pw)
+					if must(t, err); pw == "new" {
+						current = append(current, conn)
+					}
+				}
+			}
+			servers.exec("ALTER USER " + user + " IDENTIFIED BY 'new'")
+			aborted := func() int {
+				n, err := strconv.Atoi(strings.Fields(run(connect(t, servers.address(1)), "SHOW GLOBAL STATUS LIKE 'Aborted_connects'"))[1])
+				must(t, err)
+				return n
+			}
+			before := aborted()
+			equal(t, "closed", r.switchOver(t), c.closed)
+			equal(t, "failed and unfinished logins stay below the limit", aborted()-before < c.limit, true)
+			conn, err := logIn(t, r.write, user, "new")
+			must(t, err)
+			for _, conn := range append(current, conn) {
+				r.onPrimary(t, conn)
+			}
+		})
+	}
 }

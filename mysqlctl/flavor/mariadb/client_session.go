@@ -16,6 +16,7 @@ var clientSession = flavor.ClientSession{
 	Sequences:            true,
 	AdminsWrite:          true,
 	SoftKill:             "KILL SOFT",
+	SignsCertificate:     true,
 	SetRole: func(current string) string {
 		if current == "" {
 			return ""
