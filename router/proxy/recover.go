@@ -93,7 +93,7 @@ func (s *session) resolve(next target, before position) messages.Outcome {
 	ctx, cancel := context.WithTimeout(next.listed, s.proxy.config.Wait)
 	defer cancel()
 	outcome, err := s.proxy.config.Resolve(ctx, next.Name, messages.Commit{Server: b.Name, Epoch: b.epoch,
-		Connection: b.greeting.ConnectionID, Age: clock() - b.openedAt, Last: last, After: before.gtid})
+		Connection: b.greeting.ConnectionID, Age: clock() - b.openedAt, Last: last, After: before.gtid, Before: before.executed})
 	switch {
 	case err != nil:
 		outcome = messages.Outcome{Why: err.Error()}
