@@ -196,7 +196,7 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid s
 	if e.Has(sqlscan.Calls) || r.Unreported && s.Unfinished() == "" { // it may be too new for the catalog
 		s.suspect, s.unseen = true, true
 	}
-	partial := r.Err != nil && e.Has(sqlscan.OnlySettings) // a failed SET may have changed some variables
+	partial := r.Err != nil && len(e.Assigns) > 1 // a failed SET may have changed some variables
 	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || reports.charset && e.Has(sqlscan.Conditional) || partial {
 		s.unclean = true
 	}
