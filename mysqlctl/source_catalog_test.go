@@ -1,8 +1,11 @@
 package mysqlctl_test
 
 import (
+	"context"
 	"database/sql"
+	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,7 +104,7 @@ func TestCatalog(t *testing.T) {
 	// Opening a MEMORY table after a restart would log a transaction.
 	run("CREATE TABLE heap (i INT PRIMARY KEY) ENGINE=MEMORY", "CREATE VIEW onheap AS SELECT i FROM heap",
 		"CREATE TRIGGER heap BEFORE INSERT ON heap FOR EACH ROW DO 'a'", "FLUSH TABLES")
-	_, err := p.Primary.Catalog(ctx)
+	before, err := p.Primary.Catalog(ctx)
 	must(t, err)
 	if p.Rows("SHOW OPEN TABLES FROM c LIKE 'heap'") != "" { // MariaDB also lists the definitions that it has read
 		run("FLUSH STATUS", "SELECT * FROM heap")
@@ -111,4 +114,22 @@ func TestCatalog(t *testing.T) {
 			t.Error("the MEMORY table was opened")
 		}
 	}
+
+	run("INSERT INTO log VALUES ('a')")
+	// An exclusive lock may cause an error, but neither a long wait nor a wrong list.
+	go func() {
+		_, err := other.ExecContext(ctx, "CREATE TABLE c.slow (i INT PRIMARY KEY) SELECT SLEEP(60) i FROM c.log")
+		done <- err
+	}()
+	const sleeper = "SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
+	for p.Value(sleeper) == "0" {
+		must(t, wait.For(ctx, 10*time.Millisecond))
+	}
+	during, err := p.Primary.Catalog(mysqltest.Ctx(t, 20*time.Second))
+	t.Log("behind a lock:", err)
+	if errors.Is(err, context.DeadlineExceeded) || err == nil && !slices.Equal(during, before) {
+		t.Errorf("%v, %v", during, err)
+	}
+	run("KILL " + p.Value(sleeper))
+	<-done
 }

@@ -156,7 +156,7 @@ func (a *agent) send(ctx context.Context, conn *routing.Conn[routing.FromAgent, 
 		a.mu.Lock()
 		m := a.next
 		a.next = routing.FromRouter{}
-		if n := routing.MaxQuestions; len(m.Questions) > n {
+		if n := fitting(m.Questions); len(m.Questions) > n {
 			m.Questions, a.next.Questions = m.Questions[:n], m.Questions[n:]
 			wait.Signal(a.queued)
 		}

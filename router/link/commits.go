@@ -12,6 +12,9 @@ import (
 	"ha/internal/wait"
 )
 
+// questionBytes is the room for questions in a message, beside a status and a survey.
+const questionBytes = 24 << 10
+
 var (
 	errOldAgent     = errors.New("the primary's agent is of an earlier release: upgrade it")
 	errDisconnected = errors.New(connectionLost)
@@ -19,6 +22,9 @@ var (
 
 // Resolve implements [proxy.Config.Resolve]. While the primary's agent is not connected, it tries again until ctx ends.
 func (l *Link) Resolve(ctx context.Context, primary string, commit routing.Commit) (routing.Outcome, error) {
+	if len(commit.Before) > questionBytes {
+		commit.Before = "" // a proof may do without it
+	}
 	for began, age := time.Now(), commit.Age; ; commit.Age = age + time.Since(began) {
 		if a := l.agentOf(primary); a != nil {
 			outcome, err := a.resolve(ctx, commit)
@@ -61,6 +67,18 @@ func (a *agent) resolve(ctx context.Context, commit routing.Commit) (_ routing.O
 		}
 		return outcome, err
 	}
+}
+
+// fitting returns how many of the questions go into the next message.
+func fitting(questions []routing.Question) int {
+	const otherFields = 400
+	size := 0
+	for i, q := range questions {
+		if size += otherFields + len(q.Before); size > questionBytes && i > 0 {
+			return i
+		}
+	}
+	return len(questions)
 }
 
 // resolved delivers the answers in a message, and notes whether the agent can give any.

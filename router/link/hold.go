@@ -51,6 +51,17 @@ func (h *holder) begin(ctx context.Context, step routing.Step, next *proxy.Serve
 	}()
 }
 
+func (e event) finishStep() {
+	e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, e.Step.ID) })
+}
+
+// skipStep keeps the coordinator from taking a router that ignores a step for one that waits for a lock.
+func (e event) skipStep() {
+	if e.Step != nil && e.Step.Locks {
+		e.finishStep()
+	}
+}
+
 // follow ends the switchover once there is a new primary, or it was given up and the old one is writable. The proxy
 // must have the routes already.
 func (h *holder) follow(c routing.Cluster, routes proxy.Routes) {

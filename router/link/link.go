@@ -175,6 +175,7 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 			report.Reset(l.report(status))
 		}
 		if t := l.topology; time.Since(began) < firstContact && (len(t.views) == 0 || !t.triedSeedsOutside(t.Cluster)) {
+			e.skipStep()
 			continue
 		}
 		if l.setRoutes(p, l.topology.routes(time.Now())) {
@@ -184,7 +185,9 @@ func (l *Link) Run(ctx context.Context, p Proxy) error {
 		l.passExecuted(p, e)
 		hold.follow(l.topology.Cluster, l.routes)
 		if step := e.Step; step != nil && l.topology.awaits(e.from.addr, *step) {
-			hold.begin(ctx, *step, l.topology.next(), func() { e.from.queue(func(m *routing.FromRouter) { m.Done = max(m.Done, step.ID) }) })
+			hold.begin(ctx, *step, l.topology.next(), e.finishStep)
+		} else {
+			e.skipStep()
 		}
 		l.file.save(l.topology.knowledge)
 	}

@@ -2,9 +2,6 @@ package routing
 
 import "time"
 
-// MaxQuestions keeps a message within its size limit.
-const MaxQuestions = 50
-
 // Question asks the primary's agent about a commit.
 type Question struct {
 	ID uint64 `json:"id"`

@@ -30,8 +30,7 @@ type FromRouter struct {
 	Done   uint64        `json:"done,omitempty"`
 	Survey SurveyRequest `json:"survey,omitzero"`
 	// Refreshed is the last [FromAgent.Refresh] that the status is newer than.
-	Refreshed uint64 `json:"refreshed,omitempty"`
-	// Questions has at most [MaxQuestions] entries.
+	Refreshed uint64     `json:"refreshed,omitempty"`
 	Questions []Question `json:"questions,omitempty"`
 }
 
