@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -160,6 +161,9 @@ func (g *generator) createPrograms(t *testing.T, servers pair) {
 	for i := 0; len(g.calls) < 32; i++ {
 		kind, body := kinds[i%len(kinds)], drawFrom(g, []twinScript{g.set().unseen(), drawFrom(g, programBodies)})
 		body = body.within(g.oneOf("%s", "%s", "%s", "%s; SIGNAL SQLSTATE '45000'"), movedAtSwitchover)
+		if slices.ContainsFunc(g.variables, func(v listedVariable) bool { return v.restricted && strings.Contains(body.commands, v.name) }) {
+			body.mobility = mayBeClosed // the caller may lack the definer's privileges
+		}
 		named := strings.NewReplacer("#", fmt.Sprint(i), "%s", body.commands)
 		var errs []error
 		for _, n := range servers {

@@ -4,11 +4,13 @@
 package proxy_test
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"slices"
 	"sync"
@@ -92,7 +94,7 @@ func TestDifferential(t *testing.T) {
 		len(variables), totals.sessions, totals.answers, totals.switchovers, totals.crashes, totals.deadlocks, totals.lostValues)
 }
 
-// closureLog keeps the reasons that the router logs for closing sessions, by client address.
+// closureLog keeps the reasons that the router logs for closing sessions, by client address. It prints only warnings.
 type closureLog struct{ reasons sync.Map }
 
 var loggedClosure = regexp.MustCompile(`client=(\S+) .*reason=(.*)`)
@@ -100,6 +102,8 @@ var loggedClosure = regexp.MustCompile(`client=(\S+) .*reason=(.*)`)
 func (l *closureLog) Write(line []byte) (int, error) {
 	if m := loggedClosure.FindStringSubmatch(string(line)); m != nil {
 		l.reasons.Store(m[1], m[2])
+	} else if !bytes.Contains(line, []byte("level=INFO")) {
+		return os.Stdout.Write(line)
 	}
 	return len(line), nil
 }

@@ -17,6 +17,8 @@ type listedVariable struct {
 	values []string
 	// changes is true if the first value changes the variable, and false if none does.
 	changes bool
+	// restricted is true if setting it takes a privilege.
+	restricted bool
 }
 
 type listedVariables []listedVariable
@@ -79,6 +81,8 @@ func listSessionVariables(t *testing.T, servers pair) (all listedVariables) {
 	c, err := logIn(t, servers.address(0), twinAccount(1), password, oldProtocol)
 	must(t, err)
 	defer c.Close()
+	plain := connect(t, servers.address(0), oldProtocol)
+	defer plain.Close()
 	for line := range strings.Lines(servers[0].Rows("SHOW SESSION VARIABLES")) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		read := "SELECT @@SESSION." + name + " LIMIT 1"
@@ -92,7 +96,9 @@ func listSessionVariables(t *testing.T, servers pair) (all listedVariables) {
 			values[0], values[i] = values[i], values[0]
 		}
 		run(c, "SET "+name+" = DEFAULT")
-		all = append(all, listedVariable{name, values, i >= 0})
+		restricted := strings.HasPrefix(run(plain, "SET "+name+" = "+values[0]), "ERROR 1227")
+		run(plain, "SET "+name+" = DEFAULT")
+		all = append(all, listedVariable{name, values, i >= 0, restricted})
 	}
 	if len(all) < 100 {
 		t.Fatalf("the server lists only %d session variables", len(all))
