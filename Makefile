@@ -132,9 +132,11 @@ deps-older:
 deps-mariadb:
 	@scripts/deps.sh mariadb $(MARIADB)
 
-# Installs everything that CI needs.
-deps-ci: deps-tests deps-older deps-mariadb
+deps-mariadb-11:
 	@scripts/deps.sh mariadb 11.8
+
+# Installs everything that CI needs.
+deps-ci: deps-tests deps-older deps-mariadb deps-mariadb-11
 
 # Installs the programs that the benchmarks compare with, and their clients. That may need root.
 deps-benchmarks: deps

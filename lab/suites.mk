@@ -25,6 +25,20 @@ router-drivers: deps ## run go-sql-driver's tests, mysql2 and mysqli directly an
 	@scripts/deps.sh clients
 	go run ./lab/drivers
 
+# SERVERS are directories in .deps. $(call server_in,DIRECTORY) is the server there.
+server_in = $(abspath $(HA_DEPS_DIR))/$(1)/bin/$(if $(filter mariadb%,$(1)),mariadbd,mysqld)
+
+SEEDS ?= 20
+sessions: deps deps-older deps-mariadb deps-mariadb-11 ## compare moved sessions with direct ones on all five servers; options: SEED, SEEDS=20, SERVERS
+	@status=0; for server in $(foreach s,$(or $(SERVERS),mysql-8.0 mysql-8.4 mysql mariadb mariadb-11.8),$(call server_in,$(s))); do \
+		HA_MYSQLD=$$server go test ./router/proxy -count=1 -v -timeout 24h -run '^TestDifferential$$' -args -differential.seed $(SEED) -differential.seeds $(SEEDS) -differential.moves 50 || status=1; \
+	done; exit $$status
+
+ledger: deps deps-mysql deps-mariadb deps-mariadb-11 ## check the router's answers to commits in CRASHES=200 crashes; option: SERVERS="mysql-8.4 mariadb-11.8 mariadb"
+	@status=0; for server in $(foreach s,$(or $(SERVERS),mysql-8.4 mariadb-11.8 mariadb),$(call server_in,$(s))); do \
+		HA_MYSQLD=$$server go test ./lab/e2e -count=1 -v -timeout 24h -run '^TestLedger$$' -args -ledger.crashes $(or $(CRASHES),200) || status=1; \
+	done; exit $$status
+
 xenon-test: deps ## migrate from the Xenon binary XENON=PATH (root; after make deps-older)
 	HA_XENON='$(XENON)' go test ./lab/tutorial -count=1 -v -timeout 30m -run '^TestLeaveXenon$$'
 

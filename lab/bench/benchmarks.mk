@@ -15,11 +15,11 @@ bench-switchover: deps ## client outage in a switchover, compared with a script
 	go run ./lab/bench/switchover
 
 SWITCHOVERS ?= 100
-CRASHES ?= 5
+JOBS ?= 5
 PERIOD ?= 400ms
-bench-clients: deps ## errors of six client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES, PERIOD
+bench-clients: deps ## errors of client stacks behind ha router and HAProxy; options: SWITCHOVERS, CRASHES, JOBS, PERIOD
 	@scripts/deps.sh clients
-	go run ./lab/bench/clients -switchovers $(SWITCHOVERS) -crashes $(CRASHES) -period $(PERIOD)
+	go run ./lab/bench/clients -switchovers $(SWITCHOVERS) -crashes $(or $(CRASHES),50) -jobs $(JOBS) -period $(PERIOD)
 
 SESSIONS ?= 10000
 bench-router: deps ## ha router's throughput, and SESSIONS=10000 idle sessions; option: CASES=throughput or idle

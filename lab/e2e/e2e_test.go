@@ -70,18 +70,8 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	return st
 }
 
-// loaded puts a sandbox under load, and takes it down at the end.
-func loaded(t *testing.T, st *stage.Stage) *e2e {
-	t.Helper()
-	e := loadedAt(t, st, pace)
-	e.grow(200)
-	return e
-}
-
-// loadedAt is like loaded, with the given pause between two rows of a writer.
-func loadedAt(t *testing.T, st *stage.Stage, pace time.Duration) *e2e {
-	t.Helper()
-	e := &e2e{T: t, Stage: st}
+// unloaded takes a sandbox down at the end, and shows its logs after a failure.
+func unloaded(t *testing.T, st *stage.Stage) *e2e {
 	t.Cleanup(func() {
 		if err := stage.CheckSandboxKills(st.Sandbox); err != nil {
 			t.Error(err)
@@ -96,6 +86,21 @@ func loadedAt(t *testing.T, st *stage.Stage, pace time.Duration) *e2e {
 		}
 		st.Down()
 	})
+	return &e2e{T: t, Stage: st}
+}
+
+// loaded puts a sandbox under load, and takes it down at the end.
+func loaded(t *testing.T, st *stage.Stage) *e2e {
+	t.Helper()
+	e := loadedAt(t, st, pace)
+	e.grow(200)
+	return e
+}
+
+// loadedAt is like loaded, with the given pause between two rows of a writer.
+func loadedAt(t *testing.T, st *stage.Stage, pace time.Duration) *e2e {
+	t.Helper()
+	e := unloaded(t, st)
 	if err := load.CreateTable(t.Context(), st.Servers); err != nil {
 		t.Fatal(err)
 	}

@@ -49,6 +49,18 @@ func (st *Stage) HealthyPrimary(ctx context.Context) (sandbox.Node, error) {
 	return st.Node(status.Primary)
 }
 
+// Revive starts a node whose mysqld or host was killed. It restarts the agent too, which would otherwise wait longer
+// after each crash before it starts mysqld.
+func (st *Stage) Revive(ctx context.Context, node string) error {
+	if _, err := st.Kill(node, sandbox.KillAgent); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	_, err := st.Start(ctx, node)
+	return err
+}
+
 // Switchover runs `ha switchover` and returns its output.
 func (st *Stage) Switchover(ctx context.Context, args ...string) (string, error) {
 	return Output(Command(ctx, st.Binary, append([]string{"switchover", "--config", st.ClientConfig(), "--addr", st.Nodes[0].Agent, "--timeout", "1m"}, args...)...))

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,28 +20,20 @@ const (
 
 // readMoves returns how many sessions the router has moved. It fails if the router has closed one instead.
 func readMoves(ctx context.Context, router *relay.Relay) (int, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+router.HTTP+"/metrics", nil)
+	metrics, err := router.Metrics(ctx)
 	if err != nil {
 		return 0, err
 	}
-	request.Header.Set("Accept-Encoding", "identity")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
-	moved, err := 0.0, errors.New("the router has no metric "+movedMetric)
-	lines := bufio.NewScanner(response.Body)
-	for lines.Scan() {
-		line := lines.Text()
-		switch value := line[strings.LastIndexByte(line, ' ')+1:]; {
-		case strings.HasPrefix(line, movedMetric):
-			moved, err = strconv.ParseFloat(value, 64)
-		case strings.HasPrefix(line, closedMetric) && value != "0":
-			return 0, fmt.Errorf("the router closed sessions: %s", line)
+	for series, value := range metrics {
+		if strings.HasPrefix(series, closedMetric) && value != 0 {
+			return 0, fmt.Errorf("the router closed %d sessions: %s", value, series)
 		}
 	}
-	return int(moved), errors.Join(err, lines.Err())
+	moved, found := metrics[movedMetric]
+	if !found {
+		return 0, errors.New("the router has no metric " + movedMetric)
+	}
+	return moved, nil
 }
 
 // awaitMoves waits until the router has moved want sessions since its start.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -179,6 +180,12 @@ func (r *Relay) Log() string {
 	text, _ := os.ReadFile(r.log)
 	lines := strings.SplitAfter(string(text), "\n")
 	return strings.Join(lines[max(0, len(lines)-40):], "")
+}
+
+// LogLines returns the lines of the relay's output that contain text.
+func (r *Relay) LogLines(text string) []string {
+	all, _ := os.ReadFile(r.log)
+	return slices.DeleteFunc(strings.Split(string(all), "\n"), func(line string) bool { return !strings.Contains(line, text) })
 }
 
 // Stop kills the relay.
