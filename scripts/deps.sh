@@ -8,7 +8,7 @@
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
 #   deps.sh bench-writes  sysbench, for the write benchmark
 #   deps.sh bench-router  HAProxy and sysbench, for the router benchmark
-#   deps.sh clients       those two, and the MySQL drivers for Node.js, PHP, Python and Java
+#   deps.sh clients       those two, Django, and the MySQL drivers for Node.js, PHP, Python and Java
 #   deps.sh mariadb [SERIES]
 #                         MariaDB 10.11 from Debian 12, or 11.8 from Debian 13, in a private prefix
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
@@ -535,6 +535,7 @@ get_clients() {
 	command -v javac >/dev/null || absent+=(default-jdk-headless)
 	php --ri pdo_mysql >/dev/null 2>&1 || absent+=(php-cli php-mysql)
 	/usr/bin/python3 -c 'import pymysql, cryptography' 2>/dev/null || absent+=(python3-pymysql python3-cryptography)
+	/usr/bin/python3 -c 'import django, MySQLdb' 2>/dev/null || absent+=(python3-django python3-mysqldb)
 	[[ -e /usr/share/java/mariadb-java-client.jar ]] || absent+=(libmariadb-java)
 	[[ -e /usr/share/java/HikariCP.jar ]] || absent+=(libhikaricp-java)
 	[[ -e /usr/share/java/slf4j-nop.jar ]] || absent+=(libslf4j-java)

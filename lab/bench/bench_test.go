@@ -23,7 +23,7 @@ var runAll = flag.Bool("all", false, "run every benchmark briefly")
 var briefly = map[string][]string{
 	"backup":     {"-size 0.01", "-case files -files 20", "-case large -large 0.05"},
 	"checks":     {"-for 1s -rate 500"},
-	"clients":    {"-switchovers 2 -crashes 1"},
+	"clients":    {"-switchovers 2 -crashes 1 -jobs 1"},
 	"failover":   {"-rounds 1 -bare 1 -hosts 1", "-stop 1 -stop-all 1"},
 	"idle":       {"-for 1s"},
 	"outage":     {"-rounds 1 -only switchover"},

@@ -27,7 +27,7 @@ type client struct {
 
 func newClient(s stack, path string, login stage.Login) client {
 	numbered := func(n int) *session {
-		return &session{command: func() *exec.Cmd {
+		return &session{rush: make(chan context.Context, 1), command: func() *exec.Cmd {
 			cmd := s.command(login)
 			cmd.Env = append(cmd.Env, fmt.Sprint("SESSION=", n))
 			return cmd
@@ -81,6 +81,18 @@ func (cs clients) work(ctx context.Context, period time.Duration) (stop func()) 
 		}
 	}
 	return func() { cancel(); running.Wait() }
+}
+
+// rush keeps all active sessions in transactions until ctx ends.
+func (cs clients) rush(ctx context.Context) {
+	for _, c := range cs {
+		for _, s := range c.active {
+			select {
+			case s.rush <- ctx:
+			default: // it is stuck, which awaitCommits reports
+			}
+		}
+	}
 }
 
 // awaitCommits waits until every active session has committed a new transaction.

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"syscall"
 	"time"
@@ -13,8 +13,8 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/lab/stage/relay"
 )
 
 const (
@@ -22,6 +22,8 @@ const (
 	spacing, jitter = 1500 * time.Millisecond, 500 * time.Millisecond
 	// idleFor is the number of switchovers that an idle session sits through.
 	idleFor = 10
+	// rushTime is the least time for which the sessions work without a pause before a crash.
+	rushTime = 30 * time.Millisecond
 )
 
 // event is a change of the primary. The errors of all attempts that end between start and end count against it. One
@@ -30,19 +32,26 @@ type event struct {
 	start, end time.Time
 	// struck and recovered enclose the pause.
 	struck, recovered time.Time
-	// closed is when a crashed server's connections were closed. It is zero for a switchover.
-	closed time.Time
+	// crash is false for a switchover.
+	crash bool
+	// unknown is the number of commits whose outcome the router could not prove.
+	unknown int
 }
+
+// injector causes an event on the primary.
+type injector func(context.Context, sandbox.Node, *event) error
 
 // series causes events, one after another.
 type series struct {
 	st      *stage.Stage
 	clients clients
+	router  *relay.Relay
+	commits relay.Commits // so far
 	lastEnd time.Time
 }
 
 // run causes n events with inject. It uses the idle sessions after every probeEvery events, and after the last.
-func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject func(context.Context, sandbox.Node, *event) error) ([]event, error) {
+func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject injector) ([]event, error) {
 	var events []event
 	for i := 1; i <= n; i++ {
 		primary, err := s.st.HealthyPrimary(ctx)
@@ -56,7 +65,7 @@ func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject
 		if err := s.clients.awaitCommits(ctx); err != nil {
 			return events, fmt.Errorf("after %s %d: %w", name, i, err)
 		}
-		e.recovered = time.Now()
+		e.recovered = cmp.Or(e.recovered, time.Now())
 		if err := wait.For(ctx, time.Until(e.struck.Add(spacing+rand.N(jitter)))); err != nil {
 			return events, err
 		}
@@ -66,7 +75,11 @@ func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject
 			}
 			fmt.Printf("%s %d of %d\n", name, i, n)
 		}
-		e.end = time.Now()
+		before := s.commits
+		if s.commits, err = s.router.InterruptedCommits(ctx); err != nil {
+			return events, err
+		}
+		e.end, e.unknown = time.Now(), s.commits.Unknown-before.Unknown
 		s.lastEnd, events = e.end, append(events, e)
 	}
 	return events, nil
@@ -87,27 +100,29 @@ func (s *series) switchOver(ctx context.Context, _ sandbox.Node, e *event) error
 	}
 }
 
-// crash kills the primary's mysqld. A direct connection shows from when a relay could know of that.
+// crash kills the primary's mysqld while all active sessions are in transactions, and restarts it after the failover.
 func (s *series) crash(ctx context.Context, primary sandbox.Node, e *event) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	direct, err := load.Idle(ctx, stage.App(primary.MySQL).DSN(), 1)
-	if err != nil {
-		return err
-	}
-	defer direct.Close()
 	pids := s.st.PIDs(primary.Name, sandbox.KillMysqld)
 	if len(pids) != 1 {
 		return fmt.Errorf("%s runs %d servers", primary.Name, len(pids))
 	}
-	e.struck = time.Now()
-	socket := direct.Sockets[0]
-	if err := errors.Join(socket.SetReadDeadline(e.struck.Add(answerTimeout)), syscall.Kill(pids[0], syscall.SIGKILL)); err != nil {
+	rush, endRush := context.WithCancel(ctx)
+	s.clients.rush(rush)
+	wait.Sleep(ctx, rushTime+rand.N(rushTime))
+	e.struck, e.crash = time.Now(), true
+	err := syscall.Kill(pids[0], syscall.SIGKILL)
+	if endRush(); err != nil {
 		return err
 	}
-	if _, err := socket.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("the killed server's connection stays open: %w", err)
+	if err := s.clients.awaitCommits(ctx); err != nil {
+		return err
 	}
-	e.closed = time.Now()
-	return nil
+	e.recovered = time.Now()
+	err = stage.Await(ctx, time.Minute, func(ctx context.Context) error {
+		if name, err := s.st.Primary(ctx); err != nil || name != primary.Name {
+			return err
+		}
+		return errors.New("no other server has taken over")
+	})
+	return errors.Join(err, s.st.Revive(ctx, primary.Name))
 }

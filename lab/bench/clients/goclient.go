@@ -3,9 +3,10 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 
-	_ "github.com/go-sql-driver/mysql"
+	"github.com/go-sql-driver/mysql"
 )
 
 // goClientArg, followed by a DSN, makes this program the go-sql-driver client.
@@ -37,6 +38,10 @@ func runGoClient(ctx context.Context, dsn string) error {
 			fmt.Println("ok")
 			continue
 		}
+		if errors.Is(err, &mysql.MySQLError{Number: 1213}) {
+			fmt.Println("deadlock")
+			continue
+		}
 		if c.conn != nil {
 			_ = c.conn.Close()
 			c.conn = nil
@@ -61,6 +66,7 @@ func (c *goClient) transact(ctx context.Context, attempt int64) (err error) {
 	if _, err := c.insert.ExecContext(ctx, attempt); err != nil {
 		return err
 	}
+	fmt.Println("commit")
 	_, err = c.conn.ExecContext(ctx, "COMMIT")
 	return err
 }

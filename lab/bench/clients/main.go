@@ -1,4 +1,4 @@
-// Command clients measures what six client stacks see of switchovers and crashes, through `ha router` and through
+// Command clients measures what seven client stacks see of switchovers and crashes, through `ha router` and through
 // HAProxy at the same time.
 package main
 
@@ -15,7 +15,8 @@ import (
 
 var (
 	switchovers = flag.Int("switchovers", 100, "number of switchovers")
-	crashes     = flag.Int("crashes", 5, "how often the primary's mysqld is killed")
+	crashes     = flag.Int("crashes", 50, "how often the primary's mysqld is killed")
+	jobRuns     = flag.Int("jobs", 5, "how often a migration and an import each meet a switchover, and a crash")
 	period      = flag.Duration("period", 400*time.Millisecond, "time between the transactions of an active session")
 	base        = flag.String("base-address", "127.0.62.0", "base address of the sandbox")
 	binary      = flag.String("ha", "", "path of ha; built if empty")
@@ -30,8 +31,8 @@ func run(ctx context.Context) error {
 		return runGoClient(ctx, flag.Arg(1))
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q: -help lists the flags", flag.Arg(0))
-	case *switchovers < 0 || *crashes < 0 || *switchovers+*crashes == 0:
-		return errors.New("-switchovers and -crashes must be 0 or more, and not both 0")
+	case min(*switchovers, *crashes, *jobRuns) < 0 || *switchovers+*crashes+*jobRuns == 0:
+		return errors.New("-switchovers, -crashes and -jobs must be 0 or more, and not all 0")
 	case *period <= 0:
 		return errors.New("-period must be positive")
 	}
@@ -48,8 +49,7 @@ func comparePaths(ctx context.Context, st *stage.Stage, haproxy *relay.Relay) er
 	if err != nil {
 		return err
 	}
-	defer cs.close()
-	if err = measure(ctx, st, cs, router.Addr); err != nil {
+	if err = errors.Join(measure(ctx, st, cs, router), interruptJobs(ctx, st, router.Addr, *jobRuns)); err != nil {
 		fmt.Printf("\nthe end of the router's log:\n%s\n", router.Log())
 	}
 	return err
@@ -76,7 +76,8 @@ func newClients(ctx context.Context, st *stage.Stage, addrs map[string]string) (
 	return cs, st.Exec(ctx, "CREATE TABLE attempts (id BIGINT AUTO_INCREMENT PRIMARY KEY, attempt BIGINT NOT NULL)")
 }
 
-func measure(ctx context.Context, st *stage.Stage, cs clients, routerAddr string) error {
+func measure(ctx context.Context, st *stage.Stage, cs clients, router *relay.Relay) error {
+	defer cs.close()
 	if err := cs.connect(); err != nil {
 		return err
 	}
@@ -85,11 +86,11 @@ func measure(ctx context.Context, st *stage.Stage, cs clients, routerAddr string
 	if err := cs.awaitCommits(ctx); err != nil {
 		return err
 	}
-	stopOLTP, err := startOLTP(ctx, stage.App(routerAddr))
+	stopOLTP, err := startOLTP(ctx, stage.App(router.Addr))
 	if err != nil {
 		return err
 	}
-	s := series{st: st, clients: cs}
+	s := series{st: st, clients: cs, router: router}
 	switched, err := s.run(ctx, "switchover", *switchovers, idleFor, s.switchOver)
 	oltpErr := stopOLTP()
 	if oltpErr == nil {
@@ -100,5 +101,6 @@ func measure(ctx context.Context, st *stage.Stage, cs clients, routerAddr string
 		crashed, err = s.run(ctx, "crash", *crashes, 1, s.crash)
 	}
 	stop()
+	fmt.Printf("\nthe router's %s\n", s.commits)
 	return errors.Join(err, oltpErr, report(cs, "switchover", switched), report(cs, "crash", crashed), checkRows(ctx, st, cs))
 }

@@ -23,23 +23,22 @@ func report(cs clients, name string, events []event) error {
 	ms := func(d []time.Duration, p int) int64 { return stage.Percentile(d, p).Milliseconds() }
 	fmt.Printf("\n%s, %d times:\n", name, len(events))
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "stack\tpath\terrors\tper %s\tin flight\tidle sessions lost\tpause p50\tp95\tgap p50\tp95\n", name)
+	fmt.Fprintf(table, "stack\tpath\terrors\tper %s\tat commit\tdeadlocks retried\tidle sessions lost\tpause p50\tp95\tgap p50\tp95\n", name)
 	var errs []error
 	for _, c := range cs {
 		t := count(c, events)
-		inFlight := "-"
-		if !events[0].closed.IsZero() {
-			inFlight = fmt.Sprint(t.inFlight)
-		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%.2f\t%s\t%d\t%d ms\t%d ms\t%d ms\t%d ms\n", c.stack, c.path, t.errors,
-			float64(t.errors)/float64(len(events)), inFlight, t.idleLost, ms(t.pauses, 50), ms(t.pauses, 95), ms(t.gaps, 50), ms(t.gaps, 95))
+		fmt.Fprintf(table, "%s\t%s\t%d\t%.2f\t%d\t%d\t%d\t%d ms\t%d ms\t%d ms\t%d ms\n", c.stack, c.path, t.errors,
+			float64(t.errors)/float64(len(events)), len(t.atCommit), t.deadlocks, t.idleLost, ms(t.pauses, 50), ms(t.pauses, 95), ms(t.gaps, 50), ms(t.gaps, 95))
 		if c.path == viaRouter {
+			if t.deadlocks > 0 && !events[0].crash {
+				errs = append(errs, fmt.Errorf("%s lost %d transactions at switchovers", c, t.deadlocks))
+			}
 			for _, fault := range t.faults[:min(len(t.faults), shownFaults)] {
 				errs = append(errs, fmt.Errorf("%s, %s %s", c, name, fault))
 			}
 		}
 	}
-	errs = append(errs, table.Flush())
+	errs = append(errs, table.Flush(), checkCommits(cs, events))
 	for _, path := range []string{viaRouter, viaHAProxy} {
 		var pauses []time.Duration
 		for _, e := range events {

@@ -25,18 +25,22 @@ const restartDelay = 300 * time.Millisecond
 // lastAttempt numbers the attempts of all sessions.
 var lastAttempt atomic.Int64
 
-// attempt is one transaction. A failed one is never repeated.
+// attempt is one transaction. It is repeated after a deadlock, and after no other error.
 type attempt struct {
 	id         int64
 	start, end time.Time
 	err        error
+	deadlocks  int
+	commitSent bool
 }
 
 // session drives a client program with one connection. For each number on its standard input, the program inserts that
-// number in a transaction, and prints "ok" or "error MESSAGE". After an error it connects again for the next number.
-// A program that exits instead is restarted.
+// number in a transaction, and prints "commit" just before it commits. Then it prints "ok", "deadlock" or "error MESSAGE".
+// It keeps its connection after a deadlock, and connects again after an error. A program that exits instead is restarted.
 type session struct {
 	command func() *exec.Cmd
+	// rush makes the session work without a pause, until the context ends or a transaction fails.
+	rush chan context.Context
 
 	cmd *exec.Cmd // nil while the program is not running
 	in  io.Writer
@@ -48,8 +52,19 @@ type session struct {
 
 // work starts a transaction at first and then once per period, unless the previous one is still running.
 func (s *session) work(ctx context.Context, first time.Time, period time.Duration) {
-	for wait.Sleep(ctx, period-time.Since(first)%period) {
-		if s.transact() != nil && s.cmd == nil {
+	for {
+		var err error
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(period - time.Since(first)%period):
+			err = s.transact()
+		case rush := <-s.rush:
+			for err == nil && rush.Err() == nil {
+				err = s.transact()
+			}
+		}
+		if err != nil && s.cmd == nil {
 			wait.Sleep(ctx, restartDelay)
 		}
 	}
@@ -58,7 +73,7 @@ func (s *session) work(ctx context.Context, first time.Time, period time.Duratio
 // transact runs and records one attempt.
 func (s *session) transact() error {
 	a := attempt{id: lastAttempt.Add(1), start: time.Now()}
-	a.err = s.ask(a.id)
+	a.err = s.ask(&a)
 	a.end = time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +88,7 @@ func (s *session) history() []attempt {
 	return s.attempts
 }
 
-func (s *session) ask(id int64) error {
+func (s *session) ask(a *attempt) error {
 	if s.cmd == nil {
 		if err := s.start(); err != nil {
 			return err
@@ -82,17 +97,22 @@ func (s *session) ask(id int64) error {
 	process := s.cmd.Process
 	deadline := time.AfterFunc(answerTimeout, func() { _ = process.Kill() })
 	defer deadline.Stop()
-	fmt.Fprintln(s.in, id) // if the program has exited, its output says why
+	fmt.Fprintln(s.in, a.id) // if the program has exited, its output says why
 	var other string
 	for s.out.Scan() {
-		line := s.out.Text()
-		if line == "ok" {
+		switch line := s.out.Text(); {
+		case line == "ok":
 			return nil
+		case line == "commit":
+			a.commitSent = true
+		case line == "deadlock":
+			a.deadlocks, a.commitSent = a.deadlocks+1, false
+			fmt.Fprintln(s.in, a.id)
+		case strings.HasPrefix(line, "error "):
+			return errors.New(strings.TrimPrefix(line, "error "))
+		default:
+			other = cmp.Or(other, line)
 		}
-		if message, ok := strings.CutPrefix(line, "error "); ok {
-			return errors.New(message)
-		}
-		other = cmp.Or(other, line)
 	}
 	s.stop()
 	if !deadline.Stop() {

@@ -36,12 +36,13 @@ func buildStacks(ctx context.Context, dir string) ([]stack, error) {
 	}
 	return []stack{
 		{"sysbench", func(l stage.Login) *exec.Cmd {
-			return l.Sysbench(ctx, sysbenchTime, "--verbosity=1", programs+"sysbench.lua", "run")
+			return l.Sysbench(ctx, sysbenchTime, "--verbosity=1", "--mysql-ignore-errors=1213", programs+"sysbench.lua", "run")
 		}},
 		{"go-sql-driver", func(l stage.Login) *exec.Cmd { return l.Command(ctx, self, goClientArg, l.DSN()) }},
 		{"mysql2", program("node", programs+"node.js")},
 		{"PHP PDO", program("php", programs+"pdo.php")},
 		{"PyMySQL", program("/usr/bin/python3", programs+"python.py")},
+		{"Django", program("/usr/bin/python3", programs+"django_site.py")},
 		{"Connector/J, HikariCP", program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", jars+":"+dir, "Hikari")},
 	}, nil
 }

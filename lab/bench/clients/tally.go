@@ -1,21 +1,19 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 )
 
-// noticeTime allows for a dead server's connections being closed one after another.
-const noticeTime = 10 * time.Millisecond
-
 // tally is what one client saw of a series of events.
 type tally struct {
-	errors   int // of the active sessions
-	inFlight int // the errors of transactions that a crash interrupted
-	idleLost int
-	// faults describes all errors except those in flight.
-	faults []string
+	errors    int // of the active sessions
+	deadlocks int // each was retried
+	idleLost  int
+	// atCommit describes the errors of commits at a crash, and faults all other errors.
+	atCommit, faults []string
 	// For each event: the longest wait of a session for a commit, and the longest time without any session's commit.
 	pauses, gaps []time.Duration
 }
@@ -25,7 +23,10 @@ func count(c client, events []event) tally {
 	for i, e := range events {
 		for _, s := range c.sessions() {
 			for _, a := range s.history() {
-				if a.err == nil || a.end.Before(e.start) || !a.end.Before(e.end) {
+				if a.end.Before(e.start) || !a.end.Before(e.end) {
+					continue
+				}
+				if t.deadlocks += a.deadlocks; a.err == nil {
 					continue
 				}
 				kind := "active"
@@ -35,8 +36,8 @@ func count(c client, events []event) tally {
 				} else {
 					t.errors++
 				}
-				if e.interrupted(a) {
-					t.inFlight++
+				if e.crash && a.commitSent {
+					t.atCommit = append(t.atCommit, fmt.Sprint(c.stack, ": ", a.err))
 					continue
 				}
 				t.faults = append(t.faults, fmt.Sprintf("%d, %s session, from %+d to %+d ms: %v",
@@ -49,9 +50,21 @@ func count(c client, events []event) tally {
 	return t
 }
 
-// interrupted reports whether e is a crash at which a was in flight.
-func (e event) interrupted(a attempt) bool {
-	return !e.closed.IsZero() && a.end.After(e.struck) && a.start.Before(e.closed.Add(noticeTime))
+// checkCommits fails for each crash at which more commits failed through the router than it has counted as unknown.
+func checkCommits(cs clients, events []event) error {
+	var errs []error
+	for i, e := range events {
+		var failed []string
+		for _, c := range cs {
+			if c.path == viaRouter {
+				failed = append(failed, count(c, []event{e}).atCommit...)
+			}
+		}
+		if len(failed) > e.unknown {
+			errs = append(errs, fmt.Errorf("crash %d: %d commits failed, but only %d stayed unknown: %q", i+1, len(failed), e.unknown, failed))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (e event) waits(sessions []*session) (pause, gap time.Duration) {

@@ -30,8 +30,13 @@ public class Hikari {
                     insert.setLong(1, attempt);
                     insert.executeUpdate();
                 }
+                System.out.println("commit");
                 db.commit();
             } catch (SQLException e) {
+                if (e.getErrorCode() == 1213) {
+                    System.out.println("deadlock");
+                    continue;
+                }
                 previous = null;
                 System.out.println("error " + e.getMessage());
                 continue;

@@ -16,9 +16,14 @@ async function main() {
       }
       await db.beginTransaction();
       await db.execute("INSERT INTO attempts (attempt) VALUES (?)", [Number(attempt)]);
+      console.log("commit");
       await db.commit();
       console.log("ok");
     } catch (e) {
+      if (e.errno === 1213) {
+        console.log("deadlock");
+        continue;
+      }
       db?.destroy();
       db = undefined;
       console.log("error", e.message);

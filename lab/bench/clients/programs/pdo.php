@@ -13,12 +13,21 @@ while (($attempt = fgets(STDIN)) !== false) {
         $db->beginTransaction();
         $insert->bindValue(1, (int) $attempt, PDO::PARAM_INT);
         $insert->execute();
+        echo "commit\n";
         $db->commit();
         echo "ok\n";
         if ($env['SESSION'] === '1') {
             $insert = $db = null;
         }
     } catch (PDOException $e) {
+        if (($e->errorInfo[1] ?? 0) === 1213) {
+            if ($db->inTransaction()) {
+                $db->rollBack();
+            }
+            echo "deadlock\n";
+            $e = null;
+            continue;
+        }
         echo 'error ', $e->getMessage(), "\n";
         $insert = $db = $e = null;
     }

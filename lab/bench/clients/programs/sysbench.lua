@@ -1,5 +1,14 @@
 -- The sysbench client; session.go describes its input and output. Like the bundled OLTP scripts, it also prepares BEGIN
--- and COMMIT. An error ends sysbench.
+-- and COMMIT. Any error but a deadlock ends sysbench.
+
+local function say(line)
+  print(line)
+  io.flush()
+end
+
+function sysbench.hooks.before_restart_event()
+  say("deadlock")
+end
 
 function thread_init()
   con = sysbench.sql.driver():connect()
@@ -13,7 +22,7 @@ function event()
   attempt:set(tonumber(io.read() or os.exit()))
   begin:execute()
   insert:execute()
+  say("commit")
   commit:execute()
-  print("ok")
-  io.flush()
+  say("ok")
 end
