@@ -125,7 +125,7 @@ func (s *session) forward(r *request) error {
 		return nil
 	}
 	b.tenure.Load().noteAnswer(s.state.RecordStatement(r.effects, &s.reply))
-	if s.state.NeedsConfirmation(&s.reply) {
+	if s.state.NeedsConfirmation(r.effects, &s.reply) {
 		_ = s.state.Confirm(b, &s.reply) // if the server has failed, the answer is still valid
 	}
 	return nil

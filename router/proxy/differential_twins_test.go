@@ -250,6 +250,7 @@ func (s *twins) settle(moved bool) {
 	if s.unsettled = nil; tally == nil {
 		return
 	}
+	s.promised = s.promised && (moved || !s.boundByProgram())
 	if tally.all++; s.promised {
 		tally.promised++
 	}
@@ -264,6 +265,16 @@ func (s *twins) settle(moved bool) {
 	default:
 		s.close()
 	}
+}
+
+var setsCharacteristics = regexp.MustCompile(`SESSION TRANSACTION|(tx|transaction)_(isolation|read_only)`)
+
+// boundByProgram reports whether the session was closed for one of the two settings of stored programs that router.md excepts:
+// one that needs the definer's privileges, and the characteristics of transactions.
+func (s *twins) boundByProgram() bool {
+	history, reason := strings.Join(s.history, "\n"), fmt.Sprint(s.d.log.reasonFor(s.routed.LocalAddr().String()))
+	return strings.Contains(history, " p.") && (strings.Contains(reason, "error 1227") && strings.HasPrefix(history, "-- plain") ||
+		strings.Contains(reason, string(state.ServerBound)) && setsCharacteristics.MatchString(history))
 }
 
 // compareVariables leaves the session as movable as it was.

@@ -114,6 +114,9 @@ func (s *Session) use(e *sqlscan.Effects) catalog.Traits {
 	s.used.add(e.Refs, traits)
 	s.transaction.used.add(e.Refs, traits)
 	s.noteTraits(traits)
+	if traits.Has(catalog.LeavesState) && e.Kind != sqlscan.Batch && s.beforeFunction == nil {
+		s.beforeFunction = new(s.characteristics())
+	}
 	return traits
 }
 

@@ -45,7 +45,7 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 		u.statements = append(u.statements, e.Text)
 	}
 	for _, name := range e.Assigns {
-		name = cmp.Or(s.dialect.Aliases[name], name)
+		name = s.canonical(name)
 		_, bound := serverBound[name]
 		switch {
 		case slices.ContainsFunc(reported, func(v variable) bool { return v.name == name }), trackerSettings[name] != "":
@@ -62,24 +62,29 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 	}
 }
 
-// unreported returns the variables, other than switches, whose values are still to be read.
+// sideEffects pairs variables with another that they set without a report.
+var sideEffects = [][2]string{
+	{"character_set_database", "collation_database"}, {"character_set_server", "collation_server"}, {"max_join_size", "sql_big_selects"},
+}
+
+// unreported returns the variables whose values are still to be read.
 func (s *Session) unreported() []string {
 	names := slices.Clone(s.unconfirmed.unreported)
-	for _, name := range []string{"character_set_database", "character_set_server"} { // a number sets the collation too
-		if s.variables.get(name).name != "" || slices.Contains(names, name) {
-			names = append(names, counterpart(name))
+	for _, pair := range sideEffects {
+		if s.variables.get(pair[0]).name != "" || slices.Contains(names, pair[0]) {
+			names = append(names, pair[1])
 		}
 	}
 	// Assigning a character set to itself would reset its collation, which is read in its place.
 	return slices.DeleteFunc(names, func(name string) bool {
-		return !s.checkable(name) || name == "character_set_database" || name == "character_set_server" || name == "character_set_connection"
+		return name == "character_set_database" || name == "character_set_server" || name == "character_set_connection"
 	})
 }
 
 // NeedsConfirmation reports whether [Session.Confirm] has anything to ask, and can do so unnoticed after the given answer.
-func (s *Session) NeedsConfirmation(last *protocol.Reply) bool {
+func (s *Session) NeedsConfirmation(e *sqlscan.Effects, last *protocol.Reply) bool {
 	return (s.unconfirmed.due || s.locks.unconfirmed) &&
-		last.Err == nil && last.RowCount <= 0 && (!s.leftovers.warned || s.dialect.KeepsWarnings) &&
+		!e.Has(sqlscan.ReadsWarnings) && last.Err == nil && last.RowCount <= 0 && (!s.leftovers.warned || s.dialect.KeepsWarnings) &&
 		s.pinned != Untracked && s.variables.obstacle() == "" // some of those variables last for one statement
 }
 
@@ -94,8 +99,9 @@ func (s *Session) Confirm(server Server, last *protocol.Reply) error {
 		err = s.confirmSettings(server, after)
 	}
 	if _, refused := errors.AsType[*protocol.Error](err); refused || errors.Is(err, Untracked) {
-		s.Pin(Untracked)
-		s.leftovers.lost |= sqlscan.ReadsWarnings
+		if s.Pin(Untracked); refused {
+			s.leftovers.lost |= sqlscan.ReadsWarnings
+		}
 		return nil
 	}
 	return err
@@ -138,7 +144,7 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 		switches = append(switches, "@@SESSION."+name+"="+cmp.Or(asNumber(s.variables.get(name).value), s.dialect.Switches[name]))
 	}
 	answers, err := s.ask(server, []string{strings.Join(variables, " AND "), strings.Join(switches, " AND ")}, after)
-	if err == nil && (!answers[1] || slices.ContainsFunc(s.unconfirmed.unreported, s.isSwitch)) {
+	if err == nil && (!answers[1] || slices.ContainsFunc(s.unreported(), s.isSwitch)) {
 		err = s.askSwitches(server, names, after)
 	}
 	if err == nil {
@@ -149,12 +155,19 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 
 // requestReports assigns the unreported variables to themselves, in the form that the trackers do report.
 func (s *Session) requestReports(server Server) error {
-	for _, name := range s.unreported() {
-		replies, err := server.Do(protocol.Query("SET " + selfAssignment(name)))
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(s.track(&replies[0], "").variables, func(v variable) bool { return v.name == name }) {
+	names := s.unreported()
+	if !slices.ContainsFunc(names, s.checkable) {
+		return nil
+	}
+	replies, err := server.Do(protocol.Query("SET " + selfAssignments(names...))) // all values are read before any is set
+	if err != nil {
+		return err
+	}
+	reported := s.track(&replies[0], "").variables
+	for _, name := range names {
+		if i := slices.IndexFunc(reported, func(v variable) bool { return v.name == name }); i >= 0 {
+			s.variables.set(name, reported[i].value) // the reports have no order
+		} else if s.checkable(name) {
 			s.Pin(Untracked)
 		}
 	}
@@ -185,7 +198,7 @@ func (s *Session) askSwitches(server Server, names, after []string) error {
 
 // noteSwitch notes the value of a switch, if the session has changed it.
 func (s *Session) noteSwitch(name string, on, initially bool) {
-	if on != initially || s.variables.get(name).name != "" || slices.Contains(s.unconfirmed.unreported, name) {
+	if on != initially || s.variables.get(name).name != "" || slices.Contains(s.unreported(), name) {
 		s.variables.set(name, onOff(on))
 	}
 }
@@ -195,7 +208,7 @@ func (s *Session) ask(server Server, conditions, after []string) (answers []bool
 	const carrier = "session_track_schema"
 	var commands [][]byte
 	for _, condition := range conditions {
-		commands = append(commands, protocol.Query("SET "+carrier+"=IF("+condition+",1,0),"+selfAssignment("collation_connection")))
+		commands = append(commands, protocol.Query("SET "+carrier+"=IF("+condition+",1,0),"+selfAssignments("collation_connection")))
 	}
 	for _, sql := range append([]string{"SET " + carrier + "=ON"}, after...) { // on MySQL, this also clears their warnings
 		commands = append(commands, protocol.Query(sql))
@@ -214,4 +227,10 @@ func (s *Session) ask(server Server, conditions, after []string) (answers []bool
 	return answers, err
 }
 
-func selfAssignment(name string) string { return "@@SESSION." + name + "=@@SESSION." + name }
+func selfAssignments(names ...string) string {
+	var list []string
+	for _, name := range names {
+		list = append(list, "@@SESSION."+name+"=@@SESSION."+name)
+	}
+	return strings.Join(list, ",")
+}

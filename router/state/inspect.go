@@ -107,7 +107,10 @@ func (s *Session) readSettings(server Server) error {
 	if s.adoptSettings(settings, values); s.preparedUnseen && context != s.parseContext() {
 		s.Pin(Untracked)
 	}
-	s.unseen, s.preparedUnseen = false, false
+	if s.beforeFunction != nil && *s.beforeFunction != s.characteristics() {
+		s.Pin(ServerBound)
+	}
+	s.unseen, s.preparedUnseen, s.beforeFunction = false, false, nil
 	if row[5] == nil { // it was dropped
 		s.schema = ""
 	}
@@ -131,7 +134,7 @@ func (s *Session) findChangedVariables(server Server) error {
 		return err
 	}
 	for _, row := range replies[0].Rows {
-		s.unconfirmed.unreported = append(s.unconfirmed.unreported, cmp.Or(s.dialect.Aliases[string(row[0])], string(row[0])))
+		s.unconfirmed.unreported = append(s.unconfirmed.unreported, s.canonical(string(row[0])))
 	}
 	return nil
 }

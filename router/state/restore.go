@@ -37,11 +37,10 @@ func (s *Session) Start(server Server) error {
 func (s *Session) assignments() string {
 	var b strings.Builder
 	if len(s.variables.list) == 0 {
-		for _, name := range []string{"autocommit", "sql_mode", "time_zone", s.dialect.Isolation, "character_set_client", "character_set_results", "collation_connection"} {
-			b.WriteString("," + selfAssignment(name))
-		}
+		b.WriteString("," + selfAssignments("autocommit", "sql_mode", "time_zone", s.dialect.Isolation, "character_set_client",
+			"character_set_results", "collation_connection"))
 		if s.dialect.TracksGTIDs {
-			b.WriteString("," + selfAssignment(gtidTracker))
+			b.WriteString("," + selfAssignments(gtidTracker))
 		}
 	}
 	// autocommit comes first, because the trackers may report all switches under the name of the first one.
@@ -155,7 +154,7 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 		set = append(set, variable{"last_insert_id", fmt.Sprint(id)}.assignment())
 	}
 	p.add(strings.Join(set, ","))
-	readOnly := s.variables.get("transaction_read_only", "tx_read_only")
+	readOnly := s.characteristics()[1]
 	if readOnly.name != "" { // a write cannot even be prepared in a read-only session
 		p.add("SET SESSION TRANSACTION READ WRITE")
 	}
@@ -166,8 +165,10 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 		p.commands = append(p.commands, st.command)
 	}
 	p.enter(s.parseContext())
-	if readOnly.name != "" {
-		p.add("SET " + readOnly.assignment())
+	for _, v := range []variable{readOnly, s.variables.get("collation_database", "character_set_database"), s.variables.get("sql_big_selects")} {
+		if v.name != "" { // the commands above may have changed it
+			p.add("SET " + v.assignment())
+		}
 	}
 	for _, sql := range s.unconfirmed.statements {
 		p.add(sql)

@@ -75,6 +75,9 @@ type Session struct {
 	unclean bool
 	// unseen is true if that was code which the router cannot read, and preparedUnseen if a statement was prepared since.
 	unseen, preparedUnseen bool
+	// beforeFunction has the characteristics of transactions from before a function or trigger could change them. Such a
+	// change does not apply to the next transaction, so no SET can recreate it.
+	beforeFunction *[2]variable
 	// suspect is true if code that the router cannot see may have created objects on this server.
 	suspect bool
 	// roleChanged is true if the session may have left its default roles.

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"strings"
 
 	"ha/router/protocol"
 )
@@ -23,19 +24,19 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 		s.status = r.Status
 	}
 	var reported []variable
-	newSchema := false
+	var newSchema, sameSchema bool // MariaDB reports the schema after using a view or a program of another one
 	err := r.EachChange(func(tracker protocol.Tracker, name, value []byte) {
 		switch tracker {
 		case protocol.TrackVariable:
 			if string(name) == "last_gtid" {
 				gtid = string(value)
 			} else if !volatile[string(name)] {
-				reported = append(reported, variable{cmp.Or(s.dialect.Aliases[string(name)], string(name)), string(value)})
+				reported = append(reported, variable{s.canonical(string(name)), string(value)})
 			}
 		case protocol.TrackGTID:
 			gtid = string(value)
 		case protocol.TrackSchema:
-			s.schema, newSchema = string(value), true
+			s.schema, newSchema, sameSchema = string(value), true, s.schema == string(value)
 		case protocol.TrackStateChange:
 			changed = true
 		case protocol.TrackCharacteristics:
@@ -68,5 +69,11 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 	if newSchema {
 		s.variables.remove("character_set_database", "collation_database")
 	}
-	return reports{reported, changed, charset, gtid}
+	return reports{reported, changed && !sameSchema, charset, gtid}
+}
+
+// canonical returns the one name under which a variable is noted.
+func (s *Session) canonical(name string) string {
+	name = strings.ToLower(name)
+	return cmp.Or(s.dialect.Aliases[name], name)
 }

@@ -54,6 +54,11 @@ func (s *Session) inTransaction() bool {
 	return s.begun() || s.transaction.pending || s.transaction.savepoint
 }
 
+// characteristics returns the session's isolation level and access mode.
+func (s *Session) characteristics() [2]variable {
+	return [2]variable{s.variables.get(s.dialect.Isolation), s.variables.get("transaction_read_only", "tx_read_only")}
+}
+
 // defersCommit reports whether a write would certainly not be committed at its end.
 func (s *Session) defersCommit() bool {
 	return !s.autocommit() || s.begun() && !s.transaction.uncertain
