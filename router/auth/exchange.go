@@ -54,8 +54,11 @@ func (e *Exchange) LogIn(server *protocol.Conn, on Server, login protocol.Login)
 // router names a plugin that does not exist, which makes the server send a new challenge.
 func (e *Exchange) ChangeUser(server *protocol.Conn, on Server, login protocol.Login, previous *Credential) ([]byte, error) {
 	e.credential.clientNonce = previous.clientNonce
+	// MariaDB's C library ignores a new challenge of mysql_native_password, so the router answers that one if it can.
+	if e.setProof(proof{native, previous.clientNonce, login.Response}); e.credential.secret == nil {
+		e.setProof(proof{})
+	}
 	login.Plugin, login.Response = "ha_router", nil
-	e.setProof(proof{})
 	server.WriteCommand(login.ChangeUserPacket())
 	return e.runAndLearn(server, on)
 }

@@ -90,6 +90,7 @@ func testLogins(t *testing.T, servers pair) {
 		contains(t, err, "failed to verify certificate")
 	})
 	t.Run("change user", func(t *testing.T) { testChangeUser(t, servers) })
+	t.Run("change user with the first nonce", func(t *testing.T) { testChangeUserWithFirstNonce(t, servers) })
 	t.Run("client that keeps its password", func(t *testing.T) { testPasswordRefused(t, servers) })
 	t.Run("former primary", func(t *testing.T) { testLoginToFormerPrimary(t, servers) })
 	t.Run("other plugin", func(t *testing.T) {
@@ -135,8 +136,32 @@ func testChangeUser(t *testing.T, servers pair) {
 	expect(t, c, "SELECT CURRENT_USER(), @a, @@character_set_client", "second@% NULL latin1")
 }
 
-// cautiousLogIn logs in like a driver that sends no password without TLS. It returns nil if it was asked for it.
-func cautiousLogIn(t *testing.T, address string) (*protocol.Conn, error) {
+// MariaDB's C library ignores a new challenge during COM_CHANGE_USER.
+func testChangeUserWithFirstNonce(t *testing.T, servers pair) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("needs mysql_native_password as the default")
+	}
+	r := startRouter(t, servers)
+	_, c, g := greeted(t, r.write)
+	login := protocol.Login{Capabilities: protocol.LoginCapabilities, Collation: 8, User: "u", Plugin: g.Plugin}
+	login.Response = mysql.CalcNativePassword(g.Nonce, []byte(password))
+	answer := func() byte {
+		must(t, c.Flush())
+		packet, err := c.ReadPacket(1 << 10)
+		must(t, err)
+		return packet[0]
+	}
+	c.WritePacket(login.Packet())
+	equal(t, "login", answer(), mysql.OK_HEADER)
+	equal(t, "closed", r.switchOver(t), "")
+	c.WriteCommand(login.ChangeUserPacket())
+	equal(t, "right password", answer(), mysql.OK_HEADER)
+	login.Response[0]++
+	c.WriteCommand(login.ChangeUserPacket())
+	equal(t, "wrong password", answer(), mysql.EOF_HEADER)
+}
+
+func greeted(t *testing.T, address string) (net.Conn, *protocol.Conn, protocol.Greeting) {
 	raw, err := net.Dial("tcp", address)
 	must(t, err)
 	t.Cleanup(func() { raw.Close() })
@@ -146,9 +171,15 @@ func cautiousLogIn(t *testing.T, address string) (*protocol.Conn, error) {
 	must(t, err)
 	g, err := protocol.ParseGreeting(packet)
 	must(t, err)
+	return raw, c, g
+}
+
+// cautiousLogIn logs in like a driver that sends no password without TLS. It returns nil if it was asked for it.
+func cautiousLogIn(t *testing.T, address string) (*protocol.Conn, error) {
+	raw, c, g := greeted(t, address)
 	response := mysql.CalcCachingSha2Password(g.Nonce, []byte(password))
 	must(t, c.Send(protocol.Login{Capabilities: protocol.LoginCapabilities, Collation: 8, User: "u", Plugin: g.Plugin, Response: response}.Packet()))
-	packet, err = c.ReadPacket(1 << 10)
+	packet, err := c.ReadPacket(1 << 10)
 	must(t, err)
 	switch {
 	case packet[0] == mysql.ERR_HEADER:
