@@ -32,7 +32,7 @@ import (
 	"ha/router/proxy"
 )
 
-const stateFile = "router.json"
+const stateFile, clientsFile = "router.json", "clients.json"
 
 type router struct {
 	options Options
@@ -85,6 +85,9 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	config := proxy.Config{
 		Wait: o.Wait, MaxConnections: o.MaxConnections, MaxPacket: int(o.MaxPacket), ReadFallback: o.ReadFallback,
 		ClientTLS: offered, Survey: l.Survey, HideCrashes: o.HideCrashes, Names: names, Log: log,
+	}
+	if o.StateDir != "" {
+		config.ClientsFile = filepath.Join(o.StateDir, clientsFile)
 	}
 	if o.ResolveCommits {
 		config.Resolve = l.Resolve

@@ -18,6 +18,9 @@ type ClientSession struct {
 	// Switches holds the boolean variables that the trackers may report under the name autocommit. Each has an expression
 	// for its value in a new session.
 	Switches map[string]string
+	// ReportFirst lists variables to set before any other, because the trackers report those that share their memory under
+	// the name of the first.
+	ReportFirst []string
 	// ListUserVariables selects the names of the session's user variables. It is empty if only an administrator can.
 	ListUserVariables string
 	// ListChangedVariables selects the names of the system variables that differ from those of a new session. It is empty

@@ -28,6 +28,8 @@ type Config struct {
 	ReadFallback bool
 	// ClientTLS is offered to clients.
 	ClientTLS *tls.Config
+	// ClientsFile, if set, remembers which drivers send their password.
+	ClientsFile string
 	// Survey asks the named server, as an administrator, for the state that the given sessions cannot see themselves. The
 	// result is keyed by connection ID and omits sessions without such state. Survey must fail rather than return an
 	// incomplete result. It is not called for servers whose sessions can list their own user variables.

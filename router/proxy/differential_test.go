@@ -83,7 +83,7 @@ func TestDifferential(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), variables: variables, mariaDB: mysqltest.OnMariaDB(t)}
 			g.createPrograms(t, servers)
-			d := differential{T: t, generator: g, seed: seed, totals: &totals, readVariables: variables.query()}
+			d := differential{T: t, generator: g, seed: seed, log: closureLog{warnings: t.Output()}, totals: &totals, readVariables: variables.query()}
 			d.router = startQuietRouter(t, servers, &d.log)
 			d.setEveryVariable()
 			d.runRandomSessions()
@@ -95,13 +95,18 @@ func TestDifferential(t *testing.T) {
 }
 
 // closureLog keeps the reasons that the router logs for closing sessions, by client address. It prints only warnings.
-type closureLog struct{ reasons sync.Map }
+type closureLog struct {
+	reasons  sync.Map
+	warnings io.Writer
+}
 
 var loggedClosure = regexp.MustCompile(`client=(\S+) .*reason=(.*)`)
 
 func (l *closureLog) Write(line []byte) (int, error) {
 	if m := loggedClosure.FindStringSubmatch(string(line)); m != nil {
 		l.reasons.Store(m[1], m[2])
+	} else if bytes.Contains(line, []byte("level=WARN")) {
+		return l.warnings.Write(line)
 	} else if !bytes.Contains(line, []byte("level=INFO")) {
 		return os.Stdout.Write(line)
 	}

@@ -166,7 +166,7 @@ func (s *twins) play(script twinScript) {
 }
 
 // mayReadLeftovers matches the commands that can read a value of an earlier statement, including those that run programs.
-var mayReadLeftovers = regexp.MustCompile(`(?i)warning|error|diagnostics|row_count|found_rows|insert_id|identity|lastval|last_gtid|CALL |EXECUTE |BEGIN NOT|\bp\.`)
+var mayReadLeftovers = regexp.MustCompile(`(?i)warning|error|diagnostics|row_count|found_rows|insert_id|identity|lastval|last_gtid|CALL |EXECUTE |BEGIN NOT|FOR SET|^IF |\bp\.`)
 
 // compare runs a command in both sessions, and returns the code of its error.
 func (s *twins) compare(command string) uint16 {
@@ -204,6 +204,9 @@ func (s *twins) expectSame(got, want twinAnswer) {
 	switch {
 	case want.closed:
 		s.fail("the server has closed the twin: %s", want.text)
+		for _, n := range s.d.router.servers {
+			s.d.Log(n.Rows("SELECT USER, TIME, STATE, INFO FROM information_schema.PROCESSLIST"))
+		}
 		s.d.FailNow()
 	case got.text != want.text:
 		s.fail("got %.400q, want %.400q", linesNotIn(got.text, want.text), linesNotIn(want.text, got.text))
@@ -269,12 +272,11 @@ func (s *twins) settle(moved bool) {
 
 var setsCharacteristics = regexp.MustCompile(`SESSION TRANSACTION|(tx|transaction)_(isolation|read_only)`)
 
-// boundByProgram reports whether the session was closed for one of the two settings of stored programs that router.md excepts:
-// one that needs the definer's privileges, and the characteristics of transactions.
+// boundByProgram reports whether the session was closed because a function or trigger may have set the characteristics of
+// its transactions, which router.md excepts.
 func (s *twins) boundByProgram() bool {
 	history, reason := strings.Join(s.history, "\n"), fmt.Sprint(s.d.log.reasonFor(s.routed.LocalAddr().String()))
-	return strings.Contains(history, " p.") && (strings.Contains(reason, "error 1227") && strings.HasPrefix(history, "-- plain") ||
-		strings.Contains(reason, string(state.ServerBound)) && setsCharacteristics.MatchString(history))
+	return strings.Contains(history, " p.") && strings.Contains(reason, string(state.ServerBound)) && setsCharacteristics.MatchString(history)
 }
 
 // compareVariables leaves the session as movable as it was.

@@ -26,15 +26,15 @@ type listedVariables []listedVariable
 var (
 	// boundVariable matches those that may tie a session to its server.
 	boundVariable = regexp.MustCompile(`^(sql_log_bin|timestamp|insert_id|gtid_next|gtid_seq_no|server_id|profiling|system_versioning_asof|optimizer_trace|` +
-		`pseudo_.*|rand_seed.|original_commit_timestamp|resultset_metadata)$`)
+		`pseudo_.*|rand_seed.|original_commit_timestamp|.*_server_version|resultset_metadata)$`)
 	// identityVariable matches those with which twins would disturb each other. A session that sets one runs nothing else.
 	identityVariable = regexp.MustCompile(`^(gtid_seq_no|server_id|pseudo_thread_id)$`)
 	// uniqueVariable matches those that differ between sessions until they are set.
 	uniqueVariable = regexp.MustCompile(`^(timestamp|server_id|pseudo_thread_id|rand_seed.)$`)
 	// uncomparedVariable matches the router's trackers, and the values of earlier statements, which have their own commands.
-	uncomparedVariable = regexp.MustCompile(`^(session_track_.*|last_gtid|warning_count|error_count|last_insert_id|identity)$`)
-	// skippedVariable matches those that MariaDB keeps for a replication channel, and one whose SET crashes MySQL 8.4.2.
-	skippedVariable = regexp.MustCompile(`^(max_relay_log_size|sql_slave_skip_counter|statement_id)$`)
+	uncomparedVariable = regexp.MustCompile(`^(session_track_.*|last_gtid|last_insert_id|identity)$`)
+	// skippedVariable matches those that MariaDB keeps for a replication channel, and read-only ones whose prepared SET crashes MySQL 8.4.2.
+	skippedVariable = regexp.MustCompile(`^(max_relay_log_size|sql_slave_skip_counter|statement_id|warning_count|error_count)$`)
 	// nextTransaction matches the assignments that are the same as SET TRANSACTION.
 	nextTransaction = regexp.MustCompile(`@@(tx|transaction)_(isolation|read_only) =`)
 	// limitVariable matches those whose low values make results depend on timing or on memory use.
@@ -176,7 +176,7 @@ func (g *generator) set() (s twinScript) {
 func (g *generator) disguisedSet() twinScript {
 	switch s := g.set(); g.IntN(8) {
 	case 0:
-		return s.within(g.oneOf("/*!40101 %s */", "/*!99999 %s */", "/*M!100100 %s */", "%s /*!80000 , sql_notes = 0 */"), movedAtSwitchover)
+		return s.within(g.oneOf("/*!40101 %s */", "/*!99999 %s */", "/*M!100100 %s */", "%s /*!80000 , sql_notes = 0 */"), movedAtSwitchover).unseen()
 	case 1:
 		return s.within(g.oneOf("%s, time_zone = 'nowhere'", "%s, @a = (SELECT 1 UNION SELECT 2)", "%s, @a = #", "%s; SELECT nothing; USE b"), movedAtSwitchover)
 	case 2:

@@ -87,7 +87,9 @@ func (s *session) checkFailed(v *view, t target) error {
 		return net.ErrClosed
 	}
 	b, _, err := s.proxy.connect(v, t, s.account.Load(), "")
-	if refusal(err) != nil {
+	if e := refusal(err); e != nil && e.FromRouter() { // the password is known to be outdated
+		return loginRefused
+	} else if e != nil {
 		return net.ErrClosed
 	}
 	if err != nil {

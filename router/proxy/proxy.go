@@ -36,6 +36,9 @@ func New(config Config) (*Proxy, error) {
 	if p.vault, err = auth.NewVault(config.Log); err != nil {
 		return nil, err
 	}
+	if config.ClientsFile != "" {
+		p.vault.RememberClients(config.ClientsFile)
+	}
 	if p.hangups, err = watchHangups(); err != nil {
 		return nil, err
 	}

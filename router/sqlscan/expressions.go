@@ -43,6 +43,7 @@ func (s *scanner) expressions(previous sqllex.Token) {
 			keyword := t.Upper(&buffer)
 			if s.Flags |= keywordFlags(keyword, previous); !qualified {
 				place.word(keyword)
+				s.flagIf(string(keyword) == "FROM" && s.kind == Read && place.depth == 0 && !s.Peek().Is("DUAL"), UsesTables)
 				s.noteWrite(keyword, previous)
 			}
 		}
@@ -75,8 +76,6 @@ var systemVariables = map[string]Flags{
 
 func keywordFlags(keyword []byte, previous sqllex.Token) Flags {
 	switch string(keyword) {
-	case "FROM":
-		return UsesTables
 	case "SQL_CALC_FOUND_ROWS":
 		return CalculatesFoundRows
 	case "RENAME":

@@ -94,6 +94,7 @@ type tablePlace struct {
 	expected bool // the next token can be one
 	// outside has a bit for each open parenthesis, the innermost being the lowest. It is set outside a list of tables.
 	outside uint64
+	depth   int
 }
 
 func (p *tablePlace) word(upper []byte) {
@@ -110,10 +111,12 @@ func (p *tablePlace) word(upper []byte) {
 func (p *tablePlace) symbol(c byte) {
 	switch c {
 	case '(':
+		p.depth++
 		if p.outside <<= 1; !p.expected {
 			p.outside |= 1
 		}
 	case ')':
+		p.depth--
 		p.expected, p.outside = false, p.outside>>1
 	case ',':
 		p.expected = p.outside&1 == 0

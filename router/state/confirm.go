@@ -148,7 +148,8 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 		err = s.askSwitches(server, names, after)
 	}
 	if err == nil {
-		s.unconfirmed, s.unclean = unconfirmed{}, s.unclean || !answers[0]
+		unread := slices.DeleteFunc(s.unconfirmed.unreported, func(name string) bool { return s.variables.get(name, counterpart(name)).name != "" })
+		s.unconfirmed, s.unclean = unconfirmed{unreported: unread}, s.unclean || !answers[0]
 	}
 	return err
 }
@@ -168,7 +169,7 @@ func (s *Session) requestReports(server Server) error {
 		if i := slices.IndexFunc(reported, func(v variable) bool { return v.name == name }); i >= 0 {
 			s.variables.set(name, reported[i].value) // the reports have no order
 		} else if s.checkable(name) {
-			s.Pin(Untracked)
+			s.unclean = true
 		}
 	}
 	return nil

@@ -28,6 +28,7 @@ func (s *Session) Start(server Server) error {
 	if s.track(&replies[0], ""); s.variables.get("sql_mode").name == "" {
 		s.Pin(Untracked)
 	}
+	s.variables.remove(s.dialect.ReportFirst...)
 	return nil
 }
 
@@ -36,6 +37,9 @@ func (s *Session) Start(server Server) error {
 // with other defaults.
 func (s *Session) assignments() string {
 	var b strings.Builder
+	for _, name := range s.dialect.ReportFirst {
+		b.WriteString("," + selfAssignments(name))
+	}
 	if len(s.variables.list) == 0 {
 		b.WriteString("," + selfAssignments("autocommit", "sql_mode", "time_zone", s.dialect.Isolation, "character_set_client",
 			"character_set_results", "collation_connection"))
@@ -149,11 +153,10 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 	if s.setRole != "" { // the rest may need the roles' privileges
 		p.add(s.setRole)
 	}
-	set := append([]string{enableTrackers + s.assignments()}, s.userVariables...)
+	p.add(strings.Join(append([]string{enableTrackers + s.assignments()}, s.userVariables...), ","))
 	if id := s.leftovers.insertID; id != 0 && !s.leftovers.insertIDChanged {
-		set = append(set, variable{"last_insert_id", fmt.Sprint(id)}.assignment())
+		p.add(fmt.Sprintf("DO LAST_INSERT_ID(%d)", id)) // after a SET, MariaDB 11.8 would report last_gtid under this name
 	}
-	p.add(strings.Join(set, ","))
 	readOnly := s.characteristics()[1]
 	if readOnly.name != "" { // a write cannot even be prepared in a read-only session
 		p.add("SET SESSION TRANSACTION READ WRITE")

@@ -47,7 +47,8 @@ var volatile = map[string]bool{"statement_id": true, "in_transaction": true}
 var serverBound = map[string]string{
 	"sql_log_bin": "ON", "gtid_next": "AUTOMATIC", "profiling": "OFF", "pseudo_replica_mode": "OFF", "pseudo_slave_mode": "OFF",
 	"timestamp": "", "insert_id": "", "rand_seed1": "", "rand_seed2": "", "pseudo_thread_id": "", "gtid_seq_no": "", "server_id": "",
-	"original_commit_timestamp": "", "resultset_metadata": "FULL", "system_versioning_asof": "DEFAULT", "statement_id": "",
+	"original_commit_timestamp": "", "resultset_metadata": "FULL", "system_versioning_asof": "DEFAULT",
+	"original_server_version": "", "immediate_server_version": "",
 }
 
 // nullable holds the variables whose empty value in a report means NULL.

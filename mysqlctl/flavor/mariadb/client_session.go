@@ -8,9 +8,10 @@ import (
 var clientSession = flavor.ClientSession{
 	DefaultPlugin:        "mysql_native_password",
 	Isolation:            "tx_isolation",
-	Aliases:              map[string]string{"transaction_isolation": "tx_isolation", "transaction_read_only": "tx_read_only"},
+	Aliases:              aliases,
 	ListUserVariables:    "SELECT CAST(VARIABLE_NAME AS BINARY) FROM information_schema.USER_VARIABLES LIMIT 100000",
 	ListChangedVariables: changedVariables,
+	ReportFirst:          []string{"collation_server", "collation_database"},
 	Switches:             switches(),
 	KeepsWarnings:        true,
 	Sequences:            true,
@@ -25,9 +26,15 @@ var clientSession = flavor.ClientSession{
 	},
 }
 
+var aliases = map[string]string{
+	"transaction_isolation": "tx_isolation", "transaction_read_only": "tx_read_only", "tmp_memory_table_size": "tmp_table_size",
+	"log_slow_query": "slow_query_log", "log_slow_query_time": "long_query_time", "log_slow_min_examined_row_limit": "min_examined_row_limit",
+}
+
 // changedVariables is needed because MariaDB 10.11 does not report SET @@name without a scope. It omits the variables that
 // the server changes itself, or that a session cannot set.
-const changedVariables = `SELECT CAST(LOWER(VARIABLE_NAME) AS BINARY) FROM information_schema.SYSTEM_VARIABLES
+const changedVariables = `SET STATEMENT tmp_disk_table_size = 1073741824 FOR
+SELECT CAST(LOWER(VARIABLE_NAME) AS BINARY) FROM information_schema.SYSTEM_VARIABLES
 WHERE READ_ONLY = _ascii'NO' AND VARIABLE_SCOPE <> _ascii'GLOBAL' AND CASE
 	WHEN VARIABLE_NAME = _ascii'TIMESTAMP' THEN ABS(@@timestamp - UNIX_TIMESTAMP(SYSDATE(6))) > 1
 	WHEN VARIABLE_NAME = _ascii'PSEUDO_THREAD_ID' THEN @@pseudo_thread_id <> CONNECTION_ID()
