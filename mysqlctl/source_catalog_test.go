@@ -66,6 +66,10 @@ func TestCatalog(t *testing.T) {
 		"CREATE PROCEDURE \"a`'b\"() DO @a", "SET sql_mode = DEFAULT")
 	want = map[string][2]catalog.Traits{"pure": {}, "locking": {0, lock}, "above": {0, lock}, "taking": {lock}, "raw": {0, state},
 		`a"b`: {lock}, "a`'b": {state}, "old": {0, catalog.Nontransactional}}
+	run("CREATE TABLE parent LIKE log", "ALTER TABLE locking ADD FOREIGN KEY (s) REFERENCES parent (s) ON DELETE CASCADE")
+	if p.Rows("SHOW VARIABLES LIKE 'enable_cascade_triggers'") != "" {
+		want["parent"] = want["locking"]
+	}
 	if strings.Contains(p.Version(), "MariaDB") {
 		run("CREATE SEQUENCE seq", "CREATE TABLE numbered (i INT PRIMARY KEY DEFAULT NEXT VALUE FOR seq)", "SET sql_mode = ORACLE",
 			"CREATE PACKAGE pack AS PROCEDURE member; END", "CREATE PACKAGE BODY pack AS PROCEDURE member AS BEGIN DO app.take(); END; END", "SET sql_mode = DEFAULT")
@@ -98,6 +102,11 @@ func TestCatalog(t *testing.T) {
 	check(p, false)
 	run("UNLOCK TABLES")
 	must(t, <-done)
+	for seen := false; !seen; time.Sleep(10 * time.Millisecond) {
+		r, err := p.Primary.ReadCatalog(ctx, false)
+		must(t, err)
+		seen = slices.ContainsFunc(r.Objects, func(o catalog.Object) bool { return o.Name == "old" })
+	}
 	want["old"] = [2]catalog.Traits{0, state}
 	check(p, false)
 

@@ -110,8 +110,8 @@ func (s *scanner) name(t sqllex.Token) string {
 		return strings.ToLower(string(t.Text))
 	}
 	if t.Kind == sqllex.Quoted {
-		if q := s.Text[t.Start : t.Start+1]; q == "`" || q == `"` && s.mode.ANSIQuotes {
-			return strings.ToLower(strings.ReplaceAll(string(t.Text), q+q, q))
+		if q := s.Text[t.Start]; q == '`' || q == '"' && s.mode.ANSIQuotes {
+			return strings.ToLower(s.lexer.Name(t))
 		}
 	}
 	return ""

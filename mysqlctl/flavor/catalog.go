@@ -15,7 +15,8 @@ type Catalog interface {
 	// Routines, Triggers and UnusualTables open no table, because opening a MEMORY table can log a transaction.
 	Routines(ctx context.Context, q Querier) ([]Stored, error)
 	Triggers(ctx context.Context, q Querier) ([]Stored, error)
-	// UnusualTables returns the tables of other engines than InnoDB, and the defaults that use a sequence.
+	// UnusualTables returns the tables of other engines than InnoDB, the defaults that use a sequence, and the
+	// foreign keys that can fire triggers.
 	UnusualTables(ctx context.Context, q Querier) ([]Stored, error)
 }
 

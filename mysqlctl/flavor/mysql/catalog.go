@@ -8,7 +8,7 @@ import (
 )
 
 // catalogPart needs SHOW CREATE, because information_schema drops the escapes from the strings in a body.
-type catalogPart struct{}
+type catalogPart struct{ dialect }
 
 func (catalogPart) Routines(ctx context.Context, q flavor.Querier) ([]flavor.Stored, error) {
 	stored, err := flavor.ListStored(ctx, q, `SELECT ROUTINE_TYPE, ROUTINE_SCHEMA, ROUTINE_NAME, ROUTINE_DEFINITION, SQL_MODE,
@@ -35,7 +35,15 @@ func (catalogPart) Triggers(ctx context.Context, q flavor.Querier) ([]flavor.Sto
 	return all, err
 }
 
-func (catalogPart) UnusualTables(ctx context.Context, q flavor.Querier) ([]flavor.Stored, error) {
-	return flavor.ListStored(ctx, q, `SELECT 'TABLE', TABLE_SCHEMA, TABLE_NAME, ENGINE, '', 0, '', '' FROM information_schema.TABLES
+func (d catalogPart) UnusualTables(ctx context.Context, q flavor.Querier) ([]flavor.Stored, error) {
+	tables, err := flavor.ListStored(ctx, q, `SELECT 'TABLE', TABLE_SCHEMA, TABLE_NAME, ENGINE, '', 0, '', '' FROM information_schema.TABLES
  WHERE ENGINE <> 'InnoDB' AND TABLE_SCHEMA`+flavor.HasData)
+	if err != nil || !d.atLeast(9, 7, 0) {
+		return tables, err
+	}
+	// With enable_cascade_triggers, a foreign key acts like a trigger that changes the child table.
+	cascades, err := flavor.ListStored(ctx, q, `SELECT 'TRIGGER', UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME,
+ CONCAT('DELETE FROM "', REPLACE(CONSTRAINT_SCHEMA, '"', '""'), '"."', REPLACE(TABLE_NAME, '"', '""'), '"'), 'ANSI_QUOTES', 0, '', ''
+ FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UPDATE_RULE NOT IN ('RESTRICT', 'NO ACTION') OR DELETE_RULE NOT IN ('RESTRICT', 'NO ACTION')`)
+	return append(tables, cascades...), err
 }

@@ -66,7 +66,7 @@ func Inspect(ctx context.Context, q flavor.Querier, watched []string) (flavor.In
 func newMySQL(d dialect) flavor.Flavor {
 	return &mysqlFlavor{
 		serverPart{d}, monitorPart{d}, gtidsPart{}, replicationPart{d}, applierPart{d}, semiSyncPart{d}, readOnlyPart{},
-		sessionsPart{}, catalogPart{}, accountsPart{d}, cloningPart{}, binlogPart{d}, diagnosticsPart{d}, externalPart{d}, memoryPart{},
+		sessionsPart{}, catalogPart{d}, accountsPart{d}, cloningPart{}, binlogPart{d}, diagnosticsPart{d}, externalPart{d}, memoryPart{},
 	}
 }
 
