@@ -505,7 +505,7 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 	}
 	done, err := e.md.TruncateBinlog(ctx, o.Keep)
 	switch {
-	case errors.Is(err, mysqlctl.ErrNoTruncation):
+	case errors.Is(err, mysqlctl.ErrNoTruncation), errors.Is(err, mysqlctl.ErrRunning): // the start adopts a running server
 		e.log.Warn("cannot remove the unacknowledged transactions from the former primary's binary log", "why", err)
 		return nil
 	case err != nil:

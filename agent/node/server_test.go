@@ -418,3 +418,20 @@ func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 		t.Errorf("the new primary has %s rows", rows)
 	}
 }
+
+// A restarted agent can miss a mysqld that its predecessor has only just spawned. The order to truncate then adopts it.
+func TestRealStartAdoptsUnnoticedServer(t *testing.T) {
+	c := newCell(t, 1)
+	a, ctx := c.nodes[0], mysqltest.Ctx(t, time.Minute)
+	c.promoteNext(a, 0)
+	if err := a.Kill(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := mysqltest.Wrap(t, a.Config).Start(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c.mu.Lock()
+	c.epoch, c.primary = c.epoch+1, "another"
+	c.mu.Unlock()
+	a.must(raftfsm.Order{Op: raftfsm.OpStart, Truncate: true})
+}
