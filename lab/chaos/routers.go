@@ -108,5 +108,6 @@ func (r *routed) awaitWrites(ctx context.Context) error {
 
 func (r *routed) String() string {
 	acked, broken := r.sessions.Counts()
-	return fmt.Sprintf("%d commits through routers, none lost or repeated, and %d sessions broken", acked, broken)
+	return fmt.Sprintf("%d commits through routers, none lost or repeated, %d rolled back with error 1213, and %d sessions broken",
+		acked, r.sessions.RolledBack(), broken)
 }

@@ -9,15 +9,12 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/lab/load"
 	"ha/lab/stage/relay"
-	"ha/mysqlctl/mysqltest"
 )
 
-const (
-	errDeadlock = 1213
-	// wholeEntry lists the amounts of an entry that was committed once.
-	wholeEntry = "-1,1"
-)
+// wholeEntry lists the amounts of an entry that was committed once.
+const wholeEntry = "-1,1"
 
 // ledgerEntry is one transaction and its answer.
 type ledgerEntry struct {
@@ -57,7 +54,7 @@ func (l *ledger) audit(stored map[int]string) (seen ledgerAnswers, err error) {
 	var wrongRows, unhidden []error
 	for id, entry := range l.entries {
 		got, want := stored[id], ""
-		switch deadlock := mysqltest.ErrorNumber(entry.err) == errDeadlock; {
+		switch deadlock := errors.Is(entry.err, load.ErrDeadlock); {
 		case entry.err == nil:
 			seen.ok++
 			want = wholeEntry
@@ -100,7 +97,7 @@ func (a ledgerAnswers) agreesWith(c relay.Commits) error {
 }
 
 func TestAuditOfLedger(t *testing.T) {
-	deadlock := &mysql.MySQLError{Number: errDeadlock}
+	deadlock := &mysql.MySQLError{Number: 1213}
 	for _, c := range []struct {
 		err     error
 		stored  string

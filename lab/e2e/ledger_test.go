@@ -55,7 +55,7 @@ func TestLedger(t *testing.T) {
 		e.must(err)
 		t.Logf("crash %d (%s, %s) took %.1f s; %s", n+1, loss, stall, time.Since(began).Seconds(), counted)
 	}
-	if lines := router.LogLines("unknown"); len(lines) > 0 {
+	if lines := router.LogLines("commit is unknown"); len(lines) > 0 {
 		t.Logf("the router on unknown outcomes:\n%s", strings.Join(lines[:min(len(lines), 40)], "\n"))
 	}
 
@@ -122,9 +122,6 @@ func (e *e2e) crashUnder(writers []*ledgerWriter, number int, stall, loss string
 	round.crashed.Store(true)
 	writing.Wait()
 
-	if loss == silentHost {
-		e.kill(primary, sandbox.KillHost)
-	}
 	e.must(e.Revive(e.Context(), primary))
 	e.healthy()
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,8 +15,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/mysqlctl/mysqltest"
 )
 
 const (
@@ -124,7 +125,7 @@ func (w *ledgerWriter) write(crash int, beforeCommit func()) error {
 			_, entry.err = w.conn.ExecContext(ctx, strings.ReplaceAll(text, "?", strconv.Itoa(id)))
 		}
 	}
-	if entry.err != nil && mysqltest.ErrorNumber(entry.err) != errDeadlock {
+	if entry.err != nil && !errors.Is(entry.err, load.ErrDeadlock) {
 		w.disconnect()
 	}
 	return entry.err

@@ -119,7 +119,12 @@ type routedSession struct {
 
 func (e *e2e) sessionAt(addr string, statements ...string) routedSession {
 	e.Helper()
-	db, err := sql.Open("mysql", stage.App(addr).DSN())
+	return e.sessionAs(stage.App(addr), statements...)
+}
+
+func (e *e2e) sessionAs(login stage.Login, statements ...string) routedSession {
+	e.Helper()
+	db, err := sql.Open("mysql", login.DSN())
 	e.must(err)
 	conn, err := db.Conn(mysqltest.Ctx(e, routerTimeout))
 	e.must(err)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,27 +12,35 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"
 )
 
-// Sessions behind a router survive switchovers without an error, and a crash if they are idle.
+// Sessions behind a router survive switchovers without an error, unless a job keeps its named lock for too long. After a
+// crash, an idle session goes on, and one in a transaction gets error 1213.
 func TestRouter(t *testing.T) {
 	e := newE2E(t, "127.0.227.0")
 	r := e.router(1)
 	stop := r.writers(3)
 	variable := e.sessionAt(r.write, "SELECT 7 INTO @a")
-	locked := e.sessionAt(r.write, "DO GET_LOCK('a', 0)")
-	r.await("it has 5 sessions", func(st api.RouterStatus) bool { return st.Sessions == 5 })
+	job, err := e.NewLogin(t.Context(), r.write, "job")
+	e.must(err)
+	locked, worker := e.sessionAs(job, "DO GET_LOCK('a', 0)"), e.sessionAs(job, "DO 1")
+	r.await("it has 6 sessions", func(st api.RouterStatus) bool { return st.Sessions == 6 })
 	first := e.healthy().Primary
-	if said := strings.Join(strings.Fields(e.ha("status")), " "); !strings.Contains(said, "r1 127.0.0.1 "+first+" 5 0") {
+	if said := strings.Join(strings.Fields(e.ha("status")), " "); !strings.Contains(said, "r1 127.0.0.1 "+first+" 6 0") {
 		t.Errorf("ha status: %s", said)
 	}
 
-	if said := e.ha("switchover"); !strings.Contains(said, "routers: 4 sessions moved, 1 closed (") {
+	if said := e.ha("switchover", "--dry-run"); !strings.Contains(said, "named lock 'a'") {
+		t.Errorf("the dry run does not name the holder: %s", said)
+	}
+	e.ha("config", "set", "router_drain=1s") // a switchover waits five times as long for locks
+	if said := e.ha("switchover"); !strings.Contains(said, "routers: 4 sessions moved, 2 closed (") {
 		t.Errorf("ha switchover: %s", said)
 	}
-	if locked.run("DO 1") == nil {
-		t.Error("a session went on without its lock")
+	if locked.run("DO 1") == nil || worker.run("DO 1") == nil {
+		t.Error("a job went on without its lock")
 	}
 	e.healthy()
 	out := e.switchOver()
@@ -44,10 +53,46 @@ func TestRouter(t *testing.T) {
 	}
 	stop()
 
-	idle := e.sessionAt(r.write, "DO 1")
+	idle, open := e.sessionAt(r.write, "DO 1"), e.sessionAt(r.write, "BEGIN", routedInsert)
 	e.kill(e.healthy().Primary, sandbox.KillMysqld)
 	e.sessionAt(r.write, routedInsert)
 	e.must(idle.run(routedInsert))
+	if err := open.run("COMMIT"); !errors.Is(err, load.ErrDeadlock) {
+		t.Errorf("the lost transaction got %v, want error 1213", err)
+	}
+	e.must(open.run("BEGIN", routedInsert, "COMMIT"))
+}
+
+// A switchover lets a job finish under its lock, and holds no one back meanwhile. The agents' catalog keeps a session whose
+// trigger has taken a lock from being moved at a crash.
+func TestRouterLockHolders(t *testing.T) {
+	e := newE2E(t, "127.0.252.0")
+	r := e.router(1)
+	e.ha("config", "set", "router_drain=5s")
+	before := e.healthy()
+	locked, worker := e.sessionAt(r.write, "DO GET_LOCK('a', 0)"), e.sessionAt(r.write)
+	switched := make(chan error, 1)
+	go func() { _, err := e.Switchover(t.Context()); switched <- err }()
+	for range 20 {
+		e.wait(100 * time.Millisecond)
+		e.must(worker.run(routedInsert))
+		worker.isOn(before.Primary)
+	}
+	e.must(locked.run("DO RELEASE_LOCK('a')"))
+	e.must(<-switched)
+	primary := e.healthy().Primary
+	locked.isOn(primary)
+	worker.isOn(primary)
+
+	e.must(e.Exec(t.Context(), "CREATE TABLE locking (id INT PRIMARY KEY)", "CREATE TRIGGER locking BEFORE INSERT ON locking FOR EACH ROW DO GET_LOCK('b', 0)"))
+	job, err := e.NewLogin(t.Context(), r.write, "job")
+	e.must(err)
+	hidden := e.sessionAs(job, "INSERT INTO locking VALUES (1)")
+	e.kill(primary, sandbox.KillMysqld)
+	e.must(worker.run(routedInsert))
+	if hidden.run("DO 1") == nil {
+		t.Error("a session went on without the lock that its trigger took")
+	}
 }
 
 // Every command that changes the primary on purpose drains the routers.

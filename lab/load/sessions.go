@@ -3,14 +3,20 @@ package load
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
+
 	"ha/internal/wait"
 )
+
+// ErrDeadlock matches error 1213, with which a router also reports a transaction that was lost in a crash.
+var ErrDeadlock error = &mysql.MySQLError{Number: 1213}
 
 // Style is the way in which a writer of [Sessions] inserts its rows.
 type Style int
@@ -26,13 +32,14 @@ const (
 // Styles lists all styles.
 var Styles = []Style{Autocommit, Prepared, Variable, Transaction}
 
-// Sessions is a load for proxies. Each writer keeps its session until it gets an error, and never repeats a
-// statement. No key of the table prevents a duplicate, so a statement that a proxy repeats leaves a second row.
+// Sessions is a load for proxies. Each writer keeps its session until it gets an error other than a deadlock, and never
+// repeats a statement. No key of the table prevents a duplicate, so a statement that a proxy repeats leaves a second row.
 type Sessions struct {
-	mu      sync.Mutex
-	writers []writer // indexed by Row.Writer
-	acked   []Row
-	broken  int
+	mu         sync.Mutex
+	writers    []writer // indexed by Row.Writer
+	acked      []Row
+	rolledBack []Row // answered with error 1213
+	broken     int
 }
 
 type writer struct {
@@ -88,11 +95,16 @@ func (s *Sessions) session(ctx context.Context, dsn string, style Style, pace ti
 	for wait.Sleep(ctx, rand.N(2*pace+1)) {
 		row.Seq++
 		sent := time.Now()
-		if err := insert(row.Seq); err != nil {
+		err := insert(row.Seq)
+		if err != nil && !errors.Is(err, ErrDeadlock) {
 			return err
 		}
 		s.mu.Lock()
-		s.acked, s.writers[row.Writer].wrote = append(s.acked, *row), sent
+		if err == nil {
+			s.acked, s.writers[row.Writer].wrote = append(s.acked, *row), sent
+		} else {
+			s.rolledBack, s.writers[row.Writer].err = append(s.rolledBack, *row), err
+		}
 		s.mu.Unlock()
 	}
 	return ctx.Err()
@@ -142,8 +154,15 @@ func (s *Sessions) Counts() (acked, broken int) {
 	return len(s.acked), s.broken
 }
 
-// Check returns an error if the primary lacks an acknowledged row, or has a row twice, half of a transaction, or a
-// row from a session that had lost its variable. The writers may keep running.
+// RolledBack returns the number of transactions that got error 1213.
+func (s *Sessions) RolledBack() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.rolledBack)
+}
+
+// Check returns an error if the primary lacks an acknowledged row, or has a row twice, half of a transaction, a row
+// that was reported as rolled back, or one from a session that had lost its variable. The writers may keep running.
 func (s *Sessions) Check(ctx context.Context, primary *sql.DB) error {
 	s.mu.Lock()
 	acked := slices.Clone(s.acked)
@@ -162,6 +181,11 @@ func (s *Sessions) Check(ctx context.Context, primary *sql.DB) error {
 			return fmt.Errorf("row %+v was written %d times", row, n)
 		case s.writers[row.Writer].style == Transaction && copies[Row{row.Writer, -row.Seq}] == 0:
 			return fmt.Errorf("row %+v is only half of a transaction", row)
+		}
+	}
+	for _, row := range s.rolledBack {
+		if copies[row] > 0 {
+			return fmt.Errorf("row %+v was committed, but its writer got error 1213", row)
 		}
 	}
 	for _, row := range acked {

@@ -45,7 +45,9 @@ func TestSessionsCheck(t *testing.T) {
 	if s.AllWroteSince(time.Now()) == nil {
 		t.Error("stopped writers count as writing")
 	}
+	s.rolledBack = []Row{{0, 0}}
 	for mistake, want := range map[string]string{
+		"INSERT INTO session_rows (writer, seq) VALUES (0, 0)":       "got error 1213",
 		"INSERT INTO session_rows (writer, seq) VALUES (0, 1)":       "written 2 times",
 		"INSERT INTO session_rows (writer, seq) VALUES (@writer, 1)": "lost its variable",
 		"DELETE FROM session_rows WHERE seq = -1":                    "half of a transaction",

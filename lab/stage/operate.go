@@ -49,11 +49,13 @@ func (st *Stage) HealthyPrimary(ctx context.Context) (sandbox.Node, error) {
 	return st.Node(status.Primary)
 }
 
-// Revive starts a node whose mysqld or host was killed. It restarts the agent too, which would otherwise wait longer
-// after each crash before it starts mysqld.
+// Revive kills what is left of a failed node, and starts it. An agent that kept running would wait longer after each
+// crash before it starts mysqld.
 func (st *Stage) Revive(ctx context.Context, node string) error {
-	if _, err := st.Kill(node, sandbox.KillAgent); err != nil {
-		return err
+	for _, what := range []string{sandbox.KillAgent, sandbox.KillMysqld} { // the agent may just have started another
+		if _, err := st.Kill(node, what); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/go-sql-driver/mysql"
+	_ "github.com/go-sql-driver/mysql"
+
+	"ha/lab/load"
 )
 
 // goClientArg, followed by a DSN, makes this program the go-sql-driver client.
@@ -38,7 +40,7 @@ func runGoClient(ctx context.Context, dsn string) error {
 			fmt.Println("ok")
 			continue
 		}
-		if errors.Is(err, &mysql.MySQLError{Number: 1213}) {
+		if errors.Is(err, load.ErrDeadlock) {
 			fmt.Println("deadlock")
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 	"time"
 
 	"ha/lab/stage"
@@ -102,5 +103,8 @@ func measure(ctx context.Context, st *stage.Stage, cs clients, router *relay.Rel
 	}
 	stop()
 	fmt.Printf("\nthe router's %s\n", s.commits)
+	if lines := router.LogLines("commit is unknown"); len(lines) > 0 {
+		fmt.Println(strings.Join(lines[:min(len(lines), shownFaults)], "\n"))
+	}
 	return errors.Join(err, oltpErr, report(cs, "switchover", switched), report(cs, "crash", crashed), checkRows(ctx, st, cs))
 }
