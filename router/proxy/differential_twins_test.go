@@ -153,6 +153,9 @@ func (s *twins) fail(format string, args ...any) {
 func (s *twins) play(script twinScript) {
 	s.mobility = max(s.mobility, script.mobility)
 	for command := range strings.SplitSeq(script.commands, " | ") {
+		if command == "FLUSH LOCAL STATUS" && !s.d.mariaDB { // it resets the counters of all sessions
+			s.d.each(func(other *twins) { other.mobility = mayBeClosed })
+		}
 		if s.compare(command) == 0 {
 			continue
 		}

@@ -130,6 +130,11 @@ func testSwitchover(t *testing.T, servers pair) {
 		equal(t, "closed", r.switchOver(t), "state unknown")
 		expect(t, clean, "SELECT LAST_INSERT_ID()", "3")
 	})
+	t.Run("FLUSH STATUS hides no temporary table", func(t *testing.T) {
+		r := startRouter(t, servers)
+		runAll(connect(t, r.write), "CALL temp()|FLUSH LOCAL STATUS|DO 0; DO 0; DO 0; DO 0")
+		equal(t, "closed", r.switchOver(t), "state unknown")
+	})
 	t.Run("slow and broken clients", func(t *testing.T) {
 		r := startRouter(t, servers)
 		for _, garbage := range []string{"", "\xff\xff\xff\x01x", "\x01\x00\x00\x01x"} {

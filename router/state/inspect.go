@@ -156,8 +156,11 @@ func (s *Session) surveySelf(server Server) (*Survey, error) {
 	return &survey, nil
 }
 
+// markCounters is run once on each connection, so that a reset of its counters shows.
+const markCounters = "/* ha router */"
+
 const showCounters = "/*M! SET STATEMENT sql_select_limit=100 FOR */ " +
-	"SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_create_table','Com_create_temporary_table'," +
+	"SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_empty_query','Com_create_table','Com_create_temporary_table'," +
 	"'Com_create_sequence','Com_prepare_sql','Com_dealloc_sql','Com_ha_open','Com_flush','Com_lock_instance','Com_backup'," +
 	"'Com_backup_lock','Com_set_resource_group')"
 
@@ -173,7 +176,7 @@ func (s *Session) findObjects(server Server) (Reason, error) {
 		n[strings.TrimPrefix(string(row[0]), "Com_")], _ = strconv.ParseUint(string(row[len(row)-1]), 10, 64)
 	}
 	switch {
-	case n["Questions"] <= s.executed: // FLUSH STATUS has reset the counters
+	case n["Questions"] <= s.executed, n["empty_query"] == 0: // FLUSH STATUS has reset the counters
 		return NotClean, nil
 	case n["create_table"]+n["create_temporary_table"]+n["create_sequence"] > s.tablesCreated:
 		return TemporaryTable, nil

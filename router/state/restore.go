@@ -17,11 +17,7 @@ const clearWarnings = "DO (SELECT 1 FROM (SELECT 1) t)"
 
 // Start turns the trackers on in a new session.
 func (s *Session) Start(server Server) error {
-	commands := [][]byte{protocol.Query(enableTrackers + s.assignments())}
-	if s.dialect.TracksGTIDs {
-		commands = append(commands, protocol.Query(trackGTIDs))
-	}
-	replies, err := doQuietly(server, commands...)
+	replies, err := doQuietly(server, append([][]byte{protocol.Query(enableTrackers + s.assignments())}, s.ownSettings()...)...)
 	if err != nil {
 		return err
 	}
@@ -30,6 +26,14 @@ func (s *Session) Start(server Server) error {
 	}
 	s.variables.remove(s.dialect.ReportFirst...)
 	return nil
+}
+
+// ownSettings returns the commands for each new connection whose reports are not part of the session's state.
+func (s *Session) ownSettings() [][]byte {
+	if s.dialect.TracksGTIDs {
+		return [][]byte{protocol.Query(markCounters), protocol.Query(trackGTIDs)}
+	}
+	return [][]byte{protocol.Query(markCounters)}
 }
 
 // assignments returns the session's system variables as the rest of a SET statement. In a new session it assigns to
@@ -117,12 +121,9 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 	return nil
 }
 
-// resume turns the reports of GTIDs on, and opens the session's transaction in restored.
+// resume makes the router's own settings, and opens the session's transaction in restored.
 func (s *Session) resume(server Server, restored *Session) error {
-	var commands [][]byte
-	if s.dialect.TracksGTIDs {
-		commands = append(commands, protocol.Query(trackGTIDs))
-	}
+	commands := s.ownSettings()
 	first, t := len(commands), s.transaction
 	for _, sql := range s.reopen() {
 		commands = append(commands, protocol.Query(sql))
