@@ -125,6 +125,13 @@ func (svc *Service) readLog(own bool, tail int64) binlog.Authors {
 	return authors
 }
 
+// holding is what a server has received or executed.
+type holding struct {
+	GTIDs gtid.Set `json:"gtids"`
+	// Source is the server from which it may receive more, or "".
+	Source string `json:"source,omitempty"`
+}
+
 // tailHolder names a replica that may have more of the former primary's transactions than has, or returns "". A replica
 // that the failover did not seal could apply them, follow the new primary, and be promoted next.
 func (svc *Service) tailHolder(way succession, has gtid.Set) string {
@@ -133,10 +140,13 @@ func (svc *Service) tailHolder(way succession, has gtid.Set) string {
 		if m.ID == way.node || m.ID == svc.env.ID {
 			return ""
 		}
-		switch holds, err := rpc.CallWithin[gtid.Set](context.Background(), peerTimeout, svc.env.HTTP, m.Address, api.PathHolds, nil); {
-		case err != nil && s.IsAcker(m.ID): // any other replica discards such transactions before it follows the primary
+		switch holds, err := rpc.CallWithin[holding](context.Background(), peerTimeout, svc.env.HTTP, m.Address, api.PathHolds, nil); {
+		case err != nil && s.Rebuilding(m.ID):
+		case err != nil:
 			return m.Name + " does not report which transactions it has"
-		case !has.Contains(holds.Only(way.uuid)):
+		case holds.Source == way.uuid:
+			return m.Name + " can still receive transactions from the former primary"
+		case !has.Contains(holds.GTIDs.Only(way.uuid)):
 			return m.Name + " has transactions of the former primary that the primary lacks"
 		}
 		return ""

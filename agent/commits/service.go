@@ -15,7 +15,6 @@ import (
 	"ha/internal/api/routing"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -46,15 +45,19 @@ func New(env *component.Env, routed func() bool) *Service {
 
 // Routes serves this node's position to the primary's agent.
 func (svc *Service) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+api.PathHolds, rpc.Get(func(ctx context.Context) (gtid.Set, error) {
+	mux.HandleFunc("GET "+api.PathHolds, rpc.Get(func(ctx context.Context) (h holding, _ error) {
 		n := svc.env.Node()
 		if n == nil || n.Mysqld == nil {
-			return gtid.Set{}, coded.Failed("the agent manages no mysqld")
+			return h, coded.Failed("the agent manages no mysqld")
 		}
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
+		if r := svc.env.LastReport().Replica; r != nil && r.IOWanted { // before the position, which is then final
+			h.Source = r.SourceUUID
+		}
 		pos, err := n.Mysqld.Replica.Position(ctx)
-		return pos.All(), err
+		h.GTIDs = pos.All()
+		return h, err
 	}))
 }
 

@@ -74,7 +74,7 @@ const (
 const (
 	PathOrder = "/v1/order" // POST raftfsm.Order → raftfsm.Answer; sent by the coordinator
 	PathNews  = "/v1/news"  // POST {} asks the agent to report immediately, and more often for a short time
-	PathHolds = "/v1/holds" // GET → the GTID set that the agent's mysqld has received or executed
+	PathHolds = "/v1/holds" // GET → the GTID set that the agent's mysqld has received or executed, and its source
 	PathKnown = "/v1/known" // POST Known → nothing
 	// PathConnected takes POST Connected from the agent that holds a virtual IP. The response is empty.
 	PathConnected = "/v1/connected"
