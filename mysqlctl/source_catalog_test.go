@@ -73,7 +73,7 @@ func TestCatalog(t *testing.T) {
 	if strings.Contains(p.Version(), "MariaDB") {
 		run("CREATE SEQUENCE seq", "CREATE TABLE numbered (i INT PRIMARY KEY DEFAULT NEXT VALUE FOR seq)", "SET sql_mode = ORACLE",
 			"CREATE PACKAGE pack AS PROCEDURE member; END", "CREATE PACKAGE BODY pack AS PROCEDURE member AS BEGIN DO app.take(); END; END", "SET sql_mode = DEFAULT")
-		maps.Copy(want, map[string][2]catalog.Traits{"numbered": {0, state}, "pack": {catalog.Anything}})
+		maps.Copy(want, map[string][2]catalog.Traits{"numbered": {0, state}, "pack": {catalog.Anything | catalog.BindsToServer}})
 	}
 	check(p, false)
 	check(p, false)

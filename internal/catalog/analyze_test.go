@@ -58,7 +58,8 @@ func TestStatements(t *testing.T) {
 		ReadsInsertID:                           {"DO LAST_INSERT_ID()", "DO @@session.identity"},
 		ReadsInsertID | LeavesState:             {"DO LAST_INSERT_ID(1)"},
 		ReadsDiagnostics:                        {"CALL cycle", "GET DIAGNOSTICS p = NUMBER", "SHOW WARNINGS", "DO @@warning_count"},
-		unknown:                                 {"CALL run('DO 1')", "DO loadable()", "CALL pack.p", "DO a.pack.f()", "DO 'unfinished", "SET STATEMENT a = 1 FOR DO 1"},
+		unknown | BindsToServer:                 {"CALL pack.p", "DO a.pack.f()"},
+		unknown:                                 {"CALL run('DO 1')", "DO loadable()", "DO 'unfinished", "SET STATEMENT a = 1 FOR DO 1"},
 		Anything:                                {"PREPARE s FROM 'DO GET_LOCK(''a'', 0)'", "CALL run('DO b.take()')"},
 	} {
 		for _, body := range bodies {

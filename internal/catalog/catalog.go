@@ -22,6 +22,9 @@ const (
 	ReadsInsertID
 	// ReadsDiagnostics means that it can read the warnings or row counts of the statement before it.
 	ReadsDiagnostics
+	// BindsToServer means that it depends on state which cannot be read from the session: the variables of a package, or
+	// the last value of a sequence.
+	BindsToServer
 
 	// Anything describes code that cannot be read.
 	Anything = ReadsDiagnostics<<1 - 1

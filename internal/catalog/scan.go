@@ -19,7 +19,7 @@ type code struct {
 // functions has the traits of built-in functions.
 var functions = map[string]Traits{
 	"get_lock": LeavesState | TakesLock, "release_lock": LeavesState, "release_all_locks": LeavesState,
-	"nextval": LeavesState | Writes, "setval": LeavesState | Writes, "lastval": LeavesState,
+	"nextval": LeavesState | Writes, "setval": LeavesState | Writes, "lastval": LeavesState | BindsToServer,
 	"last_insert_id": ReadsInsertID, "row_count": ReadsDiagnostics, "found_rows": ReadsDiagnostics,
 }
 
@@ -65,6 +65,9 @@ func scan(d Definition) code {
 	otherSyntax := d.Kind == Package || strings.Contains(d.SQLMode, "ORACLE") || strings.Contains(d.SQLMode, "MSSQL")
 	if d.Unreadable || d.Text == "" || otherSyntax || s.lexer.Unsure || s.lexer.SawConditional {
 		s.traits |= unknown
+	}
+	if d.Kind == Package {
+		s.traits |= BindsToServer
 	}
 	return s.code
 }
@@ -209,8 +212,10 @@ func (s *scanner) keyword(word string) {
 	case "set", "select", "where":
 		s.targets = s.targets && s.depth > 0
 	case "value":
-		if s.previous.Is("NEXT", "PREVIOUS") && s.next.Is("FOR") {
+		if s.previous.Is("NEXT") && s.next.Is("FOR") {
 			s.traits |= functions["nextval"]
+		} else if s.previous.Is("PREVIOUS") && s.next.Is("FOR") {
+			s.traits |= functions["lastval"]
 		}
 	case "outfile", "dumpfile":
 		s.traits |= Writes | Nontransactional

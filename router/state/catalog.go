@@ -124,10 +124,14 @@ func (s *Session) noteTraits(traits catalog.Traits) {
 	if traits.Has(catalog.LeavesState) {
 		s.ranUnseenCode()
 	}
+	if traits.Has(catalog.BindsToServer) {
+		s.Pin(ServerBound)
+	}
 	s.locks.inexact = s.locks.inexact || traits.Has(catalog.TakesLock)
 }
 
 func (s *Session) ranUnseenCode() {
 	s.unseen, s.suspect, s.unclean, s.roleChanged = true, true, true, true
 	s.locks.mayHaveChanged()
+	s.leftovers.ranProgram = true
 }

@@ -16,10 +16,10 @@ type leftovers struct {
 	// lost holds the flags of the statements that would read a wrong value.
 	lost sqlscan.Flags
 	// insertID is LAST_INSERT_ID(), unless insertIDChanged is true.
-	insertID        uint64
-	insertIDChanged bool
-	usedSequence    bool
-	warned          bool
+	insertID                 uint64
+	insertIDChanged          bool
+	usedSequence, ranProgram bool
+	warned                   bool
 	// calculated is true after SQL_CALC_FOUND_ROWS, and readsCounts once the session has read a row count.
 	calculated, readsCounts bool
 }
@@ -80,7 +80,7 @@ func (s *Session) readByPrograms(e *sqlscan.Effects) (reads sqlscan.Flags) {
 	if unseen && l.calculated {
 		reads |= sqlscan.ReadsFoundRows
 	}
-	if l.usedSequence && (unseen || e.Has(sqlscan.Calls) || traits.Has(catalog.LeavesState)) {
+	if l.usedSequence && unseen || (l.usedSequence || l.ranProgram) && traits.Has(catalog.BindsToServer) {
 		reads |= sqlscan.ReadsLastValue
 	}
 	return reads
