@@ -128,6 +128,10 @@ func (cn *Conn) gather(ctx context.Context) api.Status {
 			in.Leader = s.Leader
 		}
 	}
+	_, wasMember := own.State.Member(cn.ID)
+	if _, member := in.State.Member(cn.ID); wasMember && !member { // Raft sends a removed node nothing more
+		cn.MarkRemoved()
+	}
 	primary := in.Reports[in.State.Primary].Report
 	for id, seen := range in.Reports {
 		seen.Applying = raftfsm.ApplyingOf(primary, seen.Report)
