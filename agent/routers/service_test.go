@@ -171,8 +171,8 @@ func TestCatalogIsPushed(t *testing.T) {
 			{"missed", server{missed: true}, second, "2 0 1s 0s"},
 			{"crashed", server{err: mysqlctl.ErrNotRunning}, func() { time.Sleep(5 * time.Second) }, ""},
 			{"another router", server{}, func() { join(1) }, "2 0 0s 5s"},
-			{"one failure", server{err: errors.New("!")}, second, ""},
-			{"more failures", server{err: errors.New("!")}, second, "2 0 0s 6.1s!,2 0 0s 6.1s!"},
+			{"one failure", server{err: errors.New("x")}, second, ""},
+			{"more failures", server{err: errors.New("x")}, second, "2 0 0s 6.1sx,2 0 0s 6.1sx"},
 		} {
 			now.Store(&c.server)
 			c.do()

@@ -31,8 +31,8 @@ type Reply struct {
 	ResultSet bool
 	// RowCount is what ROW_COUNT() returns after the last result.
 	RowCount int64
-	// Peeked is true if [Options.PeekRow] has found a row, and One if its value was 1.
-	Peeked, One bool
+	// Peeked is true if [Options.PeekRow] has found a row, One if its value was 1, and Zero if it was 0 or NULL.
+	Peeked, One, Zero bool
 	// Unreported is true if the last result announced a change of the session's state but did not describe it.
 	Unreported bool
 	// Statement and Parameters are the server's ID and the number of parameters of a newly prepared statement.
@@ -257,6 +257,7 @@ func (r replyReader) rows() error {
 			var row []byte
 			row, err = r.pass()
 			r.Peeked, r.One = true, string(row) == "\x011" || bytes.HasPrefix(row, []byte{0, 0, 1}) // the text and the binary protocol
+			r.Zero = string(row) == "\x010" || string(row) == "\xfb" || !r.One && bytes.HasPrefix(row, []byte{0})
 		case r.client != nil:
 			r.Begun = true
 			err = r.server.copyPacket(r.client)

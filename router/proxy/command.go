@@ -48,7 +48,7 @@ func (s *session) handle(packet []byte) error {
 
 // ownAnswer returns err if it is an answer of the router's own after which the session goes on.
 func ownAnswer(err error) *protocol.Error {
-	if e, _ := errors.AsType[*protocol.Error](err); e == errCanceled || e == state.ErrTransactionLost {
+	if e, _ := errors.AsType[*protocol.Error](err); (e == errCanceled || e == state.ErrTransactionLost) && !errors.Is(err, errAnswered) {
 		return e
 	}
 	return nil
@@ -107,6 +107,7 @@ func (s *session) forward(r *request) error {
 	if r.statement != nil {
 		packet = r.statement.Translate(packet)
 	}
+	s.publishLock(s.state.LockDuring(r.effects))
 	s.relaying.Store(b)
 	b.conn.WriteCommand(packet)
 	_ = b.conn.Flush() // if this fails, the server may have said why before it disconnected

@@ -24,3 +24,10 @@ func (p *Proxy) HasClients() bool {
 func (p *Proxy) Relaying() bool {
 	return len(p.sessions.filter(func(s *session, _ *backend) bool { return s.relaying.Load() != nil })) > 0
 }
+
+// CancelAll marks every session as the victim of a KILL QUERY.
+func (p *Proxy) CancelAll() {
+	for _, s := range p.sessions.all() {
+		s.canceled.Store(true)
+	}
+}

@@ -111,6 +111,7 @@ func (s *session) answerCommit(r *request, outcome messages.Outcome, lost error)
 		return lost
 	}
 	s.state.Resolved(outcome.Committed)
+	s.canceled.Store(false) // a KILL QUERY has come too late
 	s.resolved = true
 	defer func() { s.resolved = false }()
 	err := s.admit(r) // it reports a rollback

@@ -57,6 +57,10 @@ func testRecovery(t *testing.T, servers pair) {
 		"snapshot":                {setup: "START TRANSACTION WITH CONSISTENT SNAPSHOT", interrupted: insert, answer: lost},
 		"second statement":        {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "BEGIN|" + insert + "|" + rows, want: "1"},
 		"SHOW in a transaction":   {setup: "BEGIN|" + insert, interrupted: "SHOW TABLES LIKE 'x'", then: "COMMIT", want: lost},
+		"ignored at a savepoint":  {setup: "SET autocommit = 0|" + insert, interrupted: "SAVEPOINT s", answer: lost, then: "DO 0|COMMIT", want: lost},
+		"ignored at a read":       {setup: "BEGIN|" + insert, interrupted: "DO 0", answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
+		"a write after a pause":   {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "DO SLEEP(0.1)|" + insert + "|" + rows, want: "1"},
+		"chained ROLLBACK":        {setup: "SET completion_type = 1|BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
 		"ROLLBACK":                {setup: "BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
 		"CALL":                    {setup: "SET autocommit = 0", interrupted: "CALL two()", answer: lost},
 		"nontransactional table":  {setup: "BEGIN", interrupted: "INSERT INTO scratch VALUES (1)", answer: closed},
@@ -99,12 +103,27 @@ func testRecovery(t *testing.T, servers pair) {
 			st, err = c.Prepare("SELECT CONCAT('x', ?)")
 			return fmt.Sprint(err)
 		}), "<nil>")
+		_, err := c.Prepare(insert)
+		must(t, err)
 		equal(t, "open", c.IsInTransaction(), true)
 		send(t, c, mysql.COM_STMT_SEND_LONG_DATA, 1, 0, 0, 0, 0, 0, 'y')
 		contains(t, show(st.Execute("1")), lost)
 		contains(t, run(c, "SHOW WARNINGS"), "1213")
+		must(t, c.Rollback())
 		equal(t, "result", r.interrupt(t, func() string { return show(st.Execute("2")) }), "x2")
 		equal(t, "open", c.IsInTransaction(), false)
+	})
+	t.Run("a commit that was killed too gets one answer", func(t *testing.T) {
+		var r *router
+		r = startRouter(t, servers, func(config *proxy.Config) {
+			config.Resolve = func(context.Context, string, routing.Commit) (routing.Outcome, error) {
+				r.CancelAll()
+				return committed, nil
+			}
+		})
+		c := stateCase{setup: "BEGIN|" + insert}.open(t, r.write, newProtocol)
+		equal(t, "answer", r.interrupt(t, func() string { return run(c, "COMMIT") }), "")
+		r.onPrimary(t, c)
 	})
 	t.Run("wait_timeout", func(t *testing.T) {
 		mysqltest.SkipOnMariaDB(t, "it sends no error")

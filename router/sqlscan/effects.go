@@ -3,7 +3,7 @@ package sqlscan
 import "slices"
 
 // Flags describe what a statement may do.
-type Flags uint32
+type Flags uint64
 
 // The flags of a statement.
 const (
@@ -32,6 +32,11 @@ const (
 	// SetsNextTransaction means that it sets a characteristic of the next transaction only.
 	SetsNextTransaction
 	TakesSnapshot
+	UsesSavepoint
+	// HasTimeout marks SET STATEMENT max_statement_time, which drivers add.
+	HasTimeout
+	// QuotesLock means that a string which may be run as SQL names GET_LOCK.
+	QuotesLock
 	LocksTables
 	// UnlocksTables means that no table is locked once the whole text has run.
 	UnlocksTables
@@ -128,5 +133,10 @@ type Effects struct {
 
 // TakesLock reports whether the text asks for a named lock or a table lock.
 func (e *Effects) TakesLock() bool {
-	return e.Has(LocksTables) || slices.ContainsFunc(e.Locks, func(l Lock) bool { return !l.Release })
+	return e.Has(LocksTables) || e.TakesNamedLock()
+}
+
+// TakesNamedLock reports whether the text calls GET_LOCK.
+func (e *Effects) TakesNamedLock() bool {
+	return slices.ContainsFunc(e.Locks, func(l Lock) bool { return !l.Release })
 }

@@ -37,7 +37,7 @@ func Scan(sql []byte, mode Mode) Effects {
 		}
 		earlier := s.Flags
 		s.writing = false
-		if s.kind = s.statement(first, s.Lexer); s.SawConditional && s.kind != Setting {
+		if s.kind = s.statement(first, s.Lexer); s.SawConditional && (s.kind != Setting || !s.endsInComment(first)) {
 			s.kind = Other
 		}
 		s.expressions(first)
@@ -65,13 +65,22 @@ type scanner struct {
 	kind       Kind // of the current one
 	writing    bool // the current one may change the tables that it names
 	computes   bool // a SET has a value that is not a constant
+	dynamic    bool // it has PREPARE or EXECUTE
 	defines    bool // the rest of the text may be the body of a stored program
+}
+
+// endsInComment reports whether a server that skips a version comment around the verb has nothing else to run in its place.
+func (s *scanner) endsInComment(verb sqllex.Token) bool {
+	_, rest, _ := bytes.Cut(s.sql[verb.End:], []byte("*/"))
+	l := sqllex.New(rest, s.mode.Mode)
+	return l.Accept(";", "")
 }
 
 // finish draws the conclusions that depend on the whole text.
 func (s *scanner) finish() {
 	s.flagIf(s.SawConditional, Conditional|Versioned)
 	s.flagIf(s.Unsure, Opaque)
+	s.flagIf((s.dynamic || s.Has(UserVariables) && s.Kind != Write) && len(s.Locks) == 0 && bytes.Contains(bytes.ToUpper(s.sql), []byte("GET_LOCK")), QuotesLock)
 	if !s.mode.Sequences && s.Has(SetsLastValue|ReadsLastValue) { // stored functions often have these names
 		s.Flags = s.Flags&^(SetsLastValue|ReadsLastValue) | Calls
 	}
@@ -107,6 +116,10 @@ func (s *scanner) statement(first sqllex.Token, l sqllex.Lexer) Kind {
 		return Read
 	case "DO":
 		return Read
+	case "EXPLAIN", "DESCRIBE", "DESC":
+		if !skipTo(&l, "ANALYZE") {
+			return Read
+		}
 	case "INSERT", "REPLACE":
 		s.Flags, s.writing = s.Flags|Inserts|UsesTables, true
 		return Write
@@ -141,12 +154,14 @@ func (s *scanner) transactionControl(verb sqllex.Token, l *sqllex.Lexer) Kind {
 		s.flagIf(!plain && skipTo(l, "SNAPSHOT"), TakesSnapshot)
 		return Begin
 	case verb.Is("SAVEPOINT"):
+		s.Flags |= UsesSavepoint
 		return Savepoint
 	case verb.Is("COMMIT") && plain:
 		return Commit
 	case verb.Is("ROLLBACK") && plain:
 		return Rollback
 	case verb.Is("RELEASE"), verb.Is("ROLLBACK") && l.Accept("TO"):
+		s.Flags |= UsesSavepoint
 		return Batch
 	}
 	return Other
@@ -184,7 +199,7 @@ func (s *scanner) otherStatement(verb string, at Span, l *sqllex.Lexer) {
 		s.kill(at, l)
 	case "ALTER":
 		s.defines = s.defines || !l.Accept("TABLE")
-	case "XA", "TRUNCATE", "EXPLAIN", "DESCRIBE", "DESC", "CHECK", "CHECKSUM", "OPTIMIZE", "REPAIR", "GRANT", "REVOKE", "HELP":
+	case "XA", "TRUNCATE", "CHECK", "CHECKSUM", "OPTIMIZE", "REPAIR", "GRANT", "REVOKE", "HELP":
 	default:
 		s.Flags |= Opaque
 	}
@@ -200,14 +215,10 @@ func skipTo(l *sqllex.Lexer, words ...string) bool {
 	return false
 }
 
-// dynamicSQL notes the locks and objects in the literal of PREPARE or EXECUTE IMMEDIATE.
+// dynamicSQL notes the objects in the literal of PREPARE or EXECUTE IMMEDIATE.
 func (s *scanner) dynamicSQL(l *sqllex.Lexer) {
-	if !skipTo(l, "FROM", "IMMEDIATE") {
-		return
-	}
-	inner := Scan(l.Next().Text, s.mode)
-	if s.Refs = append(s.Refs, inner.Refs...); len(inner.Locks) > 0 {
-		s.Locks = append(s.Locks, Lock{}, Lock{Release: true}) // it is unknown how often they run
+	if s.dynamic = true; skipTo(l, "FROM", "IMMEDIATE") {
+		s.Refs = append(s.Refs, Scan(l.Next().Text, s.mode).Refs...)
 	}
 }
 

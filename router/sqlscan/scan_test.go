@@ -109,7 +109,7 @@ func TestKind(t *testing.T) {
 		Rollback:  {"ROLLBACK"},
 		Other: {"", "COMMIT AND CHAIN", "DELETE FROM t; COMMIT", "DELETE FROM t; SET autocommit = 1", "/*!99999 COMMIT */", "XA COMMIT 'a'",
 			"SET GLOBAL a = 1", "SET PASSWORD = 'a'", "SET DEFAULT ROLE a TO b", "SELECT 1 INTO OUTFILE 'a'", "TRUNCATE t", "START REPLICA",
-			"EXECUTE s", "SET STATEMENT sql_log_bin=0 FOR DELETE FROM t"},
+			"EXECUTE s", "/*!99999 SET a = 1 */ COMMIT", "SET STATEMENT sql_log_bin=0 FOR DELETE FROM t"},
 	} {
 		for _, sql := range statements {
 			if got := Scan([]byte(sql), Mode{}).Kind; got != want {

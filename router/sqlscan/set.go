@@ -22,6 +22,7 @@ func (s *scanner) set(l *sqllex.Lexer) Kind {
 		if inner := l.Next(); inner.Is("SET") {
 			s.Flags |= Opaque
 		} else if kind := s.statement(inner, *l); timeout { // other variables may change what is logged
+			s.Flags |= HasTimeout
 			return kind
 		}
 	default:

@@ -49,6 +49,7 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 		_, bound := serverBound[name]
 		switch {
 		case slices.ContainsFunc(reported, func(v variable) bool { return v.name == name }), trackerSettings[name] != "":
+		case e.Has(sqlscan.SetsNextTransaction) && len(e.Assigns) == 1:
 		case name == "last_insert_id" || name == "identity":
 			s.leftovers.insertIDChanged = true
 		case r.Err != nil && !e.Has(sqlscan.Conditional), slices.Contains(u.unreported, name):
@@ -134,7 +135,11 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 		return err
 	}
 	variables, switches := []string{"1"}, []string{"1"}
+	var empty, isNull []string
 	for _, v := range s.variables.list {
+		if v.value == "" || v.value == null { // the trackers report both alike
+			empty, isNull = append(empty, v.name), append(isNull, "@@SESSION."+v.name+" IS NULL")
+		}
 		if s.checkable(v.name) {
 			variables = append(variables, v.condition())
 		}
@@ -143,8 +148,16 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 	for _, name := range names {
 		switches = append(switches, "@@SESSION."+name+"="+cmp.Or(asNumber(s.variables.get(name).value), s.dialect.Switches[name]))
 	}
-	answers, err := s.ask(server, []string{strings.Join(variables, " AND "), strings.Join(switches, " AND ")}, after)
-	if err == nil && (!answers[1] || slices.ContainsFunc(s.unreported(), s.isSwitch)) {
+	answers, err := s.ask(server, append([]string{strings.Join(variables, " AND "), strings.Join(switches, " AND ")}, isNull...), after)
+	if err != nil {
+		return err
+	}
+	for i, name := range empty {
+		if s.variables.set(name, ""); answers[2+i] {
+			s.variables.set(name, null)
+		}
+	}
+	if !answers[1] || slices.ContainsFunc(s.unreported(), s.isSwitch) {
 		err = s.askSwitches(server, names, after)
 	}
 	if err == nil {

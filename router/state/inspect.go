@@ -104,7 +104,7 @@ func (s *Session) readSettings(server Server) error {
 	if err != nil {
 		return err
 	}
-	if s.adoptSettings(settings, values); s.preparedUnseen && context != s.parseContext() {
+	if s.adoptSettings(settings, values); s.preparedUnseen && len(s.Statements.byID) > 0 && context != s.parseContext() {
 		s.Pin(Untracked)
 	}
 	if s.beforeFunction != nil && *s.beforeFunction != s.characteristics() {
@@ -159,20 +159,23 @@ func (s *Session) surveySelf(server Server) (*Survey, error) {
 // markCounters is run once on each connection, so that a reset of its counters shows.
 const markCounters = "/* ha router */"
 
-const showCounters = "/*M! SET STATEMENT sql_select_limit=100 FOR */ " +
-	"SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_empty_query','Com_create_table','Com_create_temporary_table'," +
+const showCounters = "SHOW SESSION STATUS WHERE Variable_name IN ('Questions','Com_empty_query','Com_create_table','Com_create_temporary_table'," +
 	"'Com_create_sequence','Com_prepare_sql','Com_dealloc_sql','Com_ha_open','Com_flush','Com_lock_instance','Com_backup'," +
 	"'Com_backup_lock','Com_set_resource_group')"
 
 // findObjects looks for objects that stored programs have created. No server lists them all, but the session's statement
 // counters include the statements of stored programs.
 func (s *Session) findObjects(server Server) (Reason, error) {
-	replies, err := server.Do(protocol.Query(showCounters))
+	commands := [][]byte{protocol.Query(showCounters)}
+	if limit := s.variables.get("sql_select_limit"); limit.name != "" {
+		commands = [][]byte{protocol.Query("SET sql_select_limit=100"), commands[0], protocol.Query("SET " + limit.assignment())}
+	}
+	replies, err := server.Do(commands...)
 	if err != nil {
 		return "", err
 	}
 	n := make(map[string]uint64)
-	for _, row := range replies[0].Rows {
+	for _, row := range replies[len(replies)/2].Rows {
 		n[strings.TrimPrefix(string(row[0]), "Com_")], _ = strconv.ParseUint(string(row[len(row)-1]), 10, 64)
 	}
 	switch {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ha/internal/catalog"
 	"ha/router/protocol"
 	"ha/router/sqlscan"
 )
@@ -23,11 +24,13 @@ type locks struct {
 	// unnamed counts the locks whose names were not literals. If inexact is true, the session may hold any number.
 	unnamed int
 	inexact bool
+	// inStrings is true if dynamic SQL may call GET_LOCK.
+	inStrings bool
 }
 
 func (l *locks) holdsNamed() bool { return len(l.names) > 0 || l.unnamed > 0 }
 
-func (l *locks) releaseNamed() { *l = locks{tables: l.tables} }
+func (l *locks) releaseNamed() { *l = locks{tables: l.tables, inStrings: l.inStrings} }
 
 // mayHaveChanged notes that any of the named locks may have been released.
 func (l *locks) mayHaveChanged() {
@@ -42,7 +45,9 @@ func (l *locks) record(e *sqlscan.Effects, r *protocol.Reply) {
 	case e.Has(sqlscan.LocksTables) && (r.Err == nil || e.Has(sqlscan.Conditional)):
 		l.tables = true
 	}
-	answered := certain && e.Has(sqlscan.ReturnsLock) && r.Peeked
+	answered := certain && e.Has(sqlscan.ReturnsLock) && (r.One || r.Zero)
+	l.inStrings = l.inStrings || e.Has(sqlscan.QuotesLock)
+	l.inexact = l.inexact || l.inStrings && e.Has(sqlscan.Opaque)
 	for _, call := range e.Locks {
 		if !answered || r.One {
 			l.recordCall(call, answered)
@@ -95,6 +100,19 @@ func (s *Session) Lock() Lock {
 		return Lock{Tables: l.tables, Named: true, Certain: !l.unconfirmed, Name: l.names[0]}
 	}
 	return Lock{Tables: l.tables, Named: l.unnamed > 0 || l.inexact, Certain: l.unnamed > 0 && !l.inexact}
+}
+
+// LockDuring returns the locks that the session may hold while a statement runs.
+func (s *Session) LockDuring(e *sqlscan.Effects) Lock {
+	lock := s.Lock()
+	lock.Tables, lock.Named = lock.Tables || e.Has(sqlscan.LocksTables), lock.Named || s.takesLockEarly(e)
+	return lock
+}
+
+// takesLockEarly reports whether a statement may take a named lock and then go on working. A lone call only waits for it.
+func (s *Session) takesLockEarly(e *sqlscan.Effects) bool {
+	return e.TakesNamedLock() && !e.Has(sqlscan.ReturnsLock) || s.catalog.traitsOf(e.Refs).Has(catalog.TakesLock) ||
+		e.Has(sqlscan.Opaque) && (s.locks.inStrings || e.Has(sqlscan.QuotesLock))
 }
 
 func (l Lock) String() string {

@@ -3,8 +3,6 @@
 package state
 
 import (
-	"fmt"
-
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
@@ -26,16 +24,14 @@ const (
 	Resolve
 )
 
-// ErrTransactionLost is what a client gets in place of a lost connection. Retry loops know its number and its first words.
-var ErrTransactionLost = &protocol.Error{Code: mysql.ER_LOCK_DEADLOCK, State: "40001",
-	Message: "Deadlock found when trying to get lock; try restarting transaction [" + protocol.RouterPrefix + "rolled back by a change of server]"}
-
 // Interrupt notes a command that was sent and not answered.
 func (s *Session) Interrupt(e *sqlscan.Effects) {
 	if s.begin(e); e.Kind == sqlscan.Batch && s.defersCommit() { // it is never repeated
 		s.status |= mysql.SERVER_STATUS_IN_TRANS
 		s.transaction.active = true
 	}
+	s.noteUnfinishedCall(e)
+	s.locks.inexact = s.locks.inexact || s.takesLockEarly(e)
 }
 
 // Recovery returns how to answer the interrupted command. The answer is final once the next primary's catalog has been
@@ -58,7 +54,7 @@ func (s *Session) Recovery(e *sqlscan.Effects) Recovery {
 // lost one.
 func (s *Session) Resolved(committed bool) {
 	t := &s.transaction
-	*t = transaction{opening: t.opening, active: !committed}
+	*t = transaction{opening: t.opening, active: !committed, single: !s.begun()}
 	s.status |= mysql.SERVER_STATUS_IN_TRANS
 }
 
@@ -83,27 +79,9 @@ func (s *Session) ObstacleAfterRollback() Reason {
 // reopen returns the statements that take the place of the transaction on another server.
 func (s *Session) reopen() []string {
 	if s.inTransaction() && s.transaction.active {
-		return []string{"START TRANSACTION READ ONLY"}
+		return []string{"START TRANSACTION"}
 	}
 	return s.transaction.opening
-}
-
-// reportLoss returns [ErrTransactionLost] for the first statement that a deadlock could have ended, and leaves the session as
-// a deadlock would. A driver might swallow the error of a SET or SHOW of its own.
-func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
-	if !s.transaction.lost || e.Kind == sqlscan.Rollback || e.Kind == sqlscan.Setting && !e.Has(sqlscan.SetsAutocommit|sqlscan.Calls) {
-		return nil
-	}
-	lost := ErrTransactionLost
-	replies, err := server.Do(protocol.Query("ROLLBACK AND NO CHAIN NO RELEASE"), // the second is for SHOW WARNINGS
-		protocol.Query(fmt.Sprintf("SIGNAL SQLSTATE '%s' SET MYSQL_ERRNO=%d,MESSAGE_TEXT='%s'", lost.State, lost.Code, lost.Message)))
-	if len(replies) == 0 || replies[0].Err != nil {
-		return err
-	}
-	s.track(&replies[0], "")
-	s.transaction = transaction{}
-	s.leftovers.record(&sqlscan.Effects{}, &replies[1], false)
-	return lost
 }
 
 // EndReadOnly ends the transaction in which a read was repeated, after the read has been recorded.

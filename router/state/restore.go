@@ -115,6 +115,9 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 		s.variables = restored.variables
 	}
 	s.adoptSettings(settings, values)
+	if restored.transaction.active && !s.loss.due {
+		s.loss = loss{due: true, wrote: s.transaction.mayHaveWritten()}
+	}
 	s.status, s.transaction = restored.status, restored.transaction
 	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
 	s.leftovers.moved()
@@ -133,7 +136,7 @@ func (s *Session) resume(server Server, restored *Session) error {
 		return err
 	}
 	if s.inTransaction() {
-		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active, lost: t.active}
+		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active, single: t.single}
 	}
 	for i := first; i < len(replies); i++ {
 		restored.track(&replies[i], "")

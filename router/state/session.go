@@ -58,6 +58,7 @@ type Session struct {
 	leftovers   leftovers
 	unconfirmed unconfirmed
 	transaction transaction
+	loss        loss
 	commits     commits
 	locks       locks
 	catalog     *Catalog
@@ -171,6 +172,9 @@ func (s *Session) Obstacle() Reason { return s.obstacle(s.Unfinished()) }
 
 func (s *Session) obstacle(unfinished Reason) Reason {
 	why := cmp.Or(unfinished, s.pinned, s.variables.obstacle(), s.found)
+	if l := &s.leftovers; why == "" && (l.insertID != 0 || l.insertIDChanged) && asNumber(s.variables.get("sql_auto_is_null").value) == "1" {
+		return ServerBound // IS NULL finds the row of its last INSERT
+	}
 	if why == "" && (s.unclean || s.unconfirmed.computed || s.locks.inexact) {
 		return NotClean
 	}
@@ -188,6 +192,9 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid s
 	s.executed++
 	commits := s.begin(e)
 	reports := s.track(r, e.Collation)
+	if e.Has(sqlscan.HasTimeout) && len(reports.variables) == 1 { // the server has put the variable back
+		reports.changed, reports.variables = false, nil
+	}
 	if commits || reports.gtid != "" {
 		gtid = s.recordCommit(e, r, reports.gtid)
 	}

@@ -41,7 +41,7 @@ func play(c catalog.Catalog, script string) *Session {
 			case '-':
 				r.Status &^= mysql.SERVER_STATUS_AUTOCOMMIT
 			default:
-				r.ResultSet, r.Peeked, r.One = true, true, mark == '1'
+				r.ResultSet, r.Peeked, r.One, r.Zero = true, true, mark == '1', mark == '0'
 			}
 		}
 		s.RecordStatement(new(s.Scan([]byte(sql))), &r)
@@ -83,13 +83,13 @@ func TestObstacleAfterRollback(t *testing.T) {
 func TestRecovery(t *testing.T) {
 	for want, scripts := range map[Recovery][]string{
 		Repeat: {"DO 0>SET a = 1", "!DELETE FROM t>BEGIN", "+BEGIN>DELETE FROM t", "-DO 0>DELETE FROM t", "+BEGIN|+TABLE t>COMMIT",
-			"+BEGIN|+DELETE FROM t>ROLLBACK", "+BEGIN>CALL writer()", "-DO 0>SET autocommit = 1"},
+			"+BEGIN|+DELETE FROM t>ROLLBACK", "-DO 0>CALL writer()", "-DO 0>SET autocommit = 1"},
 		RepeatReadOnly: {"DO 0>SELECT pure() FROM myisam"},
 		Resolve: {"DO 0>DELETE FROM t", "+BEGIN|+DELETE FROM t>COMMIT", "+BEGIN|+DO writer()>COMMIT", "+BEGIN|+DELETE FROM triggered>COMMIT",
 			"+BEGIN|!DELETE FROM t>DELETE FROM t"}, // the error may have been a deadlock
 		Impossible: {"DO 0>DROP TABLE t", "DO 0>CALL pure()", "DO 0>DO writer()", "DO 0>DELETE FROM myisam", "+BEGIN>DELETE FROM myisam",
 			"+BEGIN|+DELETE FROM t>BEGIN", "+-DELETE FROM t>SET autocommit = 1", "+BEGIN|+DELETE FROM myisam>COMMIT",
-			"+BEGIN>CALL committer()", "+BEGIN>DELETE FROM t; COMMIT", "SET sql_log_bin = 0>DELETE FROM t"},
+			"+BEGIN>CALL writer()", "-DO 0>CALL committer()", "+BEGIN>DELETE FROM t; COMMIT", "SET sql_log_bin = 0>DELETE FROM t"},
 	} {
 		for _, script := range scripts {
 			before, interrupted, _ := strings.Cut(script, ">")
@@ -143,6 +143,21 @@ func TestRewrite(t *testing.T) {
 	} {
 		if got := string(s.Rewrite([]byte(sql), new(s.Scan([]byte(sql))))); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestLockDuring(t *testing.T) {
+	for script, want := range map[string]bool{
+		"DO 0>TABLE locking": true, "DO 0>DO GET_LOCK('a', 0); DO SLEEP(9)": true, "SET @s = 'DO get_lock(1, 0)'|PREPARE s FROM @s>EXECUTE s": true,
+		"DO 0>SELECT GET_LOCK('a', 9)": false, "PREPARE s FROM @s>EXECUTE s": false,
+	} {
+		before, running, _ := strings.Cut(script, ">")
+		s := play(testCatalog, before)
+		e := s.Scan([]byte(running))
+		during := s.LockDuring(&e).Named
+		if s.Interrupt(&e); during != want || s.Lock().Named != want {
+			t.Errorf("%s: got %v, and %v once it is interrupted", script, during, s.Lock().Named)
 		}
 	}
 }

@@ -31,8 +31,12 @@ func (s *Session) querySettings() settingsQuery {
 // differences returns the variables in the query's row that do not have the noted value.
 func (s *Session) differences(q settingsQuery, row [][]byte) (found []variable) {
 	for i, name := range q.names {
-		if v := s.variables.get(name); v.name == "" || asNumber(v.value) != asNumber(string(row[i])) {
-			found = append(found, variable{name, string(row[i])})
+		value := string(row[i])
+		if row[i] == nil {
+			value = null
+		}
+		if v := s.variables.get(name); v.name == "" || asNumber(v.value) != asNumber(value) {
+			found = append(found, variable{name, value})
 		}
 	}
 	return found

@@ -31,6 +31,9 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 			if string(name) == "last_gtid" {
 				gtid = string(value)
 			} else if !volatile[string(name)] {
+				if len(value) == 0 && nullable[string(name)] {
+					value = []byte(null)
+				}
 				reported = append(reported, variable{s.canonical(string(name)), string(value)})
 			}
 		case protocol.TrackGTID:

@@ -24,9 +24,8 @@ type transaction struct {
 	uncertain bool
 	// unexplained is true after a statement that may have committed a part of it, or begun an XA transaction.
 	unexplained bool
-	// lost is true if it ended with its server, and the client does not know yet. An empty one is open in its place,
-	// because some drivers omit COMMIT if the status shows none.
-	lost bool
+	// single is true if it was one write in autocommit.
+	single bool
 }
 
 // commits is what the server has reported of a connection's commits.
@@ -96,6 +95,7 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		if !s.autocommit() {
 			s.status |= mysql.SERVER_STATUS_IN_TRANS // the statement may have begun one
 		}
+		s.noteUnfinishedCall(e)
 		t.active, t.uncertain = s.inTransaction(), true
 		t.unexplained = t.unexplained || ends || e.Kind == sqlscan.Other || e.Kind == sqlscan.Begin || e.Has(sqlscan.SetsAutocommit)
 		if !t.active && t.atomic() {
@@ -103,10 +103,12 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		}
 		return
 	}
-	t.uncertain = false
+	if t.uncertain = false; ends || e.Kind == sqlscan.Begin || e.Has(sqlscan.SetsAutocommit) {
+		s.loss = loss{}
+	}
 	t.pending = e.Has(sqlscan.SetsNextTransaction) || t.pending && !ends
 	t.savepoint = !s.autocommit() && !ends && (t.savepoint || e.Kind == sqlscan.Savepoint)
-	opens := e.Kind == sqlscan.Begin || e.Kind == sqlscan.Savepoint || e.Has(sqlscan.SetsNextTransaction) && len(e.Assigns) == 0
+	opens := e.Kind == sqlscan.Begin || e.Kind == sqlscan.Savepoint || e.Has(sqlscan.SetsNextTransaction) && len(e.Assigns) <= 1
 	switch {
 	case !s.inTransaction():
 		t.reset()
@@ -121,6 +123,14 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		t.active = true
 	default:
 		t.active, t.unexplained = true, t.unexplained || e.Kind == sqlscan.Other
+	}
+}
+
+// noteUnfinishedCall notes a statement without a final status. A procedure's handler can go on after a deadlock has ended the
+// transaction, and its writes are then committed at once.
+func (s *Session) noteUnfinishedCall(e *sqlscan.Effects) {
+	if e.Kind == sqlscan.Batch && e.Has(sqlscan.Calls) && s.autocommit() {
+		s.transaction.unexplained, s.commits.doubtful = true, true
 	}
 }
 

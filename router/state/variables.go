@@ -51,11 +51,14 @@ var serverBound = map[string]string{
 	"original_server_version": "", "immediate_server_version": "",
 }
 
-// nullable holds the variables whose empty value in a report means NULL.
+// nullable holds the variables whose empty value in a report means NULL, until the server is asked.
 var nullable = map[string]bool{
 	"character_set_results": true, "innodb_tmpdir": true, "innodb_ft_user_stopword_table": true,
 	"default_tmp_storage_engine": true, "enforce_storage_engine": true,
 }
+
+// null is the value of a variable that is NULL.
+const null = "\x00"
 
 type variable struct{ name, value string }
 
@@ -67,7 +70,7 @@ var (
 func (v variable) assignment() string {
 	target := "@@SESSION." + v.name + "="
 	switch {
-	case v.value == "" && nullable[v.name]:
+	case v.value == null:
 		return target + "NULL"
 	case number.MatchString(v.value):
 		return target + v.value
@@ -77,9 +80,10 @@ func (v variable) assignment() string {
 	return fmt.Sprintf("%s_utf8mb4 X'%x'", target, v.value)
 }
 
-// condition returns an expression that is true if the server's variable has this value.
+// condition returns an expression that is true if the server's variable has this value. NULL counts as empty.
 func (v variable) condition() string {
-	return fmt.Sprintf("IFNULL(%s,X'') IN (X'%x',X'%x')", asBinary("@@SESSION."+v.name), v.value, asNumber(v.value))
+	value := strings.TrimPrefix(v.value, null)
+	return fmt.Sprintf("IFNULL(%s,X'') IN (X'%x',X'%x')", asBinary("@@SESSION."+v.name), value, asNumber(value))
 }
 
 // asNumber returns a boolean value as a SELECT may show it, and any other value unchanged.
