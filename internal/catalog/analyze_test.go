@@ -38,6 +38,7 @@ func TestStatements(t *testing.T) {
 	var a Analyzer
 	for want, bodies := range map[Traits][]string{
 		0: {
+			"SELECT 1; DO FOUND_ROWS(), ROW_COUNT()", "DECLARE EXIT HANDLER FOR 1062 BEGIN DO 0; GET DIAGNOSTICS p = NUMBER; END",
 			"SET p = 1, `Q` := pure(2)", "DECLARE i, j INT; SET j = IF(1, 2, 3), i = 1", "SELECT '@a', @@time_zone -- @b\n",
 			"DECLARE s SET('a') CHARACTER SET latin1", "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'GET_LOCK(1)'",
 			"SELECT commit, start, cycle FROM counted, above, old FOR UPDATE", "SELECT 1 FROM t LOCK IN SHARE MODE", "DO take()",
@@ -48,8 +49,11 @@ func TestStatements(t *testing.T) {
 			"SET @a = 1", "SELECT 1 INTO @`a`", "DO @a", "SET p = 1, time_zone = 'UTC'", "SET @@p = 1", "SET SESSION p = 1", "SET NAMES latin1", "SET ROLE ALL",
 			"BEGIN DECLARE timestamp INT; END; SET timestamp = 1", "DECLARE timestamp CURSOR FOR SELECT 1; SET timestamp = 1",
 			"IF (SELECT 1 FOR UPDATE) THEN SET unique_checks = 0; END IF", "WHILE p DO SET unique_checks = 0; END WHILE",
-			"DECLARE EXIT HANDLER FOR SQLEXCEPTION ROLLBACK", "START TRANSACTION", "l: LOOP COMMIT; END LOOP", "DO RELEASE_LOCK('a')",
+			"DO RELEASE_LOCK('a')",
 		},
+		EndsTransaction: {"DECLARE EXIT HANDLER FOR SQLEXCEPTION ROLLBACK", "START TRANSACTION", "l: LOOP COMMIT; END LOOP"},
+		Writes | ReadsDiagnostics: {"IF p THEN DELETE FROM t; END IF; DO ROW_COUNT()", "DELETE FROM t; DO FOUND_ROWS()",
+			"DECLARE EXIT HANDLER FOR 1062 DELETE FROM t; DO ROW_COUNT()"},
 		lock:                                    {"DO get_lock ('a', 0)", "DO `GET_LOCK`('a', 0)", "DO B.`Take`()", "SELECT * FROM b.taking", "DECLARE i INT DEFAULT b.take()", "SELECT .5, b.take()"},
 		Writes:                                  {"UPDATE t SET a = 1, b = 2", "INSERT t SELECT * FROM old ON DUPLICATE KEY UPDATE a = 1", "DELETE FROM t WHERE i IN (SELECT i FROM counted)"},
 		Writes | LeavesState:                    {"INSERT INTO counted (i) VALUES (1)", "UPDATE above SET i = 1", "DO NEXT VALUE FOR s", "WITH c AS (SELECT 1) DELETE FROM counted"},

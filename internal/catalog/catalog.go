@@ -10,7 +10,7 @@ type Traits uint8
 // The traits. Their values are part of the routers' protocol.
 const (
 	// LeavesState means that it can change the session: its variables, locks, temporary tables, prepared statements,
-	// roles or the last value of a sequence, or that it can begin or end a transaction.
+	// roles or the last value of a sequence, or its transaction in any way.
 	LeavesState Traits = 1 << iota
 	// TakesLock means that it can take a named lock.
 	TakesLock
@@ -25,6 +25,8 @@ const (
 	// BindsToServer means that it depends on state which cannot be read from the session: the variables of a package, or
 	// the last value of a sequence.
 	BindsToServer
+	// EndsTransaction means that it can run START TRANSACTION, COMMIT or ROLLBACK.
+	EndsTransaction
 
 	// Anything describes code that cannot be read.
 	Anything = ReadsDiagnostics<<1 - 1

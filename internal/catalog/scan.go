@@ -41,6 +41,10 @@ type scanner struct {
 	verb string
 	// targets is true in the part of a statement that names the tables to change.
 	targets bool
+	// ranStatement is true if the program has certainly replaced its caller's warnings and row count by now, and ranSelect if
+	// FOUND_ROWS() too. handlerAt is the number of scopes around the handler that is being read, or 0.
+	ranStatement, ranSelect bool
+	handlerAt               int
 }
 
 func newScanner(d Definition) *scanner {
@@ -146,14 +150,14 @@ func (s *scanner) declare() {
 func (s *scanner) step() {
 	switch t := s.token; {
 	case t.Is(";"):
-		s.verb, s.targets = "", false
+		s.endStatement()
 	case t.Is("@"): // even reading a user variable can create it
 		s.traits |= LeavesState
 	case t.Is("@@"):
 		for s.advance(); s.next.Is(".") || s.token.Is("."); {
 			s.advance()
 		}
-		s.traits |= variables[s.name(s.token)]
+		s.note(variables[s.name(s.token)], s.ranStatement)
 	case t.Is(",") && s.depth == 0 && s.verb == "set":
 		s.assignment()
 	case t.Is("(") && (s.verb == "insert" || s.verb == "replace"):
@@ -170,12 +174,29 @@ func (s *scanner) step() {
 	}
 }
 
+func (s *scanner) endStatement() {
+	s.ranSelect = s.ranSelect || s.verb == "select"
+	s.ranStatement = s.ranStatement || slices.Contains([]string{"select", "insert", "replace", "update", "delete"}, s.verb)
+	if s.handlerAt == len(s.scopes) {
+		s.ranStatement, s.ranSelect, s.handlerAt = false, false, 0
+	}
+	s.verb, s.targets = "", false
+}
+
+// note adds the traits of a function or variable. own is true if the diagnostics that it reads are the program's own.
+func (s *scanner) note(traits Traits, own bool) {
+	if own {
+		traits &^= ReadsDiagnostics
+	}
+	s.traits |= traits
+}
+
 // reference consumes a name with its qualifiers.
 func (s *scanner) reference() {
 	called := s.previous.Is("CALL")
 	schema, name := strings.ToLower(s.Schema), s.name(s.token)
 	if s.next.Is("(") {
-		s.traits |= functions[name]
+		s.note(functions[name], s.ranSelect || s.ranStatement && name != "found_rows")
 		if name == "last_insert_id" && !s.lexer.Peek().Is(")") {
 			s.traits |= LeavesState
 		}
@@ -221,7 +242,7 @@ func (s *scanner) keyword(word string) {
 		s.traits |= Writes | Nontransactional
 	case "diagnostics", "warnings", "errors":
 		if s.verb == "get" || s.verb == "show" {
-			s.traits |= ReadsDiagnostics
+			s.note(ReadsDiagnostics, s.ranStatement)
 		}
 	}
 }
@@ -234,6 +255,8 @@ func (s *scanner) statement(word string) {
 	switch word {
 	case "select", "with", "return", "call", "signal", "resignal", "get", "show", "fetch":
 		s.verb = word
+	case "end", "else", "elseif", "when": // what came before may have been skipped
+		s.ranStatement, s.ranSelect = s.handlerAt > 0, false
 	case "declare":
 		s.declaration()
 	case "set":
@@ -245,10 +268,14 @@ func (s *scanner) statement(word string) {
 	case "prepare", "execute":
 		s.traits |= unknown
 	case "start", "stop":
-		if s.next.Is("TRANSACTION", "SLAVE", "REPLICA", "ALL", "GROUP_REPLICATION") {
+		if s.next.Is("TRANSACTION") {
+			s.traits |= EndsTransaction
+		} else if s.next.Is("SLAVE", "REPLICA", "ALL", "GROUP_REPLICATION") {
 			s.traits |= LeavesState
 		}
-	case "commit", "rollback", "savepoint", "release", "xa", "lock", "unlock", "deallocate", "handler":
+	case "commit", "rollback":
+		s.traits |= EndsTransaction
+	case "savepoint", "release", "xa", "lock", "unlock", "deallocate", "handler":
 		s.traits |= LeavesState
 	case "create", "alter", "drop", "rename", "truncate", "grant", "revoke", "analyze", "optimize", "repair", "check", "flush", "reset",
 		"install", "uninstall", "load", "import", "cache", "change", "purge", "backup", "kill", "binlog", "clone", "shutdown", "restart":
@@ -259,6 +286,7 @@ func (s *scanner) statement(word string) {
 func (s *scanner) declaration() {
 	if s.advance(); s.next.Is("HANDLER") {
 		s.advance() // a statement follows
+		s.ranStatement, s.handlerAt = true, len(s.scopes)
 		return
 	}
 	if s.verb = "declare"; s.next.Is("CURSOR", "CONDITION") {

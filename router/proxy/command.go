@@ -126,10 +126,14 @@ func (s *session) forward(r *request) error {
 		return nil
 	}
 	b.tenure.Load().noteAnswer(s.state.RecordStatement(r.effects, &s.reply))
-	if s.state.NeedsConfirmation(r.effects, &s.reply) {
-		_ = s.state.Confirm(b, &s.reply) // if the server has failed, the answer is still valid
-	}
+	s.confirmState(r.effects)
 	return nil
+}
+
+func (s *session) confirmState(e *sqlscan.Effects) {
+	if s.state.NeedsConfirmation(e, &s.reply) {
+		_ = s.state.Confirm(s.backend.Load(), &s.reply) // if the server has failed, its answer is still valid
+	}
 }
 
 // scan describes the statement of COM_QUERY or COM_STMT_PREPARE, and returns the command as the server is to get it.
@@ -203,6 +207,8 @@ func (s *session) otherCommand(packet []byte) error {
 		return err
 	}
 	switch packet[0] {
+	case mysql.COM_INIT_DB:
+		s.confirmState(r.effects)
 	case mysql.COM_RESET_CONNECTION:
 		_ = s.client.Flush()
 		s.state = s.state.AfterReset()

@@ -122,7 +122,7 @@ func (d *differential) open(slot int, limit mobility) *twins {
 	dial := func(address, side string) *twinConn {
 		c, err := logIn(d.T, address, twinAccount(slot), password, protocol)
 		must(d.T, err)
-		expect(d.T, c, "SELECT 1", "1") // FOUND_ROWS() is undefined until then
+		expect(d.T, c, "SELECT 1 FROM (SELECT 1) t", "1") // FOUND_ROWS() is undefined until then, and on MariaDB the warnings too
 		return &twinConn{Conn: c, me: fmt.Sprintf("me_%s%07d", side, d.totals.sessions), own: twinTable(slot, side)}
 	}
 	d.slots[slot] = &twins{

@@ -88,6 +88,7 @@ var stateCases = map[string]stateCase{
 	"function's lock":         {setup: "SELECT take()", always: state.NamedLock, crash: state.NotClean},
 	"view's lock":             {setup: "SELECT v FROM taking", always: state.NamedLock, crash: state.NotClean},
 	"trigger's assignment":    {setup: "INSERT INTO quiet VALUES (3)", read: "SELECT @quiet", crash: state.NotClean},
+	"definition":              {setup: "DO 0", read: "CREATE PROCEDURE brief() BEGIN DO 0; SELECT FOUND_ROWS(); END|DROP PROCEDURE brief"},
 	"harmless procedure":      {setup: "CALL two()|SELECT COUNT(*) FROM quiet"},
 	"lock, then TRUNCATE":     {setup: "LOCK TABLES scratch WRITE|TRUNCATE scratch", always: state.TableLock},
 	"literal lock released":   {setup: "DO GET_LOCK('a', 0)|SELECT RELEASE_LOCK('a')"},

@@ -63,7 +63,7 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 	}
 	disturbed := func(v *view) bool {
 		_, listed := findTarget(v.targets(port), b.Address)
-		return !listed || term != 0 && (term != v.term || !v.steady())
+		return !listed || b.replaced(v) || term != 0 && (term != v.term || !v.steady())
 	}
 	v := p.routing.view()
 	switch {

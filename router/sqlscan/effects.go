@@ -21,6 +21,8 @@ const (
 	Inserts
 	UsesTables
 	CreatesTable
+	// Defines means that the text defines an object, such as a procedure, without running its code.
+	Defines
 	Renames
 	UserVariables
 	SetsRole

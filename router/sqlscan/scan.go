@@ -28,7 +28,7 @@ const maxText = 1024
 // Scan describes a command, which may have several statements.
 func Scan(sql []byte, mode Mode) Effects {
 	s := scanner{Lexer: sqllex.New(sql, mode.Mode), sql: sql, mode: mode, Effects: Effects{Flags: OnlySettings}}
-	for {
+	for definition := false; ; {
 		for s.Accept("(", ";") {
 		}
 		first := s.Next()
@@ -42,7 +42,7 @@ func Scan(sql []byte, mode Mode) Effects {
 		}
 		s.expressions(first)
 		if s.statements++; s.statements == 1 {
-			s.Kind = s.kind
+			s.Kind, definition = s.kind, s.defines
 		} else {
 			s.Kind = s.Kind.then(s.kind)
 			own := ReadsRowCount | ReadsWarnings // it reads what the statements before it have left
@@ -51,6 +51,8 @@ func Scan(sql []byte, mode Mode) Effects {
 			}
 			s.Flags = s.Flags&^own | earlier&own | Conditional
 		}
+		s.Flags &^= Defines
+		s.flagIf(definition && (s.statements == 1 || first.Is("END")), Defines)
 	}
 	s.finish()
 	return s.Effects
@@ -193,6 +195,8 @@ func (s *scanner) otherStatement(verb string, at Span, l *sqllex.Lexer) {
 		s.flagIf(l.Accept("TABLE", "TABLES"), UnlocksTables)
 	case "FLUSH":
 		s.flagIf(skipTo(l, "LOCK", "EXPORT"), BindsToServer)
+	case "ANALYZE":
+		s.flagIf(!l.Accept("TABLE", "TABLES", "LOCAL", "NO_WRITE_TO_BINLOG"), Opaque) // MariaDB runs any other statement
 	case "RENAME":
 		s.Flags |= Renames
 	case "KILL":

@@ -91,6 +91,8 @@ func (s *Session) readSettings(server Server) error {
 	}
 	if s.begun() { // a stored program has begun it and then failed
 		s.transaction.unexplained = true
+	} else {
+		s.transaction.reset()
 	}
 	if err := s.findChangedVariables(server); err != nil {
 		return err

@@ -94,7 +94,7 @@ func (s *Session) ExpectsFollowUp() bool {
 // Admit returns [ValueLost] if a statement would read a value that a move or an inspection has lost, and
 // [ErrTransactionLost] if it belongs to a transaction that has ended with its server.
 func (s *Session) Admit(server Server, e *sqlscan.Effects) error {
-	if err := s.reportLoss(server, e); err != nil || s.leftovers.lost == 0 {
+	if err := s.reportLoss(server, e); err != nil || s.leftovers.lost == 0 || e.Has(sqlscan.Defines) {
 		return err
 	}
 	l, reads := &s.leftovers, e.Flags|s.readByPrograms(e)

@@ -175,7 +175,7 @@ func (s *Session) obstacle(unfinished Reason) Reason {
 	if l := &s.leftovers; why == "" && (l.insertID != 0 || l.insertIDChanged) && asNumber(s.variables.get("sql_auto_is_null").value) == "1" {
 		return ServerBound // IS NULL finds the row of its last INSERT
 	}
-	if why == "" && (s.unclean || s.unconfirmed.computed || s.locks.inexact) {
+	if why == "" && (s.unclean || s.unconfirmed.computed || s.locks.inexact || s.transaction.mayBeHidden()) {
 		return NotClean
 	}
 	return why

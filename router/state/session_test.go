@@ -18,7 +18,7 @@ var testCatalog = catalog.Catalog{Objects: []catalog.Object{
 	{Name: "myisam", OnWrite: catalog.Nontransactional},
 	{Name: "writer", Routine: true, OnRead: catalog.Writes},
 	{Name: "pack", Routine: true, OnRead: catalog.BindsToServer},
-	{Name: "committer", Routine: true, OnRead: catalog.LeavesState},
+	{Name: "committer", Routine: true, OnRead: catalog.EndsTransaction},
 }}
 
 func justNow() time.Duration { return 0 }
@@ -60,10 +60,10 @@ func eachOrder(script string, check func(*Session)) {
 
 func TestObstacleAfterRollback(t *testing.T) {
 	for want, scripts := range map[Reason][]string{
-		"": {"SELECT * FROM triggered", "CALL pure()", "+BEGIN|+DELETE FROM t|!DELETE FROM t", "DELETE FROM myisam|+BEGIN|+DELETE FROM t",
+		"": {"SELECT * FROM triggered", "CALL pure()", "CALL committer()", "ANALYZE TABLE t", "+BEGIN|+DELETE FROM t|!DELETE FROM t", "DELETE FROM myisam|+BEGIN|+DELETE FROM t",
 			"LOCK TABLE t READ|+BEGIN", "!LOCK TABLE t READ", "0SELECT GET_LOCK(?, 0)", "1SELECT GET_LOCK(?, 0)|1SELECT RELEASE_LOCK(?)",
 			"DO GET_LOCK(?, 0)|DO RELEASE_ALL_LOCKS()"},
-		NotClean:    {"DELETE FROM triggered", "!DELETE FROM triggered", "TABLE locking", "SET computed = RAND()", "DO GET_LOCK(?, 0)|DO RELEASE_LOCK(?)"},
+		NotClean:    {"DELETE FROM triggered", "!DELETE FROM triggered", "TABLE locking", "!CALL committer()", "SET computed = RAND()", "DO GET_LOCK(?, 0)|DO RELEASE_LOCK(?)"},
 		ServerBound: {"CALL pack.member"},
 		TableLock:   {"LOCK TABLE t WRITE|TRUNCATE t|COMMIT", "LOCK TABLE t READ|/*!99999 UNLOCK TABLES */", "!LOCK TABLE t READ; nonsense"},
 		NamedLock:   {"1SELECT GET_LOCK(?, 0)|0SELECT RELEASE_LOCK(?)", "DO GET_LOCK('a', 0)|DO RELEASE_LOCK('a')"},

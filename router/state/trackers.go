@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	"ha/router/protocol"
@@ -69,8 +70,10 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 	if charset && collation != "" { // the trackers omit the collation of SET NAMES
 		s.variables.set("collation_connection", collation)
 	}
-	if newSchema {
-		s.variables.remove("character_set_database", "collation_database")
+	if u := &s.unconfirmed; newSchema && s.variables.get("character_set_database", "collation_database").name != "" { // USE resets them
+		if u.due, u.computed = true, true; !slices.Contains(u.unreported, "collation_database") {
+			u.unreported = append(u.unreported, "collation_database")
+		}
 	}
 	return reports{reported, changed && !sameSchema, charset, gtid}
 }

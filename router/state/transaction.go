@@ -41,7 +41,12 @@ func (t *transaction) reset() {
 
 // atomic reports whether all of the transaction's work is either committed at its end or undone.
 func (t *transaction) atomic() bool {
-	return !t.unexplained && !t.used.traits.Has(catalog.Nontransactional) && (!t.called || !t.used.traits.Has(catalog.LeavesState))
+	return !t.unexplained && !t.used.traits.Has(catalog.Nontransactional) && (!t.called || !t.used.traits.Has(catalog.LeavesState|catalog.EndsTransaction))
+}
+
+// mayBeHidden reports whether a procedure that failed may have left a transaction open.
+func (t *transaction) mayBeHidden() bool {
+	return t.uncertain && t.used.traits.Has(catalog.EndsTransaction)
 }
 
 func (t *transaction) mayHaveWritten() bool { return t.wrote || t.used.traits.Has(catalog.Writes) }
