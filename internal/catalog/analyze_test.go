@@ -61,7 +61,7 @@ func TestStatements(t *testing.T) {
 		Writes | Nontransactional | LeavesState: {"CREATE TEMPORARY TABLE t (i INT)", "TRUNCATE t"},
 		ReadsInsertID:                           {"DO LAST_INSERT_ID()", "DO @@session.identity"},
 		ReadsInsertID | LeavesState:             {"DO LAST_INSERT_ID(1)"},
-		ReadsDiagnostics:                        {"CALL cycle", "GET DIAGNOSTICS p = NUMBER", "SHOW WARNINGS", "DO @@warning_count"},
+		ReadsDiagnostics:                        {"CALL cycle", "GET DIAGNOSTICS p = NUMBER", "SHOW WARNINGS", "SELECT 1; DO @@warning_count"},
 		unknown | BindsToServer:                 {"CALL pack.p", "DO a.pack.f()"},
 		unknown:                                 {"CALL run('DO 1')", "DO loadable()", "DO 'unfinished", "SET STATEMENT a = 1 FOR DO 1"},
 		Anything:                                {"PREPARE s FROM 'DO GET_LOCK(''a'', 0)'", "CALL run('DO b.take()')"},

@@ -176,7 +176,7 @@ func (s *scanner) step() {
 
 func (s *scanner) endStatement() {
 	s.ranSelect = s.ranSelect || s.verb == "select"
-	s.ranStatement = s.ranStatement || slices.Contains([]string{"select", "insert", "replace", "update", "delete"}, s.verb)
+	s.ranStatement = s.ranStatement || slices.Contains([]string{"insert", "replace", "update", "delete"}, s.verb)
 	if s.handlerAt == len(s.scopes) {
 		s.ranStatement, s.ranSelect, s.handlerAt = false, false, 0
 	}

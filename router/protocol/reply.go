@@ -61,6 +61,8 @@ type Options struct {
 	// ReadOnly hides the read-only transaction that the router has put around the command. If the command tries to write,
 	// Relay returns [ErrWrites] and does not pass the server's error on.
 	ReadOnly bool
+	// InTransaction shows the client an open transaction, whatever the server says.
+	InTransaction bool
 	// PeekRow reads the value of a result that has one row and one column.
 	PeekRow bool
 }
@@ -210,9 +212,11 @@ func (r replyReader) end() error {
 	}
 	if r.ReadOnly {
 		ok.status &^= mysql.SERVER_STATUS_IN_TRANS | statusReadOnly
-		le.PutUint16(packet[ok.statusAt:], ok.status)
 	}
-	r.Status, r.HasStatus = ok.status, true
+	if r.Status, r.HasStatus = ok.status, true; r.InTransaction {
+		ok.status |= mysql.SERVER_STATUS_IN_TRANS
+	}
+	le.PutUint16(packet[ok.statusAt:], ok.status)
 	r.Warned, r.InsertID = r.Warned || ok.warnings > 0, cmp.Or(ok.insertID, r.InsertID)
 	r.Unreported = ok.status&mysql.SERVER_SESSION_STATE_CHANGED != 0 && ok.tracked == nil
 	r.tracked = append(r.tracked, ok.tracked...)

@@ -108,6 +108,7 @@ func (s *session) forward(r *request) error {
 		packet = r.statement.Translate(packet)
 	}
 	s.publishLock(s.state.LockDuring(r.effects))
+	r.options.InTransaction = s.state.ShowsTransaction(r.effects) && command != mysql.COM_RESET_CONNECTION
 	s.relaying.Store(b)
 	b.conn.WriteCommand(packet)
 	_ = b.conn.Flush() // if this fails, the server may have said why before it disconnected

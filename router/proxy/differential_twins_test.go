@@ -193,7 +193,6 @@ func (s *twins) compare(command string) uint16 {
 	case got.code == mysql.ER_LOCK_DEADLOCK && s.mayDeadlock:
 		s.d.totals.deadlocks++
 		s.mayDeadlock = false
-		s.routed.do("ROLLBACK")
 		s.compare("ROLLBACK AND NO CHAIN NO RELEASE")
 		s.compare("SELECT nothing FROM d.fixed") // gives both the same diagnostics
 	default:

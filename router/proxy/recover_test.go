@@ -59,7 +59,9 @@ func testRecovery(t *testing.T, servers pair) {
 		"SHOW in a transaction":   {setup: "BEGIN|" + insert, interrupted: "SHOW TABLES LIKE 'x'", then: "COMMIT", want: lost},
 		"ignored at a savepoint":  {setup: "SET autocommit = 0|" + insert, interrupted: "SAVEPOINT s", answer: lost, then: "DO 0|COMMIT", want: lost},
 		"ignored at a read":       {setup: "BEGIN|" + insert, interrupted: "DO 0", answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
-		"a write after a pause":   {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "DO SLEEP(0.1)|" + insert + "|" + rows, want: "1"},
+		"queued writes":           {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
+		"never rolled back":       {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: strings.Repeat(insert+"|", 10) + "DO 0", want: closed},
+		"retry without ROLLBACK":  {setup: "SET autocommit = 0|" + insert, interrupted: insert, answer: lost, then: insert + "|" + rows, want: "1"},
 		"chained ROLLBACK":        {setup: "SET completion_type = 1|BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
 		"ROLLBACK":                {setup: "BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
 		"CALL":                    {setup: "SET autocommit = 0", interrupted: "CALL two()", answer: lost},
@@ -109,6 +111,7 @@ func testRecovery(t *testing.T, servers pair) {
 		send(t, c, mysql.COM_STMT_SEND_LONG_DATA, 1, 0, 0, 0, 0, 0, 'y')
 		contains(t, show(st.Execute("1")), lost)
 		contains(t, run(c, "SHOW WARNINGS"), "1213")
+		equal(t, "open after the error", c.IsInTransaction(), true)
 		must(t, c.Rollback())
 		equal(t, "result", r.interrupt(t, func() string { return show(st.Execute("2")) }), "x2")
 		equal(t, "open", c.IsInTransaction(), false)

@@ -34,7 +34,9 @@ const (
 	// SetsNextTransaction means that it sets a characteristic of the next transaction only.
 	SetsNextTransaction
 	TakesSnapshot
-	UsesSavepoint
+	// Begins and RollsBack mean that the first statement begins a transaction, or rolls all of one back.
+	Begins
+	RollsBack
 	// HasTimeout marks SET STATEMENT max_statement_time, which drivers add.
 	HasTimeout
 	// QuotesLock means that a string which may be run as SQL names GET_LOCK.

@@ -42,9 +42,9 @@ func Scan(sql []byte, mode Mode) Effects {
 		}
 		s.expressions(first)
 		if s.statements++; s.statements == 1 {
-			s.Kind, definition = s.kind, s.defines
+			s.Kind, definition = s.kind, s.definitions > 0
 		} else {
-			s.Kind = s.Kind.then(s.kind)
+			s.Kind, definition = s.Kind.then(s.kind), definition && s.definitions == 1
 			own := ReadsRowCount | ReadsWarnings // it reads what the statements before it have left
 			if earlier.Has(Selects) {
 				own |= ReadsFoundRows
@@ -61,14 +61,14 @@ func Scan(sql []byte, mode Mode) Effects {
 type scanner struct {
 	sqllex.Lexer
 	Effects
-	sql        []byte
-	mode       Mode
-	statements int  // before the current one
-	kind       Kind // of the current one
-	writing    bool // the current one may change the tables that it names
-	computes   bool // a SET has a value that is not a constant
-	dynamic    bool // it has PREPARE or EXECUTE
-	defines    bool // the rest of the text may be the body of a stored program
+	sql         []byte
+	mode        Mode
+	statements  int  // before the current one
+	kind        Kind // of the current one
+	writing     bool // the current one may change the tables that it names
+	computes    bool // a SET has a value that is not a constant
+	dynamic     bool // it has PREPARE or EXECUTE
+	definitions int  // statements after which the text may be the body of a stored program
 }
 
 // endsInComment reports whether a server that skips a version comment around the verb has nothing else to run in its place.
@@ -147,23 +147,24 @@ func (s *scanner) statement(first sqllex.Token, l sqllex.Lexer) Kind {
 }
 
 func (s *scanner) transactionControl(verb sqllex.Token, l *sqllex.Lexer) Kind {
+	first := s.statements == 0 && !l.SawConditional
 	l.Accept("WORK")
+	s.flagIf(first && verb.Is("ROLLBACK") && !l.Peek().Is("TO"), RollsBack)
 	switch plain := l.Accept(";", ""); {
 	case verb.Is("BEGIN") && !plain: // a compound statement
 		s.Flags |= Opaque
 	case verb.Is("BEGIN"), verb.Is("START") && l.Accept("TRANSACTION"):
 		s.Flags |= UnlocksTables
 		s.flagIf(!plain && skipTo(l, "SNAPSHOT"), TakesSnapshot)
+		s.flagIf(first, Begins)
 		return Begin
 	case verb.Is("SAVEPOINT"):
-		s.Flags |= UsesSavepoint
 		return Savepoint
 	case verb.Is("COMMIT") && plain:
 		return Commit
 	case verb.Is("ROLLBACK") && plain:
 		return Rollback
 	case verb.Is("RELEASE"), verb.Is("ROLLBACK") && l.Accept("TO"):
-		s.Flags |= UsesSavepoint
 		return Batch
 	}
 	return Other
@@ -202,7 +203,9 @@ func (s *scanner) otherStatement(verb string, at Span, l *sqllex.Lexer) {
 	case "KILL":
 		s.kill(at, l)
 	case "ALTER":
-		s.defines = s.defines || !l.Accept("TABLE")
+		if !l.Accept("TABLE") {
+			s.definitions++
+		}
 	case "XA", "TRUNCATE", "CHECK", "CHECKSUM", "OPTIMIZE", "REPAIR", "GRANT", "REVOKE", "HELP":
 	default:
 		s.Flags |= Opaque
@@ -242,7 +245,7 @@ func (s *scanner) create(l *sqllex.Lexer) {
 			s.Creates = append(s.Creates, tableName(l))
 		}
 	} else {
-		s.defines = true
+		s.definitions++
 	}
 }
 
@@ -273,7 +276,7 @@ func (s *scanner) kill(verb Span, l *sqllex.Lexer) {
 	if l.Peek().Is("HARD") {
 		verb.End = l.Next().End
 	}
-	if l.Peek().Is("QUERY") && !s.defines && !l.Unsure {
+	if l.Peek().Is("QUERY") && s.definitions == 0 && !l.Unsure {
 		s.HardKills = append(s.HardKills, verb)
 	}
 	for l.Accept("HARD", "SOFT", "CONNECTION", "QUERY") {

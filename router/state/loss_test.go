@@ -1,30 +1,20 @@
 package state
 
-import (
-	"testing"
-	"testing/synctest"
-	"time"
-
-	"ha/router/sqlscan"
-)
+import "testing"
 
 func TestStatementsOfALostTransaction(t *testing.T) {
-	statements := []string{"DELETE FROM t", "COMMIT", "SAVEPOINT s", "SET autocommit = 1", "TABLE t", "SET @a = (TABLE t)", "BEGIN", "SET a = 1", "ROLLBACK"}
-	synctest.Test(t, func(t *testing.T) {
-		for name, c := range map[string]struct {
-			loss    loss
-			refused int // the first of the statements
-		}{
-			"not reported":       {loss{due: true}, 7},
-			"reported at a read": {loss{due: true, refusals: 1}, 4},
-			"just reported":      {loss{refusals: 1, refusedAt: time.Now()}, 3},
-			"after a pause":      {loss{refusals: 1, refusedAt: time.Now().Add(-time.Second)}, 0},
-		} {
-			for i, sql := range statements {
-				if got := c.loss.refuses(new(sqlscan.Scan([]byte(sql), sqlscan.Mode{}))); got != (i < c.refused) {
-					t.Errorf("%s: %s is refused: %v", name, sql, got)
+	for want, statements := range map[[2]bool][]string{ // before and after the first error
+		{true, true}:   {"DELETE FROM t", "COMMIT", "SAVEPOINT s", "ROLLBACK TO s", "SELECT writer()", "CALL pure()", "DELETE FROM t; ROLLBACK"},
+		{true, false}:  {"TABLE t", "SET @a = (TABLE t)", "BEGIN", "BEGIN; DELETE FROM t", "SET autocommit = 0", "SET TRANSACTION READ ONLY"},
+		{false, false}: {"SET a = 1", "SHOW WARNINGS", "ROLLBACK", "ROLLBACK AND NO CHAIN"},
+	} {
+		for _, sql := range statements {
+			for refusals, refused := range want {
+				s := play(testCatalog, "DO 0")
+				if s.loss = (loss{true, refusals}); s.belongsToLoss(new(s.Scan([]byte(sql)))) != refused {
+					t.Errorf("%s, after %d errors: want refused to be %v", sql, refusals, refused)
 				}
 			}
 		}
-	})
+	}
 }

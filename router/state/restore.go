@@ -115,8 +115,8 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 		s.variables = restored.variables
 	}
 	s.adoptSettings(settings, values)
-	if restored.transaction.active && !s.loss.due {
-		s.loss = loss{due: true, wrote: s.transaction.mayHaveWritten()}
+	if restored.transaction.active {
+		s.loss = loss{open: true}
 	}
 	s.status, s.transaction = restored.status, restored.transaction
 	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
@@ -187,7 +187,9 @@ func (p *restorePlan) add(sql string) { p.commands = append(p.commands, protocol
 
 func (p *restorePlan) enter(c parseContext) {
 	for i, v := range c.settings {
-		if v != p.context.settings[i] {
+		if was := p.context.settings[i]; v.name == "" && was.name != "" {
+			p.add("SET @@SESSION." + was.name + "=DEFAULT")
+		} else if v != was {
 			p.add("SET " + v.assignment())
 		}
 	}

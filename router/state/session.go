@@ -122,6 +122,10 @@ func (s *Session) Scan(sql []byte) sqlscan.Effects {
 	return sqlscan.Scan(sql, mode)
 }
 
+// ShowsTransaction reports whether the answer to a command must show an open transaction, because the client has yet to end a lost
+// one. Some drivers omit COMMIT and ROLLBACK otherwise.
+func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool { return s.loss.open && !endsLoss(e) }
+
 // RelayOptions returns how the answer to a command is to be passed on.
 func (s *Session) RelayOptions(e *sqlscan.Effects) protocol.Options {
 	return protocol.Options{HideGTIDs: s.variables.hideGTIDs, PeekRow: e.Has(sqlscan.ReturnsLock) || e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional)}

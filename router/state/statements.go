@@ -36,13 +36,14 @@ type Statement struct {
 // parseContext holds the settings that give a statement's text its meaning.
 type parseContext struct {
 	schema   string
-	settings [3]variable
+	settings [5]variable
 }
 
 func (s *Session) parseContext() parseContext {
 	vs := &s.variables
-	return parseContext{s.schema, [3]variable{
+	return parseContext{s.schema, [5]variable{
 		vs.get("sql_mode"), vs.get("character_set_client"), vs.get("collation_connection", "character_set_connection"),
+		vs.get("div_precision_increment"), vs.get("lc_time_names"),
 	}}
 }
 

@@ -108,7 +108,7 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		}
 		return
 	}
-	if t.uncertain = false; ends || e.Kind == sqlscan.Begin || e.Has(sqlscan.SetsAutocommit) {
+	if t.uncertain = false; endsLoss(e) {
 		s.loss = loss{}
 	}
 	t.pending = e.Has(sqlscan.SetsNextTransaction) || t.pending && !ends
