@@ -46,34 +46,38 @@ func testRecovery(t *testing.T, servers pair) {
 		outcome                    routing.Outcome
 		unhidden                   bool
 	}{
-		"SET":                     {interrupted: "SET time_zone = '+01:00'", then: "SELECT @@time_zone", want: "+01:00"},
-		"BEGIN":                   {interrupted: "BEGIN", then: insert + "|ROLLBACK|" + rows, want: "0"},
-		"read":                    {interrupted: "SELECT v FROM name", answer: "a", then: insert + "|ROLLBACK|" + rows, want: "1"},
-		"read, turned off":        {interrupted: "SELECT v FROM name", answer: closed, unhidden: true},
-		"locking read":            {interrupted: "SELECT v FROM name FOR UPDATE", answer: closed},
-		"first statement":         {setup: "BEGIN", interrupted: insert, then: rows, want: "1"},
-		"after a savepoint":       {setup: "SET autocommit = 0|SAVEPOINT s", interrupted: insert, then: "ROLLBACK TO s|" + rows, want: "0"},
-		"characteristics":         {setup: "SET TRANSACTION READ ONLY|BEGIN", interrupted: insert, answer: "ERROR 1792"},
-		"snapshot":                {setup: "START TRANSACTION WITH CONSISTENT SNAPSHOT", interrupted: insert, answer: lost},
-		"second statement":        {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "BEGIN|" + insert + "|" + rows, want: "1"},
-		"SHOW in a transaction":   {setup: "BEGIN|" + insert, interrupted: "SHOW TABLES LIKE 'x'", then: "COMMIT", want: lost},
-		"ignored at a savepoint":  {setup: "SET autocommit = 0|" + insert, interrupted: "SAVEPOINT s", answer: lost, then: "DO 0|COMMIT", want: lost},
-		"ignored at a read":       {setup: "BEGIN|" + insert, interrupted: "DO 0", answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
-		"queued writes":           {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
-		"never rolled back":       {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: strings.Repeat(insert+"|", 10) + "DO 0", want: closed},
-		"retry without ROLLBACK":  {setup: "SET autocommit = 0|" + insert, interrupted: insert, answer: lost, then: insert + "|" + rows, want: "1"},
-		"chained ROLLBACK":        {setup: "SET completion_type = 1|BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
-		"ROLLBACK":                {setup: "BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
-		"CALL":                    {setup: "SET autocommit = 0", interrupted: "CALL two()", answer: lost},
-		"nontransactional table":  {setup: "BEGIN", interrupted: "INSERT INTO scratch VALUES (1)", answer: closed},
-		"COMMIT of reads":         {setup: "BEGIN|SELECT v FROM name", interrupted: "COMMIT", then: rows, want: "0"},
-		"COMMIT that took place":  {setup: insert + "|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, unhidden: true, then: rows, want: "0"},
-		"COMMIT that did not":     {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: rows, want: "0"},
-		"COMMIT without proof":    {setup: "BEGIN|" + insert, interrupted: "COMMIT", answer: closed},
-		"COMMIT, then closed":     {setup: "SET @a = 1|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, then: "DO 0", want: closed},
-		"COMMIT after unseen one": {setup: "BEGIN|" + insert + "|!DROP TABLE x|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, answer: closed},
-		"write that took place":   {interrupted: insert, outcome: committed, answer: closed},
-		"write that did not":      {interrupted: insert, outcome: rolledBack, answer: lost, then: rows, want: "0"},
+		"SET":                      {interrupted: "SET time_zone = '+01:00'", then: "SELECT @@time_zone", want: "+01:00"},
+		"BEGIN":                    {interrupted: "BEGIN", then: insert + "|ROLLBACK|" + rows, want: "0"},
+		"read":                     {interrupted: "SELECT v FROM name", answer: "a", then: insert + "|ROLLBACK|" + rows, want: "1"},
+		"read, turned off":         {interrupted: "SELECT v FROM name", answer: closed, unhidden: true},
+		"locking read":             {interrupted: "SELECT v FROM name FOR UPDATE", answer: closed},
+		"first statement":          {setup: "BEGIN", interrupted: insert, then: rows, want: "1"},
+		"after a savepoint":        {setup: "SET autocommit = 0|SAVEPOINT s", interrupted: insert, then: "ROLLBACK TO s|" + rows, want: "0"},
+		"characteristics":          {setup: "SET TRANSACTION READ ONLY|BEGIN", interrupted: insert, answer: "ERROR 1792"},
+		"snapshot":                 {setup: "START TRANSACTION WITH CONSISTENT SNAPSHOT", interrupted: insert, answer: lost},
+		"second statement":         {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "BEGIN|" + insert + "|" + rows, want: "1"},
+		"SHOW in a transaction":    {setup: "BEGIN|" + insert, interrupted: "SHOW TABLES LIKE 'x'", then: "COMMIT", want: lost},
+		"ignored at a savepoint":   {setup: "SET autocommit = 0|" + insert, interrupted: "SAVEPOINT s", answer: lost, then: "DO 0|COMMIT", want: lost},
+		"ignored at a read":        {setup: "BEGIN|" + insert, interrupted: "DO 0", answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
+		"queued writes":            {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "DO SLEEP(0.1)|" + insert, want: lost},
+		"never rolled back":        {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: strings.Repeat(insert+"|", 10) + "DO SLEEP(2)|" + insert + "|DO 0", want: closed},
+		"retry without ROLLBACK":   {setup: "SET autocommit = 0|" + insert, interrupted: insert, answer: lost, then: insert + "|" + rows, want: "1"},
+		"chained ROLLBACK":         {setup: "SET completion_type = 1|BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
+		"ROLLBACK":                 {setup: "BEGIN|" + insert, interrupted: "ROLLBACK", then: insert + "|" + rows, want: "1"},
+		"CALL":                     {setup: "SET autocommit = 0", interrupted: "CALL two()", answer: lost},
+		"nontransactional table":   {setup: "BEGIN", interrupted: "INSERT INTO scratch VALUES (1)", answer: closed},
+		"COMMIT of reads":          {setup: "BEGIN|SELECT v FROM name", interrupted: "COMMIT", then: rows, want: "0"},
+		"COMMIT that took place":   {setup: insert + "|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, unhidden: true, then: rows, want: "0"},
+		"COMMIT that did not":      {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "ROLLBACK|" + rows, want: "0"},
+		"COMMIT that is repeated":  {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "COMMIT", want: lost},
+		"chained characteristics":  {setup: "START TRANSACTION READ ONLY|DO 0", interrupted: "SET sql_notes = 1", then: "ROLLBACK AND CHAIN|" + insert, want: "ERROR 1792"},
+		"write behind a savepoint": {setup: "SET autocommit = 0|" + insert + "|SAVEPOINT s", interrupted: insert, answer: lost, then: insert, want: lost},
+		"autocommit left on":       {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "SET autocommit = 1|" + insert, want: lost},
+		"COMMIT without proof":     {setup: "BEGIN|" + insert, interrupted: "COMMIT", answer: closed},
+		"COMMIT, then closed":      {setup: "SET @a = 1|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, then: "DO 0", want: closed},
+		"COMMIT after unseen one":  {setup: "BEGIN|" + insert + "|!DROP TABLE x|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, answer: closed},
+		"write that took place":    {interrupted: insert, outcome: committed, answer: closed},
+		"write that did not":       {interrupted: insert, outcome: rolledBack, answer: lost, then: rows, want: "0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			servers[1].Exec("DELETE FROM a.ledger")
@@ -127,6 +131,18 @@ func testRecovery(t *testing.T, servers pair) {
 		c := stateCase{setup: "BEGIN|" + insert}.open(t, r.write, newProtocol)
 		equal(t, "answer", r.interrupt(t, func() string { return run(c, "COMMIT") }), "")
 		r.onPrimary(t, c)
+	})
+	t.Run("a statement's timeout is not the session's", func(t *testing.T) {
+		if !mysqltest.OnMariaDB(t) {
+			t.Skip("only MariaDB has SET STATEMENT")
+		}
+		r := startRouter(t, servers)
+		c := connect(t, r.write)
+		for _, next := range []string{"", "|" + insert} {
+			runAll(c, "SET STATEMENT max_statement_time=9 FOR "+insert+next)
+			equal(t, "closed", r.failOver(t), "")
+			expect(t, c, "SELECT @@max_statement_time = 0", "1")
+		}
 	})
 	t.Run("wait_timeout", func(t *testing.T) {
 		mysqltest.SkipOnMariaDB(t, "it sends no error")

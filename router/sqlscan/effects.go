@@ -31,6 +31,7 @@ const (
 	// SetsCollation means that the statement may set collation_connection to a value that Effects.Collation does not have.
 	SetsCollation
 	SetsAutocommit
+	MayEnableAutocommit
 	// SetsNextTransaction means that it sets a characteristic of the next transaction only.
 	SetsNextTransaction
 	TakesSnapshot

@@ -60,6 +60,8 @@ func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
 		s.Collation = ""
 	}
 	t := l.Next()
+	value := *l
+	off := value.Accept("0", "OFF", "FALSE") && value.Accept(",", ";", "")
 	assigns := session && t.Is("=", ":") && !name.Is("PASSWORD")
 	for depth := 0; !t.Is(";", "") && (depth > 0 || !t.Is(",")); t = l.Next() {
 		s.computes = s.computes || t.Is("(", "@", "@@", "?", "DEFAULT")
@@ -76,6 +78,7 @@ func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
 	if assigns {
 		s.Assigns = append(s.Assigns, strings.ToLower(string(name.Text)))
 		s.flagIf(name.Is("autocommit"), SetsAutocommit)
+		s.flagIf(name.Is("autocommit") && !off, MayEnableAutocommit)
 	}
 	unusual := name.Is("session_track_state_change", "session_track_transaction_info")
 	if session && (unusual || name.Is("session_track_system_variables", "session_track_schema")) {

@@ -5,13 +5,13 @@ import "testing"
 func TestStatementsOfALostTransaction(t *testing.T) {
 	for want, statements := range map[[2]bool][]string{ // before and after the first error
 		{true, true}:   {"DELETE FROM t", "COMMIT", "SAVEPOINT s", "ROLLBACK TO s", "SELECT writer()", "CALL pure()", "DELETE FROM t; ROLLBACK"},
-		{true, false}:  {"TABLE t", "SET @a = (TABLE t)", "BEGIN", "BEGIN; DELETE FROM t", "SET autocommit = 0", "SET TRANSACTION READ ONLY"},
+		{true, false}:  {"TABLE t", "SET @a = (TABLE t)", "BEGIN", "BEGIN; DO writer()", "SET autocommit = 0", "SET TRANSACTION READ ONLY"},
 		{false, false}: {"SET a = 1", "SHOW WARNINGS", "ROLLBACK", "ROLLBACK AND NO CHAIN"},
 	} {
 		for _, sql := range statements {
 			for refusals, refused := range want {
 				s := play(testCatalog, "DO 0")
-				if s.loss = (loss{true, refusals}); s.belongsToLoss(new(s.Scan([]byte(sql)))) != refused {
+				if s.loss = (loss{open: true, refusals: refusals}); s.belongsToLoss(new(s.Scan([]byte(sql)))) != refused {
 					t.Errorf("%s, after %d errors: want refused to be %v", sql, refusals, refused)
 				}
 			}

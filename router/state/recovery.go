@@ -54,7 +54,7 @@ func (s *Session) Recovery(e *sqlscan.Effects) Recovery {
 // lost one.
 func (s *Session) Resolved(committed bool) {
 	t := &s.transaction
-	*t = transaction{opening: t.opening, active: !committed, single: !s.begun()}
+	*t = transaction{opening: t.opening, explicit: t.explicit, active: !committed, single: !s.begun() || t.uncertain && !t.active}
 	s.status |= mysql.SERVER_STATUS_IN_TRANS
 }
 
@@ -78,7 +78,7 @@ func (s *Session) ObstacleAfterRollback() Reason {
 
 // reopen returns the statements that take the place of the transaction on another server.
 func (s *Session) reopen() []string {
-	if s.inTransaction() && s.transaction.active {
+	if s.inTransaction() && s.transaction.active && !s.transaction.explicit {
 		return []string{"START TRANSACTION"}
 	}
 	return s.transaction.opening

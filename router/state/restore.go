@@ -116,7 +116,7 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 	}
 	s.adoptSettings(settings, values)
 	if restored.transaction.active {
-		s.loss = loss{open: true}
+		s.loss = loss{open: true, bracketed: s.transaction.explicit || s.transaction.savepoint}
 	}
 	s.status, s.transaction = restored.status, restored.transaction
 	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
@@ -136,7 +136,8 @@ func (s *Session) resume(server Server, restored *Session) error {
 		return err
 	}
 	if s.inTransaction() {
-		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active, single: t.single}
+		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active,
+			explicit: t.explicit, single: t.single}
 	}
 	for i := first; i < len(replies); i++ {
 		restored.track(&replies[i], "")

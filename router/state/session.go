@@ -81,6 +81,8 @@ type Session struct {
 	beforeFunction *[2]variable
 	// suspect is true if code that the router cannot see may have created objects on this server.
 	suspect bool
+	// usesTimeouts is true once a statement has had a timeout of its own.
+	usesTimeouts bool
 	// roleChanged is true if the session may have left its default roles.
 	roleChanged bool
 	counts
@@ -124,7 +126,7 @@ func (s *Session) Scan(sql []byte) sqlscan.Effects {
 
 // ShowsTransaction reports whether the answer to a command must show an open transaction, because the client has yet to end a lost
 // one. Some drivers omit COMMIT and ROLLBACK otherwise.
-func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool { return s.loss.open && !endsLoss(e) }
+func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool { return s.loss.open && !s.endsLoss(e) }
 
 // RelayOptions returns how the answer to a command is to be passed on.
 func (s *Session) RelayOptions(e *sqlscan.Effects) protocol.Options {
@@ -195,10 +197,10 @@ func (s *Session) RecordCommand(r *protocol.Reply) {
 func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid string) {
 	s.executed++
 	commits := s.begin(e)
-	reports := s.track(r, e.Collation)
-	if e.Has(sqlscan.HasTimeout) && len(reports.variables) == 1 { // the server has put the variable back
-		reports.changed, reports.variables = false, nil
+	if s.endsLoss(e) && (r.Err == nil || r.HasStatus) {
+		s.loss = loss{}
 	}
+	reports := s.trackStatement(e, r)
 	if commits || reports.gtid != "" {
 		gtid = s.recordCommit(e, r, reports.gtid)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ha/router/protocol"
+	"ha/router/sqlscan"
 )
 
 // reports is what the trackers have said in one answer.
@@ -82,4 +83,22 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 func (s *Session) canonical(name string) string {
 	name = strings.ToLower(name)
 	return cmp.Or(s.dialect.Aliases[name], name)
+}
+
+// trackStatement is like track, but ignores the timeouts of single statements. MariaDB reports such a value as the session's,
+// and the true one with a later answer.
+func (s *Session) trackStatement(e *sqlscan.Effects, r *protocol.Reply) reports {
+	const timeout = "max_statement_time"
+	if s.usesTimeouts = s.usesTimeouts || e.Has(sqlscan.HasTimeout); !s.usesTimeouts || slices.Contains(e.Assigns, timeout) {
+		return s.track(r, e.Collation)
+	}
+	before := s.variables.get(timeout)
+	found := s.track(r, e.Collation)
+	if others := slices.DeleteFunc(found.variables, func(v variable) bool { return v.name == timeout }); len(others) < len(found.variables) {
+		found.variables, found.changed = others, false
+		if s.variables.remove(timeout); before.name != "" {
+			s.variables.set(timeout, before.value)
+		}
+	}
+	return found
 }

@@ -17,6 +17,8 @@ type transaction struct {
 	opening []string
 	// savepoint is true after SAVEPOINT without autocommit, which the server's status does not count as a transaction.
 	savepoint bool
+	// explicit is true if opening has a BEGIN.
+	explicit bool
 	// active is true once it has run anything else.
 	active, wrote, called bool
 	used                  usage
@@ -105,22 +107,23 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		t.unexplained = t.unexplained || ends || e.Kind == sqlscan.Other || e.Kind == sqlscan.Begin || e.Has(sqlscan.SetsAutocommit)
 		if !t.active && t.atomic() {
 			t.reset()
+		} else if r.Err.Code == mysql.ER_LOCK_DEADLOCK && t.atomic() { // the client knows that nothing is left
+			*t = transaction{uncertain: true, wrote: t.wrote, used: t.used}
 		}
 		return
 	}
-	if t.uncertain = false; endsLoss(e) {
-		s.loss = loss{}
-	}
+	t.uncertain = false
 	t.pending = e.Has(sqlscan.SetsNextTransaction) || t.pending && !ends
 	t.savepoint = !s.autocommit() && !ends && (t.savepoint || e.Kind == sqlscan.Savepoint)
 	opens := e.Kind == sqlscan.Begin || e.Kind == sqlscan.Savepoint || e.Has(sqlscan.SetsNextTransaction) && len(e.Assigns) <= 1
 	switch {
 	case !s.inTransaction():
 		t.reset()
-	case opens && !t.active && e.Text != "" && !e.Has(sqlscan.TakesSnapshot) && len(t.opening) < maxReplayed:
+	case opens && !t.active && e.Text != "" && len(t.opening) < maxReplayed:
 		opening := append(t.opening, e.Text)
 		if e.Kind == sqlscan.Begin {
 			t.reset()
+			t.explicit, t.active = true, e.Has(sqlscan.TakesSnapshot)
 		}
 		t.opening = opening
 	case ends || e.Kind == sqlscan.Begin: // the next one has begun
