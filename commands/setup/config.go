@@ -1,0 +1,118 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/internal/fsutil"
+	"ha/internal/wire"
+)
+
+// loadConfig reads the host's configuration, which is never rewritten, and checks that it suits the request.
+func (n *node) loadConfig() (err error) {
+	if n.cfg, err = config.Load(n.path(configFile)); err != nil {
+		return err
+	}
+	n.cfg.DataDir = cmp.Or(n.cfg.DataDir, n.path(dataDir))
+	n.cfg.SetDefaults()
+	var differs string
+	switch c := &n.cfg; {
+	case n.Witness && !c.Witness:
+		differs = "is not that of a witness"
+	case n.Listen != "" && config.WithPort(n.Listen, config.DefaultPort) != c.Listen:
+		differs = "has listen = " + short(c.Listen)
+	case len(n.Join) > 0 && len(c.Join) == 0 && !n.member():
+		differs = "has no join, and would start a new cluster"
+	case n.Restore != nil && len(c.Join) > 0:
+		differs = "has join, but a restore starts a new cluster"
+	default:
+		return nil
+	}
+	return coded.Usage("the configuration %s %s", configFile, differs).WithHint("ha setup never changes this file. Edit it, or remove it if the agent has not run yet.")
+}
+
+// planSecret finds the cluster's secret. It stays in n.cfg, so that checks can run before it is written.
+func (n *node) planSecret(p *Plan) (err error) {
+	c := &n.cfg
+	path := c.SecretFile
+	if path == "" || fsutil.Exists(path) {
+		if err := c.ReadSecret(); err != nil || n.SecretFile == "" {
+			return err
+		}
+		given, err := n.secret("")
+		if err == nil && given != c.Secret {
+			return coded.Refused(coded.CodeWrongSecret, "this host already has another secret than %s", n.SecretFile).
+				WithHint("Omit --secret-file to keep it, or remove %s if no cluster uses it.", path)
+		}
+		return err
+	}
+	text := "create the cluster's secret in "
+	c.Secret, c.SecretFile, c.SecretPath = wire.NewSecret(), "", path
+	if n.SecretFile != "" || len(n.Join)+len(c.Join) > 0 || n.member() || n.Restore != nil && n.Restore.Replace {
+		text = "store the cluster's secret in "
+		if c.Secret, err = n.secret("the cluster's secret (" + secretFile + " on its hosts)"); err != nil {
+			return err
+		}
+	}
+	p.add(text+path, writing(path, c.Secret+"\n"))
+	return nil
+}
+
+// planConfig chooses the configuration of a host that has none.
+func (n *node) planConfig(ctx context.Context, p *Plan) (err error) {
+	c := &n.cfg
+	dataHosts := 0
+	for _, m := range n.cluster.Nodes {
+		c.Join = append(c.Join, m.Address)
+		if m.Role != "witness" {
+			dataHosts++
+		}
+	}
+	if c.Listen == "" {
+		if c.Listen, err = ownAddress(ctx, c.Join); err != nil {
+			return err
+		}
+	}
+	if own := config.WithPort(c.Listen, config.DefaultPort); len(c.Join) > 0 && !slices.Contains(c.Join, own) {
+		c.Join = append(c.Join, own) // the list stays valid if this host later gets the address of the only other entry
+	}
+	c.Acknowledge = c.Witness && dataHosts <= 2 && len(n.serverUnits(ctx)) == 0 // it needs the server's port
+	text := configText(c)
+	p.add("write "+configFile+":"+indented(text), writing(n.path(configFile), text))
+	c.SetDefaults()
+	return nil
+}
+
+func configText(c *config.Config) string {
+	text := fmt.Sprintf("listen = %q\nsecret_file = %q\n", c.Listen, c.SecretPath)
+	if len(c.Join) > 0 {
+		var quoted []string
+		for _, addr := range c.Join {
+			quoted = append(quoted, strconv.Quote(short(addr)))
+		}
+		text += "join = [" + strings.Join(quoted, ", ") + "]\n"
+	}
+	if c.Witness {
+		return text + fmt.Sprintf("witness = true\nacknowledge = %t\n", c.Acknowledge)
+	}
+	m := &c.MySQL
+	text += fmt.Sprintf("\n[mysql]\nmysqld = %q\ndata_dir = %q\n", m.Mysqld, m.DataDir)
+	if m.DefaultsFile != "" {
+		text += fmt.Sprintf("defaults_file = %q\n", m.DefaultsFile)
+	}
+	if m.Port != 0 && m.Port != config.DefaultMySQLPort {
+		text += fmt.Sprintf("port = %d\n", m.Port)
+	}
+	return text
+}
+
+func indented(file string) string {
+	const indent = "\n      "
+	return strings.NewReplacer("\n\n", indent, "\n", indent).Replace("\n" + strings.TrimSpace(file))
+}

@@ -1,0 +1,132 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/internal/api"
+	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/fsutil"
+	"ha/internal/raftnode"
+	"ha/internal/wait"
+	"ha/internal/wire"
+	"ha/raftfsm"
+)
+
+const (
+	askTimeout   = 10 * time.Second
+	pollInterval = 500 * time.Millisecond
+	// joinTimeout limits the wait for admission. stallTimeout limits the later wait while the node's activity stays the same.
+	joinTimeout  = 2 * time.Minute
+	stallTimeout = 10 * time.Minute
+)
+
+func fetchStatus(ctx context.Context, secret string, agents []string) (st api.Status, err error) {
+	client, err := locate.Cluster{Secret: secret, Addrs: agents}.Client()
+	if err != nil {
+		return st, err
+	}
+	defer client.HTTP.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, err = client.Get(ctx, api.PathStatus, &st)
+	return st, err
+}
+
+// member reports whether this host's agent has been in a cluster.
+func (n *node) member() bool { return fsutil.Exists(filepath.Join(n.cfg.DataDir, locate.PeersFile)) }
+
+// in returns this node's entry in a status, or nil.
+func (n *node) in(st *api.Status) *api.NodeStatus {
+	id, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, raftnode.IDFile)) // missing until the agent has run
+	if i := slices.IndexFunc(st.Nodes, func(m api.NodeStatus) bool { return m.ID == strings.TrimSpace(string(id)) }); i >= 0 {
+		return &st.Nodes[i]
+	}
+	return nil
+}
+
+// findCluster checks the address and the secret of the cluster to join, before they are written.
+func (n *node) findCluster(ctx context.Context) (err error) {
+	if len(n.Join) == 0 {
+		return nil
+	}
+	n.cluster, err = n.status(ctx, n.cfg.Secret, n.Join)
+	at, wrongSecret := strings.Join(n.Join, ", "), errors.Is(err, wire.ErrWrongSecret) || coded.Word(err) == coded.CodeWrongSecret
+	switch {
+	case n.member() && (wrongSecret || len(n.cluster.Nodes) > 0 && n.in(&n.cluster) == nil):
+		return coded.Refused(coded.CodeOtherCluster, "this host is already set up, but is not a member of the cluster at %s", at).
+			WithHint("To start over, see \"Correct a mistake\" in docs/start/install.md.")
+	case n.member():
+		return nil
+	case wrongSecret && fsutil.Exists(n.cfg.SecretPath):
+		return coded.Refused(coded.CodeWrongSecret, "%s has another secret than this host", at).WithHint("Remove %s here, and run the command again.", n.cfg.SecretPath)
+	case wrongSecret:
+		return coded.Refused(coded.CodeWrongSecret, "%s has another secret", at).WithHint("Give the content of %s on that host.", secretFile)
+	case err != nil || len(n.cluster.Nodes) == 0:
+		return unreachable(at, cmp.Or(err, errors.New("its agent is not a member yet")))
+	}
+	return nil
+}
+
+func unreachable(at string, cause error) error {
+	return coded.Errorf(coded.ExitUnreachable, "no cluster answers at %s: %w", at, cause).
+		WithHint("Check that `ha setup` has finished on that host, and that its firewall allows this port.")
+}
+
+// awaitMember waits until the node does its work in the cluster.
+func (n *node) awaitMember(ctx context.Context) (string, error) {
+	last, since := "", time.Now()
+	for wait.Sleep(ctx, pollInterval) {
+		st, _ := n.status(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // empty while the agent starts
+		self := n.in(&st)
+		doing := activity(self)
+		state, _ := n.systemctl(ctx, "is-active", agentUnit)
+		switch {
+		case state == "failed":
+			return "", unitFailure(ctx, agentUnit, "has failed")
+		case doing == "":
+			return n.summary(self, len(st.Nodes)), nil
+		case doing != last:
+			last, since = doing, time.Now()
+			n.progress(doing)
+		case self == nil && time.Since(since) > joinTimeout:
+			return "", unitFailure(ctx, agentUnit, "has not joined a cluster yet; the other hosts must reach "+n.cfg.Advertise+" by TCP and UDP")
+		case time.Since(since) > stallTimeout:
+			return "", coded.Timeout("no progress for %s: %s", stallTimeout, doing).WithHint("The agent keeps trying. `ha status` shows what it needs.")
+		}
+	}
+	return "", ctx.Err()
+}
+
+// activity says what a node is still waiting for, or returns "" if it is ready.
+func activity(m *api.NodeStatus) string {
+	switch {
+	case m == nil || m.Agent != "up":
+		return "waiting for the agent"
+	case m.Role == "witness" || m.Maintenance != "":
+		return ""
+	case m.Mysqld != raftfsm.MysqldRunning:
+		return cmp.Or(m.Doing, "waiting for mysqld")
+	case m.Role == "primary" && !m.ReadOnly, m.Role != "joining" && m.LagSeconds != nil && m.RebuildPercent == nil:
+		return ""
+	}
+	return cmp.Or(m.Doing, "waiting for the server to take its role")
+}
+
+func (n *node) summary(self *api.NodeStatus, members int) string {
+	text := fmt.Sprintf("%s is set up: %s at %s\n", self.Name, self.Role, short(self.Address))
+	if members >= 3 {
+		return text + "next: ha status\n"
+	}
+	return text + fmt.Sprintf("Automatic failover needs three hosts. Run this on each of the others, with --witness if it has no server:\n"+
+		"    ha setup --join %s\nIt asks for the secret, which is in %s here. Keep a copy of it away from the cluster.\n",
+		short(self.Address), cmp.Or(n.cfg.SecretPath, configFile))
+}

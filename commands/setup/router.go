@@ -1,0 +1,109 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"strings"
+
+	"ha/internal/coded"
+	"ha/internal/wire"
+	"ha/router"
+)
+
+const (
+	routerUnit     = "ha-router.service"
+	credentialHint = "Give the output of `ha router credential` on a host of the cluster. A router's host never gets the cluster's secret."
+)
+
+func (h *Host) planRouter(ctx context.Context, r Request) (*Plan, error) {
+	if err := h.requireUnits(ctx, routerUnit); err != nil {
+		return nil, err
+	}
+	p := new(Plan)
+	stored, _ := os.ReadFile(h.path(credentialFile)) // missing on a new host
+	err := tryCredential(ctx, string(stored), r.Join)
+	if coded.Word(err) == coded.CodeWrongSecret { // also after `ha secret rotate`
+		var given string
+		if given, err = r.secret("the output of `ha router credential`"); err == nil {
+			err = tryCredential(ctx, given, r.Join)
+		}
+		p.add("store the router's credential in "+credentialFile, func(ctx context.Context) error {
+			// A running router keeps the old credential. If it is stopped first, a repeated setup sees that it must start it.
+			if _, err := h.systemctl(ctx, "stop", routerUnit); err != nil {
+				return err
+			}
+			return writing(h.path(credentialFile), given+"\n")(ctx)
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	listen, err := h.planRouterFile(p, r)
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Steps) > 0 || !h.started(ctx, routerUnit) {
+		text := "enable and start " + routerUnit
+		if len(p.Steps) > 0 && h.unit(ctx, routerUnit).running() {
+			text = "restart " + routerUnit + ", which closes its sessions"
+		}
+		p.add(text, func(ctx context.Context) error {
+			if err := h.switchUnits(ctx, "enable", "--now", routerUnit); err != nil {
+				return unitFailure(ctx, routerUnit, "does not start ("+err.Error()+")")
+			}
+			return nil
+		})
+	}
+	p.finish = func(context.Context) (string, error) {
+		if h.unit(ctx, routerUnit).active != "active" {
+			return "", unitFailure(ctx, routerUnit, "does not run")
+		}
+		return "the router is set up: point applications at " + listen + ", and give their units After=" + routerUnit + "\n", nil
+	}
+	return p, nil
+}
+
+// planRouterFile plans the router's settings, unless it has some, and returns where it listens.
+func (h *Host) planRouterFile(p *Plan, r Request) (listen string, err error) {
+	old, err := os.ReadFile(h.path(routerFile))
+	if errors.Is(err, os.ErrNotExist) {
+		listen = cmp.Or(r.Listen, router.DefaultListen)
+		text := "HA_ROUTER_AGENT=" + strings.Join(r.Join, ",") + "\nHA_ROUTER_LISTEN=" + listen + "\n"
+		p.add("write "+routerFile+":"+indented(text), writing(h.path(routerFile), text))
+		return listen, nil
+	}
+	listen = router.DefaultListen
+	for line := range strings.Lines(string(old)) {
+		if value, ok := strings.CutPrefix(line, "HA_ROUTER_LISTEN="); ok {
+			listen = strings.Trim(value, "\"' \n")
+		}
+	}
+	if err == nil && r.Listen != "" && r.Listen != listen {
+		err = coded.Usage("%s makes the router listen on %s", routerFile, listen).WithHint("ha setup never changes this file. Edit it, and run: systemctl restart ha-router")
+	}
+	return listen, err
+}
+
+// tryCredential succeeds if one of the agents accepts the credential.
+func tryCredential(ctx context.Context, text string, agents []string) error {
+	credential, err := wire.ParseCredential(text)
+	if err != nil {
+		return coded.Refused(coded.CodeWrongSecret, "%w", err).WithHint(credentialHint)
+	}
+	for _, addr := range agents {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		conn, failed := credential.Dial(ctx, nil, addr)
+		cancel()
+		if failed == nil {
+			_ = conn.Close()
+			return nil
+		}
+		err = errors.Join(err, failed)
+	}
+	if errors.Is(err, wire.ErrWrongCredential) {
+		return coded.Refused(coded.CodeWrongSecret, "%w", err).WithHint(credentialHint)
+	}
+	return unreachable(strings.Join(agents, ", "), err)
+}
