@@ -228,32 +228,33 @@ func (svc *Service) resume(ctx context.Context) error {
 	return nil
 }
 
-// checkSeeds fails if the --join addresses lead only to agents of another cluster. It accepts the address of one of
-// this cluster's members even if that host has bootstrapped a second cluster; the status reports that conflict.
+// checkSeeds fails if this agent reaches only agents of another cluster, or with another secret. It accepts the address of
+// one of this cluster's members even if that host has bootstrapped a second cluster; the status reports that conflict.
+// Once there are other members, a join address that is not theirs may have been given to any host, and proves nothing.
 func (svc *Service) checkSeeds(ctx context.Context) error {
+	if len(svc.conn.Seeds()) == 0 {
+		return nil
+	}
 	s := svc.Cluster.State()
 	var other error
-	ours := false
-	for _, entry := range svc.conn.Seeds() {
+	for _, entry := range svc.conn.Peers() {
 		for _, seed := range svc.resolve(ctx, entry) {
 			p, err := rpc.CallWithin[api.Ping](ctx, seedTimeout, svc.HTTP, seed, api.PathPing, nil)
-			member := func(m raftfsm.Member) bool {
+			member := slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool {
 				return m.ID != svc.ID && slices.Contains([]string{entry, seed, p.Address}, m.Address)
-			}
+			})
 			switch {
+			case !member && len(s.Members) > 1 && p.Cluster != s.Cluster:
 			case errors.Is(err, wire.ErrWrongSecret):
 				other = wrongSecret(seed)
 			case err != nil || s.Cluster == "" || p.Cluster == "" || p.Node == svc.ID:
-			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
-				ours = true
+			case p.Cluster == s.Cluster || member:
+				return nil
 			default:
 				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, but this agent's data_dir %s belongs to cluster %s", seed, p.Cluster, svc.Config.DataDir, s.Cluster).
 					WithHint("point --join at this agent's own cluster, or start the agent with a new data_dir")
 			}
 		}
-	}
-	if ours {
-		return nil
 	}
 	return other
 }
