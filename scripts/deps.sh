@@ -14,6 +14,7 @@
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
 #   deps.sh debian [mariadb]  a root directory of Debian unstable with mysql-server, or of Debian 12
 #                         with mariadb-server, for the installation test (needs root)
+#   deps.sh systemd [mariadb]  the same with systemd, for the test of the first week (needs root)
 #   deps.sh container     Podman, Docker Compose, and the parts of the container test's images (needs root)
 #
 #   HA_DEPS_DIR       where to install (default: .deps in the repository); clones can share it
@@ -737,11 +738,12 @@ if [[ ${1:-} == bench-writes || ${1:-} == bench-router || ${1:-} == clients ]]; 
 	exit 0
 fi
 
-if [[ ${1:-} == debian ]]; then
+if [[ ${1:-} == debian || ${1:-} == systemd ]]; then
 	exec 9>"$deps/.lock"
 	flock 9
-	system=("$deps/debian" sid mysql-server)
-	[[ ${2:-} != mariadb ]] || system=("$deps/debian-mariadb" bookworm mariadb-server mariadb-backup)
+	system=("$deps/$1" sid mysql-server)
+	[[ ${2:-} != mariadb ]] || system=("$deps/$1-mariadb" bookworm mariadb-server mariadb-backup)
+	[[ $1 != systemd ]] || system+=(systemd-sysv procps iproute2 curl --no-install-recommends)
 	get_debian "${system[@]}"
 	((${#missing[@]} == 0)) || exit 1
 	say "a Debian with ${system[2]} $(cat "${system[0]}/version") in ${system[0]}/root"

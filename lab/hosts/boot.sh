@@ -44,6 +44,7 @@ if [[ $systemctl ]]; then
 	init='while :; do sleep infinity; done' # bash reaps orphans meanwhile
 else
 	mount --bind -o ro proc/sys proc/sys # systemd would change settings of the whole machine
+	mount --make-shared run # as on a real host; LoadCredential= needs it
 	mount -t cgroup2 cgroup2 sys/fs/cgroup
 	: >etc/machine-id
 	init='exec env -i container=other setpriv --bounding-set=-sys_time,-sys_module,-sys_rawio,-sys_boot,-syslog,-mac_admin,-mac_override \

@@ -79,6 +79,7 @@ shift
 [[ $verb != daemon-reload ]] || exit 0
 [[ $verb != supervise ]] || supervise "$@"
 [[ ${1:-} != --now ]] || { now=1; shift; }
+[[ ${1:-} != --no-block ]] || shift
 wants=/etc/systemd/system/multi-user.target.wants
 [[ $verb != default ]] || default
 for unit; do
@@ -96,6 +97,8 @@ for unit; do
 		rm -f "$wants/$unit"
 		[[ -z $now ]] || stop "$unit"
 		;;
+	is-enabled) [[ -e $wants/$unit ]] && echo enabled || echo disabled ;;
+	is-active) running "$unit" && echo active || echo inactive ;;
 	start | stop) "$verb" "$unit" ;;
 	*)
 		echo "systemctl $verb: not supported by the stand-in" >&2

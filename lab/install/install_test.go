@@ -79,7 +79,7 @@ func (n *network) follow(all []order) {
 			default:
 				n.Fatalf("%s: where is %q?", o.text, o.where)
 			}
-			n.typed(h, o.text, i)
+			n.typed(h, o.text)
 		}
 		if o.where == once {
 			n.hosts[0].CopyTo(regexp.MustCompile(`> *([^ )]+)`).FindStringSubmatch(o.text)[1], n.hosts[1:]...)
@@ -87,15 +87,14 @@ func (n *network) follow(all []order) {
 	}
 }
 
-// typed runs one command. An agent is started in the background.
-func (n *network) typed(h *hoststest.Host, text string, i int) {
+// typed runs one command.
+func (n *network) typed(h *hoststest.Host, text string) {
 	h.Helper()
-	if i > 1 { // the page shows the second host
-		text = regexp.MustCompile(`--listen (\S+\.)2\b`).ReplaceAllString(text, fmt.Sprintf("--listen ${1}%d", i+1))
-	}
 	switch {
-	case strings.HasPrefix(text, "ha agent "):
-		h.Exec("setsid " + text + " </dev/null >/var/log/ha.log 2>&1 &")
+	case strings.HasPrefix(text, "apt install "): // lab/packages tests the package
+		h.Exec("cd /root/ha && " + n.section("docs/start/install.md", "Set up by hand").Code("")[0])
+	case strings.HasPrefix(text, "ha setup --join"):
+		h.Exec(text + " <<<" + n.hosts[0].Exec("cat /etc/ha/secret"))
 	case strings.HasPrefix(text, "ha doctor"):
 		n.checkDoctor(h, text)
 	case text == "ha status": // until it is ok: see awaitHealthy
@@ -121,7 +120,7 @@ func (n *network) checkDoctor(h *hoststest.Host, doctor string) {
 }
 
 // start makes three hosts with what a newcomer has unpacked in /root/ha.
-func start(t *testing.T, net, change string) *network {
+func start(t *testing.T, change string) *network {
 	files := map[string]string{"/root/ha/ha": build(t)}
 	units, err := filepath.Glob(manual.Path("deploy/systemd/*"))
 	hoststest.Must(t, err)
@@ -131,7 +130,7 @@ func start(t *testing.T, net, change string) *network {
 	n := &network{T: t, mariaDB: fsutil.Exists(filepath.Join(*root, "usr/sbin/mariadbd"))}
 	lan := hoststest.NewNetwork(t)
 	for i := 1; i <= 3; i++ {
-		h := hoststest.Boot(t, lan, hosts.Config{Name: fmt.Sprint("db", i), Addr: fmt.Sprint(net, i), Root: *root, Setup: setup, Files: files}, stepTimeout)
+		h := hoststest.Boot(t, lan, hosts.Config{Name: fmt.Sprint("db", i), Addr: fmt.Sprint("10.0.0.", i), Root: *root, Setup: setup, Files: files}, stepTimeout)
 		h.Exec(change)
 		h.Exec("systemctl default")
 		n.hosts = append(n.hosts, h)
@@ -173,7 +172,7 @@ func (n *network) awaitHealthy(since string, began time.Time) {
 // checkMysqld checks that mysqld runs as the user mysql, and that AppArmor allows the files it uses.
 func (n *network) checkMysqld(h *hoststest.Host) {
 	h.Helper()
-	out := h.Exec(`for p in /proc/[0-9]*; do [ "$(cat $p/comm)" = mysqld ] && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
+	out := h.Exec(`for p in /proc/[0-9]*; do grep -qxE "mysqld|mariadbd" $p/comm && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
 	if users := regexp.MustCompile(`(?m)^user .*`).FindAllString(out, -1); !slices.Equal(users, []string{"user mysql"}) {
 		h.Errorf("%s: mysqld runs as %q", h.Name, users)
 	}
@@ -214,11 +213,8 @@ func TestReadme(t *testing.T) {
 		"empty directory":       never + "; rm -rf /var/lib/mysql/*",
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := start(t, "192.0.2.", change)
+			n := start(t, change)
 			began := time.Now()
-			if n.mariaDB { // the README refers to the guide for this unit
-				n.follow([]order{{"systemctl disable --now mariadb.socket", onEvery}})
-			}
 			n.follow(orders(n.section("README.md", "Install")))
 			n.awaitHealthy("the first command", began)
 		})
@@ -233,9 +229,9 @@ func TestOperations(t *testing.T) {
 		"own directory":                  {more: "own"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := start(t, "10.0.0.", c.change)
+			n := start(t, c.change)
 			began := time.Now()
-			before, after, ok := strings.Cut(string(n.section("docs/start/install.md", "Install")), "3. Write `/etc/ha/ha.toml`")
+			before, after, ok := strings.Cut(string(n.section("docs/start/install.md", "Set up by hand")), "3. Write `/etc/ha/ha.toml`")
 			if !ok {
 				t.Fatal("no step 3")
 			}

@@ -1,9 +1,7 @@
 package packages_test
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,27 +29,14 @@ var must = hoststest.Must
 type host struct{ *hoststest.Host }
 
 // cgroup creates a control group for the test, which systemd treats as a machine's root.
-func cgroup(t *testing.T, name string) *os.File {
+func cgroup(t *testing.T) *os.File {
 	t.Helper()
-	at, err := exec.Command("findmnt", "-n", "-t", "cgroup2", "-o", "TARGET").Output()
-	mounted, _, _ := strings.Cut(strings.TrimSpace(string(at)), "\n")
-	if err != nil || mounted == "" {
-		t.Skip("no cgroup2 here, which systemd needs")
+	group, err := hosts.NewCgroup()
+	if err != nil {
+		t.Skip(err)
 	}
-	dir := filepath.Join(mounted, fmt.Sprintf("ha-%d-%s", os.Getpid(), name))
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Skip("no control group can be made here:", err)
-	}
-	t.Cleanup(func() {
-		polltest.Eventually(t, 20*time.Second, dir+" is removed", func() bool {
-			// The groups of its services are inside it, and must go first.
-			return exec.Command("find", dir, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+").Run() == nil
-		})
-	})
-	f, err := os.Open(dir)
-	must(t, err)
-	t.Cleanup(func() { _ = f.Close() })
-	return f
+	t.Cleanup(func() { must(t, hosts.RemoveCgroup(group)) })
+	return group
 }
 
 // newHost boots a host and waits until systemd has started its units.
@@ -59,7 +44,7 @@ func newHost(t *testing.T, n *hosts.Network, name, addr string) *host {
 	t.Helper()
 	server, err := filepath.Abs(mysqld(t))
 	must(t, err)
-	h := &host{hoststest.Boot(t, n, hosts.Config{Name: name, Addr: addr, Root: *root, Mysqld: server, Setup: linkMySQL, Cgroup: cgroup(t, name)}, commandTimeout)}
+	h := &host{hoststest.Boot(t, n, hosts.Config{Name: name, Addr: addr, Root: *root, Mysqld: server, Setup: linkMySQL, Cgroup: cgroup(t)}, commandTimeout)}
 	h.until("it is up", time.Minute, func() bool {
 		out, _ := h.Try("systemctl is-system-running")
 		return strings.HasPrefix(out, "running") || strings.HasPrefix(out, "degraded")

@@ -15,7 +15,6 @@ func TestRouterUnit(t *testing.T) {
 		packages = build(t, "../..", "0.0.1")
 	}
 	h := newHost(t, hoststest.NewNetwork(t), "app", "10.0.0.1")
-	h.Exec("mount --make-shared /run") // as on a real host; LoadCredential= needs it
 	h.upload(packages)
 	h.Exec("dpkg -i /root/0.0.1.deb")
 	h.says("disabled", "! systemctl is-enabled ha-router")

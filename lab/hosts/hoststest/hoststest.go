@@ -55,14 +55,21 @@ type Host struct {
 const diagnostics = `timeout 5 ha status; [ ! -d /run/systemd/system ] || { systemctl --no-pager status ha; journalctl --no-pager -n 40 -u ha; }
 	tail -n 40 /var/log/{ha,xenon,mysql/error}.log /var/lib/*.log /var/lib/ha/*.log; ls -la /run/mysqld /var/lib /var/lib/ha; ip -br address`
 
-// Boot boots a host, in a temporary directory, until the test ends. Each of its scripts may run for limit.
+// Boot boots a host, by default in a temporary directory, until the test ends. Each of its scripts may run for limit.
 func Boot(t *testing.T, n *hosts.Network, c hosts.Config, limit time.Duration) *Host {
 	t.Helper()
-	c.Dir = t.TempDir()
+	if c.Dir == "" {
+		c.Dir = t.TempDir()
+	}
 	booted, err := n.Boot(t.Context(), c)
 	Must(t, err)
 	h := &Host{t, booted, c.Name, limit}
 	t.Cleanup(func() {
+		select {
+		case <-h.Exited(): // another host may have its name or its process id by now
+			return
+		default:
+		}
 		if t.Failed() {
 			console, readErr := os.ReadFile(c.Dir + "/console")
 			out, err := h.Try(diagnostics)

@@ -1,0 +1,58 @@
+package packages_test
+
+import (
+	"fmt"
+	"testing"
+
+	"ha/lab/manual"
+)
+
+const installPackage = "dpkg -i /root/ha_*.deb"
+
+// interruptAfter runs a command, kills it after it has run `systemctl verb`, and resets the host.
+func (s *site) interruptAfter(h *host, verb, command string) *host {
+	h.Write("/root/bin/systemctl", fmt.Sprintf("#!/bin/sh\n/bin/systemctl \"$@\" || exit\n[ $1 != %s ] || { sleep 2; kill -9 $PPID; }\n", verb))
+	h.says("exit 137", "chmod +x /root/bin/systemctl; PATH=/root/bin:$PATH "+command+"; echo exit $?")
+	return s.reset(h)
+}
+
+func TestSetupInterrupted(t *testing.T) {
+	s := newSite(t)
+	db1, db2, witness := s.add("db1", 1), s.add("db2", 2), s.add("witness", 3, noServer)
+	for _, h := range []*host{db1, db2, witness} {
+		h.Exec(installPackage)
+	}
+	db1 = s.interruptAfter(s.interruptAfter(db1, "disable", "ha setup"), "start", "ha setup")
+	db1.says("ha setup --join 10.0.0.1", "ha setup")
+	db1.Exec("mysql -e 'CREATE DATABASE shop'")
+	join := "ha setup --join 10.0.0.1 <<<" + db1.Exec("cat /etc/ha/secret")
+
+	db2.says("HA-WRONG-SECRET", "! ha keygen | ha setup --join 10.0.0.1 && test ! -e /etc/ha/secret")
+	db2.says("Correct a mistake", "ha setup && ! "+join) // --join was forgotten
+	correction, err := manual.Read("docs/start/install.md", "Correct a mistake")
+	must(t, err)
+	db2.Exec("set -e\n" + correction.Code("")[0])
+	db2 = s.interruptAfter(db2, "start", join)
+	db2.says("db2 is set up: replica", join)
+	db2.shows("shop", `mysql -Ne "SHOW DATABASES LIKE 'shop'"`)
+
+	witness = s.interruptAfter(witness, "enable", join+" --witness")
+	witness.says("is set up: witness", join+" --witness")
+	db1.healthy()
+	for _, h := range []*host{db1, db2, witness} {
+		h.says("nothing to change", "ha setup")
+		h.passesDoctor()
+	}
+}
+
+func TestSetupWithData(t *testing.T) {
+	h := newSite(t).add("db1", 1)
+	h.Exec(installPackage + "; mysql -e 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY); INSERT INTO shop.t VALUES (42)'")
+	_, before := h.pids()
+	h.says("ha takeover", "ha setup; test $? = 3")
+	if agent, mysqld := h.pids(); agent != "0" || mysqld != before {
+		t.Fatalf("agent %s, mysqld %s instead of %s", agent, mysqld, before)
+	}
+	h.says("db1 is set up: primary", "ha takeover && ha setup")
+	h.says("42", "mysql -Ne 'SELECT id FROM shop.t'")
+}
