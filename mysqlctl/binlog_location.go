@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
@@ -50,19 +52,21 @@ func (s *Files) inDir(name string) string { return absIn(s.cfg.DataDir, name) }
 
 // wantedBinary returns where my.cnf and Options put the binary log, by MySQL's rules. The default is
 // DATADIR/binlog, even for versions that have no binary log by default.
-func (s *Files) wantedBinary(userOpts map[string]string) logLocation {
-	name, named := userOpts["log_bin"]
-	if !named {
+func (s *Files) wantedBinary(userOpts option.Set) logLocation {
+	name := userOpts.Text("log_bin")
+	if o, named := userOpts["log_bin"]; !named || turnsOff(o) {
 		name = "binlog"
 	}
-	return s.namedLog("log_bin", cmp.Or(strings.TrimSpace(name), hostName()+"-bin"), userOpts["log_bin_index"])
+	return s.namedLog("log_bin", cmp.Or(strings.TrimSpace(name), hostName()+"-bin"), userOpts.Text("log_bin_index"))
 }
 
+// turnsOff distinguishes --skip-log-bin from --log-bin=OFF, which names a file.
+func turnsOff(o option.Option) bool { return o.Prefix() != "" && o.Value() == "OFF" }
+
 // wantedRelay returns where my.cnf and Options put the relay log.
-func (s *Files) wantedRelay(userOpts map[string]string) logLocation {
-	name, named := userOpts["relay_log"]
-	index, indexed := userOpts["relay_log_index"]
-	if !named && !indexed {
+func (s *Files) wantedRelay(userOpts option.Set) logLocation {
+	name, index := userOpts.Text("relay_log"), userOpts.Text("relay_log_index")
+	if !userOpts.Has("relay_log") && !userOpts.Has("relay_log_index") {
 		name = relayLogName(s.cfg)
 	}
 	return s.namedLog("relay_log", cmp.Or(strings.TrimSpace(name), hostName()+"-relay-bin"), index)

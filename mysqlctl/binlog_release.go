@@ -50,7 +50,7 @@ func (s *Server) ReleaseRelayLog(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := removeIfExists(s.Files.inDir(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info"))); err != nil {
+	if err := removeIfExists(s.Files.inDir(cmp.Or(userOpts.Text("relay_log_info_file"), "relay-log.info"))); err != nil {
 		return err
 	}
 	if w.Relay.outside() { // my.cnf names this log, and a start by ha would report it as missing

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor"
 )
 
@@ -47,7 +49,7 @@ func (s *Cloner) CopyOptions(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	for i, name := range names {
-		values[i] = "--" + strings.ReplaceAll(name, "_", "-") + "=" + values[i]
+		values[i] = string(option.New(name, values[i]))
 	}
 	return values, nil
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -40,7 +42,7 @@ func ServerUUIDIn(dir string) (string, error) {
 	}
 	for line := range strings.Lines(string(text)) {
 		name, value, ok := strings.Cut(line, "=")
-		if ok && strings.ReplaceAll(strings.TrimSpace(name), "_", "-") == "server-uuid" {
+		if ok && option.Name(name) == "server_uuid" {
 			return strings.ToLower(strings.TrimSpace(value)), nil
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 )
@@ -55,12 +57,12 @@ const printDefaultsTimeout = 10 * time.Second
 //   - A directory that was copied from elsewhere keeps only the logs that are inside it.
 //   - An operator may move the logs: see currentBinaryLog.
 //   - A server that is identified by its server_id always has that ID: see prepareIdentity.
-func (s *Files) settings(userOpts map[string]string) (ownSettings, error) {
+func (s *Files) settings(userOpts option.Set) (ownSettings, error) {
 	w, err := s.chooseSettings(userOpts)
 	return s.withIdentity(w), err
 }
 
-func (s *Files) chooseSettings(userOpts map[string]string) (ownSettings, error) {
+func (s *Files) chooseSettings(userOpts option.Set) (ownSettings, error) {
 	wanted := s.wanted(userOpts)
 	wanted.ID = newSettingsID()
 	var err error
@@ -112,9 +114,9 @@ func (s *Files) chooseSettings(userOpts map[string]string) (ownSettings, error) 
 }
 
 // wanted returns the settings that my.cnf and Options ask for.
-func (s *Files) wanted(userOpts map[string]string) ownSettings {
+func (s *Files) wanted(userOpts option.Set) ownSettings {
 	w := ownSettings{Binary: s.wantedBinary(userOpts), Relay: s.wantedRelay(userOpts), ServerID: s.cfg.ServerID}
-	if id, err := strconv.ParseUint(userOpts["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
+	if id, err := strconv.ParseUint(userOpts.Text("server_id"), 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
 		w.ServerID = uint32(id)
 	}
 	return w

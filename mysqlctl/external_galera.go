@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/datadir"
 )
 
@@ -36,9 +38,9 @@ func isProvider(name string) bool { return name != "" && !strings.EqualFold(name
 
 // refuseGalera returns ErrGalera if the configured options turn Galera replication on. MariaDB needs wsrep_on for
 // that, and Percona XtraDB Cluster only a provider.
-func refuseGalera(userOpts map[string]string) error {
+func refuseGalera(userOpts option.Set) error {
 	on, named := userOpts["wsrep_on"]
-	if !isProvider(userOpts["wsrep_provider"]) || named && on != "" && !datadir.SameValue(on, "ON") {
+	if !isProvider(userOpts.Text("wsrep_provider")) || named && !datadir.SameValue(on.Value(), "ON") {
 		return nil
 	}
 	return fmt.Errorf("%w; remove wsrep_provider from the configuration", ErrGalera)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
@@ -153,9 +155,9 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 		}
 	}
 	for _, name := range discard {
-		if what, is := lost[optionName(name)]; is {
+		if what, is := lost[option.Name(name)]; is {
 			changed = append(changed, what)
-			delete(lost, optionName(name))
+			delete(lost, option.Name(name))
 		}
 	}
 	return lost, changed

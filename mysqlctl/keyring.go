@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
@@ -81,11 +83,11 @@ func CopyKeyring(ctx context.Context, live Config, dir string) (Keyring, error) 
 	return k, nil
 }
 
-func (k *Keyring) copyPlugin(options map[string]string, dir string) error {
+func (k *Keyring) copyPlugin(options option.Set, dir string) error {
 	for _, plugin := range []string{"keyring_file", "keyring_encrypted_file"} {
-		from := options[plugin+"_data"]
+		from := options.Text(plugin + "_data")
 		for _, usual := range defaultKeyrings {
-			if from == "" && strings.Contains(options["early_plugin_load"], "keyring_file") && plugin == "keyring_file" && fsutil.Exists(usual) {
+			if from == "" && strings.Contains(options.Text("early_plugin_load"), "keyring_file") && plugin == "keyring_file" && fsutil.Exists(usual) {
 				from = usual
 			}
 		}
@@ -104,15 +106,15 @@ func (k *Keyring) copyPlugin(options map[string]string, dir string) error {
 // copyComponents points the keyring components' configuration at copies of their key files. A global
 // configuration file is in the plugin directory, so the temporary server gets its own plugin directory,
 // with symbolic links to the real plugins.
-func (k *Keyring) copyComponents(ctx context.Context, options map[string]string, dir string) (err error) {
+func (k *Keyring) copyComponents(ctx context.Context, options option.Set, dir string) (err error) {
 	for name, text := range k.local {
 		if k.local[name], err = k.redirect(text, dir, name); err != nil {
 			return err
 		}
 	}
-	plugins := options["plugin_dir"]
+	plugins := options.Text("plugin_dir")
 	if plugins == "" {
-		plugins = k.live.Options.defaultPluginDir(ctx, options["basedir"])
+		plugins = k.live.Options.defaultPluginDir(ctx, options.Text("basedir"))
 	}
 	if global, _ := filepath.Glob(filepath.Join(plugins, componentFiles)); plugins == "" || len(global) == 0 {
 		return nil

@@ -4,7 +4,8 @@ import (
 	"context"
 	"regexp"
 	"slices"
-	"strings"
+
+	"ha/mysqlctl/option"
 )
 
 // NextOptions returns the user's options for the next start, by variable name. An option without a value is ON, and
@@ -21,12 +22,9 @@ func NextOptions(ctx context.Context, c Config) (map[string]string, error) {
 		if arg == maskedOption {
 			continue
 		}
-		name := optionName(arg)
-		_, value, hasValue := strings.Cut(arg, "=")
-		if !hasValue {
-			value = "ON"
-		}
-		if earlier, named := values[name]; named && repeatable(name) {
+		o := option.Option(arg)
+		name, value := o.Name(), o.Value()
+		if earlier, named := values[name]; named && o.IsRepeatable() {
 			value = earlier + "," + value
 		}
 		values[name] = value

@@ -100,8 +100,7 @@ func StartsReadOnly(ctx context.Context, c Config, variable string) (bool, error
 	if err != nil {
 		return false, err
 	}
-	value, named := userOpts[variable]
-	closed := named && (value == "" || datadir.SameValue(value, "ON"))
+	closed := userOpts.Has(variable) && datadir.SameValue(userOpts.Value(variable), "ON")
 	for _, name := range []string{datadir.PersistedFile + ".before-ha", datadir.PersistedFile} {
 		text, err := os.ReadFile(filepath.Join(c.DataDir, name))
 		if errors.Is(err, os.ErrNotExist) {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
@@ -26,20 +28,15 @@ const certificateYears = 10
 
 // needsCertificate reports whether ha supplies the server's certificate. It does not if the operator has configured
 // one or has turned TLS off, or if the server does not listen on the network.
-func (s *StartOptions) needsCertificate(fl flavor.Flavor, configured map[string]string) bool {
-	if fl.Has(flavor.OwnCertificate) || s.cfg.Host == "" || configured["ssl_cert"] != "" || configured["ssl_key"] != "" {
+func (s *StartOptions) needsCertificate(fl flavor.Flavor, configured option.Set) bool {
+	if fl.Has(flavor.OwnCertificate) || s.cfg.Host == "" || configured.Text("ssl_cert") != "" || configured.Text("ssl_key") != "" {
 		return false
 	}
-	for name, off := range map[string]string{"ssl": "OFF", "skip_ssl": "ON", "disable_ssl": "ON"} {
-		if value, named := configured[name]; named && datadir.SameValue(value, off) {
-			return false
-		}
-	}
-	return true
+	return !datadir.SameValue(configured.Value("ssl"), "OFF")
 }
 
 // certificateArgs returns the options that make the server use the certificate of ensureCertificate.
-func (s *StartOptions) certificateArgs(fl flavor.Flavor, configured map[string]string) []string {
+func (s *StartOptions) certificateArgs(fl flavor.Flavor, configured option.Set) []string {
 	path := filepath.Join(s.cfg.DataDir, certificateFile)
 	if !s.needsCertificate(fl, configured) || !fsutil.Exists(path) {
 		return nil
@@ -51,7 +48,7 @@ func (s *StartOptions) certificateArgs(fl flavor.Flavor, configured map[string]s
 // address. A failure is only logged: the server then starts without the certificate, which its agent reports.
 func (s *StartOptions) ensureCertificate(fl flavor.Flavor) {
 	own, inherited := s.userOptions()
-	if !s.needsCertificate(fl, options(append(own, inheritedArgs(inherited)...))) {
+	if !s.needsCertificate(fl, option.Parse(append(own, inheritedArgs(inherited)...))) {
 		return
 	}
 	path, hosts := filepath.Join(s.cfg.DataDir, certificateFile), s.cfg.certifiedHosts()

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
@@ -89,14 +91,14 @@ func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []str
 		return in, err
 	}
 	in.keepLogNames(s, own, running)
-	if _, named := options(append(inheritedArgs(in.Options), own...))["event_scheduler"]; !named && c.DefaultsFile == "" && running["event_scheduler"] == "ON" {
+	if _, named := option.Parse(append(inheritedArgs(in.Options), own...))["event_scheduler"]; !named && c.DefaultsFile == "" && running["event_scheduler"] == "ON" {
 		in.keep("--event-scheduler=ON", own, false) // without a my.cnf, ha would turn the event scheduler off
 	}
 	if err := in.addOtherLosses(ctx, s, running, env); err != nil {
 		return in, err
 	}
 	discarded := func(name string) bool {
-		return slices.ContainsFunc(discard, func(d string) bool { return optionName(d) == name })
+		return slices.ContainsFunc(discard, func(d string) bool { return option.Name(d) == name })
 	}
 	if running["skip_networking"] != "ON" && !discarded("bind_address") {
 		in.BindAddress = cmp.Or(running["bind_address"], "*") // MariaDB shows no value if it listens on all addresses
@@ -116,18 +118,19 @@ func pairs(rows [][]string) map[string]string {
 
 func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, Loss{name, what, fix}) }
 
-func (in *Inheritance) keep(option string, own []string, dynamic bool) {
-	i := Inherited{Option: option, Dynamic: dynamic}
-	if option == maskedOption {
+func (in *Inheritance) keep(arg string, own []string, dynamic bool) {
+	i := Inherited{Option: arg, Dynamic: dynamic}
+	if arg == maskedOption {
 		in.lose(i.Name(), "mysqld --print-defaults hides options whose names begin with password, such as password_history", "set mysql.defaults_file to the option file that contains them")
 		return
 	}
-	if IsSecretOption(option) {
+	if option.Option(arg).IsSecret() {
 		in.lose(i.Name(), "the value is a secret, and ha does not put secrets on a command line", "add the option to the file named by mysql.defaults_file")
 		return
 	}
-	if value, named := options(own)[i.Name()]; named {
-		i.Configured = &value
+	if o, named := option.Parse(own)[i.Name()]; named {
+		text := o.Text()
+		i.Configured = &text
 	}
 	in.Options = append(in.Options, i)
 }
@@ -153,18 +156,19 @@ func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []str
 			return err
 		}
 	}
-	values := options(own)
+	values := option.Parse(own)
 	for n, arg := range slices.Concat(files, line) {
-		name := optionName(arg)
-		value, named := values[name]
+		o := option.Option(arg)
+		name := o.Name()
+		named := values.Has(name)
 		switch {
 		case !strings.HasPrefix(arg, "--"), !inheritable(name):
-		case repeatable(name):
+		case o.IsRepeatable():
 			if !slices.Contains(own, arg) && !strings.Contains(arg, "semisync_") {
 				in.keep(arg, own, false)
 			}
 		case named && n < len(files): // an option in ha's configuration overrides the same option in mysqld's own option files
-		case !named || value != options([]string{arg})[name] || slices.ContainsFunc(in.Options, func(i Inherited) bool { return i.Name() == name }):
+		case !named || values.Value(name) != o.Value() || slices.ContainsFunc(in.Options, func(i Inherited) bool { return i.Name() == name }):
 			in.keep(arg, own, false)
 		}
 	}
@@ -194,25 +198,25 @@ func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []
 		return err
 	}
 	asOption := func(name string) string { return cmp.Or(optionOfVariable[name], name) }
-	configured := options(slices.Concat(own, inheritedArgs(in.Options)))
+	configured := option.Parse(slices.Concat(own, inheritedArgs(in.Options)))
 	var names, given []string
 	for _, name := range changed {
 		if _, global := running[name]; !global || !inheritable(name) || ReservedReason(name) != "" || isFilter(name) {
 			continue
 		}
 		names = append(names, name)
-		if value, named := configured[asOption(name)]; named && !IsSecretOption(name+"="+value) {
-			given = append(given, strings.TrimSuffix("--loose-"+asOption(name)+"="+value, "="))
+		if o, named := configured[asOption(name)]; named && !o.IsSecret() {
+			given = append(given, strings.TrimSuffix(string(o.Loose()), "="))
 		}
 	}
 	atStart, err := startValues(ctx, s.cfg.Mysqld, given)
 	if err != nil {
 		return err
 	}
-	atStart["default_time_zone"] = cmp.Or(configured["default_time_zone"], "SYSTEM")
+	atStart["default_time_zone"] = cmp.Or(configured.Text("default_time_zone"), "SYSTEM")
 	for _, name := range names {
-		value, option := running[name], asOption(name)
-		start, builtIn := atStart[option]
+		value := running[name]
+		start, builtIn := atStart[asOption(name)]
 		switch stored, isPersisted := persisted[name]; {
 		case isPersisted && !sameSetting(stored, value):
 			in.lose(name, fmt.Sprintf("the current value is %q, but the persisted value is %q", value, stored), "run SET PERSIST with the correct value")
@@ -220,7 +224,7 @@ func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []
 		case utf8.RuneCountInString(value) >= shownLength:
 			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", s.persistAdvice("set the variable with SET PERSIST, or put it into my.cnf and restart mysqld", "put the variable into my.cnf and restart mysqld"))
 		default: // use --loose, because a later MySQL version or a new data directory may not know the variable
-			in.keep("--loose-"+option+"="+value, own, true)
+			in.keep("--loose-"+asOption(name)+"="+value, own, true)
 		}
 	}
 	in.dropAliases()
@@ -235,9 +239,8 @@ var filterVariable = regexp.MustCompile(`^replicate_(do|ignore|wild|rewrite)_`)
 // keepLogNames records the name of a binary log that the server has derived from its other options, as MariaDB
 // does from log_basename or pid_file. Under another name it would start a new log, and forget its GTIDs.
 func (in *Inheritance) keepLogNames(s *StartOptions, own []string, running map[string]string) {
-	all := options(slices.Concat(own, inheritedArgs(in.Options)))
-	name, named := all["log_bin"]
-	if now := running["log_bin_basename"]; named && name == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
+	all := option.Parse(slices.Concat(own, inheritedArgs(in.Options)))
+	if now := running["log_bin_basename"]; all.Has("log_bin") && all.Text("log_bin") == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
 		in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Name() == "log_bin" })
 		in.keep("--log-bin="+s.files.relative(now), own, false)
 	}
@@ -272,7 +275,7 @@ func startValues(ctx context.Context, mysqld string, args []string) (map[string]
 	values := make(map[string]string)
 	for line := range strings.Lines(table) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		values[strings.ReplaceAll(name, "-", "_")] = strings.TrimPrefix(strings.TrimSpace(value), "(No default value)")
+		values[option.Name(name)] = strings.TrimPrefix(strings.TrimSpace(value), "(No default value)")
 	}
 	return values, nil
 }

@@ -45,7 +45,7 @@ func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 func (s *StartOptions) configuredInitFile(ctx context.Context, fl flavor.Flavor) (string, error) {
 	_ = os.Remove(initResultOf(s.cfg.Socket))
 	options, err := configured(ctx, s.cfg)
-	name := options["init_file"]
+	name := options.Text("init_file")
 	if err != nil || name == "" || name == os.DevNull {
 		return "", err
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/mysqlctl/process"
 )
@@ -56,7 +58,7 @@ func (s *StartOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 	})
 	for _, arg := range args {
 		if len(strings.Fields(arg)) > 1 { // the script would split a path, and change the owner of its first part
-			return nil, nil, fmt.Errorf("%s cannot handle the white space in the value of %s: choose a value without any", init.Program, optionName(arg))
+			return nil, nil, fmt.Errorf("%s cannot handle the white space in the value of %s: choose a value without any", init.Program, option.Name(arg))
 		}
 	}
 	if err := fsutil.ReplaceDurably(file, statements, 0o600); err != nil {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 )
@@ -76,7 +78,7 @@ func (s *StartOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 		InitFile:      initFile,
 		SkipPersisted: len(s.files.persisted(false)) > 0,
 	}
-	if options(own)["tmpdir"] == "" {
+	if option.Parse(own).Text("tmpdir") == "" {
 		start.TmpDir = c.DataDir
 	}
 	if c.Host != "" {

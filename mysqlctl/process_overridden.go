@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/datadir"
 )
 
@@ -63,7 +65,7 @@ func overrideReason(name string) string {
 }
 
 // logOverridden logs each of the user's options that the command line overrides.
-func (s *StartOptions) logOverridden(userOpts map[string]string, args []string) {
+func (s *StartOptions) logOverridden(userOpts option.Set, args []string) {
 	for _, o := range overridden(s.normalizeLogOptions(userOpts), args) {
 		name, _, _ := strings.Cut(o[0], "=")
 		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", overrideReason(name))
@@ -136,30 +138,24 @@ func (s *StartOptions) Overridden(ctx context.Context) ([][2]string, error) {
 
 // normalizeLogOptions converts the user's binary and relay log options to the form that ha puts on the
 // command line, so that the two can be compared.
-func (s *StartOptions) normalizeLogOptions(userOpts map[string]string) map[string]string {
+func (s *StartOptions) normalizeLogOptions(userOpts option.Set) option.Set {
 	out := maps.Clone(userOpts)
 	wanted := s.files.wanted(userOpts)
 	for name, value := range map[string]string{
 		"log_bin": wanted.Binary.Base, "log_bin_index": wanted.Binary.Index, "relay_log": wanted.Relay.Base, "relay_log_index": wanted.Relay.Index,
 	} {
-		if _, named := userOpts[name]; named {
-			out[name] = value
+		if userOpts.Has(name) && !turnsOff(userOpts[name]) {
+			out[name] = option.New(name, value)
 		}
 	}
-	if userOpts["server_id"] == "0" { // 0 means unset
+	if userOpts.Text("server_id") == "0" { // 0 means unset
 		delete(out, "server_id")
-	}
-	for _, off := range []string{"skip_log_bin", "disable_log_bin"} {
-		if _, named := userOpts[off]; named {
-			delete(out, off)
-			out["log_bin"] = "OFF"
-		}
 	}
 	return out
 }
 
 // overridden returns the user's options that args override, except those that the agent manages at run time.
-func overridden(userOpts map[string]string, args []string) [][2]string {
+func overridden(userOpts option.Set, args []string) [][2]string {
 	return slices.DeleteFunc(differing(userOpts, args), func(o [2]string) bool {
 		name, _, _ := strings.Cut(o[0], "=")
 		return slices.Contains(agentManaged, name) || strings.HasPrefix(name, "rpl_semi_sync_")
@@ -167,11 +163,11 @@ func overridden(userOpts map[string]string, args []string) [][2]string {
 }
 
 // differing returns the configured and the effective setting of each user option that the command line overrides.
-func differing(userOpts map[string]string, args []string) [][2]string {
-	used := options(args)
+func differing(userOpts option.Set, args []string) [][2]string {
+	used := option.Parse(args)
 	var found [][2]string
-	for name, value := range userOpts {
-		if ours, is := used[name]; is && !datadir.SameValue(value, ours) {
+	for name, o := range userOpts {
+		if value, ours := o.Value(), used.Value(name); used.Has(name) && !datadir.SameValue(value, ours) {
 			found = append(found, [2]string{name + "=" + value, name + "=" + ours})
 		}
 	}

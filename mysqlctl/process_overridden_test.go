@@ -4,11 +4,13 @@ import (
 	"slices"
 	"testing"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor/detect"
 )
 
 func TestOverridden(t *testing.T) {
-	theirs := options([]string{"--log-bin=/logs/mysql-bin", "--sync_binlog=0", "--log_replica_updates", "--gtid-mode=on", "--port=3306", "--init-file=/x", "--max_connections=7"})
+	theirs := option.Parse([]string{"--log-bin=/logs/mysql-bin", "--sync_binlog=0", "--log_replica_updates", "--gtid-mode=on", "--port=3306", "--init-file=/x", "--max_connections=7"})
 	got := overridden(theirs, []string{"--sync-binlog=5", "--log-bin=binlog", "--log-replica-updates=ON", "--sync-binlog=1", "--gtid-mode=ON", "--port=3306", "--init-file=/y"})
 	if want := [][2]string{{"log_bin=/logs/mysql-bin", "log_bin=binlog"}, {"sync_binlog=0", "sync_binlog=1"}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -23,7 +25,7 @@ func TestEachOptionHasItsReason(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).Options.startArgs(fl, "/init", ownSettings{})
-		for name := range options(args[slices.Index(args, "--theirs")+1:]) {
+		for name := range option.Parse(args[slices.Index(args, "--theirs")+1:]) {
 			if overrideReason(name) == "" && name != "init_file" && name != "plugin_load_add" {
 				t.Errorf("%s: no reason for %s", version, name)
 			}

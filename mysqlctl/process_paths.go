@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/option"
 )
 
 // engineDirOptions are the options that set the directories of InnoDB's files, and of Aria's log.
@@ -20,7 +22,7 @@ var engineDirOptions = []string{"innodb_data_home_dir", "innodb_undo_directory",
 func InsideOptions(dataDir string) []string {
 	var out []string
 	for _, name := range append(slices.Clip(engineDirOptions), "innodb_temp_tablespaces_dir") {
-		out = append(out, "--loose-"+strings.ReplaceAll(name, "_", "-")+"="+dataDir)
+		out = append(out, string(option.New(name, dataDir).Loose()))
 	}
 	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
 }
@@ -32,12 +34,12 @@ func ExternalDataOption(ctx context.Context, c Config) (string, error) {
 		return "", err
 	}
 	for _, name := range engineDirOptions {
-		if dir := dirs[name]; filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
+		if dir := dirs.Text(name); filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
 			return name + "=" + dir, nil
 		}
 	}
-	for file := range strings.SplitSeq(dirs["innodb_data_file_path"], ";") {
-		if name, _, _ := strings.Cut(file, ":"); filepath.IsAbs(name) && dirs["innodb_data_home_dir"] == "" {
+	for file := range strings.SplitSeq(dirs.Text("innodb_data_file_path"), ";") {
+		if name, _, _ := strings.Cut(file, ":"); filepath.IsAbs(name) && dirs.Text("innodb_data_home_dir") == "" {
 			return "innodb_data_file_path=" + name, nil
 		}
 	}
@@ -48,7 +50,7 @@ func ExternalDataOption(ctx context.Context, c Config) (string, error) {
 func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 	c.Options = nil
 	all, err := configured(ctx, c)
-	return all["user"], err
+	return all.Text("user"), err
 }
 
 // ReadOnlyVariable returns the name of the variable that makes the installed mysqld read-only.
@@ -68,9 +70,9 @@ func ConfiguredPaths(ctx context.Context, c Config) (socket, pidFile, logFile st
 	return socket, pidFile, logFile, err
 }
 
-func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFile string) {
+func serverPaths(all option.Set, dataDir string) (socket, pidFile, logFile string) {
 	resolve := func(name, extension string) string {
-		path := all[name]
+		path := all.Text(name)
 		if path == "" || path == "stderr" {
 			return ""
 		}
@@ -107,7 +109,7 @@ func PackagedPaths(ctx context.Context, c Config) (socket, pidFile, logFile stri
 	if err != nil {
 		return "", "", "", fmt.Errorf("%s --print-defaults: %w", c.Mysqld, err)
 	}
-	socket, pidFile, logFile = serverPaths(options(printedArgs(out)), c.DataDir)
+	socket, pidFile, logFile = serverPaths(option.Parse(printedArgs(out)), c.DataDir)
 	if socket == "" {
 		socket = built["socket"]
 	}
@@ -115,16 +117,6 @@ func PackagedPaths(ctx context.Context, c Config) (socket, pidFile, logFile stri
 		pidFile = filepath.Join(filepath.Dir(socket), "mysqld.pid")
 	}
 	return socket, pidFile, logFile, nil
-}
-
-// options parses command-line options into a map keyed by variable name.
-func options(args []string) map[string]string {
-	out := map[string]string{}
-	for _, arg := range args {
-		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
-		out[strings.TrimPrefix(strings.ReplaceAll(name, "-", "_"), "loose_")] = value
-	}
-	return out
 }
 
 // absIn returns path if it is absolute, and otherwise resolves it relative to dir.

@@ -12,25 +12,6 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-func TestIsSecretOption(t *testing.T) {
-	for option, want := range map[string]bool{
-		"--report-password=s3":                                true,
-		"--loose-authentication-ldap-simple-bind-root-pwd=s3": true,
-		"--keyring_encrypted_file_password=a=b":               true,
-		"--keyring-hashicorp-secret-id=s3":                    true,
-		"--loose-vault.token=s3":                              true,
-		"--mysql-native-password=ON":                          false,
-		"--skip-disconnect-on-expired-password":               false,
-		"--password-history=5":                                false,
-		"--innodb-ft-min-token-size=2":                        false,
-		"--init-connect=SET @password=1":                      false,
-	} {
-		if got := mysqlctl.IsSecretOption(option); got != want {
-			t.Errorf("%s: %v", option, got)
-		}
-	}
-}
-
 // Initialising and validating both have to rewrite my.cnf if it has options of plugins or components.
 func TestOptionFileStaysOffTheCommandLine(t *testing.T) {
 	dir := t.TempDir()

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
@@ -29,41 +31,31 @@ type Inherited struct {
 }
 
 // Name returns the name of the MySQL variable that the inherited option sets.
-func (i Inherited) Name() string { return optionName(i.Option) }
+func (i Inherited) Name() string { return option.Name(i.Option) }
 
 // IsOption reports whether the setting can be given on the command line, as opposed to only with SET.
 func (i Inherited) IsOption() bool { return setOnly[i.Name()] == "" }
 
-func (i Inherited) appliesTo(own map[string]string) bool {
-	now, named := own[i.Name()]
-	if repeatable(i.Name()) {
+func (i Inherited) appliesTo(own option.Set) bool {
+	kept := option.Option(i.Option)
+	switch now, named := own[kept.Name()]; {
+	case kept.IsRepeatable():
 		return true
+	case i.Configured != nil:
+		return named && now.Text() == *i.Configured
+	default: // older releases did not record a configured option that had another prefix
+		return !named || now.Prefix() != kept.Prefix()
 	}
-	return named == (i.Configured != nil) && (!named || now == *i.Configured)
 }
 
 // WithOptions returns the configuration with more options added, and drops the inherited settings that they replace.
 func (c Config) WithOptions(more ...string) Config {
-	named := options(more)
+	named := option.Parse(more)
 	c.Options = slices.Concat(c.Options, more)
 	c.Inherited = slices.DeleteFunc(slices.Clone(c.Inherited), func(i Inherited) bool {
-		_, replaced := named[i.Name()]
-		return replaced && !repeatable(i.Name())
+		return named.Has(i.Name()) && !option.Option(i.Option).IsRepeatable()
 	})
 	return c
-}
-
-func optionName(arg string) string {
-	for name := range options([]string{arg}) {
-		return name
-	}
-	return ""
-}
-
-// repeatable reports whether an option may be given several times, with each value adding to the earlier ones.
-func repeatable(name string) bool {
-	return name == "plugin_load_add" || name == "performance_schema_instrument" || name == "binlog_do_db" || name == "binlog_ignore_db" ||
-		strings.HasPrefix(name, "replicate_")
 }
 
 // maskedOption is what mysqld --print-defaults prints for any option whose name begins with
@@ -97,14 +89,14 @@ func configuredArgs(ctx context.Context, c Config) (own []string, inherited []In
 		}
 	}
 	own = append(own, c.Options...)
-	values := options(own)
+	values := option.Parse(own)
 	return own, slices.DeleteFunc(slices.Clone(c.Inherited), func(i Inherited) bool { return !i.appliesTo(values) }), nil
 }
 
 // configured returns the options that my.cnf, Options and Inherited give, by variable name.
-func configured(ctx context.Context, c Config) (map[string]string, error) {
+func configured(ctx context.Context, c Config) (option.Set, error) {
 	own, inherited, err := configuredArgs(ctx, c)
-	return options(append(own, inheritedArgs(inherited)...)), err
+	return option.Parse(append(own, inheritedArgs(inherited)...)), err
 }
 
 func inheritedArgs(all []Inherited) (args []string) {
@@ -128,8 +120,8 @@ func (s *StartOptions) userOptions() (own []string, inherited []Inherited) {
 // userArgs returns the mysqld arguments that come from the user's configuration, as userOptions returns it.
 func (s *StartOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inherited) []string {
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
-	all := options(slices.Concat(own, args))
-	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
+	all := option.Parse(slices.Concat(own, args))
+	if !all.Has("report_host") && s.cfg.ReportHost != "" && s.cfg.Host != "" {
 		args = append(args, "--report-host="+s.cfg.ReportHost) // for SHOW REPLICAS
 	}
 	if startsPaused(fl, all) {
@@ -140,9 +132,9 @@ func (s *StartOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inhe
 
 // applierArgs returns the options for a parallel applier, unless the user has chosen the number of its threads or let them
 // commit in any order. Writes are throttled to the speed of the applier, so a slow one would limit the primary.
-func (s *StartOptions) applierArgs(fl flavor.Flavor, configured map[string]string) []string {
-	for name, value := range configured {
-		switch {
+func (s *StartOptions) applierArgs(fl flavor.Flavor, configured option.Set) []string {
+	for name, o := range configured {
+		switch value := o.Value(); {
 		case strings.HasSuffix(name, "_parallel_workers"), name == "slave_parallel_threads", name == "gtid_domain_id",
 			strings.HasSuffix(name, "_parallel_type") && strings.EqualFold(value, "DATABASE"),
 			strings.HasSuffix(name, "_preserve_commit_order") && value != "1" && !strings.EqualFold(value, "ON"):
@@ -160,20 +152,18 @@ func (s *StartOptions) userInitArgs() (args, piped []string) {
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
 	all := slices.Concat(own, static)
 	if !slices.ContainsFunc(all, func(arg string) bool {
-		name := optionName(arg)
+		name := option.Name(arg)
 		return strings.HasPrefix(name, "rpl_semi_sync_") || strings.HasPrefix(name, "clone_") || strings.HasPrefix(name, "plugin_load")
 	}) {
 		return slices.Concat(s.firstArgs(), s.cfg.Options, static), nil
 	}
 	args = append([]string{pipedDefaults}, s.firstArgs()[1:]...)
 	for i, arg := range all {
-		name := optionName(arg)
+		name := option.Name(arg)
 		if name == "datadir" || name == "user" && s.cfg.User != "" || arg == maskedOption {
 			continue
 		}
-		if rest, long := strings.CutPrefix(arg, "--"); long && !strings.HasPrefix(rest, "loose") {
-			arg = "--loose-" + rest
-		}
+		arg = string(option.Option(arg).Loose())
 		if i < len(own)-len(s.cfg.Options) { // from my.cnf
 			piped = append(piped, arg)
 		} else {
@@ -192,7 +182,7 @@ func (s *StartOptions) inheritedStatements() string {
 	}
 	var b strings.Builder
 	for _, i := range s.cfg.Inherited {
-		_, value, _ := strings.Cut(i.Option, "=")
+		value := option.Option(i.Option).Text()
 		if _, set := datadir.PersistedValue(persisted, i.Name()); !i.IsOption() && !set && plainValue.MatchString(value) {
 			fmt.Fprintf(&b, "SET GLOBAL %s = %s;\n", i.Name(), value)
 		}

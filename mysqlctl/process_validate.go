@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
@@ -56,7 +58,7 @@ func (s *StartOptions) ValidateConfig(ctx context.Context) error {
 		if m == nil || badValue {
 			return invalid
 		}
-		name := strings.ReplaceAll(string(m[1]), "-", "_")
+		name := option.Name(string(m[1]))
 		known, err := s.isExtensionOption(ctx, name)
 		if err != nil {
 			return err
@@ -76,8 +78,8 @@ func (s *StartOptions) ValidateConfig(ctx context.Context) error {
 }
 
 // refuseUnmanageable returns an error for options with which mysqld would start, but ha could not keep its promises.
-func refuseUnmanageable(fl flavor.Flavor, userOpts map[string]string) error {
-	if on, named := userOpts["encrypt_binlog"]; named && datadir.SameValue(on, "ON") && !fl.Has(flavor.KeepsRelayLog) {
+func refuseUnmanageable(fl flavor.Flavor, userOpts option.Set) error {
+	if on, named := userOpts["encrypt_binlog"]; named && datadir.SameValue(on.Value(), "ON") && !fl.Has(flavor.KeepsRelayLog) {
 		return errors.New("encrypt_binlog is not supported, because ha must read MariaDB's relay logs to keep acknowledged rows; " +
 			"remove it from the configuration, and put the logs on an encrypted disk instead")
 	}
@@ -105,5 +107,5 @@ func (s *StartOptions) isExtensionOption(ctx context.Context, name string) (bool
 }
 
 func withoutOption(args []string, name string) []string {
-	return slices.DeleteFunc(args, func(arg string) bool { return optionName(arg) == name || arg == maskedOption })
+	return slices.DeleteFunc(args, func(arg string) bool { return option.Name(arg) == name || arg == maskedOption })
 }

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
@@ -30,11 +32,11 @@ func (s *Files) replicatesByServerID() bool {
 }
 
 // checkStoppedReplica reads the traces that a start would remove.
-func (s *Server) checkStoppedReplica(userOpts map[string]string) error {
+func (s *Server) checkStoppedReplica(userOpts option.Set) error {
 	if !s.Files.replicatesByServerID() {
 		return nil
 	}
-	if s.replicatedUnmanaged(cmp.Or(userOpts["relay_log_info_file"], "relay-log.info")) {
+	if s.replicatedUnmanaged(cmp.Or(userOpts.Text("relay_log_info_file"), "relay-log.info")) {
 		return s.Files.distrustUnmanaged()
 	}
 	return s.Files.distrustUnsynced()

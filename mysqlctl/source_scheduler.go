@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/fsutil"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
@@ -55,9 +57,9 @@ func (p *pausedScheduler) save(dataDir string) {
 }
 
 // startsPaused reports whether ha starts the server without the event scheduler that its options ask for.
-func startsPaused(fl flavor.Flavor, configured map[string]string) bool {
-	value, named := configured["event_scheduler"]
-	return named && datadir.SameValue(value, "ON") && !fl.Has(flavor.SuperReadOnly)
+func startsPaused(fl flavor.Flavor, configured option.Set) bool {
+	o, named := configured["event_scheduler"]
+	return named && datadir.SameValue(o.Value(), "ON") && !fl.Has(flavor.SuperReadOnly)
 }
 
 // SchedulerPaused reports whether the event scheduler is off only until the server accepts writes.

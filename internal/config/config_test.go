@@ -185,6 +185,7 @@ func TestValidate(t *testing.T) {
 		{"mysql port is the agent's", func(c *Config) { c.MySQL.Port = 8801 }, "the agent's own port"},
 		{"mysql everywhere", func(c *Config) { c.MySQL.Host = "0.0.0.0" }, "mysql.host: "},
 		{"an option that is ours", func(c *Config) { c.MySQL.Options = []string{"--port=1"} }, "--port is set by the agent: use mysql.port"},
+		{"in another spelling", func(c *Config) { c.MySQL.Options = []string{"--loose_skip-read_only"} }, "--loose_skip-read_only is set by the agent"},
 		{"another one", func(c *Config) { c.MySQL.Options = []string{"--loose-super_read_only=0"} }, "remove it"},
 		{"purging by the server", func(c *Config) { c.MySQL.Options = []string{"--binlog-expire-logs-auto-purge=ON"} }, "use binlog_expire_logs_seconds"},
 		{"a retention", func(c *Config) { c.MySQL.Options = []string{"--binlog-expire-logs-seconds=0"} }, ""},

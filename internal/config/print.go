@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
+	"ha/mysqlctl/option"
 
-	"ha/mysqlctl"
+	"github.com/BurntSushi/toml"
 )
 
 // Print writes the configuration as TOML. The secret, the webhook's URL and credentials among
@@ -19,8 +19,8 @@ func (c Config) Print(w io.Writer) error {
 		}
 	}
 	c.MySQL.Options = slices.Clone(c.MySQL.Options)
-	for i, option := range c.MySQL.Options {
-		if name, _, _ := strings.Cut(option, "="); mysqlctl.IsSecretOption(option) {
+	for i, arg := range c.MySQL.Options {
+		if name, _, _ := strings.Cut(arg, "="); option.Option(arg).IsSecret() {
 			c.MySQL.Options[i] = name + "=(hidden)"
 		}
 	}

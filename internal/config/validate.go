@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/coded"
 	"ha/internal/size"
-	"ha/mysqlctl"
 )
 
 const (
@@ -233,18 +234,16 @@ func (m *MySQL) check(c *Config, f *problems) {
 	}
 }
 
-func (m *MySQL) checkOption(option string, f *problems) {
-	name, _, _ := strings.Cut(option, "=")
-	bare, ok := strings.CutPrefix(name, "--")
-	if !ok || bare == "" {
-		if mysqlctl.IsSecretOption("--" + option) {
-			option = name + "=(hidden)"
+func (m *MySQL) checkOption(arg string, f *problems) {
+	name, _, _ := strings.Cut(arg, "=")
+	if !strings.HasPrefix(name, "--") || name == "--" {
+		if option.Option(arg).IsSecret() {
+			arg = name + "=(hidden)"
 		}
-		f.add("mysql.options", "%q is not of the form --name=value", option)
+		f.add("mysql.options", "%q is not of the form --name=value", arg)
 		return
 	}
-	bare = strings.ReplaceAll(strings.TrimPrefix(bare, "loose-"), "-", "_")
-	key, own := managedOptions[bare]
+	key, own := managedOptions[option.Name(arg)]
 	switch {
 	case own && key != "":
 		f.add("mysql.options", "%s is set by the agent: use %s", name, key)

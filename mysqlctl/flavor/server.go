@@ -3,6 +3,8 @@ package flavor
 import (
 	"context"
 	"regexp"
+
+	"ha/mysqlctl/option"
 )
 
 // Server describes a server's features, variable names and command-line options.
@@ -32,7 +34,7 @@ type Server interface {
 	// ApplierOptions returns the options for a server whose configuration says nothing about parallel replication.
 	ApplierOptions(hasMyCnf bool) []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
-	PluginOptions(configured map[string]string) []string
+	PluginOptions(configured option.Set) []string
 	// Initializer describes how to fill an empty data directory.
 	Initializer() Initializer
 	// RequiredOptions returns the options that the agent's guarantees depend on.

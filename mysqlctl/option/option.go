@@ -51,8 +51,17 @@ func (o Option) Name() string {
 	return name
 }
 
-// Text returns what follows the equals sign, or "" if there is none.
+// Prefix returns "skip", "disable", "enable" or "autoset" if the option has that prefix, and otherwise "".
+func (o Option) Prefix() string {
+	_, prefix, _ := o.parse()
+	return prefix
+}
+
+// Text returns what follows the equals sign, such as a path. It is "" for an option that only turns something on or off.
 func (o Option) Text() string {
+	if o.Prefix() != "" {
+		return ""
+	}
 	_, text, _ := strings.Cut(string(o), "=")
 	return text
 }
@@ -61,7 +70,7 @@ func (o Option) Text() string {
 // --disable-name, AUTO for MariaDB's --autoset-name, and otherwise Text.
 func (o Option) Value() string {
 	_, text, hasText := strings.Cut(string(o), "=")
-	switch _, prefix, _ := o.parse(); {
+	switch prefix := o.Prefix(); {
 	case prefix == "" && hasText:
 		return text
 	case prefix == "autoset":

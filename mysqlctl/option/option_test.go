@@ -45,8 +45,27 @@ func TestLine(t *testing.T) {
 }
 
 func TestLastOptionWins(t *testing.T) {
-	s := Parse([]string{"--log-error=a", "--skip_log_error"})
+	s := Parse([]string{"--log-error=a", "--skip_log_error=1"})
 	if len(s) != 1 || s.Text("log_error") != "" || s.Value("log_error") != "OFF" || s.Has("port") || s.Value("port") != "" {
 		t.Errorf("got %v", s)
+	}
+}
+
+func TestIsSecret(t *testing.T) {
+	for option, want := range map[Option]bool{
+		"--report-password=s3":                                true,
+		"--loose-authentication-ldap-simple-bind-root-pwd=s3": true,
+		"--keyring_encrypted_file_password=a=b":               true,
+		"--keyring-hashicorp-secret-id=s3":                    true,
+		"--loose-vault.token=s3":                              true,
+		"--mysql-native-password=ON":                          false,
+		"--skip-disconnect-on-expired-password":               false,
+		"--password-history=5":                                false,
+		"--innodb-ft-min-token-size=2":                        false,
+		"--init-connect=SET @password=1":                      false,
+	} {
+		if got := option.IsSecret(); got != want {
+			t.Errorf("%s: %v", option, got)
+		}
 	}
 }

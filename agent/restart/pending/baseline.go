@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 
+	"ha/mysqlctl/option"
+
 	"ha/agent/node/mysqld"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
@@ -35,6 +37,12 @@ func openBaseline(server *mysqlctl.Server, file string, log *slog.Logger) *basel
 	s := &baselineStore{server: server, file: file, log: log}
 	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &s.current) != nil {
 		s.current = baseline{}
+	}
+	for name, value := range s.current.Options { // older releases kept prefixes such as skip in the name
+		if o := option.New(name, value); o.Name() != name {
+			delete(s.current.Options, name)
+			s.current.Options[o.Name()] = o.Value()
+		}
 	}
 	return s
 }

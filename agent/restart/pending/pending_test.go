@@ -67,3 +67,14 @@ func TestPendingChanges(t *testing.T) {
 		t.Errorf("with a damaged my.cnf: %v", err)
 	}
 }
+
+func TestBaselineOfOlderRelease(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "started.json")
+	if err := os.WriteFile(file, []byte(`{"options": {"skip_ssl": "ON", "skip_name_resolve": "ON"}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	next, err := takeSnapshot(t.Context(), mysqlctl.Config{Options: []string{"--skip-ssl", "--skip-name-resolve"}})
+	if changed := changedOptions(openBaseline(nil, file, nil).current.Options, next.Options); err != nil || len(changed) > 0 {
+		t.Errorf("changed: %v, error: %v", changed, err)
+	}
+}

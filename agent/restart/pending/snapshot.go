@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"ha/internal/api"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
@@ -32,13 +34,13 @@ type snapshot struct {
 	Options map[string]string `json:"options"`
 }
 
-// mayHoldSecret matches options whose values can contain a credential, in addition to [mysqlctl.IsSecretOption].
+// mayHoldSecret matches options whose values can contain a credential, in addition to [option.Option.IsSecret].
 var mayHoldSecret = regexp.MustCompile(`(_auth|_pass|passwd|passphrase|_pin|filekey|provider_options|^init_(connect|replica|slave))$`)
 
 func takeSnapshot(ctx context.Context, c mysqlctl.Config) (snapshot, error) {
 	options, err := mysqlctl.NextOptions(ctx, c)
 	for name, value := range options {
-		if mysqlctl.IsSecretOption("--"+name+"="+value) || mayHoldSecret.MatchString(name) {
+		if option.New(name, value).IsSecret() || mayHoldSecret.MatchString(name) {
 			options[name] = fmt.Sprintf("%s%x", hidden, sha256.Sum256([]byte(value)))
 		}
 	}

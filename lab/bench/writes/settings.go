@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/lab/load"
 )
 
@@ -30,10 +32,9 @@ func mustMatch(name string) bool {
 // optionsOf returns the options that give another server the settings of one of ha's.
 func optionsOf(pid int) (options []string, err error) {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	for option := range strings.SplitSeq(string(line), "\x00") {
-		name, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(option, "--"), "-", "_"), "=")
-		if mustMatch(strings.TrimPrefix(name, "loose_")) {
-			options = append(options, option)
+	for arg := range strings.SplitSeq(string(line), "\x00") {
+		if mustMatch(option.Name(arg)) {
+			options = append(options, arg)
 		}
 	}
 	return options, err

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -72,10 +74,10 @@ func (binlog) Retention(ctx context.Context, q flavor.Querier, user string) (fla
 
 func (binlog) ConfiguredRetention(options []string) (after time.Duration, overwrite string) {
 	var seconds float64
-	for _, option := range options { // the last one counts, whichever name it uses
-		name, text, _ := strings.Cut(strings.TrimPrefix(option, "--"), "=")
-		value, _ := strconv.ParseFloat(text, 64) // any other form is left to mysqld
-		switch strings.TrimPrefix(strings.ReplaceAll(name, "-", "_"), "loose_") {
+	for _, arg := range options { // the last one counts, whichever name it uses
+		o := option.Option(arg)
+		value, _ := strconv.ParseFloat(o.Text(), 64) // any other form is left to mysqld
+		switch o.Name() {
 		case expireSeconds:
 			seconds = value
 		case expireDays:
@@ -85,7 +87,7 @@ func (binlog) ConfiguredRetention(options []string) (after time.Duration, overwr
 	if math.IsNaN(seconds) || seconds < 1 {
 		return 0, ""
 	}
-	return time.Duration(min(seconds, maxRetention)) * time.Second, fmt.Sprintf("--%s=%d", strings.ReplaceAll(expireSeconds, "_", "-"), overwrittenRetention)
+	return time.Duration(min(seconds, maxRetention)) * time.Second, string(option.New(expireSeconds, fmt.Sprint(overwrittenRetention)))
 }
 
 func (binlog) Compression(context.Context, flavor.Querier, string) (flavor.Compression, error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor"
 )
 
@@ -68,7 +70,7 @@ func (server) ApplierOptions(hasMyCnf bool) []string {
 	return []string{"--slave-parallel-threads=8"}
 }
 
-func (server) PluginOptions(map[string]string) []string { return nil }
+func (server) PluginOptions(option.Set) []string { return nil }
 
 // Initializer removes the root accounts for other hosts than localhost, which would have no password either.
 // It also dates root's password, which would otherwise have expired under any default_password_lifetime.

@@ -108,7 +108,7 @@ func (d applierPart) LoadFile(ctx context.Context, q flavor.Querier) (string, er
 }
 
 func (d applierPart) SetDelay(delay time.Duration) string {
-	return d.changeSource(option{"DELAY", strconv.Itoa(int(delay.Seconds()))})
+	return d.changeSource(assignment{"DELAY", strconv.Itoa(int(delay.Seconds()))})
 }
 
 func (applierPart) IgnoreTables(tables []string) string {
@@ -129,7 +129,7 @@ func (d applierPart) Replay(first string) []string {
 		statements = append(statements, "SET GLOBAL "+d.replica+"_parallel_workers = 0")
 	}
 	return append(statements,
-		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+flavor.Quote(first)+", RELAY_LOG_POS = 4")
+		d.changeSource(assignment{"HOST", "'none'"}, assignment{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+flavor.Quote(first)+", RELAY_LOG_POS = 4")
 }
 
 func (d applierPart) StartSerialReplay(before flavor.RelayedTransaction) []string {

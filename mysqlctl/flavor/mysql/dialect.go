@@ -85,12 +85,12 @@ func (d dialect) showBinlog() string {
 	return "SHOW MASTER STATUS"
 }
 
-// option is one assignment of CHANGE REPLICATION SOURCE. Its name lacks the prefix SOURCE_ or
+// assignment is one option of CHANGE REPLICATION SOURCE. Its name lacks the prefix SOURCE_ or
 // MASTER_. An option with an empty value is left out.
-type option struct{ name, value string }
+type assignment struct{ name, value string }
 
 // changeSource builds CHANGE REPLICATION SOURCE TO.
-func (d dialect) changeSource(options ...option) string {
+func (d dialect) changeSource(options ...assignment) string {
 	statement, word := "CHANGE REPLICATION SOURCE TO ", "SOURCE"
 	if !d.atLeast(8, 0, 23) {
 		statement, word = "CHANGE MASTER TO ", "MASTER"

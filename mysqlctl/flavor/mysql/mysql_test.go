@@ -15,7 +15,7 @@ import (
 
 func TestDialects(t *testing.T) {
 	change := func(d dialect) string {
-		return d.changeSource(option{"HOST", "'h'"}, option{"PORT", "1"}, option{"GET_PUBLIC_KEY", "1"}, option{"PASSWORD", ""}, option{"AUTO_POSITION", "1"})
+		return d.changeSource(assignment{"HOST", "'h'"}, assignment{"PORT", "1"}, assignment{"GET_PUBLIC_KEY", "1"}, assignment{"PASSWORD", ""}, assignment{"AUTO_POSITION", "1"})
 	}
 	for _, c := range []struct {
 		version, start, change, show, binlog, enabled, count, wait, plugins, updates string

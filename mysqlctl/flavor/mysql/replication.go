@@ -23,7 +23,7 @@ func (d replicationPart) StopReplica(t flavor.Threads) string {
 func (d replicationPart) ResetReplica() string { return "RESET " + d.replicaWord() + " ALL" }
 
 func (d replicationPart) CreateChannel(src flavor.Source, verify *flavor.TLS) string {
-	return d.changeSource(withTLS(append(receiverOptions(src), option{"AUTO_POSITION", "1"}), verify)...)
+	return d.changeSource(withTLS(append(receiverOptions(src), assignment{"AUTO_POSITION", "1"}), verify)...)
 }
 
 func (d replicationPart) RepointChannel(src flavor.Source, verify *flavor.TLS) string {
@@ -41,8 +41,8 @@ func (replicationPart) ClearSkipCounter() []string { return nil }
 func (replicationPart) PositionTable() string { return "" }
 
 // receiverOptions returns the options of CHANGE REPLICATION SOURCE that may be changed while the applier runs.
-func receiverOptions(src flavor.Source) []option {
-	return []option{
+func receiverOptions(src flavor.Source) []assignment {
+	return []assignment{
 		{"HOST", flavor.Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
 		{"USER", flavor.Quote(src.User)}, {"PASSWORD", flavor.Quote(src.Password)},
 		{"SSL", flavor.Bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
@@ -51,17 +51,17 @@ func receiverOptions(src flavor.Source) []option {
 	}
 }
 
-func withTLS(options []option, t *flavor.TLS) []option {
+func withTLS(options []assignment, t *flavor.TLS) []assignment {
 	if t == nil {
 		return options
 	}
-	return override(options, []option{{"SSL", flavor.Bit(t.Enabled)}, {"SSL_CA", flavor.Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", flavor.Bit(t.VerifyName)}})
+	return override(options, []assignment{{"SSL", flavor.Bit(t.Enabled)}, {"SSL_CA", flavor.Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", flavor.Bit(t.VerifyName)}})
 }
 
 // override appends more to options, and removes the earlier options of the same names.
-func override(options, more []option) []option {
-	return append(slices.DeleteFunc(options, func(o option) bool {
-		return slices.ContainsFunc(more, func(p option) bool { return p.name == o.name })
+func override(options, more []assignment) []assignment {
+	return append(slices.DeleteFunc(options, func(o assignment) bool {
+		return slices.ContainsFunc(more, func(p assignment) bool { return p.name == o.name })
 	}), more...)
 }
 
@@ -98,15 +98,15 @@ func (replicationPart) SavedSource(ctx context.Context, q flavor.Querier) (src f
 }
 
 func (d replicationPart) RestoreChannel(src flavor.Source) string {
-	saved := []option{{"AUTO_POSITION", "1"}}
+	saved := []assignment{{"AUTO_POSITION", "1"}}
 	for _, o := range extraChannelOptions {
 		value, kept := src.Also[o.name]
 		switch {
 		case src.Also == nil: // an older agent saved this source without the extra options
 		case !o.number:
-			saved = append(saved, option{o.name, flavor.Quote(value)})
+			saved = append(saved, assignment{o.name, flavor.Quote(value)})
 		case kept:
-			saved = append(saved, option{o.name, value})
+			saved = append(saved, assignment{o.name, value})
 		}
 	}
 	return d.changeSource(override(receiverOptions(src), saved)...)

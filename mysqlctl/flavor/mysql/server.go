@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"ha/mysqlctl/option"
+
 	"ha/mysqlctl/flavor"
 )
 
@@ -112,7 +114,7 @@ func (d serverPart) ApplierOptions(bool) []string {
 
 // PluginOptions loads the old semi-sync plugins if the configuration sets any of their options, which mysqld
 // would otherwise reject as unknown. RequiredOptions keeps these plugins disabled.
-func (d serverPart) PluginOptions(configured map[string]string) (args []string) {
+func (d serverPart) PluginOptions(configured option.Set) (args []string) {
 	if !d.hasOldPlugins() {
 		return nil
 	}
