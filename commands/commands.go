@@ -63,6 +63,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(), drillCommand(), connectCommand(), recoverCommand(), backupCommand(), withTableFlags(restoreCommand()), undoCommand(), binlogCommand(), stepDownCommand(), keygenCommand(), secretCommand(), sandboxCommand(), completionCommand(), manCommand(), removableCommand(), versionCommand(),
 		},
 	}
+	app.CustomAppHelpTemplate = helpTemplate(app)
 	prepare(app.Commands)
 	requireLinux(app.Commands, runtime.GOOS)
 	return app
