@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -168,8 +169,11 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		if err == nil && out.Done {
 			return out, nil
 		}
+		if o.ask.Gone && strings.Contains(out.Doing, raftfsm.MayAcknowledgeText) { // the repeated request below overrides that
+			out.Doing = ""
+		}
 		if out.Doing != "" {
-			prog.update(out.Doing)
+			prog.update(raftfsm.Reworded(out.Doing))
 		}
 		if o.path == api.PathSwitchover && err == nil && n%10 == 5 {
 			showHolders(ctx, client, prog, holders)

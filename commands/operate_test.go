@@ -11,6 +11,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/raftfsm"
 )
 
 // serveOperation serves a fake cluster whose outcomes come from out.
@@ -80,5 +81,24 @@ func TestOperateInterrupted(t *testing.T) {
 	var out bytes.Buffer
 	if code := run(ctx, []string{"ha", "switchover", "--addr", addr}, &out, &out); code != coded.ExitInterrupted || !strings.Contains(out.String(), "continues in the agents") {
 		t.Errorf("exit code %d: %s", code, out.String())
+	}
+}
+
+// Only a removal that really waits for the node asks to start its agent.
+func TestRemoveGone(t *testing.T) {
+	isolateEnv(t)
+	for flag, waits := range map[string]bool{"--gone": false, "--gone=false": true} {
+		var polls atomic.Int32
+		addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				api.WriteJSON(w, api.Begun{Name: "n2"})
+				return
+			}
+			api.WriteJSON(w, api.Outcome{Done: polls.Add(1) > 1, OK: true, Doing: "n2 " + raftfsm.MayAcknowledgeText})
+		})
+		var out bytes.Buffer
+		if code := run(t.Context(), []string{"ha", "remove", "n2", flag, "--addr", addr}, &out, &out); code != 0 || strings.Contains(out.String(), "cannot be removed") != waits {
+			t.Errorf("%s: exit code %d: %s", flag, code, &out)
+		}
 	}
 }

@@ -71,7 +71,7 @@ func steppedDown(r api.StepDownReply) string {
 		return "mysqld was killed and stays down: " + r.Why
 	}
 	if r.Primary != "" {
-		return "nothing to do: " + r.Primary + " is the primary"
+		return "no switchover is needed: " + r.Primary + " is the primary"
 	}
-	return "nothing to do: this node is not the primary"
+	return "no switchover is needed: this node is not the primary"
 }

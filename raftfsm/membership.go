@@ -15,6 +15,9 @@ type membershipPlanner struct {
 // checkpointInterval is the minimum time between two checkpoints of a member's executed GTID set.
 const checkpointInterval = 5 * time.Second
 
+// MayAcknowledgeText explains why a leaving member is kept, unless an operator declares that its host is gone.
+const MayAcknowledgeText = "cannot be removed yet, because its server may still acknowledge commits: start its agent"
+
 // removeLeaving removes a leaving member once nothing depends on it. A member that may still acknowledge is
 // kept, because a later primary could accept its acknowledgements without the cluster knowing.
 func (d membershipPlanner) removeLeaving() bool {
@@ -23,7 +26,7 @@ func (d membershipPlanner) removeLeaving() bool {
 			continue
 		}
 		if m.HoldsLog() && !d.cannotAcknowledge(m.ID) {
-			d.explainFor(m.ID, "cannot be removed yet, because its server may still acknowledge commits: start its agent")
+			d.explainFor(m.ID, MayAcknowledgeText)
 			continue
 		}
 		d.commit(Command{Kind: CmdRemoveMember, Node: m.ID})

@@ -219,7 +219,7 @@ func TestHostStopped(t *testing.T) {
 	before := e.healthy()
 	for _, n := range before.Nodes {
 		if n.Role == "replica" {
-			if said := e.stopHost(n.Name, 0); !strings.Contains(said, "nothing to do") {
+			if said := e.stopHost(n.Name, 0); !strings.Contains(said, "no switchover is needed") {
 				t.Errorf("said %q", said)
 			}
 			e.grow(50)
