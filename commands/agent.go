@@ -69,8 +69,9 @@ func runAgent(c *cli.Context) error {
 		}
 	}
 	if c.Bool("check") {
-		findings := doctor.CheckHost(c.Context, &cfg, c.String("config"))
-		return printFindings(c, api.Diagnosis{Findings: findings}, "no problems found: the agent can be started")
+		var d api.Diagnosis
+		d.Add(doctor.CheckHost(c.Context, &cfg, c.String("config"))...)
+		return printFindings(c, d, "no problems found: the agent can be started")
 	}
 	if err := host.CheckMounts(&cfg); err != nil {
 		return err

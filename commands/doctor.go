@@ -50,7 +50,7 @@ func runDoctor(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return printFindings(c, d, "nothing found")
+	return printFindings(c, d, "no problems found")
 }
 
 // printFindings prints a diagnosis. The exit code is 1 if a finding remains unfixed.

@@ -15,6 +15,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/status"
+	"ha/raftfsm"
 )
 
 // renderStatus formats a status for operators: health, roles, problems and next steps.
@@ -39,13 +40,22 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	if wide && st.Cluster != "" {
 		fmt.Fprintf(&b, "\ncluster %s, answered by %s\n", st.Cluster, st.Source)
 	}
+	if len(st.Progress) > 0 {
+		b.WriteString("\n")
+	}
+	for _, work := range st.Progress {
+		fmt.Fprintf(&b, "%s %s\n", p.paint("progress:", text.FgCyan), work.Text)
+	}
 	for _, i := range st.Issues {
+		if st.InProgress(i) && !wide {
+			continue
+		}
 		fmt.Fprintf(&b, "\n%s %s\n", p.severity(i.Severity, i.Code), i.Text)
 		if i.Next != "" {
 			fmt.Fprintf(&b, "    next: %s\n", i.Next)
 		}
 	}
-	return b.String()
+	return raftfsm.Reworded(b.String())
 }
 
 func headline(st api.Status, p painter) string {

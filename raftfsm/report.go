@@ -112,6 +112,10 @@ type Report struct {
 	NoCopy string `json:"no_copy,omitempty"`
 	// Stopping is true from shortly before the agent shuts mysqld down on request until mysqld has exited.
 	Stopping bool `json:"stopping,omitempty"`
+	// Restart is set during and shortly after a requested restart of mysqld. Only the status uses it.
+	Restart RestartStage `json:"restart,omitempty"`
+	// Container is true if the agent is the main process of a container. Only the status uses it.
+	Container bool `json:"container,omitempty"`
 	// BackupRunning is true while mysqld is being copied for a backup, and so cannot be a donor.
 	BackupRunning bool `json:"giving,omitempty"`
 	// Engines lists the copy tools that the agent knows, and why any of them cannot be used on this host.
@@ -243,3 +247,15 @@ type Grant struct {
 func (r *Report) Informed() bool {
 	return r.Mysqld != "" && (r.Mysqld != MysqldRunning || r.ServerUUID != "")
 }
+
+// RestartStage is how far a requested restart of mysqld is.
+type RestartStage string
+
+// The stages of a restart.
+const (
+	Restarting RestartStage = "restarting" // mysqld is stopping or starting
+	Restarted  RestartStage = "restarted"  // mysqld runs again, and may still be catching up
+)
+
+// ProgressLimit is how long a server may take to stop, to start or to catch up before that counts as a stall.
+const ProgressLimit = 10 * time.Minute

@@ -36,16 +36,18 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 		return api.Diagnosis{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
 	}
 	h := doctor.NewHost(svc.Config, "")
+	h.Agent = true
 	s := svc.Cluster.State()
 	h.Mysqld, h.Shared = svc.MysqldConfig(s.AgentPassword), settings.Of(&s, settings.Backup).Values
 	found, err := h.CheckServer(ctx, ask.Fix)
-	d := api.Diagnosis{Findings: found}
+	var d api.Diagnosis
+	d.Add(found...)
 	if err != nil {
 		d.Skipped = append(d.Skipped, err.Error())
 	}
 	checked := err == nil
 	if n := svc.Node(); n != nil && n.Admin != nil {
-		d.Advice = doctor.Advise(&s, n.Admin.Monitor.SyncTime(), status.FasterAcks(&s, n.Report().EncryptsLogs))
+		d.Advice = append(d.Advice, doctor.Advise(&s, n.Admin.Monitor.SyncTime(), status.FasterAcks(&s, n.Report().EncryptsLogs))...)
 	}
 	svc.addDifferences(ctx, &s, &d)
 	st, err := svc.clusterStatus(ctx)
@@ -61,7 +63,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 		// The cluster's status may be out of date, so skip its issues about the variables that CheckServer has just read.
 		stale := checked && mysqlctl.Settable(i.Code)
 		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !stale {
-			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})
+			d.Add(api.Finding{Code: i.Code, Text: i.Text, Do: i.Next, Advisory: st.InProgress(i)})
 		}
 	}
 	return d, nil

@@ -102,7 +102,7 @@ func TestChanges(t *testing.T) {
 	c.apply(raftfsm.Command{Kind: raftfsm.CmdRequest, Why: "n3 does not answer"})
 	c.becomes("id1", "nothing was heard of n3", true)
 	got := look(api.Warning)
-	if len(got) != 1 || !strings.HasPrefix(got[0], "failover critical n1: ") || !strings.HasSuffix(got[0], "acknowledged rows may be lost") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "failover critical n1: ") || !strings.Contains(got[0], "no message arrived from n3") || !strings.HasSuffix(got[0], "acknowledged rows may be lost") {
 		t.Errorf("a loss: %q", got)
 	}
 

@@ -38,13 +38,26 @@ type Source struct {
 
 // Snapshot holds the parts of the cluster's status that notifications use.
 type Snapshot struct {
-	Issues  []api.Issue
-	Primary string
+	Issues   []api.Issue
+	Progress []api.Progress
+	Primary  string
 	// Health and Outlook are copied from `ha status`. They are empty if this agent does not know the cluster's status.
 	Health  api.Health
 	Outlook string
 	// State supplies the events from which changes of primary are detected. If it is nil, no change is reported.
 	State *raftfsm.State
+}
+
+// quieted returns the issues, with the severity info for those that only show progress. An issue that was already
+// reported as a warning remains one, because it must not count as resolved when its repair begins.
+func (s Snapshot) quieted(b *Outbox) []api.Issue {
+	st, out := api.Status{Progress: s.Progress}, slices.Clone(s.Issues)
+	for n, i := range out {
+		if r, _ := b.reported(key{i.Code, i.Node}); st.InProgress(i) && rank(r.Severity) < rank(api.Warning) {
+			out[n].Severity = api.Info
+		}
+	}
+	return out
 }
 
 // Config configures a [Notifier].
@@ -125,7 +138,7 @@ func (n *Notifier) watch(ctx context.Context, src *Source) {
 			continue
 		}
 		now, b := time.Now(), src.Store.Read()
-		w.Poll(now, seen.Issues, &b)
+		w.Poll(now, seen.quieted(&b), &b)
 		err := src.update(ctx, func(b *Outbox) { n.queue(now, b, &w, seen) })
 		if failed++; err == nil {
 			failed = 0

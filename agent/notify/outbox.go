@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/raftfsm"
 )
 
 // Outbox records reported issues and queued messages. The agents of a cluster share one Outbox, so that a
@@ -125,7 +126,7 @@ func (b *Outbox) busy(now time.Time) time.Time {
 func (b *Outbox) add(now time.Time, m Message) {
 	b.Last++
 	b.Busy = max(b.busy(now).UnixMilli(), now.UnixMilli()) + pace.Milliseconds()
-	m.What, m.Next = oneLine(m.What, maxWhat), oneLine(m.Next, maxNext)
+	m.What, m.Next = oneLine(raftfsm.Reworded(m.What), maxWhat), oneLine(raftfsm.Reworded(m.Next), maxNext)
 	b.Waiting = append(b.Waiting, QueuedMessage{b.Last, now.UnixMilli(), m})
 	if n := len(b.Waiting) - maxWaiting; n > 0 {
 		b.Waiting = slices.Clone(b.Waiting[n:])

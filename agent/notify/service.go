@@ -65,7 +65,7 @@ func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bo
 	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool {
 		return i.Code == coded.CodeNotify && !another || i.Code == coded.CodeSlowSync
 	})
-	return Snapshot{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
+	return Snapshot{Issues: issues, Progress: st.Progress, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
 // pollLocal returns the issues that this agent must report itself: that there is no coordinator, or that the

@@ -136,3 +136,29 @@ func TestWatchAfterStall(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressIsQuiet(t *testing.T) {
+	working := []api.Progress{{Node: "n2", Codes: []string{"HA-LAG"}}}
+	w, b, now := Watch{After: after, From: api.Warning}, Outbox{}, begin
+	b.open(now, []string{"way"})
+	for _, step := range []struct {
+		name, issues string
+		progress     []api.Progress
+		total        int
+	}{
+		{"progress sends nothing", "HA-LAG:n2:warning", working, 0},
+		{"a stall is reported", "HA-LAG:n2:warning", nil, 1},
+		{"more progress does not resolve it", "HA-LAG:n2:warning", working, 1},
+		{"its end is reported", "", nil, 2},
+		{"another node is reported", "HA-LAG:n3:warning", working, 3},
+	} {
+		for range 60 {
+			now = now.Add(time.Second)
+			w.Poll(now, Snapshot{Issues: issuesOf(step.issues), Progress: step.progress}.quieted(&b), &b)
+			w.Queue(now, &b, "n1")
+		}
+		if len(b.Waiting) != step.total {
+			t.Fatalf("%s: %+v", step.name, b.Waiting)
+		}
+	}
+}

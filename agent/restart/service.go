@@ -33,7 +33,8 @@ type Service struct {
 	component.Defaults
 	conn Coordinator
 
-	stops stops
+	stops    stops
+	progress progress
 
 	mu    sync.Mutex
 	jobID string
@@ -83,8 +84,10 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathStopForShutdown, rpc.Post(svc.stopForShutdown))
 }
 
-// FillReport adds whether mysqld is being shut down on request.
-func (svc *Service) FillReport(r *raftfsm.Report) { r.Stopping = svc.stops.begun.positive() }
+// FillReport adds whether mysqld is being shut down or restarted on request.
+func (svc *Service) FillReport(r *raftfsm.Report) {
+	r.Stopping, r.Restart = svc.stops.begun.positive(), svc.progress.observe(r.Mysqld)
+}
 
 func (svc *Service) isStopping(context.Context) (api.MysqldStopping, error) {
 	return api.MysqldStopping{Stopping: svc.stops.any()}, nil
@@ -207,7 +210,13 @@ func (svc *Service) start(ctx context.Context, n component.Node) error {
 	svc.doing("starting mysqld")
 	ctx, cancel := context.WithTimeout(ctx, svc.startTimeout())
 	defer cancel()
+	svc.progress.enter(raftfsm.Restarting)
 	err := n.StartMysqld(ctx)
+	if err == nil {
+		svc.progress.enter(raftfsm.Restarted)
+		return nil
+	}
+	svc.progress.enter("")
 	if errors.Is(err, supervisor.ErrLeftDown) {
 		return underMaintenance(svc.Config.Name, "started")
 	}
@@ -257,12 +266,17 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	return duties, svc.shutDown(ctx, n, by)
 }
 
+// shutDown stops mysqld. by names the operator who keeps it down, and is empty for a restart.
 func (svc *Service) shutDown(ctx context.Context, n component.Node, by string) error {
 	svc.doing("stopping mysqld")
+	if by == "" {
+		svc.progress.enter(raftfsm.Restarting)
+	}
 	defer svc.BeginShutdown(ctx)()
 	sctx, cancel := context.WithTimeout(ctx, shutdown.CleanStopTimeout)
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {
+		svc.progress.enter("")
 		if errors.Is(err, supervisor.ErrStillRunning) {
 			return coded.Busy("%w", err)
 		}

@@ -14,6 +14,17 @@ type Diagnosis struct {
 	Skipped []string `json:"skipped,omitempty"`
 }
 
+// Add adds each finding to the problems or to the advice.
+func (d *Diagnosis) Add(found ...Finding) {
+	for _, f := range found {
+		if f.Advisory {
+			d.Advice = append(d.Advice, f)
+		} else {
+			d.Findings = append(d.Findings, f)
+		}
+	}
+}
+
 // Finding is one problem and its remedy.
 type Finding struct {
 	Code string `json:"code"` // stable HA- code
@@ -22,4 +33,6 @@ type Finding struct {
 	// Fixed describes what --fix did, and NotFixed why it did nothing.
 	Fixed    string `json:"fixed,omitempty"`
 	NotFixed string `json:"not_fixed,omitempty"`
+	// Advisory is true if the finding may be intended, and so belongs in [Diagnosis.Advice].
+	Advisory bool `json:"-"`
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	"ha/internal/coded"
@@ -47,6 +48,8 @@ type Status struct {
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
+	// Progress describes work that is planned or is making progress. The issues that it explains remain in Issues.
+	Progress []Progress `json:"progress,omitempty"`
 	// Routers lists the routers that are connected to the answering agent. They do not affect Health.
 	Routers []RouterStatus `json:"routers,omitempty"`
 	// Verdict summarizes the status. It is nil if the coordinator runs an older release that does not compute it.
@@ -69,6 +72,18 @@ type Status struct {
 // cluster ask this, because stopped backups must not block them.
 func (s Status) HealthyApartFromBackups() bool {
 	return s.Health == HealthOK || s.Verdict != nil && s.Verdict.OnlyBackups
+}
+
+// Progress is work on one node, or in the cluster as a whole, that needs no attention.
+type Progress struct {
+	Node  string   `json:"node,omitempty"`
+	Text  string   `json:"text"`
+	Codes []string `json:"codes"` // the issues with the same Node that the work explains
+}
+
+// InProgress reports whether an issue is explained by an entry of s.Progress.
+func (s Status) InProgress(i Issue) bool {
+	return slices.ContainsFunc(s.Progress, func(p Progress) bool { return p.Node == i.Node && slices.Contains(p.Codes, i.Code) })
 }
 
 // RecoveryPoint is the newest moment that could be restored if all hosts were lost now.

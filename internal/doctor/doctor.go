@@ -37,6 +37,7 @@ type Host struct {
 // finding is a problem that a check has found, with an optional automatic fix.
 type finding struct {
 	code, text, do string
+	advisory       bool
 	// fix applies the remedy and describes what it did. It is nil if the operator has to act.
 	fix func(context.Context) (string, error)
 }
@@ -58,7 +59,7 @@ func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
 func applyFixes(ctx context.Context, node string, found []finding, fix bool) []api.Finding {
 	out := make([]api.Finding, 0, len(found))
 	for _, f := range found {
-		t := api.Finding{Code: f.code, Text: f.text, Do: cmp.Or(f.do, codes.Do(f.code, node))}
+		t := api.Finding{Code: f.code, Text: f.text, Do: cmp.Or(f.do, codes.Do(f.code, node)), Advisory: f.advisory}
 		if fix && f.fix != nil {
 			done, err := f.fix(ctx)
 			if t.Fixed = done; err != nil {

@@ -181,7 +181,7 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "no action is needed if you accept ha's value: docs/reference/configuration.md explains why ha sets it"})
+			out = append(out, finding{code: coded.CodeOption, advisory: true, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "no action is needed if you accept ha's value: docs/reference/configuration.md explains why ha sets it"})
 		}
 	}
 	return out
@@ -192,5 +192,5 @@ func (h *Host) clock() []finding {
 	if !platform.ClockUnsynchronised() {
 		return nil
 	}
-	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: event times and point-in-time restores depend on the clock"}}
+	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd on the host, not in a container: event times and point-in-time restores depend on the clock"}}
 }

@@ -48,7 +48,8 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 	}
 	h := NewHost(c, file)
 	h.Agent = local.Ping(ctx, c) == nil
-	d := api.Diagnosis{Findings: h.CheckHost(ctx, fix)}
+	var d api.Diagnosis
+	d.Add(h.CheckHost(ctx, fix)...)
 	if c.Witness {
 		return d, nil
 	}
@@ -57,7 +58,7 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 		defer cancel()
 		own, err := local.Ask[api.Diagnosis](actx, c, http.MethodPost, api.PathDoctor, api.AskDoctor{Fix: fix})
 		if err == nil {
-			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Advice: own.Advice, Skipped: own.Skipped}, nil
+			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Advice: append(d.Advice, own.Advice...), Skipped: own.Skipped}, nil
 		}
 		d.Skipped = append(d.Skipped, "the agent's own checks: "+err.Error()) // older agents do not support this request
 	}
@@ -67,7 +68,7 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 	}
 	h.LogInAs(Client(cmp.Or(login, ClientFile())))
 	found, err := h.CheckServer(ctx, fix)
-	d.Findings = append(d.Findings, found...)
+	d.Add(found...)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or give a my.cnf with a valid account: --login FILE)")
 	}

@@ -53,7 +53,9 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 	found = append(found, h.idleEvents(ctx, s)...)
 	hazards, err := s.Monitor.Hazards(ctx)
 	for _, p := range hazards {
-		found = append(found, finding{code: p.Code, text: p.Text})
+		// Administrators need such an account. A running agent reports it as a problem when it writes over TCP.
+		watched := h.Agent && p.Code == coded.CodeIgnoresReadOnly
+		found = append(found, finding{code: p.Code, text: p.Text, advisory: watched})
 	}
 	return applyFixes(ctx, h.Config.Name, append(found, h.resourceUse(ctx, s.Monitor)...), fix), err
 }

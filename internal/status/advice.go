@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"time"
 
 	"ha/internal/coded"
@@ -178,4 +179,10 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return "see SHOW PROCESSLIST on " + m.Name + ": its applier is not catching up with the primary"
 	}
 	return ""
+}
+
+// inContainer reports whether a node runs in a container. One that has not reported is assumed to run like this agent.
+func (b *statusBuilder) inContainer(id raftfsm.NodeID) bool {
+	r := cmp.Or(b.Reports[id].Report, b.Reports[b.Self].Report)
+	return r != nil && r.Container
 }

@@ -4,6 +4,7 @@
 //
 //	issues, problems            issues of the cluster, and problems that agents report
 //	advice, error_advice        what the operator should do next
+//	progress                    which issues only show that work is in progress
 //	verdict, successors, zones  whether clients can write, and what would happen after a failure
 //	rebuild*                    the progress and the issues of rebuilds
 //

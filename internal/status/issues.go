@@ -33,7 +33,8 @@ func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next a
 	if code == coded.CodeNoPrimary {
 		b.needsAction = !next.wait
 	}
-	b.st.Issues = append(b.st.Issues, api.Issue{Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: next.text})
+	i := api.Issue{Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: next.text}
+	b.st.Issues, b.waiting[i] = append(b.st.Issues, i), next.wait
 }
 
 func (b *statusBuilder) clusterIssues() {
@@ -332,7 +333,11 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	log := "see mysqld's error log on " + m.Name
 	if e := r.DecodedStartError(); e != nil {
 		b.degraded = true
-		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, b.adviceFor(startAdvice, e.Class, m.Name, e.Subject), "mysqld of %s does not start: %s", m.Name, e.Text)
+		next := b.adviceFor(startAdvice, e.Class, m.Name, e.Subject)
+		if r.Container && e.Class == raftfsm.ClassDataInUse {
+			next.text = "stop the other container that uses the volume of " + m.Name
+		}
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, next, "mysqld of %s does not start: %s", m.Name, e.Text)
 		return
 	}
 	if r.Stopping && r.Mysqld != raftfsm.MysqldDown {
@@ -378,6 +383,13 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 		sev = api.Critical
 	}
 	start := "start it: systemctl start ha on " + m.Name
+	if b.inContainer(m.ID) {
+		start = "start the container of " + m.Name
+	}
+	revive := "check that the host is up, then " + start
+	if b.Quorum && b.serving && m.ID != b.State.Primary { // otherwise the cluster may need the node's data or vote
+		revive += "; if the host is permanently lost: ha remove " + m.Name + " --gone"
+	}
 	switch {
 	case b.View.Node(m.ID).Replaced:
 		b.issue(sev, coded.CodeNodeDown, m.Name, b.replacedAdvice(m), "%s %s, and an agent with an empty data_dir waits to take its place", m.Name, silent)
@@ -386,10 +398,10 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	case b.mysqldSeenByOthers(m):
 		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
 	case b.lastPrimary() == m.ID:
-		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
+		b.issue(sev, coded.CodeNodeDown, m.Name, revive,
 			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
 	default:
-		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
+		b.issue(sev, coded.CodeNodeDown, m.Name, revive,
 			"%s %s, and no other node is connected to its mysqld", m.Name, silent)
 	}
 }

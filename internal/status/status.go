@@ -92,12 +92,14 @@ type statusBuilder struct {
 	backupsBehind bool
 	// needsAction is true if there is no primary and the advice is not to wait.
 	needsAction bool
+	// waiting holds the issues whose advice is to wait.
+	waiting map[api.Issue]bool
 }
 
 func newStatusBuilder(in Input) *statusBuilder {
 	external := in.State.External
 	in.State = in.State.WithReceiverAsPrimary()
-	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), external: external}
+	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), external: external, waiting: map[api.Issue]bool{}}
 	b.deadAfter = cmp.Or(in.State.Policy.DeadAfter, raftfsm.DefaultPolicy().DeadAfter)
 	if b.View == nil {
 		b.View = viewOf(in.Reports)
@@ -356,6 +358,7 @@ func (b *statusBuilder) finish() api.Status {
 	slices.SortStableFunc(b.st.Issues, func(x, y api.Issue) int {
 		return cmp.Compare(rank[x.Severity], rank[y.Severity])
 	})
+	b.st.Progress = b.progress()
 	b.st.Verdict = b.forecast().verdict()
 	b.st.Verdict.NeedsAction = b.needsAction
 	if b.st.Health == api.HealthOK && b.backupsBehind {

@@ -38,6 +38,11 @@ func (b *statusBuilder) setTakeoverTime(n *api.NodeStatus, m raftfsm.Member) {
 	n.TakeoverSeconds = &s
 }
 
+// isSuccessor reports whether the configuration lets a data member become the next primary.
+func (b *statusBuilder) isSuccessor(m raftfsm.Member) bool {
+	return m.ID != b.State.Primary && !m.NoPromote && !m.Leaving
+}
+
 // successorIssue marks the cluster as degraded if no replica could be promoted within maxPromotionTime. It does
 // nothing if the configuration allows no replica to be promoted.
 func (b *statusBuilder) successorIssue() {
@@ -46,7 +51,7 @@ func (b *statusBuilder) successorIssue() {
 	}
 	var not []string
 	for _, m := range b.State.DataMembers() {
-		if m.ID == b.State.Primary || m.NoPromote || m.Leaving {
+		if !b.isSuccessor(m) {
 			continue
 		}
 		after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID)

@@ -42,6 +42,11 @@ func (e *e2e) doctor(node string, flags ...string) map[string]string {
 func TestDoctor(t *testing.T) {
 	e := newE2E(t, "127.0.79.0")
 	st := e.healthy()
+	for _, q := range []string{"CREATE USER dba@'%' IDENTIFIED BY 'Secret-123'", "GRANT ALL ON *.* TO dba@'%' WITH GRANT OPTION"} { // as in the installation guide
+		if _, err := e.root(st.Primary).Exec(q); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, n := range st.Nodes {
 		if found := e.doctor(n.Name); len(found) > 0 {
 			t.Errorf("%s is well, and has %q", n.Name, found)

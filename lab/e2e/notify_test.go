@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -130,6 +131,10 @@ func TestNotify(t *testing.T) {
 		if n.Name != st.Primary && n.Name != st.Coordinator {
 			down = n.Name
 		}
+	}
+	e.ha("mysqld", "restart", down)
+	if st := e.healthy(); slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeStopped && !st.InProgress(i) }) {
+		t.Errorf("a requested restart is not shown as progress: %+v", st.Issues)
 	}
 	e.ha("mysqld", "stop", down)
 	m = in.await(notify.Appeared, "HA-MYSQLD-DOWN", down)

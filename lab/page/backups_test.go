@@ -42,5 +42,5 @@ func TestBackupsAndRouters(t *testing.T) {
 		t.Errorf("the ranges' starts and lengths are %v percent, want %v", got, want)
 	}
 	a.status.Store(new(recorded(t, "ok")))
-	p.await("document.querySelector('#backups').hidden && document.querySelector('#routers').hidden")
+	p.await("['#backups', '#routers'].every(id => document.querySelector(id + ' ul').hidden && document.querySelector(id + ' .none').checkVisibility())")
 }

@@ -151,7 +151,7 @@ func TestLive(t *testing.T) {
 	a.status.Store(&st)
 	p.await("document.querySelector('#servers li').innerText.includes('n2')")
 	p.await("document.querySelector('#issues').innerText.includes('1m5s')")
-	const answers = "performance.getEntriesByType('resource').filter(e => e.name.endsWith('/v1/status')).length"
+	const answers = "performance.getEntriesByType('resource').filter(e => e.name.includes('/v1/status')).length"
 	p.await(fmt.Sprintf("%s > %d", answers, get[int](p, answers)+1)) // it has been drawn again
 	if n := get[int](p, "document.querySelectorAll('#issues li').length"); n != 4 {
 		t.Errorf("%d issues are shown, and 4 are there", n)
@@ -260,4 +260,18 @@ func TestHostileNames(t *testing.T) {
 	if wide := get[int](p, "document.documentElement.scrollWidth"); wide > 360 {
 		t.Errorf("it is %d px wide", wide)
 	}
+}
+
+// Planned work is shown as progress, and stored texts in their clearer wording.
+func TestProgress(t *testing.T) {
+	st := recorded(t, "ok")
+	st.Issues = []api.Issue{{Code: "HA-STOPPED", Severity: api.Warning, Node: "n2", Text: "n2: mysqld was stopped"}}
+	st.Progress = []api.Progress{{Node: "n2", Text: "n2 was restarted as requested", Codes: []string{"HA-STOPPED"}}}
+	events := append(history(time.Hour),
+		raftfsm.Event{Index: 100, Kind: raftfsm.CmdRevoke, Text: "closing epoch 3: nothing was heard of n3, by its replicas neither"},
+		raftfsm.Event{Index: 101, Kind: raftfsm.CmdSettle, Text: raftfsm.SettledText("n1", 4)})
+	p := open(t, serve(t, st, events).url(), 390, 844, "light")
+	p.says("Clients can write", "Nothing is wrong")
+	p.await("document.querySelector('#issues').hidden && document.querySelector('#underway').innerText.includes('n2 was restarted')")
+	p.await("document.querySelector('#latest').innerText.includes('no message arrived from n3')")
 }

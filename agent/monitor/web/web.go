@@ -26,6 +26,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/wire"
+	"ha/raftfsm"
 )
 
 const (
@@ -178,6 +179,9 @@ func (s *Server) serveJSON(answer func(http.Header, *http.Request) (any, error))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
+		}
+		if r.URL.Query().Has("display") { // the status page; other readers may parse the stored wording
+			text = *bytes.NewBufferString(raftfsm.Reworded(text.String()))
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Cache-Control", "no-store")

@@ -20,7 +20,7 @@ let stop = new AbortController(), wake = () => {}, requestedAt = 0, repoll = fal
 
 async function get(path) {
   const last = cache[path];
-  const r = await fetch(here + path, { signal: stop.signal, cache: "no-store", headers: last.tag ? { "If-None-Match": last.tag } : {} });
+  const r = await fetch(here + path + "?display", { signal: stop.signal, cache: "no-store", headers: last.tag ? { "If-None-Match": last.tag } : {} });
   if (r.status !== 304) {
     if (!r.ok) throw Object.assign(new Error((await r.text()).trim() || r.statusText), { status: r.status });
     cache[path] = { tag: r.headers.get("ETag"), document: await r.json() };
@@ -71,7 +71,7 @@ function pollNow() {
 }
 
 function draw() {
-  const st = cache["v1/status"].document, seen = cache["v1/events"].document;
+  const st = words.quieted(cache["v1/status"].document), seen = cache["v1/events"].document;
   const silent = Date.now() - respondedAt, now = Date.now() + skew;
   const lost = !st || !seen || silent > SILENCE;
   const line = lost ? silence(st, seen, silent) : words.headline(st, seen.events, now);
@@ -164,7 +164,8 @@ function servers(st) {
 
 function routers(st) {
   const all = st.routers || [];
-  show($("routers"), all.length > 0);
+  show($("routers").querySelector(".none"), !all.length);
+  show($("routers").querySelector("ul"), all.length > 0);
   list($("routers").querySelector("ul"), all, r => r.name + " " + r.host, () => copy("router"), (e, r) => {
     const about = words.router(r, st);
     tone(e, about.tone);
@@ -176,7 +177,8 @@ function routers(st) {
 }
 
 function backups(point, now) {
-  show($("backups"), !!point);
+  show($("backups").querySelector(".none"), !point);
+  show($("backups").querySelector("ul"), !!point);
   if (!point) return;
   text($("point"), words.recoveryPoint(point));
   text($("place"), words.place(point));

@@ -4,6 +4,11 @@ const RECENT = 3600e3; // how long the headline mentions a primary change
 
 const found = (st, code) => st.issues.find(i => i.code === code);
 
+// quieted returns the status without the issues that its progress entries explain.
+export const quieted = st => st && { ...st, issues: st.issues.filter(i => !st.progress?.some(p => p.node === i.node && p.codes.includes(i.code))) };
+
+const working = st => st.progress?.[0]?.text;
+
 // The headline for each value of verdict.writes. The agent draws the conclusions; this file only
 // puts them into words.
 const TITLES = {
@@ -25,7 +30,7 @@ export function headline(st, events, now) {
   if (st.verdict.only_backups) return said("warn", "Clients can write, but the backups need attention", wrong(st), summary);
   if (st.health !== "ok") {
     const but = trouble(st), more = st.issues.filter(i => i.severity !== "info").length > 1;
-    return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || st.doing), summary);
+    return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || working(st) || st.doing), summary);
   }
   const last = changes(events, st)[0];
   const lately = last && last.from && now - last.at < RECENT && `${last.name} became the primary ${ago(now - last.at)} ago`;
@@ -38,7 +43,8 @@ const elsewhere = st => `if ${either(st.nodes.filter(n => n.agent !== "up").map(
 
 // trouble briefly describes what is wrong with the servers.
 function trouble(st) {
-  const down = st.nodes.filter(n => n.mysqld === "down" && !n.doing || n.role === "witness" && n.agent !== "up").map(n => n.name);
+  const expected = name => st.progress?.some(p => p.node === name && p.codes.includes("HA-MYSQLD-DOWN"));
+  const down = st.nodes.filter(n => n.mysqld === "down" && !n.doing && !expected(n.name) || n.role === "witness" && n.agent !== "up").map(n => n.name);
   const copied = underway(st).filter(w => w.to).map(w => w.to);
   if (down.length) return `${both(down)} ${down.length > 1 ? "are" : "is"} down`;
   if (found(st, "HA-NO-SUCCESSOR")) return "no replica could take over soon";
@@ -56,7 +62,7 @@ function replacing(st, events, now) {
   const none = found(st, "HA-NO-PRIMARY");
   if (st.verdict.blocked) return ["no server can take over by itself", none && "to do: " + none.next];
   const begun = events.findLast(e => e.kind === "revoke" && e.epoch === (st.phase === "promote" ? st.epoch - 1 : st.epoch));
-  if (st.phase !== "revoke" && st.phase !== "promote") return none ? [brief(none), none.next] : [];
+  if (st.phase !== "revoke" && st.phase !== "promote") return none ? [brief(none), none.next] : [working(st)];
   const why = begun ? begun.reason : st.verdict.reason; // this agent may not have the event yet
   const next = none && st.verdict.needs_action ? "to do: " + none.next : st.phase === "promote" ? st.primary + " is taking over" : "a new primary is being chosen";
   return [why, next, begun && now - begun.at >= 2000 && `it has taken ${ago(now - begun.at)} so far`];
@@ -188,6 +194,10 @@ export function underway(st) {
   for (const n of st.nodes.filter(n => n.donor_of)) {
     const to = n.donor_of;
     if (!out.some(o => o.key === "copy " + to)) out.push({ key: "copy " + to, to, text: `${to} gets a copy of the data from ${n.name}`, detail: "" });
+  }
+  for (const p of st.progress || []) {
+    const listed = p.node ? out.some(o => o.to === p.node) : p.codes.every(code => code === "HA-REQUEST");
+    if (!listed) out.push({ key: "progress " + (p.node || ""), text: capital(p.text, st) });
   }
   return out;
 }
