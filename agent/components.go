@@ -9,6 +9,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/container/firststart"
 	"ha/agent/cutover"
+	"ha/agent/departure"
 	"ha/agent/endpoint"
 	"ha/agent/integrity"
 	"ha/agent/killedcommits"
@@ -68,6 +69,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		endpoint.NewHooks(env),
 		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
 		cutover.New(env, conn),
+		departure.New(env),
 		notify.NewService(env, conn),
 		e.restart,
 		transfer.NewMemoryDonor(env),

@@ -105,9 +105,17 @@ func listEvents(ctx context.Context, h eventHost, condition string) ([]scheduled
 	return events, err
 }
 
-// setEvent enables or disables an event and keeps its definer and character set. It does
-// nothing if the event has changed since it was listed.
+// setEvent enables or disables an event.
 func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) error {
+	if enable {
+		return alterEvent(ctx, h, e, "ENABLE")
+	}
+	return alterEvent(ctx, h, e, "DISABLE")
+}
+
+// alterEvent changes an event's status and keeps its definer and character set. It does
+// nothing if the event has changed since it was listed.
+func alterEvent(ctx context.Context, h eventHost, e scheduledEvent, status string) error {
 	now, err := listEvents(ctx, h, "EVENT_SCHEMA = "+flavor.Quote(e.db)+" AND EVENT_NAME = "+flavor.Quote(e.name))
 	unchanged := func(n scheduledEvent) bool {
 		return n.eventName == e.eventName && n.status == e.status && n.altered == e.altered
@@ -115,12 +123,7 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 	if err != nil || !slices.ContainsFunc(now, unchanged) {
 		return err
 	}
-	statement := "ALTER DEFINER = " + flavor.Definer(e.definer) + " EVENT " + e.quoted()
-	if enable {
-		statement += " ENABLE"
-	} else {
-		statement += " DISABLE"
-	}
+	statement := "ALTER DEFINER = " + flavor.Definer(e.definer) + " EVENT " + e.quoted() + " " + status
 	if !strings.HasPrefix(e.charset, "utf8") && strings.ContainsFunc(statement, func(r rune) bool { return r > 127 }) {
 		encoded, err := h.textRows(ctx, "SELECT CAST(CONVERT("+flavor.Quote(statement)+" USING "+e.charset+") AS BINARY)")
 		if err != nil {

@@ -298,7 +298,7 @@ func (t *Takeover) stop(ctx context.Context) error {
 			return err
 		}
 	}
-	return stopProcess(ctx, t.pid)
+	return StopProcess(ctx, t.pid)
 }
 
 // Undo stops the mysqld that an agent started and runs it as before the takeover. A dry run only returns
@@ -342,7 +342,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		if err := b.write(c); err != nil {
 			return "", err
 		}
-		if err := stopProcess(ctx, pid); err != nil {
+		if err := StopProcess(ctx, pid); err != nil {
 			return "", err
 		}
 	}
@@ -506,14 +506,15 @@ func Progress(ctx context.Context, c *config.Config) (doing string, healthy bool
 // because it cannot start while mysqld runs, and would start mysqld again after it has stopped.
 func (b before) switchUnits(ctx context.Context, verb string) error {
 	if b.Socket != "" {
-		if err := systemctl(ctx, verb, "--now", b.Socket); err != nil {
+		if err := Systemctl(ctx, verb, "--now", b.Socket); err != nil {
 			return err
 		}
 	}
-	return systemctl(ctx, verb, "--now", b.Unit)
+	return Systemctl(ctx, verb, "--now", b.Unit)
 }
 
-func systemctl(ctx context.Context, args ...string) error {
+// Systemctl runs systemctl, and returns its output as part of any error.
+func Systemctl(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil {
 		return coded.Failed("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
@@ -521,8 +522,8 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// stopProcess shuts mysqld down cleanly and waits until it has exited.
-func stopProcess(ctx context.Context, pid int) error {
+// StopProcess shuts mysqld down cleanly and waits until it has exited.
+func StopProcess(ctx context.Context, pid int) error {
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	if err := unix.Kill(pid, unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
@@ -534,4 +535,10 @@ func stopProcess(ctx context.Context, pid int) error {
 		}
 	}
 	return nil
+}
+
+// FormerUnit returns the service that ran mysqld before a takeover, or "" if none is known.
+func FormerUnit(c *config.Config) string {
+	b, _ := readBefore(c)
+	return b.Unit
 }

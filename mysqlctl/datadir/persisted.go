@@ -204,3 +204,10 @@ func SameValue(a, b string) bool {
 	}
 	return word(a) == word(b)
 }
+
+// ResetReadOnly removes the persisted read_only and super_read_only, so that my.cnf decides whether the server is writable.
+func ResetReadOnly(dataDir string) error {
+	return editPersisted(dataDir, func(p PersistedVariables) bool {
+		return p.remove(func(_, name, _ string) bool { return name == superReadOnly || name == "read_only" })
+	})
+}

@@ -20,6 +20,8 @@ type Accounts interface {
 	// AgentAccount returns the statements that create or repair the agent's account, one line each.
 	// extra are further grants, such as "ALL ON app.*".
 	AgentAccount(l Login, extra []string) []string
+	// DropAgentAccount returns the statements that undo AgentAccount.
+	DropAgentAccount(user string) string
 	// ReplicationAccount returns the statements that create or repair a replica's account.
 	ReplicationAccount(l Login, requireTLS bool) []string
 	// ReplicationPrivileges returns the privileges that a replication account needs, by name and as GRANT clauses.

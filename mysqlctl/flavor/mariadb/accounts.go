@@ -184,3 +184,7 @@ func (accounts) HasTLS(ctx context.Context, q flavor.Querier) (has bool, err err
 	err = q.One(ctx, []any{&has}, "SELECT @@global.have_ssl = 'YES'")
 	return has, err
 }
+
+func (accounts) DropAgentAccount(user string) string {
+	return "DROP ROLE IF EXISTS " + adminRole + "; " + mysql.Default().DropAgentAccount(user)
+}

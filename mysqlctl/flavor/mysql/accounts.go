@@ -212,3 +212,7 @@ func (accountsPart) RootBySocket(osUser string) (string, error) {
 	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
 		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS " + flavor.Quote(osUser) + ";\n", nil
 }
+
+func (accountsPart) DropAgentAccount(user string) string {
+	return "DROP USER IF EXISTS " + flavor.Quote(user) + "@'localhost'"
+}

@@ -1,0 +1,161 @@
+// This file puts the options that the agent gave mysqld into the server's own configuration.
+
+package uninstall
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"ha/internal/coded"
+	"ha/internal/fsutil"
+	"ha/mysqlctl"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/osuser"
+)
+
+// optionFileName sorts last, because the last value of an option wins.
+const optionFileName = "zz-replication.cnf"
+
+func included(myCnf string) []string {
+	return mysqlctl.OptionFiles(mysqlctl.Config{DefaultsFile: myCnf})
+}
+
+// placeOptions returns the last of the files that the server's unit reads, and the path for the new options. It refuses
+// if the unit does not read agents, the my.cnf of the agent's configuration.
+func placeOptions(read []string, agents string) (myCnf, file string, err error) {
+	myCnf, found := read[0], agents == ""
+	wanted, _ := filepath.EvalSymlinks(agents)
+	for _, name := range read {
+		if fsutil.Exists(name) {
+			myCnf = name
+		}
+		found = found || slices.ContainsFunc(included(name), func(path string) bool {
+			resolved, err := filepath.EvalSymlinks(path)
+			return err == nil && resolved == wanted
+		})
+	}
+	if !found {
+		return "", "", coded.Refused(coded.CodeSettingsLost, "the server's own unit does not read %s", agents).WithHint("add the line `!include %s` to %s, and try again", agents, myCnf)
+	}
+	text, _ := os.ReadFile(myCnf) // a missing file is created
+	dir := filepath.Dir(myCnf)
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if name, ok := strings.CutPrefix(line, "!includedir"); ok {
+			dir = strings.TrimSpace(name)
+		} else if line != "" && line[0] != '#' && line[0] != ';' { // this line would override the directory
+			dir = filepath.Dir(myCnf)
+		}
+	}
+	return myCnf, filepath.Join(dir, optionFileName), nil
+}
+
+// relocate replaces the paths that belong to ha in the options and in the source's settings.
+func (u *Uninstall) relocate() {
+	m := &u.cfg.MySQL
+	u.Copies = map[string]string{}
+	var kept []string
+	for _, arg := range u.Options {
+		switch o := option.Option(arg); {
+		case o.Name() == "log_error" && m.Found.LogFile:
+			continue
+		case o.Name() == "socket":
+			u.Socket = cmp.Or(m.SocketLink, o.Text())
+			arg = "--socket=" + u.Socket
+		case o.Text() == filepath.Join(m.DataDir, "ha.server.pem"):
+			u.Copies[o.Text()] = filepath.Join(filepath.Dir(u.MyCnf), "replication-server.pem")
+			arg = strings.Replace(arg, o.Text(), u.Copies[o.Text()], 1)
+		}
+		kept = append(kept, arg)
+	}
+	u.Options = kept
+	if u.Source == nil {
+		return
+	}
+	if name := filepath.Base(u.Source.Also["SSL_CA"]); strings.HasPrefix(name, "ha.") {
+		u.Source.Also["SSL_CA"] = filepath.Join(m.DataDir, "replication-ca.pem")
+		u.Copies[filepath.Join(m.DataDir, name)] = u.Source.Also["SSL_CA"]
+	}
+}
+
+// OptionFile shows the options that the server gets, without the values of secrets.
+func (u *Uninstall) OptionFile() string {
+	if u.File == "" {
+		return ""
+	}
+	text := u.File + " would set:\n"
+	for _, arg := range u.Options {
+		o := option.Option(arg)
+		if o.IsSecret() {
+			o = option.New(o.Name(), "*****")
+		}
+		text += "  " + o.Line() + "\n"
+	}
+	return text
+}
+
+// merged returns the option file with the new options. The file exists if the server has left a cluster before, and
+// its other options have been part of my.cnf since.
+func merged(old string, options []string) string {
+	var lines []string
+	for _, arg := range options {
+		lines = append(lines, option.Option(arg).Line())
+	}
+	names, text := option.Parse(options), ""
+	for line := range strings.Lines(cmp.Or(old, "# Written by `ha uninstall`. These options override the rest of my.cnf.\n[mysqld]\n")) {
+		line = strings.TrimSpace(line)
+		if o := option.Option(line); !slices.Contains(lines, line) && (!names.Has(o.Name()) || o.IsRepeatable()) {
+			text += line + "\n"
+		}
+	}
+	return text + strings.Join(lines, "\n") + "\n"
+}
+
+// writeOptions writes the option file and the certificates, and makes my.cnf include the file.
+func (u *Uninstall) writeOptions() error {
+	for from, to := range u.Copies {
+		text, err := os.ReadFile(from)
+		if err == nil {
+			err = u.install(to, text, 0o640)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	mode := os.FileMode(0o644) // clients read my.cnf too
+	if slices.ContainsFunc(u.Options, func(arg string) bool { return option.Option(arg).IsSecret() }) {
+		mode = 0o640
+	}
+	old, _ := os.ReadFile(u.File) // usually missing
+	if err := u.install(u.File, []byte(merged(string(old), u.Options)), mode); err != nil || slices.Contains(included(u.MyCnf), u.File) {
+		return err
+	}
+	include := "\n!include " + u.File + "\n"
+	if !fsutil.Exists(u.MyCnf) {
+		return u.install(u.MyCnf, []byte(include), 0o644)
+	}
+	f, err := os.OpenFile(u.MyCnf, os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(include)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// install writes a file that belongs to mysqld's group, regardless of the umask.
+func (u *Uninstall) install(path string, text []byte, mode os.FileMode) error {
+	owner, err := osuser.Lookup(u.cfg.MySQL.User)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_NOFOLLOW, mode)
+	if err != nil {
+		return err
+	}
+	return fsutil.Install(f, path, text, errors.Join(f.Chown(-1, owner.GID), f.Chmod(mode)))
+}

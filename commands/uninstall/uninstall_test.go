@@ -1,0 +1,105 @@
+package uninstall
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ha/internal/api"
+	"ha/internal/fsutil"
+	"ha/raftfsm"
+)
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCheckNode(t *testing.T) {
+	for _, c := range []struct {
+		change func(*api.Self)
+		want   string
+	}{
+		{func(*api.Self) {}, "<nil>"},
+		{func(s *api.Self) { s.Node, s.Report = "a", nil }, "<nil>"},
+		{func(s *api.Self) { s.Node, s.Report = "w", nil }, "<nil>"},
+		{func(s *api.Self) { s.Node = "x" }, "not a member"},
+		{func(s *api.Self) { s.State.External = &raftfsm.ExternalSource{} }, "external source"},
+		{func(s *api.Self) { s.State.Phase = raftfsm.PhaseRevoke }, "no settled primary"},
+		{func(s *api.Self) { s.Leader = "" }, "no settled primary"},
+		{func(s *api.Self) { s.Report = nil }, "does not replicate"},
+		{func(s *api.Self) { s.Report.Replica.SQLRunning = false }, "does not replicate"},
+		{func(s *api.Self) { s.Report.Replica.SourceUUID = "other" }, "does not replicate"},
+	} {
+		self := api.Self{Node: "b", Leader: "b", Report: &raftfsm.Report{Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true}},
+			State: raftfsm.State{Primary: "a", Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "w", Witness: true}}}}
+		c.change(&self)
+		if got := fmt.Sprint(checkNode(&self)); !strings.Contains(got, c.want) {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}
+
+func TestOptionsAreReadLast(t *testing.T) {
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ name, myCnf, agents, want string }{
+		{"ends with a directory", "[mysqld]\n!includedir d\n# end\n", "my.cnf", "d/" + optionFileName},
+		{"options after the directory", "!includedir d\n[mysqld]\nread_only", "d/own.cnf", optionFileName},
+		{"no my.cnf", "", "", optionFileName},
+		{"the unit reads another file", "[mysqld]\n", "d/own.cnf", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			write(t, "d/own.cnf", "")
+			if c.myCnf != "" {
+				write(t, "my.cnf", c.myCnf)
+			}
+			var u Uninstall
+			u.cfg.MySQL.User = me.Username
+			if u.MyCnf, u.File, err = placeOptions([]string{"my.cnf", "missing.cnf"}, c.agents); u.File != c.want {
+				t.Fatalf("got %q, %v, want %q", u.File, err, c.want)
+			} else if err != nil {
+				return
+			}
+			for _, u.Options = range [][]string{{"--port=1", "--read-only=OFF", "--plugin-load-add=a"}, {"--read_only=ON", "--plugin-load-add=b"}} {
+				if err := errors.Join(u.writeOptions(), u.writeOptions()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			text, _ := os.ReadFile(u.File)
+			const want = "\n[mysqld]\nport=\"1\"\nplugin-load-add=\"a\"\nread_only=\"ON\"\nplugin-load-add=\"b\"\n"
+			if files := included(u.MyCnf); files[len(files)-1] != u.File || !strings.HasSuffix(string(text), want) {
+				t.Errorf("mysqld reads %v, with:\n%s", files, text)
+			}
+		})
+	}
+}
+
+func TestRemoveFilesKeepsData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	gone := strings.Fields("ha.toml ha/raft.db ha/peers.json ha/log/binlog.000001 ha/mysql/ha.cluster ha/mysql/.ha_settings run/lease-a")
+	kept := strings.Fields("secret ha/own.json ha/backups/b ha/spool/l ha/log/put-aside/l ha/mysql.old/ha.cluster ha/mysql/.ha/old/t ha/mysql/auto.cnf ha/mysql/ha.000001")
+	for _, name := range slices.Concat(gone, kept) {
+		write(t, name, "server-uuid=3e11fa47-71ca-11e1-9e33-c80aa9429562")
+	}
+	u := Uninstall{path: "ha.toml"}
+	u.cfg.DataDir, u.cfg.RuntimeDir, u.cfg.MySQL.DataDir = "ha", "run", "ha/mysql"
+	if err := u.removeFiles(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range slices.Concat(gone, kept, []string{"ha.toml.uninstalled"}) {
+		if exists := fsutil.Exists(name); exists == slices.Contains(gone, name) {
+			t.Errorf("%s exists: %v", name, exists)
+		}
+	}
+}
