@@ -39,13 +39,16 @@ func newSite(t *testing.T) *site {
 	return &site{T: t, network: hoststest.NewNetwork(t), deb: debs[0], booted: map[*host]hosts.Config{}}
 }
 
+// noPackageLists saves apt from reading them on every host.
+const noPackageLists = "rm -f var/lib/apt/lists/*_*"
+
 // noServer keeps a host's server from starting.
 const noServer = "rm -f etc/systemd/system/*.wants/{mysql,mariadb}*"
 
 // add boots a new host at 10.0.0.number.
 func (s *site) add(name string, number int, changes ...string) *host {
 	return s.boot(hosts.Config{Name: name, Addr: fmt.Sprint("10.0.0.", number), Root: *serverRoot, Dir: s.TempDir(),
-		Setup: strings.Join(append(changes, hosts.OwnServerUUID), "\n"), Files: map[string]string{"/root/" + filepath.Base(s.deb): s.deb}})
+		Setup: strings.Join(append(changes, hosts.OwnServerUUID, noPackageLists), "\n"), Files: map[string]string{"/root/" + filepath.Base(s.deb): s.deb}})
 }
 
 func (s *site) boot(c hosts.Config) *host {
