@@ -7,6 +7,7 @@ import (
 	"ha/agent/binlogs"
 	"ha/agent/commits"
 	"ha/agent/component"
+	"ha/agent/configure"
 	"ha/agent/container/firststart"
 	"ha/agent/cutover"
 	"ha/agent/departure"
@@ -42,6 +43,7 @@ type earlyComponents struct {
 	installed *membership.Installation
 	recovery  *recovery.Service
 	secrets   *secrets.Service
+	settings  *configure.Service
 	monitor   *monitor.Service
 	comparer  *integrity.Comparer
 	routers   *routers.Service
@@ -58,7 +60,8 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.members = membership.New(env, conn, e.installed, vip.CheckUnused, a.notifyInit)
 	e.recovery = recovery.New(env, conn, a.sys.network, a.stopWith)
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
-	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
+	e.settings = configure.New(env, e.secrets.Valid)
+	e.monitor = monitor.New(env, conn, e.secrets.Valid, e.members.Status, a.components)
 	e.comparer = integrity.NewComparer(env)
 	e.commits = commits.New(env, func() bool { return e.routers.Connected() })
 	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp, Resolve: e.commits.Resolve})
@@ -67,7 +70,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		vip,
 		e.routers, e.commits,
 		endpoint.NewHooks(env),
-		conn, e.members, e.recovery, e.secrets, e.monitor, e.comparer,
+		conn, e.members, e.recovery, e.secrets, e.settings, e.monitor, e.comparer,
 		cutover.New(env, conn),
 		departure.New(env),
 		notify.NewService(env, conn),

@@ -163,6 +163,7 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 		return db, err
 	}
 	run := a.env.MysqldConfig(password)
+	run.Shared = a.early.settings.NextOptions
 	base := a.sys.mysqld(run)
 	db.admin, db.certs = base.Admin, certs.New(a.env, base.Admin)
 	checked := func(b localdb.Base) *mysqld.Server { return db.certs.Verifying(a.ids.Checking(b), b.Admin) }
@@ -176,6 +177,7 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 	if db.acks, c.Mysqld, err = acks.Attach(a.env, c.Mysqld, a.ids.Used.Load, db.certs.SourceTLS); err != nil {
 		return db, err
 	}
-	db.pending, c.Mysqld = pending.Attach(a.env, c.Mysqld, db.admin)
+	restarts, recorded := pending.Attach(a.env, c.Mysqld, db.admin)
+	db.pending, c.Mysqld = restarts, a.early.settings.Attach(recorded, db.admin, restarts.Applied)
 	return db, nil
 }

@@ -28,7 +28,7 @@ const (
 	RecordEvery = 10 * time.Second
 )
 
-// ClusterRecord is what a restore needs to know about a cluster. It is not encrypted, so it has no credentials.
+// ClusterRecord is what a restore needs to know about a cluster. Only Sealed is encrypted.
 type ClusterRecord struct {
 	Format int            `json:"format"`
 	At     time.Time      `json:"at"`
@@ -38,6 +38,8 @@ type ClusterRecord struct {
 	Policy raftfsm.Policy `json:"policy"`
 	// Settings has the values of each section of the cluster-wide settings.
 	Settings map[string]map[string]string `json:"settings,omitempty"`
+	// Sealed has the credentials of the section [settings.Hosts], which only the cluster's secret decrypts.
+	Sealed [][]byte `json:"sealed,omitempty"`
 	// HostBackup has the backup settings from the ha.toml of the host that wrote the record, if they are in use.
 	HostBackup map[string]string `json:"host_backup,omitempty"`
 	// Archived has the transactions up to which the logs are stored.
@@ -49,6 +51,7 @@ type ClusterRecord struct {
 // RecordOf describes a cluster as it is now.
 func RecordOf(s *raftfsm.State) ClusterRecord {
 	r := ClusterRecord{Format: recordFormat, At: time.Now().UTC(), Line: s.Line(), Mark: s.Mark(), Policy: s.Policy, Settings: map[string]map[string]string{}}
+	r.Sealed = settings.Of(s, settings.Hosts).Sealed
 	for _, m := range s.Members {
 		r.Agents = append(r.Agents, m.Address)
 	}

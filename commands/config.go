@@ -1,51 +1,74 @@
 package commands
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
 	"ha/internal/api"
 	"ha/internal/api/locate"
+	"ha/internal/coded"
+	"ha/internal/config"
 )
 
 func configCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "config",
-		Usage: "show or change the cluster's policy, or import a configuration file",
-		Description: "The policy applies to the whole cluster. Per-host settings are in each agent's\n" +
-			"configuration file (docs/reference/configuration.md).",
+		Usage: "show or change the cluster's settings, or import a configuration file",
+		Description: "The policy, mysqld's options, notifications and the HTTP endpoints are set once, for all hosts.\n" +
+			"A host's ha.toml can override all but the policy (docs/reference/configuration.md).",
 		Subcommands: []*cli.Command{
 			{
-				Name:  "show",
-				Usage: "show all settings and their defaults",
+				Name:      "show",
+				Usage:     "show all settings and their defaults",
+				ArgsUsage: "[http.token|http.ca]",
 				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
-					"from its my.cnf are overridden by ha, and why.",
+					"from its my.cnf are overridden by ha, and why. http.token prints the token for metrics and the\n" +
+					"status page, and http.ca the certificate that verifies their HTTPS.",
 				Flags:  append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
 				Action: showConfig,
 			},
 			{
-				Name:        "set",
-				Usage:       "change settings atomically",
-				ArgsUsage:   "NAME=VALUE...",
-				Description: "Prints what has changed.",
-				Flags:       timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json")),
-				Action: func(c *cli.Context) error {
-					set := c.Args().Slice()
-					if err := coordinator.CheckSettings(set); err != nil {
-						return err
-					}
-					return setPolicy(c, set, changes)
-				},
+				Name:      "set",
+				Usage:     "change settings atomically",
+				ArgsUsage: "[NAME=VALUE...]",
+				Description: "NAME is a setting of the policy, or mysql.options.VARIABLE, http.listen, http.agent_check,\n" +
+					"notify.webhook, .name, .severity, .after or .timeout. Each host checks the latter first, and NAME=\n" +
+					"removes one. For example: ha config set mysql.options.max_connections=500 http.listen=:8802",
+				Flags:  timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json"), &cli.StringFlag{Name: "file", Usage: "read settings from `FILE`, in the format of ha.toml"}),
+				Action: setConfig,
 			},
 			configImportCommand(),
 			notifyTestCommand(),
 		},
 	}
+}
+
+func setConfig(c *cli.Context) (err error) {
+	var set []string
+	if c.IsSet("file") {
+		if set, err = config.ReadSettings(c.String("file")); err != nil {
+			return err
+		}
+	}
+	switch set = append(set, c.Args().Slice()...); {
+	case len(set) == 0:
+		return coded.Usage("ha config set: NAME=VALUE... is missing").WithHint("Usage: ha config set NAME=VALUE... [flags]")
+	case slices.ContainsFunc(set, isSharedSetting):
+		return setShared(c, set)
+	}
+	if err := coordinator.CheckSettings(set); err != nil {
+		return err
+	}
+	return setPolicy(c, set, changes)
 }
 
 func setPolicy(c *cli.Context, set []string, text func(api.Policy) string) error {
@@ -64,31 +87,72 @@ func changes(p api.Policy) string {
 	}
 	var b strings.Builder
 	for _, ch := range p.Changed {
-		fmt.Fprintf(&b, "%s: %s -> %s\n", ch.Name, ch.From, ch.To)
+		fmt.Fprintf(&b, "%s: %s -> %s\n", ch.Name, cmp.Or(ch.From, notSet), cmp.Or(ch.To, notSet))
 	}
 	return b.String()
 }
 
-// showConfig shows the cluster's policy or, with --node, how that node's mysqld is started.
+// showConfig shows the cluster's settings or, with --node, those of one node.
 func showConfig(c *cli.Context) error {
+	if c.NArg() > 0 {
+		return showHTTPCredential(c, c.Args().First())
+	}
 	return withClient(c, func(ctx context.Context, client *api.Client) error {
-		if !c.IsSet("node") {
-			var p api.Policy
-			if _, err := client.Get(ctx, api.PathPolicy, &p); err != nil {
-				return err
-			}
-			return printResult(c, p, renderPolicy(p))
+		if c.IsSet("node") {
+			return showNodeConfig(ctx, c, client)
 		}
-		n, own, err := mysqldNode(ctx, client, "ha config show", c.String("node"))
+		var doc struct {
+			api.Policy
+			Shared api.SharedSettings `json:"shared,omitzero"`
+		}
+		addr, err := client.Get(ctx, api.PathPolicy, &doc.Policy)
 		if err != nil {
 			return err
 		}
-		var st api.Started
-		if _, err := own.Get(ctx, api.PathStarted, &st); err != nil {
+		if doc.Shared, err = rpc.Call[api.SharedSettings](ctx, client.HTTP, addr, api.PathSettings, nil); err != nil && !errors.Is(err, rpc.ErrNotFound) {
 			return err
 		}
-		return printResult(c, st, renderStarted(n.Name, cleaned(st)))
+		return printResult(c, doc, renderConfig(doc.Policy, cleaned(doc.Shared)))
 	})
+}
+
+func showNodeConfig(ctx context.Context, c *cli.Context, client *api.Client) error {
+	n, own, err := mysqldNode(ctx, client, "ha config show", c.String("node"))
+	if err != nil {
+		return err
+	}
+	var doc struct {
+		api.Started
+		Settings api.HostSettings `json:"settings"`
+	}
+	if _, err := own.Get(ctx, api.PathStarted, &doc.Started); err != nil {
+		return err
+	}
+	if doc.Settings, err = rpc.Call[api.HostSettings](ctx, own.HTTP, n.Address, api.PathHostSettings, 0); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+		return err
+	}
+	doc.Settings.Node = n.Name
+	return printResult(c, doc, renderStarted(n.Name, cleaned(doc.Started))+renderHostSettings(cleaned(doc.Settings)))
+}
+
+// usualSettings are the settings of the policy that operators most often change.
+var usualSettings = []string{"acks", "availability", "dead_after", "lease", "primary_zones"}
+
+func renderConfig(p api.Policy, shared api.SharedSettings) string {
+	var usual, others []table.Row
+	for _, s := range p.Settings {
+		row := table.Row{s.Name, s.Value, ""}
+		if s.Value != s.Default {
+			row[2] = "default " + s.Default
+		}
+		if slices.Contains(usualSettings, s.Name) {
+			usual = append(usual, row)
+		} else {
+			others = append(others, row)
+		}
+	}
+	return plainTable(table.Row{"setting", "value", ""}, usual) + "\n" + renderShared(shared) +
+		"\n" + plainTable(table.Row{"rarely changed", "value", ""}, others) + "\n"
 }
 
 func renderStarted(name string, st api.Started) string {

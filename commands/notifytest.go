@@ -10,17 +10,33 @@ import (
 	"ha/agent/notify"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/settings"
+	"ha/internal/wire"
 )
 
 func notifyTestCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "notify-test",
 		Usage: "send a test notification using this host's configuration",
-		Description: "Runs the command and calls the webhook in the [notify] section of the agent's configuration\n" +
+		Description: "Runs the command and calls the webhook of the cluster's settings and this host's [notify]\n" +
 			"(docs/guides/monitoring.md), once, as the current user. The agent does not have to be running.",
 		Flags:  []cli.Flag{&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}}},
 		Action: notifyTest,
 	}
+}
+
+// addSharedNotify adds the cluster's settings for notifications, as this host's agent last saw them.
+func addSharedNotify(cfg *config.Config) error {
+	if err := cfg.ReadSecret(); err != nil {
+		return err
+	}
+	values, err := settings.ReadCopy(cfg.DataDir).Open(wire.ReadSecrets(cfg.Secret))
+	if err != nil && !cfg.Notify.HasWebhook() {
+		return coded.Failed("notify.webhook: %w", err).WithHint("Set it again: ha config set notify.webhook=URL")
+	}
+	merged, err := cfg.WithShared(values)
+	cfg.Notify = merged.Notify
+	return err
 }
 
 func notifyTest(c *cli.Context) error {
@@ -35,8 +51,11 @@ func notifyTest(c *cli.Context) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	if err := addSharedNotify(&cfg); err != nil {
+		return err
+	}
 	if !cfg.Notify.Enabled() {
-		return coded.Usage("%s has no [notify] section, so no notifications are sent", cmp.Or(path, "the configuration")).WithHint("See docs/guides/monitoring.md for an example.")
+		return coded.Usage("%s has no [notify] section, so no notifications are sent", cmp.Or(path, "the configuration")).WithHint("Run `ha config set notify.webhook=URL`, or see docs/guides/monitoring.md.")
 	}
 	var failed []string
 	for _, w := range notify.Channels(&cfg.Notify) {

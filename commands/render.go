@@ -164,18 +164,6 @@ func plainTable(header table.Row, rows []table.Row) string {
 	return strings.Join(lines, "\n")
 }
 
-func renderPolicy(p api.Policy) string {
-	var rows []table.Row
-	for _, s := range p.Settings {
-		note := ""
-		if s.Value != s.Default {
-			note = "default " + s.Default
-		}
-		rows = append(rows, table.Row{s.Name, s.Value, note})
-	}
-	return plainTable(table.Row{"setting", "value", ""}, rows) + "\n"
-}
-
 // mode returns whether a running server is writable or read-only, as a table cell.
 func mode(n api.NodeStatus) string {
 	switch {

@@ -115,6 +115,9 @@ func replacementSettings(cfg *config.Config) func(backup.ClusterRecord, backup.S
 		sections[settings.Backup] = inheritedBackups(cfg, &record, store, &m)
 		for _, name := range slices.Sorted(maps.Keys(sections)) {
 			section := settings.Section{Values: sections[name]}
+			if name == settings.Hosts {
+				section.Sealed = record.Sealed
+			}
 			if name == settings.Backup && section.Values["s3"] != "" {
 				// Without permanent credentials the agents use their own, and the status reports it if they have none.
 				if credentials, _ := s3.ReadCredentials(cfg.Backup.CredentialsFile); credentials != nil && credentials.SessionToken == "" {

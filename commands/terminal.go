@@ -111,6 +111,16 @@ func cleanInto(to, from reflect.Value) {
 				cleanInto(to.Index(i), from.Index(i))
 			}
 		}
+	case reflect.Map:
+		if !from.IsNil() {
+			to.Set(reflect.MakeMap(from.Type()))
+			for key, value := range from.Seq2() {
+				k, v := reflect.New(key.Type()).Elem(), reflect.New(value.Type()).Elem()
+				cleanInto(k, key)
+				cleanInto(v, value)
+				to.SetMapIndex(k, v)
+			}
+		}
 	case reflect.Struct:
 		for i := range from.NumField() {
 			if to.Field(i).CanSet() {

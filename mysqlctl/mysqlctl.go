@@ -6,6 +6,7 @@ import (
 
 	"ha/internal/hostnames"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
 )
 
 // These errors are meant for errors.Is. An error from the server is a *mysql.MySQLError; use errors.As.
@@ -104,6 +105,8 @@ type Config struct {
 	BindAddress, ReportHost string
 	// Names has the IP addresses of the hosts that mysqld listens on and clones from. If it is nil, mysqld asks DNS.
 	Names *hostnames.Book
+	// Shared, if set, returns the cluster-wide options. They override my.cnf and Inherited, and Options override them.
+	Shared func() option.Set `json:"-"`
 	// Inherited lists the settings that the server had when ha took it over. They override Options.
 	Inherited []Inherited
 	// Delay is the replication delay. 0 leaves the channel's setting unchanged.

@@ -67,6 +67,7 @@ func (s *StartOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 	}
 	args = append(args, "--max-relay-log-size="+strconv.Itoa(relayLogSize))
 	own, inherited := s.userOptions()
+	args = append(args, c.SharedArgs()...)
 	args = append(args, s.userArgs(fl, own, inherited)...)
 	args = append(args,
 		"--socket="+c.Socket, "--pid-file="+c.PidFile, "--log-error="+c.LogFile,

@@ -81,13 +81,15 @@ func printedArgs(out []byte) (args []string) {
 	return args
 }
 
-// configuredArgs returns the options of my.cnf and Options, and the inherited ones that apply.
+// configuredArgs returns the options of my.cnf, Shared and Options, and the inherited ones that apply.
 func configuredArgs(ctx context.Context, c Config) (own []string, inherited []Inherited, err error) {
 	if c.DefaultsFile != "" {
 		if own, err = printDefaults(ctx, c.Mysqld, "--defaults-file="+c.DefaultsFile); err != nil {
 			return nil, nil, err
 		}
 	}
+	shared := c.SharedArgs()
+	own, c.Inherited = append(own, shared...), c.WithOptions(shared...).Inherited
 	own = append(own, c.Options...)
 	values := option.Parse(own)
 	return own, slices.DeleteFunc(slices.Clone(c.Inherited), func(i Inherited) bool { return !i.appliesTo(values) }), nil
@@ -148,7 +150,9 @@ func (s *StartOptions) applierArgs(fl flavor.Flavor, configured option.Set) []st
 // standard input. That mode loads no plugins and rejects their options, so if plugins are configured,
 // all options get the --loose prefix. The first real start still rejects a misspelled option.
 func (s *StartOptions) userInitArgs() (args, piped []string) {
-	own, inherited := s.userOptions()
+	local := *s
+	local.cfg.Shared = nil // only a start can fall back from a bad one
+	own, inherited := local.userOptions()
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
 	all := slices.Concat(own, static)
 	if !slices.ContainsFunc(all, func(arg string) bool {

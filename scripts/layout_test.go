@@ -71,7 +71,7 @@ var rules = map[string]rule{
 	// Configuration and the protocol.
 	"internal/config":      {layer: 2},
 	"internal/config/host": {layer: 2, also: "internal/config"},
-	"internal/settings":    {layer: 2},
+	"internal/settings":    {layer: 2, also: "internal/config"},
 	"internal/api":         {layer: 2},
 	"internal/api/local":   {layer: 2, also: "internal/api internal/config"},
 	"internal/api/locate":  {layer: 2, also: "internal/api internal/config"},

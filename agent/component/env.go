@@ -29,8 +29,9 @@ type Env struct {
 	// Names has the IP addresses of the members' host names.
 	Names *hostnames.Book
 
-	node     atomic.Pointer[LocalNode]
-	handsOff atomic.Bool // the last result of InMaintenance
+	node      atomic.Pointer[LocalNode]
+	effective effective
+	handsOff  atomic.Bool // the last result of InMaintenance
 }
 
 // Node executes the coordinator's orders on this host. [node.Node] documents the methods.

@@ -20,8 +20,10 @@ import (
 	"ha/agent/monitor/web"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/status"
 	"ha/internal/wait"
+	"ha/internal/wire"
 	"ha/raftfsm"
 )
 
@@ -36,6 +38,7 @@ type Service struct {
 	Metrics *metrics.Exporter
 
 	conn          *cluster.Conn
+	secrets       func() wire.Secrets
 	clusterStatus func(context.Context) (api.Status, error)
 	components    func() []component.Component
 	webProblems   sync.Map    // maps a configuration key to the reason why its listen address cannot be served
@@ -44,8 +47,8 @@ type Service struct {
 }
 
 // New returns the monitoring service. components lists the agent's components; each [Measurer] among them adds metrics.
-func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
-	svc := &Service{Env: env, conn: conn, clusterStatus: status, components: components}
+func New(env *component.Env, conn *cluster.Conn, secrets func() wire.Secrets, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
+	svc := &Service{Env: env, conn: conn, secrets: secrets, clusterStatus: status, components: components}
 	svc.Metrics = metrics.New(svc.metricsInput)
 	return svc
 }
@@ -61,28 +64,29 @@ const nodeCacheTTL = 5 * time.Millisecond
 
 // Run serves health checks and monitoring on the configured addresses, if there are any.
 func (svc *Service) Run(ctx context.Context) error {
-	h := svc.Config.HTTP
-	if h.Listen == "" && h.AgentCheck == "" {
-		svc.handOvers.run(ctx, svc.Cluster.Watch) // PublicNode needs it
-		return nil
-	}
-	token, err := h.Token()
-	if err != nil {
-		svc.Log.Warn("metrics and the status page are disabled", "err", coded.Usage("http.token_file: %w", err))
-	}
 	withVerdict := func(ctx context.Context) (api.Status, error) { // the status page needs the health verdict, which an older coordinator omits
 		st, err := svc.clusterStatus(ctx)
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
 	}
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+	s := web.New(web.Config{Token: svc.token(), TLS: svc.tlsConfig(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
 	component.RunAll(ctx,
 		func(ctx context.Context) { svc.handOvers.run(ctx, svc.Cluster.Watch) },
-		func(ctx context.Context) { svc.serveAt(ctx, "http.listen", h.Listen, s.Serve) },
-		func(ctx context.Context) { svc.serveAt(ctx, "http.agent_check", h.AgentCheck, s.ServeChecks) },
+		svc.serving("http.listen", func(c *config.Config) string { return c.HTTP.Listen }, s.Serve),
+		svc.serving("http.agent_check", func(c *config.Config) string { return c.HTTP.AgentCheck }, s.ServeChecks),
 	)
 	return nil
+}
+
+// serving returns a function that serves at a configured address, and moves when the address changes.
+func (svc *Service) serving(key string, address func(*config.Config) string, do func(context.Context, net.Listener) error) func(context.Context) {
+	return func(ctx context.Context) {
+		component.RunWith(ctx, svc.Env, address, func(ctx context.Context, addr string) {
+			svc.serveAt(ctx, key, addr, do)
+			svc.webProblems.Delete(key)
+		})
+	}
 }
 
 // listenRetry is the retry interval for a listen address that is in use or not yet assigned.

@@ -4,22 +4,24 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"ha/agent/cluster"
 	"ha/agent/component"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/raftfsm"
 )
 
 type service struct {
 	*component.Env
 	conn     *cluster.Conn
-	notifier *Notifier
+	notifier atomic.Pointer[Notifier] // nil while no channel is configured
 }
 
 func (svc *service) Run(ctx context.Context) error {
-	svc.notifier.Run(ctx)
+	component.RunWith(ctx, svc.Env, func(c *config.Config) *config.Notify { return &c.Notify }, svc.send)
 	return nil
 }
 
@@ -30,27 +32,32 @@ const (
 	notifyShared = "notify-cluster.json"
 )
 
-// NewService returns the component that sends notifications, or nil if none are configured. Normally only the
+// NewService returns the component that sends notifications. Normally only the
 // coordinator sends them. If there is no coordinator, or it sends none, each agent sends a notification about that.
 func NewService(env *component.Env, conn *cluster.Conn) component.Component {
-	svc := &service{Env: env, conn: conn}
-	n := &svc.Config.Notify
+	return &service{Env: env, conn: conn}
+}
+
+// send sends notifications with one configuration until ctx ends.
+func (svc *service) send(ctx context.Context, n *config.Notify) {
 	if !n.Enabled() {
-		return nil
+		return
 	}
 	channels := Channels(n)
 	file := func(name string) *File { return OpenFile(filepath.Join(svc.Config.DataDir, name), svc.Log) }
-	svc.notifier = New(Config{
+	notifier := New(Config{
 		Self: string(svc.ID), By: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Name: n.Name,
 		From: api.Severity(n.Severity), After: n.After, Timeout: n.Timeout, Channels: channels, Log: svc.Log,
 		Sources: []*Source{
 			{Store: file(notifyFile), Poll: svc.pollLocal},
-			{Store: &sharedStore{env, file(notifyShared)}, Poll: func(ctx context.Context) (Snapshot, bool) {
+			{Store: &sharedStore{svc.Env, file(notifyShared)}, Poll: func(ctx context.Context) (Snapshot, bool) {
 				return svc.pollCluster(ctx, len(channels) > 1)
 			}},
 		},
 	})
-	return svc
+	svc.notifier.Store(notifier)
+	defer svc.notifier.Store(nil)
+	notifier.Run(ctx)
 }
 
 // pollCluster returns the cluster's issues if this agent is the coordinator. It includes failures of a
@@ -88,7 +95,11 @@ func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 
 // Problems reports why notifications are not delivered.
 func (svc *service) Problems() (out []raftfsm.Problem) {
-	for _, text := range svc.notifier.Failures() {
+	notifier := svc.notifier.Load()
+	if notifier == nil {
+		return nil
+	}
+	for _, text := range notifier.Failures() {
 		out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "notifications are failing: " + text})
 	}
 	return out

@@ -25,12 +25,6 @@ func (h *HTTP) setDefaults() {
 
 func (c *Config) checkHTTP(f *problems) {
 	h := c.HTTP
-	if h.Listen == "" && h.AgentCheck == "" {
-		if h != (HTTP{}) {
-			f.add("http.listen", "missing: set the address to listen on, or remove [http]")
-		}
-		return
-	}
 	for _, a := range []struct{ key, addr string }{{"http.listen", h.Listen}, {"http.agent_check", h.AgentCheck}} {
 		if a.addr == "" {
 			continue

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Notify configures notifications about problems and their resolution. Configure it identically on
-// every host, because whichever agent is the coordinator sends the notifications for the whole cluster.
+// Notify configures notifications about problems and their resolution. Every host needs the same,
+// because whichever agent is the coordinator sends the notifications for the whole cluster.
 type Notify struct {
 	Command Hook   `toml:"command"`
 	Webhook string `toml:"webhook"` // URL to post to; treat it as a secret, because it often contains a token
@@ -27,6 +27,8 @@ type Notify struct {
 	Severity string        `toml:"severity"` // lowest severity to send: info, warning (the default), critical
 	After    time.Duration `toml:"after"`    // how long a problem must last, or stay resolved, before a notification is sent. Default 10 s
 	Timeout  time.Duration `toml:"timeout"`  // limit for sending one notification by command or by webhook. Default 10 s
+
+	defaulted struct{ severity, after, timeout bool } `toml:"-"` // a default does not override the cluster's value
 }
 
 // Enabled reports whether a command or webhook is configured.
@@ -41,9 +43,33 @@ func (n *Notify) setDefaults() {
 	if !n.Enabled() {
 		return
 	}
-	setDefault(&n.Severity, "warning")
-	setDefault(&n.After, 10*time.Second)
-	setDefault(&n.Timeout, 10*time.Second)
+	if n.Severity == "" {
+		n.Severity, n.defaulted.severity = "warning", true
+	}
+	if n.After == 0 {
+		n.After, n.defaulted.after = 10*time.Second, true
+	}
+	if n.Timeout == 0 {
+		n.Timeout, n.defaulted.timeout = 10*time.Second, true
+	}
+}
+
+func (n *Notify) withoutDefaults() Notify {
+	out := *n
+	if n.defaulted.severity {
+		out.Severity = ""
+	}
+	if n.defaulted.after {
+		out.After = 0
+	}
+	if n.defaulted.timeout {
+		out.Timeout = 0
+	}
+	return out
+}
+
+func (n *Notify) durations() map[string]*time.Duration {
+	return map[string]*time.Duration{"notify.after": &n.After, "notify.timeout": &n.Timeout}
 }
 
 const (
@@ -53,23 +79,21 @@ const (
 
 func (c *Config) checkNotify(f *problems) {
 	n := &c.Notify
-	if !n.Enabled() {
-		if n.HeadersFile+n.Name+n.Severity != "" || n.After != 0 || n.Timeout != 0 {
-			f.add("notify", "names neither a command nor a webhook: add one, or remove [notify]")
-		}
-		return
-	}
 	if len(n.Command) > 0 {
 		n.Command.checkProgram(f, "notify.command")
 	}
 	n.checkWebhook(f)
-	if !slices.Contains([]string{"info", "warning", "critical"}, n.Severity) {
+	n.checkValues(f)
+}
+
+func (n *Notify) checkValues(f *problems) {
+	if !slices.Contains([]string{"", "info", "warning", "critical"}, n.Severity) {
 		f.add("notify.severity", "%q is unknown: use info, warning or critical", n.Severity)
 	}
-	if n.After < time.Second || n.After > maxAfter {
+	if n.After != 0 && n.After < time.Second || n.After > maxAfter {
 		f.add("notify.after", "%s is out of range: use \"1s\" to \"1h\"", n.After)
 	}
-	if n.Timeout < time.Second || n.Timeout > maxTimeout {
+	if n.Timeout != 0 && n.Timeout < time.Second || n.Timeout > maxTimeout {
 		f.add("notify.timeout", "%s is out of range: use \"1s\" to \"5m\"", n.Timeout)
 	}
 	if strings.ContainsFunc(n.Name, func(r rune) bool { return r < ' ' }) {
@@ -79,11 +103,6 @@ func (c *Config) checkNotify(f *problems) {
 
 func (n *Notify) checkWebhook(f *problems) {
 	switch _, err := n.URL(); {
-	case !n.HasWebhook() && n.HeadersFile != "":
-		f.add("notify.headers_file", "is set without a webhook: remove it")
-		return
-	case !n.HasWebhook():
-		return
 	case n.Webhook != "" && n.WebhookFile != "":
 		f.add("notify.webhook", "and notify.webhook_file are both set: keep one")
 	case err != nil && n.WebhookFile != "":

@@ -35,8 +35,8 @@ func TestNotify(t *testing.T) {
 func TestNotifyErrors(t *testing.T) {
 	url := writeFile(t, "url", "https://hooks.example.com/s3cret\n", 0o600)
 	for _, c := range []struct{ name, text, want string }{
-		{"no channel", "severity = \"info\"", "notify: names neither a command nor a webhook"},
-		{"headers without a webhook", "command = \"true\"\nheaders_file = \"x\"", "notify.headers_file: is set without a webhook"},
+		{"a severity for the cluster's webhook", "severity = \"x\"", "use info, warning or critical"},
+		{"headers for the cluster's webhook", "headers_file = \"x\"", "x: no such file or directory"},
 		{"no such command", "command = [\"/nonexistent/x\"]", "notify.command: /nonexistent/x cannot be run"},
 		{"an empty command", "command = \"\"", "empty hook"},
 		{"no URL", "webhook = \"s3cret.example.com/x\"", "notify.webhook: is not a webhook URL"},

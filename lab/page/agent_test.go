@@ -48,7 +48,7 @@ func (a *agent) start() {
 		a.t.Fatal(err)
 	}
 	a.addr = l.Addr().String()
-	h := web.New(web.Config{Token: token, Log: slog.New(slog.DiscardHandler), Metrics: http.NotFoundHandler(),
+	h := web.New(web.Config{Token: func() string { return token }, Log: slog.New(slog.DiscardHandler), Metrics: http.NotFoundHandler(),
 		Node:   func() web.Node { return web.Node{} },
 		Status: func(context.Context) (api.Status, error) { return *a.status.Load(), nil },
 		Events: func() api.Events { return api.Events{Events: *a.events.Load(), Source: "n2"} }}).Handler()

@@ -3,6 +3,8 @@ package restores
 import (
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
@@ -13,11 +15,14 @@ import (
 	"ha/lab/stage"
 )
 
-// After each loss of all hosts, one restore brings back the rows, the policy, the running router and the backups.
+// After each loss of all hosts, one restore brings back the rows, the settings, the running router and the backups.
 func TestAllHostsLostTwice(t *testing.T) {
 	s := newSite(t, "127.0.180")
 	c := s.bootstrap(mainPlace, s.binary)
 	c.first().ha("config", "set", "router_drain=1234ms")
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer hook.Close()
+	c.first().ha("config", "set", "mysql.options.wait_timeout=777", "notify.webhook="+hook.URL)
 	c.startBackups("keep=1d")
 	router := s.startRouter(c.box.Nodes...)
 	c.isServedBy(router)
@@ -34,6 +39,7 @@ func TestAllHostsLostTwice(t *testing.T) {
 		if got := c.first().ha("config", "show"); got != policy {
 			t.Errorf("the policy is\n%s\nwant\n%s", got, policy)
 		}
+		c.first().ha("config", "notify-test")
 		if got := c.first().backupSettings().Values; !maps.Equal(got, settings) {
 			t.Errorf("the backup settings are %v, want %v", got, settings)
 		}

@@ -41,8 +41,8 @@ const (
 
 // Config configures a [Server].
 type Config struct {
-	// Token is required for all endpoints except health checks. If it is empty, only health checks are served.
-	Token string
+	// Token returns the token for all endpoints except health checks. Without one, only health checks are served.
+	Token func() string
 	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that adding a certificate does
 	// not break health checks. Over plain HTTP, the token is accepted only from this host.
 	TLS *tls.Config
@@ -192,18 +192,18 @@ func (s *Server) serveJSON(answer func(http.Header, *http.Request) (any, error))
 
 // refuse returns the HTTP status and reason for rejecting a request, or 0 to allow it.
 func (s *Server) refuse(r *http.Request) (code int, why string) {
-	if s.cfg.Token == "" {
+	if s.cfg.Token == nil || s.cfg.Token() == "" {
 		return http.StatusForbidden, "no token is configured: set http.token_file"
 	}
 	if r.TLS == nil && !fromHere(r) {
-		return http.StatusForbidden, "the token must not be sent unencrypted over a network: use HTTPS (set http.certificate and http.key), or connect from this host"
+		return http.StatusForbidden, "the token must not be sent unencrypted over a network: use HTTPS, or connect from this host"
 	}
 	given, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer {
 		_, given, _ = r.BasicAuth()
 	}
-	if subtle.ConstantTimeCompare([]byte(given), []byte(s.cfg.Token)) != 1 {
-		return http.StatusUnauthorized, "send the token from http.token_file as a bearer token, or as the password in basic authentication (with any user name)"
+	if subtle.ConstantTimeCompare([]byte(given), []byte(s.cfg.Token())) != 1 {
+		return http.StatusUnauthorized, "send the token from `ha config show http.token` or http.token_file as a bearer token, or as the password in basic authentication (with any user name)"
 	}
 	return 0, ""
 }

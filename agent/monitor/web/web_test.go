@@ -25,7 +25,7 @@ var (
 )
 
 func serverOf(n Node, token string) *Server {
-	return New(Config{Token: token, Node: func() Node { return n }, Log: slog.New(slog.DiscardHandler),
+	return New(Config{Token: func() string { return token }, Node: func() Node { return n }, Log: slog.New(slog.DiscardHandler),
 		Status:  func(context.Context) (api.Status, error) { return api.Status{Primary: "db1"}, nil },
 		Events:  func() api.Events { return api.Events{Source: "db1"} },
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "db1") })})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"os"
 	"sync"
 
@@ -67,6 +68,19 @@ func (s *baselineStore) beforeStart(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.saveLocked(baseline{snapshot: next})
+}
+
+// update copies one option, or its absence, into the baseline.
+func (s *baselineStore) update(name string, from map[string]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.current
+	b.Options = maps.Clone(b.Options)
+	delete(b.Options, name)
+	if value, named := from[name]; named && b.Options != nil {
+		b.Options[name] = value
+	}
+	s.saveLocked(b)
 }
 
 // running returns the baseline of the running mysqld. If its start was not recorded, now becomes the baseline.

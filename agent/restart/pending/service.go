@@ -58,9 +58,17 @@ type finding struct {
 	problem raftfsm.Problem
 }
 
+// Component reports a pending restart.
+type Component interface {
+	component.Component
+	// Applied records that the running mysqld has been given an option's configured value. Comparing the two would
+	// not always show that, because mysqld rounds and rewrites values.
+	Applied(ctx context.Context, name string)
+}
+
 // Attach returns the component, and md wrapped so that the component learns of each start. server is the real server
 // behind md.
-func Attach(env *component.Env, md *mysqld.Server, server *mysqlctl.Server) (component.Component, *mysqld.Server) {
+func Attach(env *component.Env, md *mysqld.Server, server *mysqlctl.Server) (Component, *mysqld.Server) {
 	file := filepath.Join(env.Config.RuntimeDir, "started-"+string(env.ID)+".json")
 	s := &service{env: env, server: server, store: openBaseline(server, file, env.Log)}
 	wrapped := *md
@@ -82,6 +90,12 @@ func (s *service) Run(ctx context.Context) error {
 		}
 	})
 	return nil
+}
+
+func (s *service) Applied(ctx context.Context, name string) {
+	if next, err := s.readInstalled(ctx); err == nil {
+		s.store.update(name, next.Options)
+	}
 }
 
 func (s *service) Problems() []raftfsm.Problem {

@@ -59,6 +59,7 @@ func describeBinary(mysqld string) string {
 // fingerprint changes whenever a snapshot may have changed. Unlike takeSnapshot, it starts no process.
 func fingerprint(c mysqlctl.Config) string {
 	hash := sha256.New()
+	fmt.Fprintln(hash, c.SharedArgs())
 	for _, path := range mysqlctl.OptionFiles(c) {
 		text, err := os.ReadFile(path)
 		fmt.Fprintf(hash, "%s %v %s\n", path, err, text)

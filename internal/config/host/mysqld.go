@@ -9,18 +9,20 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"hash/crc32"
+
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/raftnode"
 	"ha/mysqlctl"
+	"ha/mysqlctl/option"
 )
 
 // AgentAccount is the agents' own MySQL account, local to each server.
@@ -38,6 +40,7 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 	in, _ := ReadInheritance(c) // the error is ignored here, because the agent does not start mysqld if the file is unreadable
 	return Inherit(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDIsDefault: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
+		Shared:  func() option.Set { return ReadClusterOptions(c).Live },
 		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout}, in)
 }
 

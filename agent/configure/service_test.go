@@ -1,0 +1,95 @@
+package configure
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"ha/agent/component"
+	"ha/agent/node/mysqld"
+	"ha/internal/config"
+	"ha/internal/config/host"
+	"ha/internal/settings"
+	"ha/internal/wire"
+	"ha/mysqlctl"
+	"ha/mysqlctl/option"
+	"ha/raftfsm"
+)
+
+type fixedCluster struct {
+	component.Cluster
+	state raftfsm.State
+}
+
+func (c fixedCluster) State() raftfsm.State { return c.state }
+
+func withSecret(dir, secret string) *Service {
+	env := &component.Env{Config: &config.Config{DataDir: dir}, Log: slog.New(slog.DiscardHandler)}
+	return New(env, func() wire.Secrets { return wire.Secrets{Uses: secret} })
+}
+
+// publish makes a change of old the cluster's settings.
+func publish(svc *Service, old settings.Section, key, value string) settings.Section {
+	next, _ := old.With(map[string]string{key: value}, svc.secrets())
+	text, _ := next.Encode()
+	svc.Cluster = fixedCluster{state: raftfsm.State{Cluster: "c", SharedRecords: []raftfsm.SharedRecord{{Key: settings.Key(settings.Hosts), Text: text}}}}
+	svc.refresh()
+	return next
+}
+
+func TestRestartKeepsSettings(t *testing.T) {
+	dir := t.TempDir()
+	svc := withSecret(dir, "one")
+	first := publish(svc, settings.Section{}, "notify.name", "shop")
+	replayed := svc.Cluster
+	publish(svc, first, config.WebhookKey, "https://example.com")
+	for secret, usable := range map[string]bool{"one": true, "two": false} {
+		svc := withSecret(dir, secret)
+		svc.Cluster = replayed
+		svc.refresh()
+		if c, _ := svc.Effective(); c.Notify.Name != "shop" || c.Notify.HasWebhook() != usable || (len(svc.Problems()) == 0) != usable {
+			t.Errorf("secret %s: %+v, %v", secret, c.Notify, svc.Problems())
+		}
+	}
+}
+
+// failingStarts fails a number of times.
+type failingStarts struct {
+	mysqld.Lifecycle
+	left int
+}
+
+func (f *failingStarts) Start(context.Context) error {
+	if f.left--; f.left >= 0 {
+		return mysqlctl.ErrExited
+	}
+	return nil
+}
+
+func TestStartFallsBack(t *testing.T) {
+	const name = "key_buffer_size"
+	set := func(value string) option.Set { return option.Set{name: option.New(name, value)} }
+	for _, c := range []struct {
+		wanted        string
+		failures      int
+		started, next string
+	}{
+		{"3M", 0, "3M", "3M"}, {"3M", 1, "2M", "2M"}, {"3M", 2, "1M", "1M"},
+		{"3M", 4, "2M", "3M"},   // the options were not the cause
+		{"900T", 0, "2M", "2M"}, // set while this host was down
+	} {
+		svc := withSecret(t.TempDir(), "one")
+		if err := (host.ClusterOptions{Next: set("2M"), Live: set("2M"), Started: set("1M")}).Write(svc.Config); err != nil {
+			t.Fatal(err)
+		}
+		publish(svc, settings.Section{}, config.OptionPrefix+name, c.wanted)
+		md := svc.Attach(&mysqld.Server{Lifecycle: &failingStarts{left: c.failures}}, nil, nil)
+		for range c.failures + 1 {
+			_ = md.Start(t.Context())
+		}
+		got := host.ReadClusterOptions(svc.Config)
+		if got.Started.Text(name) != c.started || svc.NextOptions().Text(name) != c.next || (len(svc.Problems()) == 0) != (c.next == c.wanted) {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
