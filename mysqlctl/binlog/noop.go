@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/go-mysql-org/go-mysql/replication"
@@ -62,7 +63,16 @@ func (r *binlogReader) changesNothing(t transaction) (bool, error) {
 		return false, err
 	}
 	query, err := r.query(e)
-	return changesNoRow(query), err
+	return isNoOp(query), err
+}
+
+// packageLogin matches the statement that Debian's mysql-server package runs at each upgrade, as mysqld logs it.
+var packageLogin = regexp.MustCompile(`^ALTER USER 'debian-sys-maint'@'localhost' IDENTIFIED WITH '\w+'( AS '([^'\\]|\\.)*')?$`)
+
+// isNoOp reports whether the other servers can do without a statement that only one has run. The login of the
+// package's account may differ between hosts.
+func isNoOp(statement string) bool {
+	return changesNoRow(statement) || packageLogin.MatchString(statement)
 }
 
 // emptiedSuffix is the comment at the end of the TRUNCATE that mysqld logs when it first opens a MEMORY
@@ -110,7 +120,7 @@ func (r *binlogReader) fillsGap(t transaction) (bool, error) {
 	return e.end() == t.end, err
 }
 
-// ChangesNoRow reports whether raw, a complete event, is a Query event whose statement changes no row.
+// ChangesNoRow reports whether raw, a complete event, is a Query event whose statement is a no-op.
 func (e *Decoder) ChangesNoRow(raw []byte) (bool, error) {
 	if !isQuery(replication.EventType(raw[4])) {
 		return false, nil
@@ -120,5 +130,5 @@ func (e *Decoder) ChangesNoRow(raw []byte) (bool, error) {
 		return false, err
 	}
 	q, ok := parsed.Event.(*replication.QueryEvent)
-	return ok && changesNoRow(string(q.Query)), nil
+	return ok && isNoOp(string(q.Query)), nil
 }

@@ -24,3 +24,18 @@ func TestKindsOfStatements(t *testing.T) {
 		}
 	}
 }
+
+func TestPackageLoginIsNoOp(t *testing.T) {
+	const alter = "ALTER USER 'debian-sys-maint'@'localhost' IDENTIFIED WITH "
+	for statement, want := range map[string]bool{
+		alter + "'auth_socket' AS 'root'":                                         true,
+		alter + `'caching_sha2_password' AS '$A$005$,\'\\'`:                       true,
+		alter + "'auth_socket' AS 'root','app'@'%' IDENTIFIED WITH 'auth_socket'": false,
+		alter + "'auth_socket' ACCOUNT LOCK":                                      false,
+		"ALTER USER 'app'@'localhost' IDENTIFIED WITH 'auth_socket'":              false,
+	} {
+		if isNoOp(statement) != want {
+			t.Errorf("%s: want %v", statement, want)
+		}
+	}
+}
