@@ -57,6 +57,7 @@ func PrepareDirs(c *config.Config) error {
 				return err
 			}
 		}
+		reopenSocketDir(dir, packagedSocketDir)
 		if real == path {
 			continue
 		}
@@ -71,6 +72,20 @@ func PrepareDirs(c *config.Config) error {
 		}
 	}
 	return nil
+}
+
+const packagedSocketDir = "/run/mysqld"
+
+// reopenSocketDir gives local clients access to dir again, if it is the packaged one. Debian's mysql-server package
+// sets its mode to 0700 at each upgrade, and relies on the start of mysql.service to change that.
+func reopenSocketDir(dir, packaged string) {
+	info, err := os.Stat(dir)
+	if err != nil || info.Mode().Perm() != 0o700 {
+		return
+	}
+	if other, err := os.Stat(packaged); err == nil && os.SameFile(info, other) {
+		_ = os.Chmod(dir, 0o755) // mysqld can start without it
+	}
 }
 
 // RootStatements returns the SQL that switches root@localhost to a login by socket. After that, only the agent's
