@@ -76,6 +76,7 @@ tool() { GOARCH="" go tool -n -modfile=scripts/tools/packages/go.mod "$1"; }
 
 cp -r README.md CHANGELOG.md NOTICE docs "$files/"
 cp -r deploy/{systemd,prometheus,grafana} "$files/deploy/"
+cp --parents deploy/packages/dpkg.cfg "$files/"
 cp deploy/packages/ha.toml.example "$files/"
 
 # Files that only the .deb and the .rpm contain, or that differ there.

@@ -22,6 +22,7 @@ contents:
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mysqld.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.socket.d/ha.conf }
+  - { src: files/deploy/packages/dpkg.cfg, dst: /etc/dpkg/dpkg.cfg.d/ha, packager: deb }
   - { src: files/ha.toml.example, dst: /etc/ha/ha.toml.example, type: config|noreplace }
   - { dst: /etc/ha, type: dir, file_info: { mode: 0755 } }
 
