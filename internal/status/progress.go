@@ -16,6 +16,9 @@ import (
 // reconnectLimit is how long the replicas may take to follow the new primary after a switchover.
 const reconnectLimit = 30 * time.Second
 
+// firstReportLimit is how long a new member may take to send its first report.
+const firstReportLimit = 10 * time.Second
+
 // work is something that a node is going through.
 type work struct {
 	text     string   // follows the node's name
@@ -28,13 +31,16 @@ var (
 	rebuilding = work{"", []string{coded.CodeStopped, coded.CodeLeftFirst}} // HA-REBUILD describes it
 	rebuilt    = work{"was rebuilt", restarted.explains}
 	joining    = work{"is joining the cluster", []string{coded.CodeNotReplicating, coded.CodeLag}}
-	switching  = work{"follows a switchover", []string{coded.CodeNotReplicating}}
+	switching  = work{"is reconnecting after a switchover", []string{coded.CodeNotReplicating}}
 )
 
 // workOf returns what a node is going through. Work that has failed or has taken too long does not count.
 func (b *statusBuilder) workOf(name string) work {
 	s := &b.State
 	m, ok := s.MemberByName(name)
+	if ok && b.Reports[m.ID].Report == nil && b.isJoining(name, firstReportLimit) {
+		return joining
+	}
 	if !ok || !b.up(m.ID) {
 		return work{}
 	}
@@ -50,7 +56,7 @@ func (b *statusBuilder) workOf(name string) work {
 		return r.Recipient == m.ID && r.OK && b.within(raftfsm.ProgressLimit, r.At)
 	}):
 		return rebuilt
-	case b.isJoining(name):
+	case b.isJoining(name, raftfsm.ProgressLimit):
 		return joining
 	case b.justSwitchedOver():
 		return switching
@@ -64,12 +70,13 @@ func (b *statusBuilder) within(limit time.Duration, at int64) bool {
 }
 
 // isJoining reports whether a node has recently become a member, and has been neither an acker nor the primary yet.
-func (b *statusBuilder) isJoining(name string) bool {
+func (b *statusBuilder) isJoining(name string, limit time.Duration) bool {
+	m, _ := b.State.MemberByName(name)
 	for _, e := range slices.Backward(b.State.Events) {
-		switch {
-		case !b.within(raftfsm.ProgressLimit, e.At), e.Acks != nil && slices.Contains(e.Acks.Names, name), e.Kind == raftfsm.CmdSettle && e.Name == name:
+		switch e = e.Decoded(); {
+		case m.Leaving, !b.within(limit, e.At), e.Acks != nil && slices.Contains(e.Acks.Names, name), e.Kind == raftfsm.CmdSettle && e.Name == name:
 			return false
-		case e.Kind == raftfsm.CmdMember && e.Decoded().Name == name:
+		case e.Kind == raftfsm.CmdMember && e.Name == name, e.Kind == raftfsm.CmdBootstrap && m.ID == b.State.Founder:
 			return true
 		}
 	}
@@ -99,6 +106,8 @@ func (b *statusBuilder) isExpected(i api.Issue) bool {
 		return false
 	case i.Severity == api.Info:
 		return wait || i.Code == coded.CodeRolling
+	case i.Code == coded.CodeNodeDown:
+		return b.workOf(i.Node).text == joining.text
 	case i.Code == coded.CodeChanging:
 		return wait && (s.Epoch == 1 && s.Phase == raftfsm.PhasePromote || b.justSwitchedOver())
 	case i.Code == coded.CodeNoSuccessor:
@@ -144,4 +153,4 @@ func (b *statusBuilder) progress() (out []api.Progress) {
 }
 
 // minorSigns are the issues that add nothing to the description of a node's work.
-var minorSigns = []string{coded.CodeStopped, coded.CodeLeftFirst, coded.CodeJoining}
+var minorSigns = []string{coded.CodeStopped, coded.CodeLeftFirst, coded.CodeJoining, coded.CodeNodeDown, coded.CodeMysqldDown, coded.CodeNotReplicating}

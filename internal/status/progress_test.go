@@ -40,6 +40,7 @@ func TestProgress(t *testing.T) {
 		copies = func(in *Input, _ *raftfsm.Report) {
 			in.State.Rebuilds = []raftfsm.Rebuild{{Recipient: "a3", Donor: "a2"}}
 		}
+		silent = func(in *Input, _ *raftfsm.Report) { delete(in.Reports, "a3"); in.Reports["a1"].Report.Dumps = nil }
 		noCopy = func(_ *Input, r *raftfsm.Report) { r.Rebuild = &raftfsm.RebuildReport{Err: "no space"} }
 		founds = func(in *Input, _ *raftfsm.Report) {
 			s := &in.State
@@ -60,6 +61,8 @@ func TestProgress(t *testing.T) {
 		"only successor restarts": {[]change{planned, down, only}, coded.CodeNoSuccessor, true},
 		"other successor crashes": {[]change{planned, down, crash}, coded.CodeNoSuccessor, false},
 		"join":                    {[]change{event(0, joined), noSource}, coded.CodeNotReplicating, true},
+		"before the first report": {[]change{event(0, joined), silent}, coded.CodeNodeDown, true},
+		"no first report":         {[]change{event(time.Minute, joined), silent}, coded.CodeNodeDown, false},
 		"join catches up":         {[]change{event(0, joined), lags}, coded.CodeLag, true},
 		"join takes too long":     {[]change{event(time.Hour, joined), lags}, coded.CodeLag, false},
 		"join is over":            {[]change{event(0, joined), event(0, acked), lags}, coded.CodeLag, false},
@@ -69,7 +72,7 @@ func TestProgress(t *testing.T) {
 		"old switchover":          {[]change{event(time.Minute, switched), noSource}, coded.CodeNotReplicating, false},
 		"rebuild":                 {[]change{copies}, coded.CodeRebuild, true},
 		"rebuild fails":           {[]change{copies, noCopy}, coded.CodeRebuild, false},
-		"first start":             {[]change{event(0, joined), founds}, coded.CodeNoPrimary, true},
+		"first start":             {[]change{event(0, raftfsm.Event{Kind: raftfsm.CmdBootstrap}), founds}, coded.CodeNoPrimary, true},
 		"first start fails":       {[]change{event(0, joined), founds, down, noStart}, coded.CodeNoPrimary, false},
 	} {
 		st := statusOf(func(in *Input) {
