@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/wait"
 )
 
 // inbox is a webhook.
@@ -132,10 +134,7 @@ func TestNotify(t *testing.T) {
 			down = n.Name
 		}
 	}
-	e.ha("mysqld", "restart", down)
-	if st := e.healthy(); slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeStopped && !st.InProgress(i) }) {
-		t.Errorf("a requested restart is not shown as progress: %+v", st.Issues)
-	}
+	e.restartShowsProgress(down)
 	e.ha("mysqld", "stop", down)
 	m = in.await(notify.Appeared, "HA-MYSQLD-DOWN", down)
 	t.Log(m.Text)
@@ -173,4 +172,25 @@ func TestNotify(t *testing.T) {
 		}
 	}
 	e.check()
+}
+
+// restartShowsProgress restarts a replica, and checks that the status shows that as planned work.
+func (e *e2e) restartShowsProgress(node string) {
+	e.Helper()
+	ctx, cancel := context.WithCancel(e.Context())
+	defer cancel()
+	var shown bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for !shown && wait.Sleep(ctx, 50*time.Millisecond) {
+			st, _ := e.Stage.Status(ctx)
+			shown = slices.ContainsFunc(st.Progress, func(p api.Progress) bool { return strings.HasPrefix(p.Text, node+" is restarting") })
+		}
+	})
+	e.ha("mysqld", "restart", node)
+	cancel()
+	if wg.Wait(); !shown {
+		e.Errorf("the restart of %s was not shown as progress", node)
+	}
+	e.healthy()
 }
