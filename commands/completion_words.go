@@ -128,7 +128,7 @@ func argumentWords(command *cli.Command, live *cluster) (out []candidate, wanted
 	}
 	wants := strings.Fields(command.ArgsUsage)
 	at := live.line.args
-	if len(wants) > 0 && strings.HasSuffix(wants[len(wants)-1], "...") {
+	if len(wants) > 0 && strings.Contains(wants[len(wants)-1], "...") {
 		at = min(at, len(wants)-1)
 	}
 	if at >= len(wants) {
@@ -173,6 +173,8 @@ func placeholderWords(name string, live *cluster) []candidate {
 		return live.nodes()
 	case "NAME=VALUE":
 		return live.settings()
+	case "http.token|http.ca":
+		return []candidate{{text: "http.token"}, {text: "http.ca"}}
 	case "CODE":
 		return codeWords()
 	case "FILE", "PATH":

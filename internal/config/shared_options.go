@@ -50,6 +50,8 @@ func whyNotSharedOption(name, value string) string {
 		return "is set by ha (" + why + ")"
 	case managed:
 		return "is set by ha"
+	case name == "binlog_transaction_compression":
+		return "is set by ha: use compress_log"
 	case o.IsSecret():
 		return "is a credential" + instead
 	case o.IsRepeatable():

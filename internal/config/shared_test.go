@@ -17,7 +17,8 @@ func TestSharedRefusals(t *testing.T) {
 		http.listen=10.0.0.1 http.listen=:0 http.agent_check=0.0.0.0 notify.webhook=x notify.after=5 notify.timeout=1h notify.severity=x
 		mysql.options.=1 mysql.options.a;b=1 mysql.options.unheard_of=/etc/x`)
 	for name := range strings.FieldsSeq(`init_file init_connect plugin_load_add early_plugin_load user general_log_file secure_file_priv tmpdir basedir ssl_key
-		wsrep_notify_cmd read_only sync_binlog log_bin rpl_semi_sync_master_enabled skip_grant_tables skip_networking binlog_ignore_db lower_case_table_names`) {
+		wsrep_notify_cmd read_only sync_binlog log_bin rpl_semi_sync_master_enabled skip_grant_tables skip_networking binlog_ignore_db lower_case_table_names
+		binlog_transaction_compression`) {
 		for _, prefix := range []string{"", "--", "loose_", "loose-skip-", "enable-", "autoset-", "maximum-"} {
 			refused = append(refused, OptionPrefix+prefix+name+"=x", OptionPrefix+strings.ToUpper(strings.ReplaceAll(prefix+name, "_", "-"))+"=x")
 		}

@@ -56,7 +56,7 @@ func TestPageRefused(t *testing.T) {
 	}{
 		{"no token is configured", "", "GET", "/", nil, 403, "set http.token_file"},
 		{"the browser is to ask for it", "t0ken", "GET", "/", func(r *http.Request) { r.Header.Del("Authorization") }, 401, "send the token"},
-		{"in the clear", "t0ken", "GET", "/", func(r *http.Request) { r.RemoteAddr = "192.0.2.7:5" }, 403, "http.certificate"},
+		{"in the clear", "t0ken", "GET", "/", func(r *http.Request) { r.RemoteAddr = "192.0.2.7:5" }, 403, "use HTTPS"},
 		{"it changes nothing", "t0ken", "POST", "/", nil, 405, ""},
 		{"no list of files", "t0ken", "GET", "/page/", nil, 404, ""},
 	} {
