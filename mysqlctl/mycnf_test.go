@@ -67,7 +67,7 @@ func TestRelayLogsOfAHostThatWasRenamed(t *testing.T) {
 
 // Started reports the command line and why it overrides my.cnf.
 func TestStarted(t *testing.T) {
-	n, _, _ := withCnf(t, "sync-binlog = 0\nskip-log-bin\nloose_rpl_semi_sync_"+mysqltest.ByFlavor(t, "source", "master")+"_timeout = 10\nmax_connections = 90\nserver_id = 0\nlog_bin = binlog.x")
+	n, _, _ := withCnf(t, "sync-binlog = 0\nloose_rpl_semi_sync_"+mysqltest.ByFlavor(t, "source", "master")+"_timeout = 10\nmax_connections = 90\nserver_id = 0\nlog_bin = binlog.x\nskip-log-bin")
 	for _, running := range []bool{false, true} {
 		if running {
 			must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
