@@ -26,7 +26,7 @@ var (
 		probe setup-restore`)
 	runtimeFiles = []string{"lease-*", "mark-*", "started-*.json", "ha-*.sock", "log.mark", locate.NoteFile}
 	serverFiles  = strings.Fields(`ha.cluster ha.mark ha.ca-*.pem ha.unverified ha.crashed ha.unmanaged ha.refill ha.skips ha.restored
-		ha.origin ha.gtids ha.events ha.server.pem ha.scheduler .ha_* mysqld-auto.cnf.before-ha`)
+		ha.copy ha.compared ha.replaced ha.origin ha.gtids ha.events ha.server.pem ha.scheduler .ha_* mysqld-auto.cnf.before-ha`)
 )
 
 // removeFiles deletes ha's state and retires its configuration.
