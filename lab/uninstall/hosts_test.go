@@ -32,7 +32,7 @@ const timeout = 3 * time.Minute
 // pausingSystemctl hangs after the call that /run/pause names.
 const pausingSystemctl = `#!/bin/sh
 /bin/systemctl "$@" || exit
-if echo "$*" | grep -qsf /run/pause; then touch /run/paused; sleep 600; fi
+if [ -e /run/pause ] && echo "$*" | grep -qf /run/pause; then touch /run/paused; sleep 600; fi
 `
 
 type host struct {
@@ -43,7 +43,7 @@ type host struct {
 
 func bootHosts(t *testing.T, names ...string) (all []*host) {
 	if *root == "" {
-		t.Skip("needs root and a root directory: make suite NAME=uninstall-test")
+		t.Skip("needs root and a root directory: see -root")
 	}
 	files := map[string]string{"/usr/local/bin/ha": "../../ha"}
 	for _, unit := range []string{"ha.service", "ha-step-down.service"} {

@@ -1,5 +1,6 @@
 // Package uninstall_test runs `ha uninstall` under load on hosts with systemd and a server package, cuts their power
-// in the middle of it, and takes the servers over again. make suite NAME=uninstall-test runs it.
+// in the middle of it, and takes the servers over again.
+// It needs `make build`, and -root with a directory from `scripts/deps.sh systemd`.
 package uninstall_test
 
 import (
@@ -81,7 +82,7 @@ func TestUninstall(t *testing.T) {
 	}
 	db1.await("ha status")
 	db1.awaitRows("tick")
-	db1.Exec("ha verify")
+	db1.Exec("ha verify --data")
 }
 
 // checkData checks that the host has the primary's rows, and among them all acknowledged ones.
