@@ -190,6 +190,8 @@ func (s *twins) compare(command string) uint16 {
 	case lostValue && s.wasMoved && command != s.d.readVariables && mayReadLeftovers.MatchString(command):
 		s.d.totals.lostValues++
 		s.close()
+	case got.closed && s.mayDeadlock && strings.Contains(command, "autocommit"):
+		s.close()
 	case got.code == mysql.ER_LOCK_DEADLOCK && s.mayDeadlock:
 		s.d.totals.deadlocks++
 		s.mayDeadlock = false

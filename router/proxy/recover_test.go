@@ -38,7 +38,8 @@ func testRecovery(t *testing.T, servers pair) {
 		closed = "connection was bad"
 		lost   = "ERROR 1213 (40001)"
 	)
-	servers.exec("CREATE TABLE a.ledger (v INT)")
+	servers.exec("CREATE TABLE a.ledger (v INT)",
+		"CREATE FUNCTION a.conflict() RETURNS INT NO SQL BEGIN SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213; RETURN 1; END")
 	committed, rolledBack := routing.Outcome{Committed: true}, routing.Outcome{RolledBack: true}
 	for name, c := range map[string]struct {
 		setup, interrupted, answer string
@@ -72,6 +73,9 @@ func testRecovery(t *testing.T, servers pair) {
 		"COMMIT that is repeated":  {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "COMMIT", want: lost},
 		"chained characteristics":  {setup: "START TRANSACTION READ ONLY|DO 0", interrupted: "SET sql_notes = 1", then: "ROLLBACK AND CHAIN|" + insert, want: "ERROR 1792"},
 		"write behind a savepoint": {setup: "SET autocommit = 0|" + insert + "|SAVEPOINT s", interrupted: insert, answer: lost, then: insert, want: lost},
+		"after a signalled 1213":   {setup: "BEGIN|" + insert + "|!SELECT conflict()", interrupted: "SET sql_notes = 1", then: "COMMIT", want: lost},
+		"autocommit turned on":     {setup: "SET autocommit = 0|SELECT v FROM name", interrupted: "SET autocommit = 1", answer: closed},
+		"BEGIN after a read":       {setup: "SET autocommit = 0|SELECT v FROM name|BEGIN", interrupted: insert, answer: lost, then: insert, want: lost},
 		"autocommit left on":       {setup: "BEGIN|" + insert, interrupted: insert, answer: lost, then: "SET autocommit = 1|" + insert, want: lost},
 		"COMMIT without proof":     {setup: "BEGIN|" + insert, interrupted: "COMMIT", answer: closed},
 		"COMMIT, then closed":      {setup: "SET @a = 1|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, then: "DO 0", want: closed},

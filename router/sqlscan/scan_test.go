@@ -102,7 +102,7 @@ func TestAssigns(t *testing.T) {
 func TestKind(t *testing.T) {
 	for want, statements := range map[Kind][]string{
 		Setting:   {"SET a = 1", "USE a; SET b = 1", "SHOW TABLES", "/*!40101 SET NAMES a */"},
-		Read:      {"SELECT 1 FROM t FOR UPDATE", "SELECT /*!40001 SQL_NO_CACHE */ t.delete FROM t", "DO f()", "SET STATEMENT max_statement_time=1 FOR SELECT 1"},
+		Read:      {"SELECT 1 FROM t FOR UPDATE", "SELECT /*!40001 SQL_NO_CACHE */ t.delete FROM t", "DO f()", "SET STATEMENT max_statement_time=0.5 FOR SELECT 1"},
 		Write:     {"WITH a AS (SELECT 1) UPDATE t SET v = 1", "INSERT t VALUES (1);", "WITH a AS (SELECT 1) DELETE FROM t"},
 		Batch:     {"CALL p", "DELETE FROM t; SELECT 1", "LOAD DATA INFILE 'a' INTO TABLE t", "ROLLBACK WORK TO a"},
 		Savepoint: {"SAVEPOINT a"},
@@ -111,7 +111,7 @@ func TestKind(t *testing.T) {
 		Rollback:  {"ROLLBACK"},
 		Other: {"", "COMMIT AND CHAIN", "DELETE FROM t; COMMIT", "DELETE FROM t; SET autocommit = 1", "/*!99999 COMMIT */", "XA COMMIT 'a'",
 			"SET GLOBAL a = 1", "SET PASSWORD = 'a'", "SET DEFAULT ROLE a TO b", "SELECT 1 INTO OUTFILE 'a'", "TRUNCATE t", "START REPLICA",
-			"EXECUTE s", "/*!99999 SET a = 1 */ COMMIT", "SET STATEMENT sql_log_bin=0 FOR DELETE FROM t"},
+			"EXECUTE s", "/*!99999 SET a = 1 */ COMMIT", "SET STATEMENT max_statement_time=1, sql_log_bin=0 FOR DELETE FROM t"},
 	} {
 		for _, sql := range statements {
 			if got := Scan([]byte(sql), Mode{}).Kind; got != want {

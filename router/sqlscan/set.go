@@ -17,8 +17,10 @@ func (s *scanner) set(l *sqllex.Lexer) Kind {
 		s.Flags |= SetsNextTransaction
 		return Setting
 	case l.Accept("STATEMENT"): // SET STATEMENT variable = value FOR statement
-		timeout := l.Accept("max_statement_time") && l.Accept("=") && l.Next().Kind == sqllex.Word && l.Peek().Is("FOR")
-		skipTo(l, "FOR")
+		timeout := l.Accept("max_statement_time")
+		for t := l.Next(); !t.Is("FOR", ";", ""); t = l.Next() {
+			timeout = timeout && !t.Is(",")
+		}
 		if inner := l.Next(); inner.Is("SET") {
 			s.Flags |= Opaque
 		} else if kind := s.statement(inner, *l); timeout { // other variables may change what is logged

@@ -66,8 +66,12 @@ func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
 	l := &s.loss
 	if l.refusals == 0 {
 		l.since = time.Now()
-	} else if s.enablesAutocommit(e) || l.refusals >= maxRefusals && time.Since(l.since) > maxRefusing {
-		return errNotRolledBack // a client that ignored a failed SET would never commit its later writes
+	}
+	if s.enablesAutocommit(e) {
+		return OpenTransaction // a client that ignored a failed SET would never commit its later writes
+	}
+	if l.refusals >= maxRefusals && time.Since(l.since) > maxRefusing {
+		return errNotRolledBack
 	}
 	lost := ErrTransactionLost
 	replies, err := server.Do(protocol.Query("ROLLBACK AND NO CHAIN NO RELEASE"), // the second is for SHOW WARNINGS
@@ -82,7 +86,7 @@ func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
 	if l.refusals++; s.transaction.single {
 		*l = loss{}
 	} else if e.Kind == sqlscan.Commit || writes && !s.autocommit() && !l.bracketed {
-		*l = loss{ended: true}
+		l.open, l.ended = false, true
 	}
 	s.transaction = transaction{}
 	return lost
@@ -90,6 +94,6 @@ func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
 
 // endsLoss reports whether a statement that was admitted shows that the client has left the transaction.
 func (s *Session) endsLoss(e *sqlscan.Effects) bool {
-	return e.Has(sqlscan.RollsBack|sqlscan.Begins) || s.loss.ended && e.Kind != sqlscan.Setting ||
+	return e.Has(sqlscan.RollsBack|sqlscan.Begins) || s.loss.ended && (e.Kind != sqlscan.Setting || len(e.Refs) > 0) ||
 		s.autocommit() && e.Has(sqlscan.SetsAutocommit) && !e.Has(sqlscan.MayEnableAutocommit)
 }

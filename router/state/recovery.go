@@ -3,6 +3,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
@@ -54,7 +56,7 @@ func (s *Session) Recovery(e *sqlscan.Effects) Recovery {
 // lost one.
 func (s *Session) Resolved(committed bool) {
 	t := &s.transaction
-	*t = transaction{opening: t.opening, explicit: t.explicit, active: !committed, single: !s.begun() || t.uncertain && !t.active}
+	*t = transaction{opening: t.opening, explicit: t.explicit, active: !committed, single: !s.begun()}
 	s.status |= mysql.SERVER_STATUS_IN_TRANS
 }
 
@@ -79,7 +81,7 @@ func (s *Session) ObstacleAfterRollback() Reason {
 // reopen returns the statements that take the place of the transaction on another server.
 func (s *Session) reopen() []string {
 	if s.inTransaction() && s.transaction.active && !s.transaction.explicit {
-		return []string{"START TRANSACTION"}
+		return append(slices.Clip(s.transaction.opening), "START TRANSACTION")
 	}
 	return s.transaction.opening
 }

@@ -197,7 +197,7 @@ func (s *Session) RecordCommand(r *protocol.Reply) {
 func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid string) {
 	s.executed++
 	commits := s.begin(e)
-	if s.endsLoss(e) && (r.Err == nil || r.HasStatus) {
+	if s.endsLoss(e) && (r.Err == nil || r.HasStatus || s.loss.ended) {
 		s.loss = loss{}
 	}
 	reports := s.trackStatement(e, r)

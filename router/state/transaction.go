@@ -3,6 +3,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/internal/catalog"
@@ -107,8 +109,6 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 		t.unexplained = t.unexplained || ends || e.Kind == sqlscan.Other || e.Kind == sqlscan.Begin || e.Has(sqlscan.SetsAutocommit)
 		if !t.active && t.atomic() {
 			t.reset()
-		} else if r.Err.Code == mysql.ER_LOCK_DEADLOCK && t.atomic() { // the client knows that nothing is left
-			*t = transaction{uncertain: true, wrote: t.wrote, used: t.used}
 		}
 		return
 	}
@@ -126,9 +126,10 @@ func (s *Session) recordTransaction(e *sqlscan.Effects, r *protocol.Reply) {
 			t.explicit, t.active = true, e.Has(sqlscan.TakesSnapshot)
 		}
 		t.opening = opening
-	case ends || e.Kind == sqlscan.Begin: // the next one has begun
-		t.reset()
-		t.active = true
+	case ends: // the next one has begun, with the same characteristics
+		*t = transaction{pending: t.pending, opening: t.opening, explicit: t.explicit, active: true}
+	case e.Kind == sqlscan.Begin:
+		*t = transaction{pending: t.pending, opening: []string{cmp.Or(e.Text, "START TRANSACTION")}, explicit: true, active: true}
 	default:
 		t.active, t.unexplained = true, t.unexplained || e.Kind == sqlscan.Other
 	}
