@@ -210,7 +210,7 @@ func (s *twins) expectSame(got, want twinAnswer) {
 	case want.closed:
 		s.fail("the server has closed the twin: %s", want.text)
 		for _, n := range s.d.router.servers {
-			s.d.Log(n.Rows("SELECT USER, TIME, STATE, INFO FROM information_schema.PROCESSLIST"))
+			s.d.Log(n.Rows("SELECT CONCAT_WS(' ', ID, USER, TIME, STATE, INFO) FROM information_schema.PROCESSLIST"))
 		}
 		s.d.FailNow()
 	case got.text != want.text:
