@@ -22,8 +22,8 @@ const (
 	ReadsInsertID
 	// ReadsDiagnostics means that it can read the warnings or row counts of the statement before it.
 	ReadsDiagnostics
-	// BindsToServer means that it depends on state which cannot be read from the session: the variables of a package, or
-	// the last value of a sequence.
+	// BindsToServer means that it depends on state which cannot be read from the session: the variables of a package, the
+	// last value of a sequence, or the seed of RAND().
 	BindsToServer
 	// EndsTransaction means that it can run START TRANSACTION, COMMIT or ROLLBACK.
 	EndsTransaction

@@ -26,6 +26,7 @@ var functions = map[string]Traits{
 // variables has the traits of reading a system variable.
 var variables = map[string]Traits{
 	"last_insert_id": ReadsInsertID, "identity": ReadsInsertID, "warning_count": ReadsDiagnostics, "error_count": ReadsDiagnostics,
+	"rand_seed1": BindsToServer, "rand_seed2": BindsToServer,
 }
 
 type scanner struct {
@@ -238,6 +239,8 @@ func (s *scanner) keyword(word string) {
 		} else if s.previous.Is("PREVIOUS") && s.next.Is("FOR") {
 			s.traits |= functions["lastval"]
 		}
+	case "rand_seed1", "rand_seed2":
+		s.traits |= BindsToServer
 	case "outfile", "dumpfile":
 		s.traits |= Writes | Nontransactional
 	case "diagnostics", "warnings", "errors":

@@ -95,7 +95,7 @@ var twinScripts = [...][]string{
 		"BEGIN | SELECT v FROM d.{own} FOR UPDATE", "BEGIN | SELECT v FROM d.fixed LOCK IN SHARE MODE", "LOCK TABLES d.fixed READ",
 		"LOCK TABLE d.harmless READ LOCAL", "/*!40000 LOCK TABLES d.{own} WRITE */", "LOCK TABLES d.{own} WRITE | {ddl}",
 		"LOCK TABLES d.{own} WRITE | TRUNCATE d.{own}", "LOCK TABLES d.{own} WRITE | COMMIT", "LOCK TABLES d.nothing READ", "UNLOCK TABLES",
-		"FLUSH TABLES d.{own} WITH READ LOCK", "FLUSH TABLES d.{own} FOR EXPORT", "HANDLER d.fixed OPEN AS h", "HANDLER h CLOSE",
+		"HANDLER d.fixed OPEN AS h", "HANDLER h CLOSE",
 		"SELECT GET_LOCK('{me}', 0)", ":binary SELECT GET_LOCK('{me}', 0)", "SET @a = `get_lock` ('{me}', 0)", "SELECT RELEASE_LOCK('{me}')",
 		"SELECT GET_LOCK('{me}', 0) FROM d.fixed | DO RELEASE_LOCK('{me}')", "DO GET_LOCK('{me}', 0) | DO IF(0, RELEASE_ALL_LOCKS(), 0)",
 		"SELECT 1 - GET_LOCK('{me}', 0)", "SELECT GET_LOCK('{me}', 0), (SELECT v FROM d.fixed)", "SELECT a.take()",

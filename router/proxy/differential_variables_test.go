@@ -96,7 +96,7 @@ func listSessionVariables(t *testing.T, servers pair) (all listedVariables) {
 			values[0], values[i] = values[i], values[0]
 		}
 		run(c, "SET "+name+" = DEFAULT")
-		restricted := strings.HasPrefix(run(plain, "SET "+name+" = "+values[0]), "ERROR 1227")
+		restricted := strings.HasPrefix(run(plain, "SET "+name+" = "+values[0]), "ERROR 1227") || name == "innodb_tmpdir" // it needs FILE
 		run(plain, "SET "+name+" = DEFAULT")
 		all = append(all, listedVariable{name, values, i >= 0, restricted})
 	}

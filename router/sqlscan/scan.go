@@ -225,7 +225,8 @@ func skipTo(l *sqllex.Lexer, words ...string) bool {
 // dynamicSQL notes the objects in the literal of PREPARE or EXECUTE IMMEDIATE.
 func (s *scanner) dynamicSQL(l *sqllex.Lexer) {
 	if s.dynamic = true; skipTo(l, "FROM", "IMMEDIATE") {
-		s.Refs = append(s.Refs, Scan(l.Next().Text, s.mode).Refs...)
+		inner := Scan(l.Next().Text, s.mode)
+		s.Refs, s.Flags = append(s.Refs, inner.Refs...), s.Flags|inner.Flags&BindsToServer
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
 		s.kind = Other
 	}
 	s.flagIf(name.Is("CHARACTER", "CHARSET", "CHAR") || name.Is("NAMES") && l.Peek().Is("DEFAULT"), SetsCollation)
-	s.flagIf(name.Is("ROLE", "AUTHORIZATION"), BindsToServer)
+	s.flagIf(name.Is("ROLE", "AUTHORIZATION", "rand_seed1", "rand_seed2"), BindsToServer)
 	if name.Is("NAMES", "character_set_connection", "collation_connection") {
 		s.Collation = ""
 	}

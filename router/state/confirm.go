@@ -28,6 +28,8 @@ type unconfirmed struct {
 	computed   bool
 	// unreported are the variables that were set without a report.
 	unreported []string
+	// warns is true if asking for those reports could leave a warning for the client to read.
+	warns bool
 }
 
 // recordSettings notes a statement that may have set system variables.
@@ -52,13 +54,13 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 		case e.Has(sqlscan.SetsNextTransaction) && len(e.Assigns) == 1:
 		case name == "last_insert_id" || name == "identity":
 			s.leftovers.insertIDChanged = true
-		case r.Err != nil && !e.Has(sqlscan.Conditional), slices.Contains(u.unreported, name):
+		case r.Err != nil && len(e.Assigns) == 1 && !e.Has(sqlscan.Conditional), slices.Contains(u.unreported, name):
 		case bound && !s.isSwitch(name) && !e.Has(sqlscan.Versioned):
 			s.Pin(ServerBound)
 		case r.Err != nil || e.Has(sqlscan.Versioned|sqlscan.Opaque|sqlscan.SetsNextTransaction): // it may not exist, or not be set
 			s.ranUnseenCode()
 		default:
-			u.unreported = append(u.unreported, name)
+			u.unreported, u.warns = append(u.unreported, name), u.warns || r.Warned && s.dialect.KeepsWarnings && !s.isSwitch(name)
 		}
 	}
 }
@@ -84,7 +86,7 @@ func (s *Session) unreported() []string {
 
 // NeedsConfirmation reports whether [Session.Confirm] has anything to ask, and can do so unnoticed after the given answer.
 func (s *Session) NeedsConfirmation(e *sqlscan.Effects, last *protocol.Reply) bool {
-	return (s.unconfirmed.due || s.locks.unconfirmed) &&
+	return (s.unconfirmed.due && !s.unconfirmed.warns || s.locks.unconfirmed) &&
 		!e.Has(sqlscan.ReadsWarnings) && last.Err == nil && last.RowCount <= 0 && (!s.leftovers.warned || s.dialect.KeepsWarnings) &&
 		s.pinned != Untracked && s.variables.obstacle() == "" // some of those variables last for one statement
 }
@@ -96,7 +98,7 @@ func (s *Session) Confirm(server Server, last *protocol.Reply) error {
 		after = []string{"SHOW WARNINGS LIMIT 0"} // puts ROW_COUNT() back, and changes nothing else
 	}
 	err := s.confirmLocks(server, after)
-	if err == nil && s.unconfirmed.due {
+	if err == nil && s.unconfirmed.due && !s.unconfirmed.warns {
 		err = s.confirmSettings(server, after)
 	}
 	if _, refused := errors.AsType[*protocol.Error](err); refused || errors.Is(err, Untracked) {

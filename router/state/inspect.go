@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -169,8 +170,10 @@ const showCounters = "SHOW SESSION STATUS WHERE Variable_name IN ('Questions','C
 // counters include the statements of stored programs.
 func (s *Session) findObjects(server Server) (Reason, error) {
 	commands := [][]byte{protocol.Query(showCounters)}
-	if limit := s.variables.get("sql_select_limit"); limit.name != "" {
-		commands = [][]byte{protocol.Query("SET sql_select_limit=100"), commands[0], protocol.Query("SET " + limit.assignment())}
+	for _, lifted := range []variable{{"sql_select_limit", "100"}, {"sql_big_selects", "ON"}} {
+		if own := s.variables.get(lifted.name); own.name != "" {
+			commands = append(slices.Insert(commands, 0, protocol.Query("SET "+lifted.assignment())), protocol.Query("SET "+own.assignment()))
+		}
 	}
 	replies, err := server.Do(commands...)
 	if err != nil {

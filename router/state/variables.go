@@ -64,6 +64,7 @@ type variable struct{ name, value string }
 
 var (
 	number    = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+	holdsName = regexp.MustCompile(`_engine$|^default_master_connection$`)
 	plainText = regexp.MustCompile(`^[\w ,=:+*/.-]*$`)
 )
 
@@ -72,7 +73,7 @@ func (v variable) assignment() string {
 	switch {
 	case v.value == null:
 		return target + "NULL"
-	case number.MatchString(v.value):
+	case number.MatchString(v.value) && !holdsName.MatchString(v.name):
 		return target + v.value
 	case plainText.MatchString(v.value):
 		return target + "'" + v.value + "'"

@@ -6,10 +6,11 @@ import (
 
 // clientSession uses the names of variables that every supported version knows, so that sessions can move between versions.
 var clientSession = flavor.ClientSession{
-	DefaultPlugin:        "mysql_native_password",
-	Isolation:            "tx_isolation",
-	Aliases:              aliases,
-	ListUserVariables:    "SELECT CAST(VARIABLE_NAME AS BINARY) FROM information_schema.USER_VARIABLES LIMIT 100000",
+	DefaultPlugin: "mysql_native_password",
+	Isolation:     "tx_isolation",
+	Aliases:       aliases,
+	ListUserVariables: "SET STATEMENT sql_big_selects = 1 FOR " +
+		"SELECT CAST(VARIABLE_NAME AS BINARY) FROM information_schema.USER_VARIABLES LIMIT 100000",
 	ListChangedVariables: changedVariables,
 	ReportFirst:          []string{"collation_server", "collation_database"},
 	Switches:             switches(),
@@ -33,7 +34,7 @@ var aliases = map[string]string{
 
 // changedVariables is needed because MariaDB 10.11 does not report SET @@name without a scope. It omits the variables that
 // the server changes itself, or that a session cannot set.
-const changedVariables = `SET STATEMENT tmp_disk_table_size = 1073741824 FOR
+const changedVariables = `SET STATEMENT tmp_disk_table_size = 1073741824, sql_big_selects = 1 FOR
 SELECT CAST(LOWER(VARIABLE_NAME) AS BINARY) FROM information_schema.SYSTEM_VARIABLES
 WHERE READ_ONLY = _ascii'NO' AND VARIABLE_SCOPE <> _ascii'GLOBAL' AND CASE
 	WHEN VARIABLE_NAME = _ascii'TIMESTAMP' THEN ABS(@@timestamp - UNIX_TIMESTAMP(SYSDATE(6))) > 1
