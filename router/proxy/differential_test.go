@@ -195,9 +195,9 @@ func (d *differential) move(crash bool) {
 // A global lock would block the other sessions, and some would block the twin. No holder can be moved.
 func testGlobalLockHolders(t *testing.T, servers pair) {
 	r := startQuietRouter(t, servers, io.Discard)
-	locks := mysqltest.ByFlavor(t, []string{"LOCK INSTANCE FOR BACKUP"}, []string{"BACKUP STAGE START", "BACKUP LOCK d.fixed"})
-	// On an InnoDB table, these can deadlock with the thread of MySQL 8.0 and 8.4 that saves GTIDs.
-	locks = append(locks, "FLUSH TABLES d.myisam WITH READ LOCK", "FLUSH TABLES d.myisam FOR EXPORT")
+	locks := mysqltest.ByFlavor(t, []string{"LOCK INSTANCE FOR BACKUP"}, []string{"BACKUP STAGE START", "BACKUP LOCK d.fixed", "FLUSH TABLES d.fixed FOR EXPORT"})
+	// On an InnoDB table, this and FOR EXPORT can deadlock with the thread of MySQL 8.0 and 8.4 that saves GTIDs.
+	locks = append(locks, "FLUSH TABLES d.myisam WITH READ LOCK")
 	for _, lock := range append(locks, "FLUSH TABLES WITH READ LOCK", "/*!40000 FLUSH LOCAL TABLE WITH READ LOCK */; BEGIN; COMMIT") {
 		for _, crash := range []bool{false, true} {
 			c, err := logIn(t, r.write, twinAccount(1), password)

@@ -26,7 +26,7 @@ type listedVariables []listedVariable
 var (
 	// boundVariable matches those that may tie a session to its server.
 	boundVariable = regexp.MustCompile(`^(sql_log_bin|timestamp|insert_id|gtid_next|gtid_seq_no|server_id|profiling|system_versioning_asof|optimizer_trace|` +
-		`pseudo_.*|rand_seed.|original_commit_timestamp|.*_server_version|resultset_metadata|sql_auto_is_null)$`)
+		`pseudo_.*|rand_seed.|original_commit_timestamp|.*_server_version|resultset_metadata|sql_auto_is_null|last_gtid)$`)
 	// identityVariable matches those with which twins would disturb each other. A session that sets one runs nothing else.
 	identityVariable = regexp.MustCompile(`^(gtid_seq_no|server_id|pseudo_thread_id)$`)
 	// uniqueVariable matches those that differ between sessions until they are set.

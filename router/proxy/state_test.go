@@ -53,6 +53,7 @@ var stateCases = map[string]stateCase{
 	"untracked variables":     {setup: "SELECT @a := 1|SELECT 2 INTO @b|SET @c = 3, time_zone = '+02:00'", read: "SELECT @a, @b, @c", crash: state.NotClean},
 	"huge variable":           {setup: "SET @a = REPEAT('x', 2000000)", always: state.UserVariables, crash: state.NotClean},
 	"insert ID":               {setup: "DO LAST_INSERT_ID(41)|REPLACE INTO t VALUES (-5, '')", read: "SELECT LAST_INSERT_ID()", crash: state.ValueLost},
+	"insert ID and limit":     {setup: "DO LAST_INSERT_ID(41)|SET sql_select_limit = 0", read: "SELECT LAST_INSERT_ID() LIMIT 1", crash: state.ValueLost},
 	"insert ID replaced":      {setup: "INSERT INTO t (v) VALUES ('')", read: "DO LAST_INSERT_ID(1000000)|SELECT LAST_INSERT_ID()"},
 	"warnings":                {setup: "SELECT 1 + 'x'", read: "SHOW WARNINGS", always: state.ValueLost},
 	"found rows":              {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "SELECT FOUND_ROWS()", always: state.ValueLost},

@@ -92,7 +92,7 @@ func (s *scanner) finish() {
 	if s.Has(Conditional) || len(s.Locks) != 1 {
 		s.Flags &^= ReturnsLock
 	}
-	constant := s.Kind == Setting && s.Has(OnlySettings) && !s.computes && len(s.Trackers) == 0
+	constant := s.Kind == Setting && s.Has(OnlySettings) && !s.computes
 	if (constant || s.Kind == Begin || s.Kind == Savepoint) && !s.Has(Conditional) && len(s.sql) <= maxText {
 		s.Text = string(s.sql)
 	}

@@ -158,10 +158,10 @@ func (s *Session) planRestore(loginSchema string) *restorePlan {
 	if s.setRole != "" { // the rest may need the roles' privileges
 		p.add(s.setRole)
 	}
-	p.add(strings.Join(append([]string{enableTrackers + s.assignments()}, s.userVariables...), ","))
 	if id := s.leftovers.insertID; id != 0 && !s.leftovers.insertIDChanged {
 		p.add(fmt.Sprintf("DO LAST_INSERT_ID(%d)", id)) // after a SET, MariaDB 11.8 would report last_gtid under this name
 	}
+	p.add(strings.Join(append([]string{enableTrackers + s.assignments()}, s.userVariables...), ",")) // sql_select_limit=0 would skip the DO
 	readOnly := s.characteristics()[1]
 	if readOnly.name != "" { // a write cannot even be prepared in a read-only session
 		p.add("SET SESSION TRANSACTION READ WRITE")

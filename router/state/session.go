@@ -206,6 +206,9 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid s
 	}
 	s.recordTransaction(e, r)
 	s.locks.record(e, r)
+	if e.Has(sqlscan.ReleasesAllLocks) && s.variables.get("sql_select_limit").value == "0" { // MySQL then skips even a DO
+		s.locks.inexact = true
+	}
 	if e.Has(sqlscan.Opaque) || reports.changed && !e.Has(sqlscan.OnlySettings|sqlscan.Calls) {
 		s.ranUnseenCode()
 	}

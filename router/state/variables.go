@@ -28,7 +28,9 @@ func keepTrackers(sql []byte, e *sqlscan.Effects) []byte {
 		}
 		sql = slices.Concat(sql[:at.Start], []byte(replacement), sql[at.End:])
 	}
-	e.Trackers = nil
+	if e.Trackers = nil; e.Text != "" {
+		e.Text = string(sql)
+	}
 	return sql
 }
 
