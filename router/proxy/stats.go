@@ -67,7 +67,7 @@ func (p *Proxy) countClosed(s *session, why state.Reason, cause error) {
 	}
 	v := p.routing.view()
 	switch {
-	case why == state.ValueLost:
+	case why == state.ValueLost, why == state.OpenTransaction && !b.socket.gone.Load() && !b.replaced(v):
 		term = 0 // the session has been counted as moved
 		count()
 	case !b.socket.gone.Load() || disturbed(v):

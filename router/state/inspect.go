@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"slices"
@@ -136,6 +137,7 @@ func (s *Session) findChangedVariables(server Server) error {
 	if err != nil {
 		return err
 	}
+	slices.SortFunc(replies[0].Rows, func(a, b [][]byte) int { return bytes.Compare(a[0], b[0]) }) // sort_buffer_size may be tiny
 	for _, row := range replies[0].Rows {
 		s.unconfirmed.unreported = append(s.unconfirmed.unreported, s.canonical(string(row[0])))
 	}

@@ -1,6 +1,12 @@
 package state
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+
+	"ha/router/protocol"
+)
 
 func TestStatementsOfALostTransaction(t *testing.T) {
 	for want, statements := range map[[2]bool][]string{ // before and after the first error
@@ -16,5 +22,13 @@ func TestStatementsOfALostTransaction(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestEndedTransactionIsNotReopened(t *testing.T) {
+	s := play(testCatalog, "+BEGIN|!DELETE FROM t")
+	s.RecordCommand(&protocol.Reply{HasStatus: true, Status: mysql.SERVER_STATUS_AUTOCOMMIT})
+	if got := s.reopen(); len(got) > 0 {
+		t.Errorf("a move would run %q", got)
 	}
 }

@@ -80,7 +80,10 @@ func (s *Session) ObstacleAfterRollback() Reason {
 
 // reopen returns the statements that take the place of the transaction on another server.
 func (s *Session) reopen() []string {
-	if s.inTransaction() && s.transaction.active && !s.transaction.explicit {
+	if !s.inTransaction() {
+		return nil
+	}
+	if s.transaction.active && !s.transaction.explicit {
 		return append(slices.Clip(s.transaction.opening), "START TRANSACTION")
 	}
 	return s.transaction.opening

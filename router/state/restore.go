@@ -116,7 +116,7 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 	}
 	s.adoptSettings(settings, values)
 	if restored.transaction.active {
-		s.loss = loss{open: true, bracketed: s.transaction.explicit || s.transaction.savepoint}
+		s.loss = loss{open: true, bracketed: s.loss.open && s.loss.bracketed || s.transaction.explicit || s.transaction.savepoint}
 	}
 	s.status, s.transaction = restored.status, restored.transaction
 	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}

@@ -189,7 +189,9 @@ func (s *Session) obstacle(unfinished Reason) Reason {
 
 // RecordCommand notes the answer to a command that runs no statement.
 func (s *Session) RecordCommand(r *protocol.Reply) {
-	s.track(r, "")
+	if s.track(r, ""); r.Err == nil && r.HasStatus && !s.inTransaction() { // an earlier error may have ended it
+		s.transaction.reset()
+	}
 	s.leftovers.warned = s.leftovers.warned || r.Warned || r.Err != nil
 }
 

@@ -46,7 +46,7 @@ WHERE READ_ONLY = _ascii'NO' AND VARIABLE_SCOPE <> _ascii'GLOBAL' AND CASE
 	WHEN VARIABLE_SCOPE = _ascii'SESSION' THEN NOT (BINARY SESSION_VALUE <=> BINARY GLOBAL_VALUE)
 	WHEN DEFAULT_VALUE IS NULL THEN SESSION_VALUE NOT IN (_ascii'0', _ascii'OFF')
 	ELSE SESSION_VALUE <> DEFAULT_VALUE END
-ORDER BY 1 LIMIT 10000`
+LIMIT 10000`
 
 // switches returns the variables that share one word of memory with autocommit. MariaDB 11.8 reports a change of any of
 // them under the name, and with the value, of the first one that the session has set.
