@@ -320,7 +320,12 @@ func Schemas(dir string) ([]string, error) {
 	var out []string
 	for _, e := range entries {
 		name := e.Name()
-		if e.IsDir() && !strings.HasPrefix(name, "#") && !IgnoredByServer(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
+		isDir := e.IsDir()
+		if e.Type() == os.ModeSymlink { // a schema on another disk
+			target, err := os.Stat(filepath.Join(dir, name))
+			isDir = err == nil && target.IsDir()
+		}
+		if isDir && !strings.HasPrefix(name, "#") && !IgnoredByServer(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}

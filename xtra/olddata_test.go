@@ -152,6 +152,11 @@ func TestSchemas(t *testing.T) {
 	if got, err := Schemas(dir); len(got) != 1 || got[0] != "shop" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
+	must(t, os.Symlink(t.TempDir(), filepath.Join(dir, "linked")))
+	must(t, os.Symlink("ibdata1", filepath.Join(dir, "ibdata2")))
+	if got, err := Schemas(dir); len(got) != 2 || got[0] != "linked" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
 	if _, err := Schemas(filepath.Join(dir, "none")); err == nil {
 		t.Error("no directory, no error")
 	}
