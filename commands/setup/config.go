@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,10 +15,16 @@ import (
 	"ha/internal/wire"
 )
 
-// loadConfig reads the host's configuration, which is never rewritten, and checks that it suits the request.
+// loadConfig reads the host's configuration and checks that it suits the request.
 func (n *node) loadConfig() (err error) {
 	if n.cfg, err = config.Load(n.path(configFile)); err != nil {
 		return err
+	}
+	written := n.cfg
+	written.SecretPath = written.SecretFile
+	text, _ := os.ReadFile(n.path(configFile)) // Load has just read it
+	if string(text) == configText(&written) {
+		n.generated = &written
 	}
 	n.cfg.DataDir = cmp.Or(n.cfg.DataDir, n.path(dataDir))
 	n.cfg.SetDefaults()
@@ -27,14 +34,47 @@ func (n *node) loadConfig() (err error) {
 		differs = "is not that of a witness"
 	case n.Listen != "" && config.WithPort(n.Listen, config.DefaultPort) != c.Listen:
 		differs = "has listen = " + short(c.Listen)
-	case len(n.Join) > 0 && len(c.Join) == 0 && !n.member():
+	case len(n.Join) > 0 && len(c.Join) == 0 && !n.member() && !n.mayRewrite():
 		differs = "has no join, and would start a new cluster"
 	case n.Restore != nil && len(c.Join) > 0:
 		differs = "has join, but a restore starts a new cluster"
 	default:
 		return nil
 	}
-	return coded.Usage("the configuration %s %s", configFile, differs).WithHint("ha setup never changes this file. Edit it, or remove it if the agent has not run yet.")
+	return contradiction(differs)
+}
+
+func contradiction(differs string) error {
+	return coded.Usage("the configuration %s %s", configFile, differs).WithHint("Edit the file, or remove it if the agent has not run yet.")
+}
+
+// mayRewrite reports whether the configuration is as setup wrote it, and has not been used.
+func (n *node) mayRewrite() bool {
+	state, _ := os.ReadDir(n.cfg.DataDir) // usually missing
+	return n.generated != nil && len(state) == 0 && !n.restored() && !n.agentRuns
+}
+
+// planJoin makes an existing configuration name the cluster that --join asks for, or refuses.
+func (n *node) planJoin(p *Plan) error {
+	var members []string
+	for _, m := range n.cluster.Nodes {
+		members = append(members, m.Address)
+	}
+	if len(n.Join) == 0 || n.member() || slices.ContainsFunc(n.cfg.Join, func(addr string) bool {
+		return slices.Contains(slices.Concat(members, n.Join), config.WithPort(addr, config.DefaultPort))
+	}) {
+		return nil
+	}
+	if !n.mayRewrite() {
+		return contradiction("has a join that names no host of the cluster at " + short(n.Join[0]))
+	}
+	if !slices.Contains(members, n.cfg.Listen) {
+		members = append(members, n.cfg.Listen)
+	}
+	n.cfg.Join, n.generated.Join = members, members
+	text := configText(n.generated)
+	p.add("set join in "+configFile+":"+indented(text), writing(n.path(configFile), text))
+	return nil
 }
 
 // planSecret finds the cluster's secret. It stays in n.cfg, so that checks can run before it is written.

@@ -27,13 +27,16 @@ type node struct {
 	Request
 	cfg     config.Config
 	cluster api.Status // of the cluster to join
+	// generated is the existing configuration without defaults, if it is exactly what setup writes.
+	generated *config.Config
+	agentRuns bool
 }
 
 func (h *Host) planNode(ctx context.Context, r Request) (*Plan, error) {
 	if err := h.requireUnits(ctx, agentUnit, stepDownUnit); err != nil {
 		return nil, err
 	}
-	n := &node{Host: h, Request: r}
+	n := &node{Host: h, Request: r, agentRuns: h.unit(ctx, agentUnit).running()}
 	p := &Plan{finish: n.awaitMember}
 	if err := n.planFiles(ctx, p); err != nil {
 		return nil, err
@@ -74,10 +77,13 @@ func (n *node) planFiles(ctx context.Context, p *Plan) (err error) {
 	if err := n.findCluster(ctx); err != nil {
 		return err
 	}
-	if !configured {
-		if err := n.planConfig(ctx, p); err != nil {
-			return err
-		}
+	if configured {
+		err = n.planJoin(p)
+	} else {
+		err = n.planConfig(ctx, p)
+	}
+	if err != nil {
+		return err
 	}
 	return n.cfg.Validate()
 }

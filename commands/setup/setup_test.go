@@ -173,7 +173,8 @@ func TestRefusalsLeaveTheServerAlone(t *testing.T) {
 		"secret for a router":     {request: "join router", want: "ha router credential"},
 		"unfinished restore":      {file: "/var/lib/ha/" + restoreFile, want: "has not finished"},
 		"lost configuration":      {file: "/var/lib/ha/peers.json", want: "is missing"},
-		"configured without join": {request: "join", configured: true, want: "has no join"},
+		"configured without join": {request: "join", configured: true, file: "/var/lib/ha/raft.db", want: "has no join"},
+		"its own secret":          {request: "join", configured: true, want: "another secret"},
 		"member elsewhere":        {request: "join", configured: true, file: "/var/lib/ha/peers.json", want: "not a member"},
 		"restore on a member":     {request: "restore", configured: true, file: "/var/lib/ha/peers.json", want: "never replaces"},
 	} {
@@ -209,6 +210,29 @@ func TestOnlyAddress(t *testing.T) {
 		}
 		if got, err := onlyAddress(all); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v", list, got, err)
+		}
+	}
+}
+
+func TestLaterJoinIsAppliedOrRefused(t *testing.T) {
+	const other = "join = [\"127.0.0.9\"]\n"
+	for added, applied := range map[string]bool{"": true, other: true, "# edited\n": false, other + "# edited\n": false} {
+		h := newTree(t, debian)
+		h.write("/my data/shop/t.ibd", "")
+		h.write(secretFile, testSecret)
+		run := func(request string) (string, error) {
+			p, err := h.Plan(t.Context(), h.request(request))
+			if err == nil {
+				_, _ = p.Run(t.Context()) // it refers to ha takeover
+			}
+			text, _ := os.ReadFile(h.path(configFile))
+			return string(text), err
+		}
+		text, err := run("")
+		must(t, err)
+		h.write(configFile, strings.Replace(text, "\n[mysql]", added+"\n[mysql]", 1))
+		if text, err = run("join"); (err == nil) != applied || strings.Contains(text, "127.0.0.2") != applied {
+			t.Errorf("with %q: %v\n%s", added, err, text)
 		}
 	}
 }
