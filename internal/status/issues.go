@@ -61,13 +61,13 @@ func (b *statusBuilder) clusterIssues() {
 	}
 	switch {
 	case len(data) == 1 && len(s.Members) == 1:
-		b.issue(api.Info, coded.CodeSingle, "", "start agents on other hosts with --join "+b.members[0].Address,
+		b.issue(api.Info, coded.CodeSingle, "", "run this on other hosts: ha setup --join "+b.members[0].Address,
 			"one node only: there is nothing to fail over to")
 	case len(data) == 2 && len(s.Members) == 2:
-		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
+		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha setup --join "+b.members[0].Address+" --witness",
 			"no automatic failover with two nodes if the primary's host fails: the other has no majority")
 	case len(data) == 1:
-		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host",
+		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host: ha setup --join "+b.members[0].Address,
 			"one data node only: there is nothing to fail over to")
 	}
 	for _, m := range b.members {
