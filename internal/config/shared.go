@@ -64,7 +64,7 @@ func whyNotShared(key, value string) string {
 	case isOption && value == "", slices.Contains(SharedKeys, key):
 		return ""
 	case isOption:
-		return whyNotSharedOption(name, value)
+		return cmp.Or(whyNotSharedOption(name, value), whyUnsafe(name, value))
 	case key != "mysql.options" && slices.Contains(configKeys(reflect.TypeFor[Config](), ""), key):
 		if strings.HasPrefix(key, "backup.") || strings.HasPrefix(key, "archive.") {
 			return "use `ha backup config`"

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -37,6 +38,30 @@ var hostOptions = []struct {
 
 // harmlessOptions only look like hostOptions.
 var harmlessOptions = []string{"innodb_file_per_table", "block_encryption_mode"}
+
+// safeValues lists what is allowed for the options whose other values lose or change data. mysqld also accepts
+// numbers and abbreviations, so a list of the unsafe values would not do.
+var safeValues = []struct {
+	names, values *regexp.Regexp
+	why           string
+}{
+	{regexp.MustCompile(`^innodb_flush_method$`), regexp.MustCompile(`(?i)^(fsync|O_DSYNC|O_DIRECT|O_DIRECT_NO_FSYNC)$`),
+		"can lose commits in a power loss: use fsync, O_DSYNC, O_DIRECT or O_DIRECT_NO_FSYNC"},
+	{regexp.MustCompile(`^(slave|replica)_type_conversions$`), regexp.MustCompile(`(?i)^(""|(ALL_(NON_LOSSY|SIGNED|UNSIGNED),?)*)$`),
+		"can let replicas truncate values: use ALL_NON_LOSSY"},
+	{regexp.MustCompile(`^slave_run_triggers_for_rbr$`), regexp.MustCompile(`(?i)^(NO|0)$`),
+		"can let replicas write rows that the primary does not have: use NO"},
+}
+
+// whyUnsafe returns why an option cannot have a value throughout the cluster, or "".
+func whyUnsafe(name, value string) string {
+	for _, s := range safeValues {
+		if s.names.MatchString(name) && !s.values.MatchString(value) {
+			return s.why
+		}
+	}
+	return ""
+}
 
 // whyNotSharedOption returns why an option cannot be cluster-wide, or "". name is the result of [option.Name].
 func whyNotSharedOption(name, value string) string {
@@ -80,7 +105,7 @@ func (c *Config) SharedOptions(values map[string]string) (option.Set, error) {
 		if values[key] == EmptyValue {
 			o = option.New(name, "")
 		}
-		if why := whyNotSharedOption(o.Name(), o.Text()); why != "" { // the values may come from a backup store
+		if why := cmp.Or(whyNotSharedOption(o.Name(), o.Text()), whyUnsafe(o.Name(), o.Text())); why != "" { // the values may come from a backup store
 			f.add(key, "%s", why)
 		}
 		set[o.Name()] = o

@@ -61,3 +61,17 @@ func TestHostOverridesShared(t *testing.T) {
 		t.Error("mysqld's port was accepted")
 	}
 }
+
+func TestSharedUnsafeValues(t *testing.T) {
+	for arg, safe := range map[string]bool{
+		"innodb_flush_method=nosync": false, "innodb-flush-method=little": false, "innodb_flush_method=3": false,
+		"innodb_flush_method=o_direct": true, "innodb_flush_method=": true,
+		"slave_type_conversions=ALL_NON_LOSSY,ALL_LOSSY": false, "replica_type_conversions=1": false,
+		"slave_type_conversions=ALL_NON_LOSSY": true, `replica_type_conversions=""`: true,
+		"slave_run_triggers_for_rbr=YES": false, "slave_run_triggers_for_rbr=no": true,
+	} {
+		if _, err := ParseShared([]string{OptionPrefix + arg}); (err == nil) != safe {
+			t.Errorf("%s: %v", arg, err)
+		}
+	}
+}
