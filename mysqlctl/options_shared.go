@@ -4,15 +4,19 @@ package mysqlctl
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
 )
 
@@ -52,7 +56,74 @@ func (s *StartOptions) CheckShared(ctx context.Context, shared option.Set) error
 	}
 	trial := *s
 	trial.cfg.Shared = func() option.Set { return shared }
-	return trial.ValidateConfig(ctx)
+	if err := trial.ValidateConfig(ctx); err != nil {
+		return err
+	}
+	return trial.checkCollation(ctx)
+}
+
+// checkCollation refuses a collation of another character set, with which mysqld would not start.
+func (s *StartOptions) checkCollation(ctx context.Context) error {
+	own, _, err := configuredArgs(ctx, s.cfg)
+	next := option.Parse(own)
+	charset, collation := strings.ToLower(next.Text("character_set_server")), strings.ToLower(next.Text("collation_server"))
+	if err != nil || !plainVariableName.MatchString(charset) || !plainVariableName.MatchString(collation) {
+		return err
+	}
+	err = s.conn.readOne(ctx, []any{new(string)}, "SELECT CONVERT('' USING `"+charset+"`) COLLATE `"+collation+"`")
+	if flavor.Is(err, flavor.WrongValue) {
+		return fmt.Errorf("%w: %w (set character_set_server and collation_server together)", ErrInvalidConfig, err)
+	}
+	return err
+}
+
+// CheckText refuses a text that a session of the running server rejects, such as an unknown engine.
+func (s *StartOptions) CheckText(ctx context.Context, o option.Option) error {
+	name, value := variableOf(o.Name()), o.Value()
+	if _, isNumber := asNumber(value); isNumber {
+		return nil
+	}
+	if VariableName(name) != name || slices.Contains([]string{"true", "false"}, strings.ToLower(value)) { // SET takes these only without quotes
+		return nil
+	}
+	pool, err := s.conn.connected()
+	if err != nil {
+		return err
+	}
+	session, err := pool.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	_, err = session.Conn.ExecContext(ctx, "SET SESSION "+name+" = ?", value)
+	switch {
+	case flavor.Is(err, flavor.WrongValue) && name == "time_zone":
+		return fmt.Errorf("%w: %s: %w (a named zone needs the time zone tables: load them on the primary)", ErrInvalidConfig, o.Name(), err)
+	case flavor.Is(err, flavor.WrongValue):
+		return fmt.Errorf("%w: %s: %w", ErrInvalidConfig, o.Name(), err)
+	case conn.IsServerError(err): // a session cannot set this variable
+		return nil
+	}
+	return err
+}
+
+// CheckMinimum refuses a number that mysqld would raise to the variable's minimum.
+func (s *StartOptions) CheckMinimum(ctx context.Context, name, value string) error {
+	number, isNumber := asNumber(value)
+	if !isNumber {
+		return nil
+	}
+	var minimum, current sql.NullString
+	if err := s.conn.readOne(ctx, []any{&minimum, &current}, s.conn.flavor().MinimumQuery(), name); err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return err
+	}
+	n, _ := strconv.ParseFloat(number, 64)
+	now, _ := strconv.ParseFloat(current.String, 64)
+	// A minimum above the current value is not real: it can be a negative number that is shown as unsigned.
+	if least, err := strconv.ParseFloat(minimum.String, 64); err == nil && n < least && least <= now {
+		return fmt.Errorf("%w: %s=%s is below the minimum of %s (a size is in bytes unless it ends in K, M or G)", ErrInvalidConfig, name, number, minimum.String)
+	}
+	return nil
 }
 
 // CheckMemory refuses a buffer that is larger than this host's memory. mysqld would accept it, and be killed.
@@ -88,11 +159,31 @@ func (s *Server) ApplyOption(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	value := "DEFAULT"
-	if next := option.Parse(append(own, s.Options.startArgs(s.Connections.flavor(), "", ownSettings{})...)); next.Has(name) {
-		value = next.Value(name)
+	next := option.Parse(append(own, s.Options.startArgs(s.Connections.flavor(), "", ownSettings{})...))
+	names := []string{name}
+	if pair := []string{"character_set_server", "collation_server"}; slices.Contains(pair, name) { // setting one changes the other
+		names = pair
 	}
-	_, err = s.Monitor.SetVariable(ctx, Variable{variableOf(name), value})
+	for i, name := range names {
+		value, persisted := s.Options.Persisted(name)
+		switch {
+		case persisted:
+		case next.Has(name):
+			value = next.Value(name)
+		case i > 0:
+			continue // the character set has brought its default collation
+		default:
+			value = "DEFAULT"
+		}
+		if err := s.setOption(ctx, name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Server) setOption(ctx context.Context, name, value string) error {
+	_, err := s.Monitor.SetVariable(ctx, Variable{variableOf(name), value})
 	if n, notNumber := strconv.ParseInt(value, 10, 64); conn.IsServerError(err) && notNumber == nil { // a switch takes 1, but not '1'
 		_, err = s.Monitor.SetVariable(ctx, Variable{variableOf(name), n})
 	}

@@ -25,7 +25,11 @@ import (
 	"ha/mysqlctl/option"
 )
 
-const retryInterval = time.Second
+const (
+	retryInterval = time.Second
+	// zoneOption depends on the data: mysqld looks up a named zone in tables that are empty on a new host.
+	zoneOption = "default_time_zone"
+)
 
 // options is a mysqld that follows the cluster-wide options.
 type options struct {
@@ -133,7 +137,9 @@ func (o *options) reconcile(ctx context.Context) error {
 		return err
 	}
 	st := *o.state.Load()
-	o.setErrors.Clear()
+	if o.settled.Load() != st.Revision {
+		o.setErrors.Clear()
+	}
 	for _, name := range differing(st.Live, st.Next) {
 		switch err := o.server.ApplyOption(ctx, name); {
 		case errors.Is(err, mysqlctl.ErrStaticVariable):
@@ -142,13 +148,33 @@ func (o *options) reconcile(ctx context.Context) error {
 		case err != nil:
 			return err
 		default:
+			o.setErrors.Delete(name)
 			o.applied(ctx, name)
 			st.Live = withOption(st.Live, name, st.Next[name])
 			o.save(st)
 		}
 	}
 	o.settled.Store(st.Revision)
+	return o.missingZone()
+}
+
+// missingZone returns an error while mysqld rejects the cluster's time zone.
+func (o *options) missingZone() error {
+	st := o.state.Load()
+	if why, failed := o.setErrors.Load(zoneOption); failed && st.Live[zoneOption] != st.Next[zoneOption] {
+		return fmt.Errorf("this host runs without the cluster's %s until its time zone tables have that zone: %s", zoneOption, why)
+	}
 	return nil
+}
+
+// startChoices returns the options to start with, best first. A named zone is left to reconcile if mysqld has not run
+// with it yet, or fails with it, so that an empty server gets all other options.
+func startChoices(st host.ClusterOptions) []option.Set {
+	choices := []option.Set{st.Next}
+	if zone := st.Next.Text(zoneOption); zone != "" && !strings.Contains(zone, ":") {
+		choices = []option.Set{withOption(st.Next, zoneOption, st.Live[zoneOption]), withOption(st.Next, zoneOption, "")}
+	}
+	return slices.CompactFunc(append(choices, st.Live, st.Started), maps.Equal)
 }
 
 // check has the running mysqld check options. A check that was cut short does not count against them.
@@ -168,14 +194,15 @@ func (o *options) Start(ctx context.Context) error {
 		return err
 	}
 	st := *o.state.Load()
-	choices := slices.CompactFunc([]option.Set{st.Next, st.Live, st.Started}, maps.Equal)
+	choices := startChoices(st)
 	used := choices[o.failures%len(choices)]
 	o.fallback.Store(&used)
 	defer o.fallback.Store(nil)
 	err := o.Lifecycle.Start(ctx)
 	switch {
 	case err == nil:
-		if 0 < o.failures && o.failures < len(choices) { // if all choices have failed, the cause was something else
+		complete := maps.Equal(withOption(used, zoneOption, st.Next[zoneOption]), st.Next)
+		if !complete && o.failures < len(choices) { // if all choices have failed, the cause was something else
 			st.Rejected = fmt.Sprintf("mysqld did not start after the change of %s: %s", strings.Join(differing(used, st.Next), ", "), o.cause)
 			st.Next = used
 		}

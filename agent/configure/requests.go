@@ -127,7 +127,17 @@ func (svc *Service) check(ctx context.Context, p proposal) (byMysqld bool, err e
 	}
 	wanted, err := svc.Config.SharedOptions(values)
 	if err == nil {
-		if err = o.check(ctx, wanted); !errors.Is(err, mysqlctl.ErrInvalidConfig) {
+		err = o.check(ctx, wanted)
+		for _, key := range p.newOptions() {
+			name := strings.TrimPrefix(key, config.OptionPrefix)
+			if err == nil { // even if this host overrides the option, because a new host may not
+				err = o.server.Options.CheckMinimum(ctx, name, values[key])
+			}
+			if err == nil && wanted.Has(name) {
+				err = o.server.Options.CheckText(ctx, wanted[name])
+			}
+		}
+		if !errors.Is(err, mysqlctl.ErrInvalidConfig) {
 			return err == nil, err
 		}
 	}

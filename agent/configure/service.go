@@ -101,7 +101,10 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	problems := svc.current.Load().problems
 	if o := svc.mysqld.Load(); o != nil {
 		if why := o.state.Load().Rejected; why != "" {
-			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeVariable, Text: "this host keeps its former options instead of the cluster's: " + why})
+			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: "this host keeps its former options instead of the cluster's: " + why})
+		}
+		if err := o.missingZone(); err != nil {
+			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: err.Error()})
 		}
 	}
 	return problems

@@ -93,3 +93,22 @@ func TestStartFallsBack(t *testing.T) {
 		}
 	}
 }
+
+// An empty server cannot start with a named zone. It gets the other options, and the zone stays wanted.
+func TestStartDefersNamedZone(t *testing.T) {
+	const zone = "Europe/Berlin"
+	for failures, live := range []option.Set{nil, {zoneOption: option.New(zoneOption, zone)}} { // a new host, and one that lost its data
+		svc := withSecret(t.TempDir(), "one")
+		if err := (host.ClusterOptions{Next: live, Live: live, Started: live}).Write(svc.Config); err != nil {
+			t.Fatal(err)
+		}
+		publish(svc, publish(svc, settings.Section{}, config.OptionPrefix+zoneOption, zone), config.OptionPrefix+"back_log", "77")
+		md := svc.Attach(&mysqld.Server{Lifecycle: &failingStarts{left: failures}}, nil, nil)
+		for range failures + 1 {
+			_ = md.Start(t.Context())
+		}
+		if got := host.ReadClusterOptions(svc.Config); got.Started.Has(zoneOption) || !got.Started.Has("back_log") || got.Next.Text(zoneOption) != zone {
+			t.Errorf("after %d failures: %+v", failures, got)
+		}
+	}
+}

@@ -43,6 +43,7 @@ const (
 	CodeClearCopy        = "HA-CLEAR-COPY"
 	CodeClock            = "HA-CLOCK"
 	CodeClusterLives     = "HA-CLUSTER-LIVES"
+	CodeClusterOptions   = "HA-CLUSTER-OPTIONS"
 	CodeCommitOrder      = "HA-COMMIT-ORDER"
 	CodeCompressed       = "HA-COMPRESSED"
 	CodeConfig           = "HA-CONFIG"

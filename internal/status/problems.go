@@ -39,6 +39,8 @@ var problemKinds = map[string]problemKind{
 	coded.CodeInitFile:     {degrades: true},
 	coded.CodeOtherFlavor:  {degrades: true},
 
+	coded.CodeClusterOptions: {degrades: true},
+
 	coded.CodeOfflineMode:   {stopsClients: true},
 	coded.CodeRefusesWrites: {stopsClients: true},
 	coded.CodeWritesLocked:  {stopsClients: true},

@@ -54,12 +54,24 @@ func TestClusterOptions(t *testing.T) {
 	}
 	replica, absent := all[1], all[2]
 
-	for _, bad := range []string{"wait_timeuot=5", "general_log_fil=x", "help=1", "sql_mode=NONSENSE", "key_buffer_size=900T"} {
+	for _, bad := range []string{"wait_timeuot=5", "general_log_fil=x", "help=1", "sql_mode=NONSENSE", "key_buffer_size=900T",
+		"default_time_zone=Europe/Berlin", "default_storage_engine=InnoBD", "innodb_buffer_pool_size=8", "max_allowed_packet=64",
+		"character_set_server=ascii @collation_server=latin1_bin"} {
 		e.config("set @wait_timeout=5 @"+bad, 3, "nothing was changed")
 	}
 	e.holds("@@global.wait_timeout = 28800", all...)
 
+	e.config("set @character_set_server=utf8mb3 @collation_server=utf8mb3_bin", 0)
+	e.config("set @character_set_server=utf8", 0)
+	e.holds("@@global.collation_server LIKE 'utf8%bin'", all...)
+	e.config("set @collation_server=", 0)
+	e.holds("@@global.collation_server LIKE 'utf8%general_ci'", all...)
+
 	e.kill(absent, sandbox.KillHost)
+	e.eventually(time.Minute, "a running host coordinates", func() (bool, string) {
+		exit, out := e.try("config", "set", "notify.name=shop")
+		return exit == 0, out
+	})
 	e.config("set @Wait-Timeout=777 @long_query_time=2 @slow_query_log=1 @character_set_server=ascii @max_connections=500", 0, absent+": no answer", "100 (ha.toml)")
 	const changed = "@@global.wait_timeout = 777 AND @@global.slow_query_log AND @@max_connections = 100"
 	e.holds(changed, all[:2]...)
@@ -75,21 +87,30 @@ func TestClusterOptions(t *testing.T) {
 	e.holds(changed+" AND @@back_log = 77", replica)
 	e.healthy()
 
-	// mysqld finds out only during a start that the engine does not exist.
-	e.config("set @default_storage_engine=missing", 0, "SET GLOBAL failed")
+	// A host that lacks the time zone starts with the other options, and sets the zone as soon as it can.
+	const addZone = "INSERT INTO mysql.time_zone_name VALUES ('Europe/Berlin', 1)"
+	const zoned = "@@global.time_zone = 'Europe/Berlin'"
+	e.asRoot(all[0], "INSERT INTO mysql.time_zone VALUES (1, 'N')", "INSERT INTO mysql.time_zone_transition_type VALUES (1, 0, 3600, 0, 'CET')", addZone)
+	e.eventually(time.Minute, "all servers know the zone", func() (bool, string) {
+		exit, out := e.try("config", "set", "mysql.options.default_time_zone=Europe/Berlin")
+		return exit == 0, out
+	})
+	e.asRoot(all[0], "DELETE FROM mysql.time_zone_name")
+	e.grow(20)
 	e.killAll()
 	for _, node := range all {
 		e.start(node)
 	}
-	e.issue(coded.CodeVariable, "default_storage_engine", true)
-	e.eventually(2*time.Minute, "all servers run with their former options", func() (bool, string) {
-		_, out := e.try("config", "show")
-		return strings.Count(out, "did not start") == len(all) && e.status().Primary != "", out
-	})
-	e.holds(changed, all...)
+	e.issue(coded.CodeClusterOptions, "default_time_zone", true)
 	e.grow(20)
-	e.config("set @default_storage_engine=", 0)
-	e.issue(coded.CodeVariable, "", false)
+	st := e.status()
+	if st.Health == api.HealthOK {
+		t.Error("the cluster is ok without its time zone")
+	}
+	e.holds(changed, st.Primary)
+	e.asRoot(st.Primary, addZone)
+	e.issue(coded.CodeClusterOptions, "", false)
+	e.holds(zoned, all...)
 
 	// A replacement has the options from its first start.
 	if e.healthy().Primary == absent {
@@ -100,6 +121,7 @@ func TestClusterOptions(t *testing.T) {
 	e.joinAsNew(absent, all)
 	e.healthy()
 	e.holds(changed+" AND @@back_log = 77", absent)
+	e.eventually(10*time.Second, "the new host has the zone", func() (bool, string) { return e.number(absent, "SELECT "+zoned) == 1, "" })
 	e.config("show --node "+absent, 0, "--back-log=77", api.FromCluster, api.FromHost)
 	e.check()
 }

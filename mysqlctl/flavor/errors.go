@@ -40,6 +40,7 @@ const (
 
 	UnknownVariable
 	WrongValueType // the value has the wrong type, such as a string for a numeric variable
+	WrongValue     // the variable does not take the value, such as an unknown time zone or engine
 	StaticVariable // the variable cannot be changed while the server runs
 
 	ChannelUnreadable  // the connection or applier metadata of a channel cannot be loaded
@@ -75,6 +76,13 @@ var classes = map[int]Class{
 	1193: UnknownVariable,
 	1232: WrongValueType,
 	1238: StaticVariable,
+	1115: WrongValue,
+	1231: WrongValue,
+	1253: WrongValue,
+	1273: WrongValue,
+	1286: WrongValue,
+	1298: WrongValue,
+	1649: WrongValue,
 
 	1201: ChannelUnreadable, 1872: ChannelUnreadable,
 	1594: RelayLogDamaged, 13117: RelayLogDamaged, 13121: RelayLogDamaged,

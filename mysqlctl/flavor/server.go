@@ -22,6 +22,8 @@ type Server interface {
 	Name(Variable) string
 	// HasVariable reports whether a global variable exists.
 	HasVariable(ctx context.Context, q Querier, name string) (bool, error)
+	// MinimumQuery selects the smallest and the current value of the global variable that its argument names.
+	MinimumQuery() string
 	// ChangedVariables returns the names of the variables that were set at run time, globally or in a
 	// session, and the values saved with SET PERSIST. See [External.ShowsChanges].
 	ChangedVariables(ctx context.Context, q Querier) (changed []string, persisted map[string]string, err error)

@@ -37,6 +37,10 @@ var variableNames = map[flavor.Variable]string{
 
 func (server) Name(v flavor.Variable) string { return variableNames[v] }
 
+func (server) MinimumQuery() string {
+	return "SELECT NUMERIC_MIN_VALUE, GLOBAL_VALUE FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = ?"
+}
+
 func (server) HasVariable(ctx context.Context, q flavor.Querier, name string) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = ?", name)

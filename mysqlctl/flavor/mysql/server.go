@@ -70,6 +70,10 @@ func (d serverPart) Name(v flavor.Variable) string {
 	return ""
 }
 
+func (serverPart) MinimumQuery() string {
+	return "SELECT MIN_VALUE, VARIABLE_VALUE FROM performance_schema.variables_info JOIN performance_schema.global_variables USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?"
+}
+
 func (serverPart) HasVariable(ctx context.Context, q flavor.Querier, name string) (bool, error) {
 	var n int
 	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
