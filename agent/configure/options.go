@@ -137,9 +137,6 @@ func (o *options) reconcile(ctx context.Context) error {
 		return err
 	}
 	st := *o.state.Load()
-	if o.settled.Load() != st.Revision {
-		o.setErrors.Clear()
-	}
 	for _, name := range differing(st.Live, st.Next) {
 		switch err := o.server.ApplyOption(ctx, name); {
 		case errors.Is(err, mysqlctl.ErrStaticVariable):
@@ -158,7 +155,7 @@ func (o *options) reconcile(ctx context.Context) error {
 	return o.missingZone()
 }
 
-// missingZone returns an error while mysqld rejects the cluster's time zone.
+// missingZone returns an error while mysqld lacks the cluster's time zone.
 func (o *options) missingZone() error {
 	st := o.state.Load()
 	if why, failed := o.setErrors.Load(zoneOption); failed && st.Live[zoneOption] != st.Next[zoneOption] {
@@ -205,6 +202,9 @@ func (o *options) Start(ctx context.Context) error {
 		if !complete && o.failures < len(choices) { // if all choices have failed, the cause was something else
 			st.Rejected = fmt.Sprintf("mysqld did not start after the change of %s: %s", strings.Join(differing(used, st.Next), ", "), o.cause)
 			st.Next = used
+		}
+		if o.setErrors.Clear(); used[zoneOption] != st.Next[zoneOption] {
+			o.setErrors.Store(zoneOption, "mysqld has just started")
 		}
 		st.Live, st.Started, o.failures = used, used, 0
 		o.save(st)

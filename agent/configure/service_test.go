@@ -107,7 +107,7 @@ func TestStartDefersNamedZone(t *testing.T) {
 		for range failures + 1 {
 			_ = md.Start(t.Context())
 		}
-		if got := host.ReadClusterOptions(svc.Config); got.Started.Has(zoneOption) || !got.Started.Has("back_log") || got.Next.Text(zoneOption) != zone {
+		if got := host.ReadClusterOptions(svc.Config); got.Started.Has(zoneOption) || !got.Started.Has("back_log") || got.Next.Text(zoneOption) != zone || len(svc.Problems()) == 0 {
 			t.Errorf("after %d failures: %+v", failures, got)
 		}
 	}
