@@ -4,10 +4,12 @@ package mysqlctl
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
 )
@@ -36,7 +38,13 @@ func (s *StartOptions) Standalone(ctx context.Context, primary bool) ([]string, 
 	args := slices.DeleteFunc(s.startArgs(fl, "", s.files.withIdentity(w)), func(arg string) bool {
 		return agentOnly.MatchString(option.Name(arg)) && !slices.Contains(users, arg)
 	})
-	if s.cfg.DefaultsFile == "" && !option.Parse(users).Has("event_scheduler") { // MySQL's default would turn it on
+	var scheduling bool
+	if err := s.conn.readOne(ctx, []any{&scheduling}, "SELECT @@global.event_scheduler = 'ON'"); err != nil {
+		return nil, err
+	}
+	if scheduling && !datadir.SameValue(option.Parse(users).Value("event_scheduler"), "ON") { // as after SET GLOBAL
+		args = append(args, "--event-scheduler=ON")
+	} else if s.cfg.DefaultsFile == "" && !option.Parse(users).Has("event_scheduler") { // MySQL's default would turn it on
 		args = append(args, "--event-scheduler=OFF")
 	}
 	for _, name := range []string{"skip-slave-start", "skip-replica-start"} {
@@ -75,6 +83,25 @@ func (s *Replica) FollowStandalone(ctx context.Context, src Source) error {
 // ConnectedMembers returns the addresses of the sessions that use the members' replication accounts.
 func (s *Accounts) ConnectedMembers(ctx context.Context) ([]string, error) {
 	return flavor.Column[string](ctx, s.conn.read, "SELECT HOST FROM information_schema.PROCESSLIST WHERE INSTR(USER, ?) = 1", flavor.ReplicationUserPrefix)
+}
+
+// WithoutSession returns the users whose names begin with prefix and who are not connected.
+func (s *Accounts) WithoutSession(ctx context.Context, prefix string) ([]string, error) {
+	users, err := flavor.Column[string](ctx, s.conn.read, "SELECT DISTINCT User FROM mysql.user ORDER BY User")
+	if err != nil {
+		return nil, err
+	}
+	connected, err := flavor.Column[string](ctx, s.conn.read, "SELECT USER FROM information_schema.PROCESSLIST WHERE INSTR(USER, ?) = 1", prefix)
+	return slices.DeleteFunc(users, func(user string) bool { return !strings.HasPrefix(user, prefix) || slices.Contains(connected, user) }), err
+}
+
+// RedirectStatements returns what an operator runs to give a replica another source.
+func (s *Replica) RedirectStatements(host string, port int) string {
+	change := "CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%d"
+	if strings.HasPrefix(s.conn.flavor().SetDelay(0), "CHANGE MASTER") { // the server's own wording
+		change = "CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%d"
+	}
+	return "STOP REPLICA; " + fmt.Sprintf(change, flavor.Quote(host), port) + "; START REPLICA;"
 }
 
 // DropOwn drops ha's schema and accounts on a writable server and, by replication, on its replicas. The agent's

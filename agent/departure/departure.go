@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,10 +54,15 @@ func (svc *service) prepare(ctx context.Context, ask api.AskDeparture) (d api.De
 		return d, err
 	}
 	s := svc.Cluster.State()
+	self, _ := s.Member(svc.ID)
+	if err := svc.checkNextStart(ctx, self.Address); err != nil {
+		return d, err
+	}
 	isPrimary, variables := s.Primary == svc.ID, svc.Config.MySQL.ReplicaVariables
 	if isPrimary {
 		variables = svc.Config.MySQL.PrimaryVariables
-		if len(s.Members) == 1 {
+		d.Redirect = server.Replica.RedirectStatements(self.MySQLHost, self.MySQLPort)
+		if d.IdleAccounts, err = svc.idleAccounts(ctx, server, &s); err == nil && len(s.Members) == 1 {
 			err = checkReplicasLeft(ctx, server)
 		}
 	} else {
@@ -65,15 +71,34 @@ func (svc *service) prepare(ctx context.Context, ask api.AskDeparture) (d api.De
 	if err != nil {
 		return d, err
 	}
-	if err := server.Options.ValidateConfig(ctx); err != nil {
-		return d, coded.Refused(coded.CodeNotReady, "mysqld would not start again: %w", err).WithHint("correct my.cnf or mysql.options, and try again")
-	}
 	d.AgentPassword = s.AgentPassword
 	d.Options, err = server.Options.Standalone(ctx, isPrimary)
 	for _, v := range variables.List() {
 		d.Options = append(d.Options, fmt.Sprintf("--loose-%s=%v", v.Name, v.Value))
 	}
 	return d, err
+}
+
+// checkNextStart refuses options that are invalid, or that mysqld has never started with.
+func (svc *service) checkNextStart(ctx context.Context, ownAddress string) error {
+	next, err := rpc.CallWithin[api.NextStart](ctx, requestTimeout, svc.HTTP, ownAddress, api.PathNextStart, nil)
+	if err != nil {
+		return coded.Refused(coded.CodeNotReady, "mysqld might not start again: %w", err).WithHint("correct my.cnf or mysql.options, and try again")
+	}
+	if len(next.Changes) > 0 {
+		return coded.Refused(coded.CodeRestartPending, "a restart is pending: %s", next.Changes.String()).WithHint("run `ha mysqld restart --pending`, and try again")
+	}
+	return nil
+}
+
+// idleAccounts returns the accounts of former members that are not connected to this server.
+func (svc *service) idleAccounts(ctx context.Context, server *mysqlctl.Server, s *raftfsm.State) ([]string, error) {
+	users, err := server.Accounts.WithoutSession(ctx, account(""))
+	return slices.DeleteFunc(users, func(user string) bool {
+		id := raftfsm.NodeID(strings.TrimPrefix(user, account("")))
+		_, member := s.Member(id)
+		return member || len(id) != len(svc.ID) // the operator's accounts may have the same prefix
+	}), err
 }
 
 // checkReplicasLeft refuses while a server replicates with one of the accounts that are about to be dropped.

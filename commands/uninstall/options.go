@@ -73,6 +73,9 @@ func (u *Uninstall) relocate() {
 		}
 		kept = append(kept, arg)
 	}
+	if u.isPrimary() && !u.readOnlyInMyCnf { // read-only=OFF would override a later read_only=ON in my.cnf
+		kept = slices.DeleteFunc(kept, isReadOnly)
+	}
 	u.Options = kept
 	if u.Source == nil {
 		return
@@ -101,15 +104,14 @@ func (u *Uninstall) OptionFile() string {
 
 // merged returns the option file with the new options. The file exists if the server has left a cluster before, and
 // its other options have been part of my.cnf since.
-func merged(old string, options []string) string {
+func merged(former, options []string) string {
 	var lines []string
 	for _, arg := range options {
 		lines = append(lines, option.Option(arg).Line())
 	}
-	names, text := option.Parse(options), ""
-	for line := range strings.Lines(cmp.Or(old, "# Written by `ha uninstall`. These options override the rest of my.cnf.\n[mysqld]\n")) {
-		line = strings.TrimSpace(line)
-		if o := option.Option(line); !slices.Contains(lines, line) && (!names.Has(o.Name()) || o.IsRepeatable()) {
+	names, text := option.Parse(options), "# Written by `ha uninstall`. These options override the rest of my.cnf.\n[mysqld]\n"
+	for _, line := range former {
+		if o := optionIn(line); !slices.Contains(lines, line) && !isReadOnly(string(o)) && (!names.Has(o.Name()) || o.IsRepeatable()) {
 			text += line + "\n"
 		}
 	}
@@ -128,23 +130,14 @@ func (u *Uninstall) writeOptions() error {
 		}
 	}
 	mode := os.FileMode(0o644) // clients read my.cnf too
-	if slices.ContainsFunc(u.Options, func(arg string) bool { return option.Option(arg).IsSecret() }) {
+	former := formerLines(u.MyCnf)
+	if slices.ContainsFunc(slices.Concat(former, u.Options), func(arg string) bool { return option.Option(arg).IsSecret() }) {
 		mode = 0o640
 	}
-	old, _ := os.ReadFile(u.File) // usually missing
-	if err := u.install(u.File, []byte(merged(string(old), u.Options)), mode); err != nil || slices.Contains(included(u.MyCnf), u.File) {
+	if err := u.install(u.File, []byte(merged(former, u.Options)), mode); err != nil {
 		return err
 	}
-	include := "\n!include " + u.File + "\n"
-	if !fsutil.Exists(u.MyCnf) {
-		return u.install(u.MyCnf, []byte(include), 0o644)
-	}
-	f, err := os.OpenFile(u.MyCnf, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(include)
-	return errors.Join(err, f.Sync(), f.Close())
+	return u.includeLast()
 }
 
 // install writes a file that belongs to mysqld's group, regardless of the umask.

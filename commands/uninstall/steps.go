@@ -123,20 +123,20 @@ func (u *Uninstall) restart(ctx context.Context) error {
 			return err
 		}
 	}
-	return takeover.Systemctl(ctx, "start", u.Unit)
+	return u.startServer(ctx)
 }
 
-// withServer calls do with a session of the agent's account. It does nothing if that account has been dropped, which
-// is the last change on the primary, and reaches a replica only through a working channel.
+// withServer calls do with a session of the agent's account. It does nothing if an earlier run could log in and the
+// account has been dropped since, which is the last change on the primary, and reaches a replica only through a working channel.
 func (u *Uninstall) withServer(ctx context.Context, do func(*mysqlctl.Server) error) error {
-	if err := takeover.Systemctl(ctx, "start", u.Unit); err != nil { // after a reboot, this waits for the crash recovery
+	if err := u.startServer(ctx); err != nil { // after a reboot, this waits for the crash recovery
 		return err
 	}
 	run := host.MysqldConfig(&u.cfg, 0, u.AgentPassword)
 	run.Socket = u.Socket
 	var s *mysqlctl.Server
 	err := retry(ctx, func(ctx context.Context) (err error) {
-		if s, err = mysqlctl.Inspect(ctx, run); err != nil && !conn.AccountRefused(err) {
+		if s, err = mysqlctl.Inspect(ctx, run); err != nil && !u.accountDropped(err) {
 			return fmt.Errorf("log in to mysqld: %w", err)
 		}
 		return nil
@@ -145,7 +145,15 @@ func (u *Uninstall) withServer(ctx context.Context, do func(*mysqlctl.Server) er
 		return err
 	}
 	defer s.Connections.Close()
+	u.LoggedIn = true
+	if err := u.save(); err != nil {
+		return err
+	}
 	return do(s)
+}
+
+func (u *Uninstall) accountDropped(login error) bool {
+	return u.resumes && u.LoggedIn && conn.AccountRefused(login)
 }
 
 func (u *Uninstall) dropAccounts(ctx context.Context) error {

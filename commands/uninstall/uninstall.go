@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -43,6 +44,8 @@ type journal struct {
 	// Copies maps the certificates that mysqld goes on using to their new paths.
 	Copies map[string]string `json:"copies"`
 	Done   int               `json:"done"` // the number of finished steps
+	// LoggedIn says that the agent's account has worked on the restarted server.
+	LoggedIn bool `json:"logged_in"`
 }
 
 // Uninstall is the removal of ha from one host.
@@ -52,6 +55,8 @@ type Uninstall struct {
 	path    string // of the configuration
 	retired bool
 	resumes bool // the plan comes from the journal
+
+	readOnlyInMyCnf bool
 }
 
 // Open reads the configuration at path, and the journal of an interrupted run.
@@ -135,6 +140,19 @@ func (u *Uninstall) Effects() string {
 	if err := u.CheckTurn(); err != nil {
 		text += "Not yet: " + err.Error() + ".\n"
 	}
+	return text + u.warnings()
+}
+
+// warnings returns what the operator has to correct by hand.
+func (u *Uninstall) warnings() (text string) {
+	if len(u.IdleAccounts) > 0 {
+		text = "warning: replicas that have left do not replicate from this primary. Their accounts: " + strings.Join(u.IdleAccounts, ", ") + "\n" +
+			"  Run this on each server whose SHOW REPLICA STATUS has one of them (see docs/guides/uninstall.md):\n    " + u.Redirect + "\n" +
+			"  If it has a replication-ca.pem, first replace that with this server's CA certificate.\n"
+	}
+	if u.isPrimary() && slices.ContainsFunc(u.Options, isReadOnly) {
+		text += "warning: my.cnf sets read_only, which " + u.File + " overrides. Afterwards, remove it from both.\n"
+	}
 	return text
 }
 
@@ -145,7 +163,7 @@ func (u *Uninstall) Result() string {
 		text += "kept: " + strings.Join(kept, ", ") + "\n"
 	}
 	if u.isPrimary() {
-		return text + "the primary is at " + u.primaryAddress() + "\n"
+		return text + "the primary is at " + u.primaryAddress() + "\n" + u.warnings()
 	}
 	return text + "next: run `ha uninstall` on " + strings.Join(append(u.otherReplicas(), u.Primary.Name), ", then on ") + "\n"
 }

@@ -10,7 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-sql-driver/mysql"
+
 	"ha/internal/api"
+	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/raftfsm"
 )
@@ -100,6 +103,67 @@ func TestRemoveFilesKeepsData(t *testing.T) {
 	for _, name := range slices.Concat(gone, kept, []string{"ha.toml.uninstalled"}) {
 		if exists := fsutil.Exists(name); exists == slices.Contains(gone, name) {
 			t.Errorf("%s exists: %v", name, exists)
+		}
+	}
+}
+
+func TestSecondUninstallOnThePrimary(t *testing.T) {
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ myCnf, old, want string }{
+		{"!includedir d\n", "d", "port=1\n"},
+		{"!includedir d\n[mysqld]\nread_only = ON\n", "d", "port=1\nread-only=\"OFF\"\n"},
+		{"!includedir d\n[mysqld]\nread_only = 0 # off\nport = 2\n", "d", ""},
+		{"!include zz-replication.cnf\n[client]\nport=2\n!includedir d\n", ".", "port=1\n"},
+	} {
+		t.Chdir(t.TempDir())
+		write(t, "my.cnf", c.myCnf)
+		write(t, "d/own.cnf", "")
+		old := filepath.Join(c.old, optionFileName)
+		write(t, old, "[mysqld]\nport=1\nread-only=ON\n")
+		u := Uninstall{readOnlyInMyCnf: setsReadOnly([]string{"my.cnf"})}
+		u.cfg.MySQL.User, u.Options = me.Username, []string{"--read-only=OFF", "--log-bin=b"}
+		u.MyCnf, u.File, err = placeOptions([]string{"my.cnf"}, "")
+		u.relocate()
+		if err := errors.Join(err, u.writeOptions(), u.writeOptions()); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(u.File)
+		files := included("my.cnf")
+		if !strings.HasSuffix(string(text), "[mysqld]\n"+c.want+"log-bin=\"b\"\n") || slices.IndexFunc(files, isOwnFile) != len(files)-1 || fsutil.Exists(old) != (old == u.File) {
+			t.Errorf("%q: mysqld reads %v, with:\n%s", c.myCnf, files, text)
+		}
+	}
+}
+
+func TestRefusedLoginCountsOnlyWhenResuming(t *testing.T) {
+	for _, c := range []struct{ resumes, loggedIn, want bool }{{false, false, false}, {true, false, false}, {true, true, true}} {
+		u := Uninstall{resumes: c.resumes, journal: journal{LoggedIn: c.loggedIn}}
+		if u.accountDropped(&mysql.MySQLError{Number: 1045}) != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+func TestFailedStartNamesTheFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("PATH", t.TempDir()) // without systemctl
+	write(t, "my.cnf", "[mysqld]\nlog-error = db.err\n")
+	u := Uninstall{journal: journal{MyCnf: "my.cnf", File: optionFileName}}
+	u.cfg.MySQL.DataDir = "/data"
+	if e, ok := errors.AsType[*coded.Error](u.startServer(t.Context())); !ok || !strings.Contains(e.Hint, "/data/db.err") || !strings.Contains(e.Hint, u.File) {
+		t.Errorf("%#v", e)
+	}
+}
+
+func TestIdleAccountsAreNamed(t *testing.T) {
+	var u Uninstall
+	u.IdleAccounts, u.Redirect = []string{"repl_b"}, "STOP REPLICA"
+	for _, text := range []string{u.Effects(), u.Result()} {
+		if !strings.Contains(text, "repl_b") || !strings.Contains(text, u.Redirect) {
+			t.Error(text)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func (u *Uninstall) findUnit(ctx context.Context) (err error) {
 		if m := defaultsFileArg.FindStringSubmatch(property(ctx, name, "ExecStart")); m != nil {
 			read = m[1:]
 		}
+		u.readOnlyInMyCnf = setsReadOnly(read)
 		u.MyCnf, u.File, err = placeOptions(read, u.cfg.MySQL.DefaultsFile)
 		return err
 	}
@@ -66,4 +67,25 @@ func disableStepDown(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(takeover.Systemctl(ctx, "disable", "--now", stepDownUnit), os.Remove(dropIn)) // disable reloads the units
+}
+
+// startServer starts the server's own unit.
+func (u *Uninstall) startServer(ctx context.Context) error {
+	err := takeover.Systemctl(ctx, "start", u.Unit)
+	if err == nil {
+		return nil
+	}
+	log, where := "", "`journalctl -u "+u.Unit+"`"
+	walk(u.MyCnf, 0, func(_, line string) {
+		if o := optionIn(line); o.Name() == "log_error" {
+			log = o.Text()
+		}
+	})
+	if log != "" {
+		if !filepath.IsAbs(log) {
+			log = filepath.Join(u.cfg.MySQL.DataDir, log)
+		}
+		where = log + " and " + where
+	}
+	return coded.Failed("mysqld does not start: %w", err).WithHint("see the error log in %s, correct the options in %s, and run `ha uninstall` again", where, u.File)
 }

@@ -21,4 +21,8 @@ type Departure struct {
 	Source *flavor.Source `json:"source,omitempty"`
 	// AgentPassword is the password of the agent's MySQL account.
 	AgentPassword string `json:"agent_password"`
+	// IdleAccounts belong to replicas that have left and have no session on this primary.
+	IdleAccounts []string `json:"idle_accounts,omitempty"`
+	// Redirect has the statements that point such a replica at this primary.
+	Redirect string `json:"redirect,omitempty"`
 }

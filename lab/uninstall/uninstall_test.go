@@ -20,6 +20,7 @@ const schema = `CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY);
 func TestUninstall(t *testing.T) {
 	all := bootHosts(t, "db1", "db2", "db3", "w")
 	db1, db2, db3, w, servers := all[0], all[1], all[2], all[3], all[:3]
+	db1.Exec("sed -i /event_scheduler/d /etc/mysql/conf.d/test.cnf") // it gets SET GLOBAL instead
 	db1.Exec("mkdir -p /etc/ha; umask 077; ha keygen >/etc/ha/secret")
 	db1.CopyTo("/etc/ha/secret", db2.Host, db3.Host, w.Host)
 	for _, h := range []*host{db2, db1, db3, w} {
@@ -32,14 +33,22 @@ func TestUninstall(t *testing.T) {
 	db1.await("ha switchover --to db1") // the event was enabled on db2
 	db1.await("ha status")
 	db3.Exec("mkdir -p /var/lib/ha/backups /var/lib/ha/log/put-aside; touch /var/lib/ha/{backups,log/put-aside}/kept")
+	db1.sql("SET GLOBAL event_scheduler = ON")
 	stopLoad := startLoad(t, servers)
 
 	db1.says("the primary leaves last", "! ha uninstall --yes")
 	db1.says("Point the applications at 10.0.0.1:3306", "ha uninstall --dry-run")
 	db3.says("not confirmed", "! ha uninstall </dev/null")
 	db3.Exec("ha uninstall --dry-run && ha status && ! test -e /var/lib/ha/uninstall.json")
+	db3.Exec("echo back_log=33 >>/etc/mysql/conf.d/test.cnf")
+	db3.says("ha mysqld restart --pending", "! ha uninstall --yes")
+	db3.Exec("sed -i /back_log/d /etc/mysql/conf.d/test.cnf")
 	w.Exec("ha uninstall --yes")
 	db3.Exec("echo yes | ha uninstall")
+	db3.sql("STOP REPLICA")
+	db1.await("ha uninstall --dry-run | grep 'accounts: repl_'")
+	db3.sql(db1.Exec("ha uninstall --dry-run | grep 'STOP REPLICA'"))
+	db1.await("ha uninstall --dry-run >/run/plan && ! grep warning: /run/plan")
 	for _, h := range []*host{db2, db1} {
 		if *powerLoss {
 			for _, after := range []string{"stop ha.service", "disable --now ha.service", "start m"} {
@@ -50,6 +59,7 @@ func TestUninstall(t *testing.T) {
 		h.await("ha uninstall --dry-run") // a rebooted agent may still be starting
 		h.Exec("ha uninstall --yes")
 	}
+	db1.Exec("! grep -r --include=zz-replication.cnf read-only /etc/mysql")
 	db3.reboot()
 	for _, h := range servers {
 		h.awaitRows("t")
