@@ -22,7 +22,9 @@ func (u *Uninstall) Plan(ctx context.Context) error {
 	if u.Node != "" {
 		self, err := u.self(ctx)
 		if u.isPrimary() {
-			u.resumes = err != nil && takeover.Systemctl(ctx, "is-enabled", agentUnit) != nil
+			// If the host has booted with both units enabled, the server's own may have started mysqld.
+			handedOver := len(self.State.Members) == 1 && takeover.Systemctl(ctx, "is-active", u.Unit) == nil
+			u.resumes = handedOver || err != nil && takeover.Systemctl(ctx, "is-enabled", agentUnit) != nil
 		} else {
 			m, member := self.State.Member(u.Node)
 			u.resumes = u.Done > 0 || !member || m.Leaving
