@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
 )
@@ -42,7 +41,7 @@ func (s *StartOptions) Standalone(ctx context.Context, primary bool) ([]string, 
 	if err := s.conn.readOne(ctx, []any{&scheduling}, "SELECT @@global.event_scheduler = 'ON'"); err != nil {
 		return nil, err
 	}
-	if scheduling && !datadir.SameValue(option.Parse(users).Value("event_scheduler"), "ON") { // as after SET GLOBAL
+	if scheduling { // perhaps only by SET GLOBAL
 		args = append(args, "--event-scheduler=ON")
 	} else if s.cfg.DefaultsFile == "" && !option.Parse(users).Has("event_scheduler") { // MySQL's default would turn it on
 		args = append(args, "--event-scheduler=OFF")
