@@ -49,6 +49,9 @@ func (s *session) publishLock(lock state.Lock) {
 }
 
 func (p *Proxy) lockHolders() []*session {
+	if p.lockGate.holders.Load() == 0 {
+		return nil
+	}
 	return p.sessions.filter(func(s *session, _ *backend) bool { return s.lock.Load() != nil })
 }
 

@@ -126,7 +126,7 @@ func (s *session) work(step func() error) (ok bool) {
 	if err == nil {
 		now := clock()
 		s.lastActive.Store(int64(now))
-		s.effects = sqlscan.Effects{}
+		s.effects, s.arrivedOn = sqlscan.Effects{}, nil // an idle session keeps neither in memory
 		if s.refresh(); s.state.Unfinished() == "" {
 			s.unfinishedSince = 0
 		} else if s.unfinishedSince == 0 {

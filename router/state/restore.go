@@ -88,13 +88,13 @@ func (s *Session) LoginSchema() string {
 // Restore recreates the session on a server that it has just logged in to. If it fails, the state is unchanged.
 func (s *Session) Restore(server Server, loginSchema string) error {
 	plan, settings := s.planRestore(loginSchema), s.querySettings()
-	replies, err := doQuietly(server, append(plan.commands, settings.command)...)
+	replies, err := doQuietly(server, slices.Concat(plan.commands, [][]byte{settings.command}, s.ownSettings())...)
 	values, err := onlyRow(replies, len(plan.commands), err)
 	if err != nil {
 		return err
 	}
 	restored := New(s.dialect, loginSchema)
-	for i := range replies {
+	for i := range plan.commands {
 		restored.track(&replies[i], "")
 	}
 	if restored.schema != s.schema || restored.Unfinished() != "" {
@@ -124,10 +124,9 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 	return nil
 }
 
-// resume makes the router's own settings, and opens the session's transaction in restored.
+// resume opens the session's transaction in restored.
 func (s *Session) resume(server Server, restored *Session) error {
-	commands := s.ownSettings()
-	first, t := len(commands), s.transaction
+	var commands [][]byte
 	for _, sql := range s.reopen() {
 		commands = append(commands, protocol.Query(sql))
 	}
@@ -135,11 +134,11 @@ func (s *Session) resume(server Server, restored *Session) error {
 	if err != nil {
 		return err
 	}
-	if s.inTransaction() {
+	if t := s.transaction; s.inTransaction() {
 		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active,
 			explicit: t.explicit, single: t.single}
 	}
-	for i := first; i < len(replies); i++ {
+	for i := range replies {
 		restored.track(&replies[i], "")
 	}
 	return nil
