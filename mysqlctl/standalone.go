@@ -4,7 +4,6 @@ package mysqlctl
 
 import (
 	"context"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -96,11 +95,8 @@ func (s *Accounts) WithoutSession(ctx context.Context, prefix string) ([]string,
 
 // RedirectStatements returns what an operator runs to give a replica another source.
 func (s *Replica) RedirectStatements(host string, port int) string {
-	change := "CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%d"
-	if strings.HasPrefix(s.conn.flavor().SetDelay(0), "CHANGE MASTER") { // the server's own wording
-		change = "CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%d"
-	}
-	return "STOP REPLICA; " + fmt.Sprintf(change, flavor.Quote(host), port) + "; START REPLICA;"
+	fl := s.conn.flavor()
+	return fl.StopReplica(flavor.BothThreads) + "; " + fl.SetSourceAddress(host, port) + "; " + fl.StartReplica(flavor.BothThreads) + ";"
 }
 
 // DropOwn drops ha's schema and accounts on a writable server and, by replication, on its replicas. The agent's

@@ -47,7 +47,7 @@ func TestUninstall(t *testing.T) {
 	db3.Exec("echo yes | ha uninstall")
 	db3.sql("STOP REPLICA")
 	db1.await("ha uninstall --dry-run | grep 'accounts: repl_'")
-	db3.sql(db1.Exec("ha uninstall --dry-run | grep 'STOP REPLICA'"))
+	db3.sql(db1.Exec("ha uninstall --dry-run | grep _HOST="))
 	db1.await("ha uninstall --dry-run >/run/plan && ! grep warning: /run/plan")
 	for _, h := range []*host{db2, db1} {
 		if *powerLoss {

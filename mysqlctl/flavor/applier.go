@@ -26,6 +26,8 @@ type Applier interface {
 	LoadFile(ctx context.Context, q Querier) (string, error)
 	// SetDelay returns the statement that sets the replication delay. The applier must be stopped.
 	SetDelay(time.Duration) string
+	// SetSourceAddress returns the statement that changes nothing but the address of the source.
+	SetSourceAddress(host string, port int) string
 	// IgnoreTables returns the statement that sets REPLICATE_IGNORE_TABLE to these quoted names. Stop the applier first.
 	IgnoreTables(tables []string) string
 	// StartApplierUntil returns the statement that runs the applier until it has executed the set. Without

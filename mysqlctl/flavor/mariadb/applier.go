@@ -62,6 +62,10 @@ func (applier) SetDelay(delay time.Duration) string {
 	return fmt.Sprintf("CHANGE MASTER TO MASTER_DELAY=%d", int(delay.Seconds()))
 }
 
+func (applier) SetSourceAddress(host string, port int) string {
+	return fmt.Sprintf("CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%d", flavor.Quote(host), port)
+}
+
 // quotedPart matches the quoted name of a schema or a table.
 var quotedPart = regexp.MustCompile("`(?:[^`]|``)*`")
 

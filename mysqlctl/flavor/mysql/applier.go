@@ -111,6 +111,10 @@ func (d applierPart) SetDelay(delay time.Duration) string {
 	return d.changeSource(assignment{"DELAY", strconv.Itoa(int(delay.Seconds()))})
 }
 
+func (d applierPart) SetSourceAddress(host string, port int) string {
+	return d.changeSource(assignment{"HOST", flavor.Quote(host)}, assignment{"PORT", strconv.Itoa(port)})
+}
+
 func (applierPart) IgnoreTables(tables []string) string {
 	return fmt.Sprintf("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (%s) FOR CHANNEL ''", strings.Join(tables, ", "))
 }
