@@ -21,10 +21,12 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
+	"ha/agent/configure"
 	"ha/agent/localdb"
 	"ha/agent/node"
 	"ha/internal/config"
 	"ha/internal/config/host/hosttest"
+	"ha/internal/wire"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -199,6 +201,7 @@ func TestRealServerIsReachableBehindDecorators(t *testing.T) {
 	a := &Agent{sys: realHost(testLog(t)), cfg: config.Config{DataDir: t.TempDir(), RuntimeDir: t.TempDir()}}
 	a.env = cluster.New(&component.Env{Config: &a.cfg, Log: testLog(t)}).Env
 	a.ids = &localdb.ServerIDs{Env: a.env}
+	a.early.settings = configure.New(a.env, func() wire.Secrets { return wire.Secrets{} })
 	db, err := a.openDatabase(&node.Config{}, "")
 	if err != nil {
 		t.Fatal(err)
