@@ -1,16 +1,16 @@
 package commits
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
 	"ha/internal/api/routing"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -129,15 +129,15 @@ func TestNoAnswerBeforeTheEpochIsSettled(t *testing.T) {
 	}
 }
 
-// replicaAgent answers with a GTID set, or not at all if it is empty.
-type replicaAgent string
+// replicaAgent reports what its server holds. Without any GTID, it does not answer.
+type replicaAgent holding
 
-func (r replicaAgent) RoundTrip(*http.Request) (*http.Response, error) {
-	if r == "" {
-		return nil, os.ErrDeadlineExceeded
+func (a replicaAgent) RoundTrip(*http.Request) (*http.Response, error) {
+	if a.GTIDs.IsEmpty() {
+		return nil, errors.New("no answer")
 	}
 	w := httptest.NewRecorder()
-	api.WriteJSON(w, ofA(string(r)))
+	rpc.Reply(w, holding(a), nil)
 	return w.Result(), nil
 }
 
@@ -146,7 +146,10 @@ func TestTailHolder(t *testing.T) {
 		holds replicaAgent
 		acker raftfsm.NodeID
 		doubt bool
-	}{{"1-5," + uuidB + ":1", "c", false}, {"1-6", "", true}, {"", "c", true}, {"", "a", false}} {
+	}{
+		{replicaAgent{ofA("1-5," + uuidB + ":1"), uuidB}, "c", false}, {replicaAgent{ofA("1-6"), uuidB}, "", true},
+		{replicaAgent{ofA("1-5"), uuidA}, "", true}, {replicaAgent{}, "c", true}, {replicaAgent{}, "a", true},
+	} {
 		h := newHost(t, "b", new(mysqltest.Node))
 		h.env.HTTP = &http.Client{Transport: tc.holds}
 		h.now = raftfsm.State{Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c", Address: "c:1"}}, Ackers: []raftfsm.Acker{{Node: tc.acker}}}
