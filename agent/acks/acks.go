@@ -79,6 +79,7 @@ type Server struct {
 	executed  atomic.Pointer[gtid.Set] // mysqld's gtid_executed at the last poll
 	refillTo  atomic.Pointer[gtid.Set] // what the source had executed after the log was lost; nil if it was not asked
 	acking    atomic.Bool              // the agent is supposed to acknowledge
+	promoted  atomic.Bool              // mysqld has become the primary, and the log is yet to be emptied
 	seen      atomic.Pointer[polledStatus]
 	polled    chan struct{} // wakes Run after each status poll, several times a second
 	throttle  throttle
@@ -209,6 +210,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	defer s.lock.acquire()()
 	defer s.wake()
 	s.logServer.end()
+	s.promoted.Store(false)
 	if !ack {
 		s.leave()
 		s.probeNewChannel(ctx)
@@ -359,6 +361,12 @@ func (s *Server) awaitCatchUp(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// ResetReplica removes the replication channel of a new primary, and has Run empty the agent's log.
+func (s *Server) ResetReplica(ctx context.Context) error {
+	s.promoted.Store(true)
+	return s.md.Replica.ResetReplica(ctx)
 }
 
 // DiscardReceived discards the unapplied transactions in both the relay logs and the agent's log.

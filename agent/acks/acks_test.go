@@ -227,6 +227,26 @@ func TestSourceHasPurged(t *testing.T) {
 	r.eventuallyBy("agent")
 }
 
+// The GTIDs of a new primary are reset. What its agent received as a replica must not be applied again.
+func TestResetAfterPromotion(t *testing.T) {
+	r := newRig(t)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	r.follow()
+	must(t, r.a.Primary.ConfigureSource(ctx, 1))
+	r.eventuallyBy("agent")
+	must(t, r.a.Insert(ctx, "in the log"))
+	_, err := r.SealReplica(ctx)
+	must(t, err)
+	_, err = r.Drain(ctx)
+	must(t, err)
+	must(t, r.Mysqld().Replica.ResetReplica(ctx))
+	r.b.Exec("RESET BINARY LOGS AND GTIDS")
+	polltest.Eventually(t, 10*time.Second, "nothing is left to apply", func() bool {
+		pos, err := r.Position(ctx)
+		return err == nil && pos.Executed.Contains(pos.Received)
+	})
+}
+
 // Under load, agent and mysqld switch roles after a policy change, an agent shutdown and an agent crash.
 func TestWhoAcknowledges(t *testing.T) {
 	r := newRig(t)

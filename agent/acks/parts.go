@@ -53,6 +53,7 @@ func (r replica) SetReplicaAck(ctx context.Context, ack bool) error {
 	return r.s.SetReplicaAck(ctx, ack)
 }
 func (r replica) DiscardReceived(ctx context.Context) error   { return r.s.DiscardReceived(ctx) }
+func (r replica) ResetReplica(ctx context.Context) error      { return r.s.ResetReplica(ctx) }
 func (r replica) Drain(ctx context.Context) (gtid.Set, error) { return r.s.Drain(ctx) }
 
 func (r replica) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {

@@ -160,6 +160,8 @@ func (s *Server) next(st *mysqlctl.Status) step {
 		return func(context.Context, *mysqlctl.Status) { s.own.Stop() }
 	case from == nil && s.lost.present() && receives && s.mayRefill(st):
 		return s.receiveAgain
+	case from == nil && s.promoted.Load():
+		return s.emptyAfterPromotion
 	case from == nil && time.Since(s.used) > idleAfter && (s.obsolete(st) || s.own.Unfit() != nil):
 		return s.cleanUp
 	case from == nil && s.lost.present() && receives && s.refillTo.Load() == nil:
@@ -189,5 +191,17 @@ func (s *Server) cleanUp(_ context.Context, st *mysqlctl.Status) {
 	}
 	if err = errors.Join(err, s.own.Repair()); err != nil {
 		s.log.Debug("cannot empty or repair the agent's copy of the binary log; will retry", "err", err)
+	}
+}
+
+// emptyAfterPromotion empties the log of a new primary, which has applied all of it. After a reset of its GTIDs, those
+// transactions would look unapplied, and the next change of primary would apply them again.
+func (s *Server) emptyAfterPromotion(_ context.Context, st *mysqlctl.Status) {
+	s.promoted.Store(false)
+	if has, _ := s.own.Position(); has.IsEmpty() {
+		return
+	}
+	if err := s.own.Reset(st.Executed); err != nil {
+		s.log.Warn("cannot empty the agent's copy of the binary log after the promotion", "err", err)
 	}
 }

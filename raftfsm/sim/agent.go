@@ -97,6 +97,7 @@ func (a *Agent) start() {
 		a.md.killSet()
 		if !a.md.sro {
 			a.armed = true
+			a.resetChannelLater(a.epoch)
 		}
 	}
 	run := a.run
@@ -557,7 +558,7 @@ func (t *task) promote() {
 		a.w.checkOpened(a, o.Token.Epoch)
 		t.position(true)
 		t.ok()
-		a.resetChannelLater(o.Token)
+		a.resetChannelLater(o.Token.Epoch)
 	}
 	if a.w.Mutant("no-grant") {
 		open()
@@ -582,12 +583,15 @@ func (t *task) failIf(why string) {
 	}
 }
 
-// resetChannelLater removes the old replication channel shortly after a promotion.
-func (a *Agent) resetChannelLater(tok raftfsm.Token) {
+// resetChannelLater removes the old replication channel, and empties the agent's log, shortly after a promotion.
+func (a *Agent) resetChannelLater(epoch uint64) {
 	run := a.run
 	a.w.after(500, func() {
-		if a.up && a.run == run && a.role == rolePrimary && a.epoch == tok.Epoch && a.md.usable() && !a.md.sro && a.md.channel != "" {
+		if a.up && a.run == run && a.role == rolePrimary && a.epoch == epoch && a.md.usable() && !a.md.sro && a.md.channel != "" {
 			a.md.reset()
+			if l := a.md.agentLog; l != nil {
+				l.txns = nil
+			}
 		}
 	})
 }
