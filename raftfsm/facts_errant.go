@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"slices"
+
 	"ha/mysqlctl/gtid"
 )
 
@@ -29,10 +31,37 @@ func (d *facts) notAtPrimary(p *NodeView, set gtid.Set) gtid.Set {
 // errantOf returns the transactions that a member has and the running primary lacks, except known no-ops.
 func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	errant := d.notAtPrimary(p, r.Executed)
+	if passed := d.passedOver(r.Executed, r.Received); !passed.IsEmpty() {
+		errant = errant.Union(d.notAtPrimary(p, passed))
+	}
 	if errant.IsEmpty() {
 		return errant
 	}
 	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps))
+}
+
+// passedOver returns the leftovers of former primaries that a node has not applied, although it has received transactions
+// of a later primary. If only the agent's log has them, mysqld replicates past them, and a promotion would apply them
+// on top of newer rows. So they count as errant, as they would if mysqld had applied them in time.
+func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
+	if executed.Contains(received) {
+		return passed
+	}
+	left := received.Minus(executed).Minus(d.s.Floor)
+	if left = left.Minus(left.Only(d.s.PrimaryUUID)); left.IsEmpty() {
+		return passed
+	}
+	has := executed.Union(received)
+	newer := !d.s.Floor.Contains(has.Only(d.s.PrimaryUUID))
+	for i, r := range slices.Backward(d.s.History) {
+		tail := left.Only(r.UUID)
+		if left = left.Minus(tail); newer {
+			passed = passed.Union(tail)
+		}
+		first := !slices.ContainsFunc(d.s.History[:i], func(o EpochRecord) bool { return o.UUID == r.UUID })
+		newer = newer || first && !has.Only(r.UUID).IsEmpty()
+	}
+	return passed
 }
 
 // provenErrant returns the transactions that are certain to be errant on a member. The primary's report may be too

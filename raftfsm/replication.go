@@ -112,6 +112,9 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})
+		if c := n.Report.Replica; c != nil && c.SQLError != "" {
+			d.rebuilds.rebuildDiverged(m, "it cannot apply rows that the primary lacks: "+c.SQLError)
+		}
 	case surplus.IsEmpty() && needsOwnLog(p.Report, n.Report):
 		d.explainFor(m.ID, "is applying transactions from its own logs, because %s has purged them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})

@@ -117,8 +117,23 @@ func (m *Mysqld) fetchAgentLog() {
 	m.noticeRemoval()
 	for _, t := range m.agentOnly() {
 		m.stopIO()
+		m.checkNotPassedOver(t)
 		if !m.w.Mutant("position-omits-the-log") && m.flavor.receive(t) {
 			m.relay, m.received = append(m.relay, t), m.received.Union(t.set)
+		}
+	}
+}
+
+// checkNotPassedOver checks that a candidate does not apply a former primary's row on top of newer acknowledged ones,
+// unless an operator has accepted a loss.
+func (m *Mysqld) checkNotPassedOver(t *Txn) {
+	s := &m.w.machine.State
+	if s.Phase != raftfsm.PhaseRevoke || s.Request != nil && s.Request.AllowLoss || s.Floor.Contains(t.set) || t.Body == noOpBody {
+		return
+	}
+	for _, r := range m.w.rows {
+		if r.OK && r.t.written > t.written && m.holds(r) && t.set.Only(s.PrimaryUUID).IsEmpty() {
+			m.w.violate("S5: %s applies %s on top of the newer row %s", m.node, t, r.Body)
 		}
 	}
 }

@@ -248,6 +248,9 @@ func (w *World) Unhealthy() string {
 		if d.link == nil || d.linkTo != p || !d.executed.Equal(p.executed) {
 			return fmt.Sprintf("%s does not follow: %s %s", m.ID, d.ioErr, w.lastWhy)
 		}
+		if left := d.agentOnly(); len(left) > 0 && !p.applied(left[0]) {
+			return fmt.Sprintf("the agent of %s holds %s, which the primary lacks: %s", m.ID, left[0], w.lastWhy)
+		}
 		if m.Follower {
 			if d.link.ack {
 				return fmt.Sprintf("%s acknowledges, and is a follower", m.ID)
