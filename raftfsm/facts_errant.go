@@ -41,8 +41,8 @@ func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 }
 
 // passedOver returns the leftovers of former primaries that a node has not applied, although it has received transactions
-// of a later primary. If only the agent's log has them, mysqld replicates past them, and a promotion would apply them
-// on top of newer rows. So they count as errant, as they would if mysqld had applied them in time.
+// of a later primary. If only the agent's log has them, mysqld replicates past them, and must never apply them on top
+// of the newer rows. They count as errant, as they would if mysqld had applied them in time, and a candidate skips them.
 func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
 	if executed.Contains(received) {
 		return passed
@@ -58,8 +58,8 @@ func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
 		if left = left.Minus(tail); newer {
 			passed = passed.Union(tail)
 		}
-		first := !slices.ContainsFunc(d.s.History[:i], func(o EpochRecord) bool { return o.UUID == r.UUID })
-		newer = newer || first && !has.Only(r.UUID).IsEmpty()
+		// The state does not say in which of its past epochs a primary wrote a transaction, so assume the latest.
+		newer = newer || i < len(d.s.History)-1 && !has.Only(r.UUID).IsEmpty()
 	}
 	return passed
 }

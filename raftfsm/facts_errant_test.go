@@ -20,6 +20,7 @@ func TestPassedOver(t *testing.T) {
 		{"newer rows of a former primary", "A B C", "A:1-9,B:1-5", "A:1-9,B:1-5", "A:10-11,B:6", "A:10-11"},
 		{"older rows of the primary", "B A B", "A:1-9,B:1-5", "A:1-9,B:1-5", "A:10-11", ""},
 		{"newer rows of a returning primary", "B A B", "A:1-9,B:1-5", "A:1-9,B:1-6", "A:10-11", "A:10-11"},
+		{"newer rows of a former, returning primary", "B A B C", "A:1-9,B:1-6", "A:1-9,B:1-6", "A:10-11", "A:10-11"},
 		{"an external source", "A B", "A:1-9", "A:1-9,B:1", "C:1-5", ""},
 	} {
 		s := State{Floor: set(tc.floor)}

@@ -207,7 +207,7 @@ func (d failoverPlanner) keepsRole(x sealed) bool {
 }
 
 // errantSealed returns the transactions that keep a sealed member from being promoted: those that it wrote
-// itself or has passed over, unless they are no-ops. Transactions that the primary has executed do not count.
+// itself and that are not known to be no-ops. Transactions that the primary has executed do not count.
 func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
 	if d.s.cutsOver() { // in a cutover, Floor holds all transactions of the external source
 		return d.rowChanges(x).Minus(d.s.Floor)
@@ -216,11 +216,7 @@ func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
 		return gtid.Set{}
 	}
 	errant := Errant(x.a.Executed, fromSources(x.a), d.s.Floor.Union(d.s.Checkpoint(d.s.Primary)), d.s.PrimaryUUID)
-	passed := d.passedOver(x.a.Executed, x.a.Received).Minus(d.s.Checkpoint(d.s.Primary))
-	if p := d.v.Node(d.s.Primary).Report; p != nil {
-		passed = passed.Minus(p.Executed)
-	}
-	return errant.Union(passed).Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
+	return errant.Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
 }
 
 // rowChanges returns the transactions of a sealed member that may have changed a row.

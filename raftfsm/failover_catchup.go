@@ -72,7 +72,9 @@ func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.
 	if c.nothingToApply(required) {
 		return c.a.Executed, c.a.ServerUUID, prepareReady
 	}
-	o := d.send(d.withLogSource(c, d.prepareOrder(c)))
+	order := d.withLogSource(c, d.prepareOrder(c))
+	order.Skip = d.skipped(c, required)
+	o := d.send(order)
 	switch a := okAnswer(o); {
 	case a != nil && required.metBy(a.Executed) && a.ServerUUID == c.a.ServerUUID:
 		return a.Executed, a.ServerUUID, prepareReady
@@ -85,6 +87,25 @@ func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.
 		return gtid.Set{}, "", prepareFailed // for now; another candidate may succeed
 	}
 	return gtid.Set{}, "", prepareWaiting
+}
+
+// levelSkip is the first level at which every agent knows Order.Skip.
+const levelSkip = 4
+
+// skipped returns the leftovers of former primaries that a candidate must not apply, because it has or fetches newer rows.
+func (d failoverPlanner) skipped(c sealed, required requirement) gtid.Set {
+	known := d.s.Checkpoint(d.s.Primary)
+	// An epoch that `ha recover` has assumed has no ackers and no checkpoint of its own, and its floor is unknown.
+	if !d.s.At(levelSkip) || len(d.s.Ackers) == 0 && d.s.Floor.Contains(known.Only(d.s.PrimaryUUID)) {
+		return gtid.Set{}
+	}
+	if p := d.v.Node(d.s.Primary).Report; p != nil {
+		known = known.Union(p.Executed)
+	}
+	for _, set := range required {
+		known = known.Union(set)
+	}
+	return d.passedOver(c.a.Executed, c.reachable()).Minus(known)
 }
 
 func (d failoverPlanner) prepareError(cands []sealed) string {

@@ -45,6 +45,7 @@ const (
 	// OpPrepare prepares a candidate: it starts mysqld if necessary (super_read_only, without replication),
 	// applies everything received, and returns the executed set. If Source is set, the candidate first fetches
 	// the transactions in Await from that witness or replica. Discard lets it remove its own no-ops that are not in Keep.
+	// Transactions in Skip that only the agent's log has are not applied, but moved out of that log.
 	OpPrepare Op = "prepare"
 	// OpPromote opens the primary for writes. It enables and verifies the semi-sync source with K
 	// acknowledgements, obtains a lease for this epoch from the coordinator (R8), turns read-only off and takes
@@ -137,6 +138,7 @@ type Order struct {
 	Await       gtid.Set `json:"await"`
 	Truncate    bool     `json:"cut,omitempty"`
 	Keep        gtid.Set `json:"keep"`
+	Skip        gtid.Set `json:"skip,omitzero"`
 	// Within limits how long OpReady spends catching up. If it is zero, the agent chooses the limit.
 	Within time.Duration `json:"within,omitempty"`
 	// Lease identifies the rebuild that OpRebuild, OpSwap or OpEndRebuild belongs to, by its Raft index.

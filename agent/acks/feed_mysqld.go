@@ -23,12 +23,38 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 }
 
 // Feed has mysqld receive the transactions that only the agent has.
-func (s *Server) Feed(ctx context.Context) error {
+func (s *Server) Feed(ctx context.Context) error { return s.feed(ctx, gtid.Set{}) }
+
+// Skip has mysqld apply all received transactions, except those in set that only the agent has. It then moves the files
+// of the agent's log aside, where an operator can still read them. If there is nothing to skip, it does nothing.
+func (s *Server) Skip(ctx context.Context, set gtid.Set) error {
+	pos, err := s.md.Replica.Position(ctx)
+	if err != nil || s.agentOnly(pos).Intersect(set).IsEmpty() {
+		return err
+	}
+	if err := s.feed(ctx, set); err != nil {
+		return err
+	}
+	executed, err := s.md.Replica.Drain(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.lock.acquire()()
+	if has, _ := s.own.Position(); !has.Minus(set).Ahead(executed).IsEmpty() {
+		return fmt.Errorf("mysqld has not applied transactions %s from the agent's own log", has.Minus(set).Beyond(executed))
+	}
+	s.log.Warn("skipping transactions that an earlier failover abandoned; their files are kept", "gtid", set, "below", s.cfg.Log.Dir)
+	return s.own.Reset(executed)
+}
+
+// feed has mysqld receive the transactions that only the agent has, except those in skip.
+func (s *Server) feed(ctx context.Context, skip gtid.Set) error {
 	pos, err := s.md.Replica.Position(ctx)
 	if err != nil {
 		return err
 	}
-	if missing := s.agentOnly(pos); !missing.IsEmpty() {
+	if missing := s.agentOnly(pos).Minus(skip); !pos.All().Contains(missing) {
+		s.own.Omit(skip)
 		s.executed.Store(&pos.Executed)
 		if err := s.fetchMissing(ctx, missing); err != nil {
 			return fmt.Errorf("mysqld cannot fetch transactions %s from the agent's own log: %w", missing, err)

@@ -25,6 +25,18 @@ const (
 	fetchPoll  = 2 * time.Millisecond
 )
 
+// skipLeftovers keeps the future primary from fetching the transactions in skip from its agent's log.
+func (e *executor) skipLeftovers(ctx context.Context, skip gtid.Set) error {
+	if skip.IsEmpty() || e.md.AgentLog == nil {
+		return nil
+	}
+	if err := e.sup.EnsureUp(ctx); err != nil {
+		return err
+	}
+	defer e.killBlockers(ctx, blockersAfter)()
+	return e.md.AgentLog.Skip(ctx, skip)
+}
+
 // fetchMissing makes the future primary fetch the transactions that it lacks from a witness or a replica.
 func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {

@@ -48,6 +48,9 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	case raftfsm.OpInjectEmpty:
 		return e.fillGaps(ctx, o)
 	case raftfsm.OpPrepare:
+		if err := e.skipLeftovers(ctx, o.Skip); err != nil {
+			return err
+		}
 		if o.Source != nil {
 			if err := e.fetchMissing(ctx, o); err != nil {
 				return err

@@ -13,6 +13,7 @@ type agentLog struct {
 	owner       string // the identity of the data for which it is kept, or "" if it was never used
 	txns        []*Txn // synced; those that mysqld has applied may be purged
 	relaySynced []*Txn // what the relay log held when mysqld itself last acknowledged
+	skipped     []*Txn // leftovers that were moved aside
 	removed     bool   // its files are gone, and the agent has not noticed yet
 	lost        bool   // it was damaged, and the node does not have everything again yet
 
@@ -112,6 +113,16 @@ func (m *Mysqld) nodePosition() (executed, received gtid.Set) {
 	return executed, received
 }
 
+// skipLeftovers moves the transactions in skip that only the agent has out of its log.
+func (m *Mysqld) skipLeftovers(skip gtid.Set) {
+	for _, t := range m.agentOnly() {
+		if l := m.agentLog; skip.Contains(t.set) || t.number() != 0 && skip.Has(t.id.Parts()) {
+			l.skipped = append(l.skipped, t)
+			l.txns = slices.DeleteFunc(l.txns, func(o *Txn) bool { return o == t })
+		}
+	}
+}
+
 // fetchAgentLog makes mysqld receive the transactions that only its agent has.
 func (m *Mysqld) fetchAgentLog() {
 	m.noticeRemoval()
@@ -124,11 +135,10 @@ func (m *Mysqld) fetchAgentLog() {
 	}
 }
 
-// checkNotPassedOver checks that a candidate does not apply a former primary's row on top of newer acknowledged ones,
-// unless an operator has accepted a loss.
+// checkNotPassedOver checks that a server does not apply a former primary's row on top of newer acknowledged ones.
 func (m *Mysqld) checkNotPassedOver(t *Txn) {
 	s := &m.w.machine.State
-	if s.Phase != raftfsm.PhaseRevoke || s.Request != nil && s.Request.AllowLoss || s.Floor.Contains(t.set) || t.Body == noOpBody {
+	if !s.At(raftfsm.LevelCurrent) || s.Floor.Contains(t.set) || t.Body == noOpBody {
 		return
 	}
 	for _, r := range m.w.rows {

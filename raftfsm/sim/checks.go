@@ -154,6 +154,9 @@ func (m *Mysqld) has(r *Row) bool {
 	if m.witness != nil && slices.ContainsFunc(m.witness.quarantined, same) {
 		return true
 	}
+	if m.agentLog != nil && slices.Contains(m.agentLog.skipped, r.t) {
+		return true
+	}
 	return m.received.Contains(r.t.set) && slices.ContainsFunc(m.relay, func(t *Txn) bool { return t.key == r.t.key && same(t) })
 }
 

@@ -79,7 +79,7 @@ var ruleMutants = []mutant{
 		{"failover_ackers.go", " && !slices.Contains(d.s.Targets, candidate) {", " {"}}},
 
 	// R2, candidate.
-	{name: "a candidate applies leftovers that it has passed over", changes: []change{{"failover_candidates.go", "errant.Union(passed)", "errant"}}},
+	{name: "a candidate applies leftovers that it has passed over", changes: []change{{"failover_catchup.go", "order.Skip = d.", "_ = d."}}},
 	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "byAckers"}}},
 	{name: "floor ignored", profile: "double", changes: []change{
 		{"failover_catchup.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},

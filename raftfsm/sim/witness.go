@@ -280,6 +280,7 @@ func (t *task) runOnWitness() {
 func (t *task) fetchLogEnd(then func()) {
 	m, o := t.a.md, t.order
 	t.ensureUp(func() {
+		m.skipLeftovers(o.Skip)
 		if o.Source == nil {
 			then()
 			return

@@ -110,6 +110,7 @@ type Log struct {
 	cancel context.CancelFunc
 	sealed bool // nothing was received since the last seal
 	dumps  map[net.Conn]bool
+	omit   gtid.Set        // see Omit
 	run    context.Context // the context passed to Run
 }
 

@@ -92,6 +92,13 @@ func (l *Log) servedID() uint32 {
 	return l.cfg.ServerID()
 }
 
+// Omit sets the transactions that are not sent to replicas that connect from now on.
+func (l *Log) Omit(set gtid.Set) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.omit = set
+}
+
 // closeDumps disconnects all replicas. It is needed when the log is truncated, reset or no longer served.
 func (l *Log) closeDumps() {
 	l.mu.Lock()
@@ -246,6 +253,7 @@ func (r *reader) dumpOutsideSet(data []byte) error {
 func (r *reader) dump(has gtid.Set) error {
 	r.l.mu.Lock()
 	purged := r.l.seen.purged
+	has = has.Union(r.l.omit)
 	r.l.mu.Unlock()
 	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
 		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness no longer has transactions "+lacks.String()+", which the replica lacks")

@@ -34,6 +34,8 @@ type Server struct {
 type AgentLog interface {
 	WithoutLog() Replica
 	Feed(ctx context.Context) error // has the server receive what only the log has
+	// Skip has the server apply what the log has apart from set, and moves the log's files aside.
+	Skip(ctx context.Context, set gtid.Set) error
 	ProbeDue() bool
 	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
 	Probe(ctx context.Context) error
