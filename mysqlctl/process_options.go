@@ -1,6 +1,7 @@
 package mysqlctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -32,7 +33,7 @@ func (s *StartOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 func InstalledVersion(ctx context.Context, mysqld string) (string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, "--no-defaults", "--version").Output()
 	if err != nil {
-		return "", fmt.Errorf("%s --version: %w", mysqld, err)
+		return "", fmt.Errorf("%s --version: %w", mysqld, cmp.Or(ctx.Err(), err))
 	}
 	_, version, _ := strings.Cut(string(out), "Ver ")
 	return strings.TrimSpace(version), nil
