@@ -123,7 +123,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	}
 	// Remove an acker whose agent is gone. Its mysqld still acknowledges, but a failover could not seal it
 	// without the agent, and so could not replace a dead primary.
-	if n.Detached >= d.s.Policy.AckerGone || n.Age > d.s.Policy.Lease {
+	if n.Detached >= d.goneAfter(n) || n.Age > d.s.Policy.Lease {
 		return true
 	}
 	if !d.running(n) || n.Report.Replica == nil || d.v.PhaseAge < d.s.Policy.AckerGone {
@@ -137,6 +137,19 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	// added again in an endless loop.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.neededDespiteLag(p, a.Node)
 	return !c.SQLRunning && c.SQLError != "" && d.removable(n).IsEmpty() || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
+}
+
+// connectTimeout is how long an acker may need to connect while commits are asynchronous.
+const connectTimeout = 30 * time.Second
+
+// goneAfter returns how long an acker may be detached. Leaving and entering the ack set each end its connection, so a
+// replica that is slow to connect, as to a primary at max_connections, would never acknowledge. It gets more time while
+// commits wait for nobody, because its place in the set then delays nothing.
+func (d ackPlanner) goneAfter(n *NodeView) time.Duration {
+	if d.s.K == 0 && d.running(n) && d.follows(n.Report, true) {
+		return max(d.s.Policy.AckerGone, connectTimeout)
+	}
+	return d.s.Policy.AckerGone
 }
 
 // redundant reports whether a member is not needed as an acker: its data have a defect, and enough ackers

@@ -59,3 +59,25 @@ func TestBrokenApplierDoesNotEnter(t *testing.T) {
 		}
 	}
 }
+
+func TestAckerThatIsSlowToConnect(t *testing.T) {
+	for _, tc := range []struct {
+		name          string
+		k             int
+		detached      time.Duration
+		tries, leaves bool
+	}{
+		{"commits are asynchronous", 0, 5 * time.Second, true, false},
+		{"it has stopped trying", 0, 5 * time.Second, false, true},
+		{"it never connects", 0, time.Minute, true, true},
+		{"another replica acknowledges", 1, 5 * time.Second, true, true},
+	} {
+		p := mariaCluster(t, "   ")
+		s, b := &p.m.State, p.v.Node("b")
+		s.K, b.Detached = tc.k, tc.detached
+		b.Report.Replica.IORunning, b.Report.Replica.IOWanted = false, tc.tries
+		if got := newDecider(s, &p.v).acks.shouldLeave(p.v.Node("a"), s.Ackers[0]); got != tc.leaves {
+			t.Errorf("%s: leaves is %t", tc.name, got)
+		}
+	}
+}
