@@ -88,14 +88,14 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 		return err
 	}
 	ctx, c.stop = context.WithCancel(ctx)
-	c.history.began = time.Now()
-	for i, db := range c.hot {
-		c.clients.Go(func() { c.history.runClient(ctx, i, db) })
-	}
-	if c.layout.heavy {
+	if c.layout.heavy { // first, because filling its tables needs the CPU
 		if err := c.startHeavy(ctx); err != nil {
 			return err
 		}
+	}
+	c.history.began = time.Now()
+	for i, db := range c.hot {
+		c.clients.Go(func() { c.history.runClient(ctx, i, db) })
 	}
 	if c.layout.routers {
 		if err := c.startRouted(ctx, db); err != nil {
