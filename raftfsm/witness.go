@@ -31,8 +31,8 @@ func (m Member) HoldsLog() bool { return !m.Witness || m.KeepsLog }
 // commits too, although they are only on the primary's disk.
 func (d *facts) skipsWaitingCommits(p *NodeView, m Member) bool {
 	r := d.v.Node(m.ID).Report
-	return m.Witness && r != nil && d.s.Flavor.EarlyGTIDs && d.s.K > 0 &&
-		!d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged)
+	return m.Witness && r != nil && d.s.Flavor.EarlyGTIDs && d.s.K > 0 && !d.s.Floor.Contains(r.Purged) &&
+		(p.Report == nil || !d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged))
 }
 
 // reconcileWitness makes a witness receive the primary's binary log. If the witness has stored transactions that
@@ -46,6 +46,8 @@ func (d replicationPlanner) reconcileWitness(m Member) {
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
 	diverged := !acker && d.s.Phase == PhaseSettled && d.needsRebuild(d.v.Node(d.s.Primary), n)
 	full := !acker && HasProblem(n.Report, coded.CodeWitnessFull) // a witness with a full log starts a new one when it reconnects
+	// A promotion may put a witness into the ack set without knowing where its log begins.
+	acker = acker && (d.follows(n.Report, true) || !d.skipsWaitingCommits(d.v.Node(d.s.Primary), m))
 	if d.follows(n.Report, acker) && !diverged && !full {
 		return
 	}
