@@ -56,7 +56,7 @@ const (
 	OpBarrier Op = "barrier"
 	// OpFollow makes the node replicate from Source, and acknowledge if and only if Ack is set. It starts
 	// mysqld if it is down. Discard drops received, unapplied transactions that are proven to be
-	// unacknowledged. A server whose server_uuid differs from UUID does not acknowledge. A server whose source
+	// unacknowledged. A server whose server_uuid differs from UUID refuses the order. A server whose source
 	// changes may discard unapplied transactions that are in Keep, because Source sends them again.
 	OpFollow Op = "follow"
 	// OpSetAcks makes the primary wait for K acknowledgements per commit. If K is 0, it turns semi-sync off.

@@ -50,6 +50,9 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 		return nil
 	}
 	n := d.v.Node(o.To)
+	if o.Op == OpFollow && o.UUID == "" && n.Report != nil && n.Report.Mysqld == MysqldRunning {
+		o.UUID = n.Report.ServerUUID // the order was decided for these data, and an empty server may not simply replay the logs
+	}
 	since := d.s.AuthIndex
 	if d.s.Phase != PhaseSettled {
 		since = d.s.PhaseIndex // accept any answer from the current phase, even if other commands were committed since

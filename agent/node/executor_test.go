@@ -470,7 +470,7 @@ func TestFollowDiscards(t *testing.T) {
 	})
 }
 
-// The data of an acker were emptied while the order was under way.
+// The data were emptied while the order was under way.
 func TestFollowOfOtherData(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -478,7 +478,11 @@ func TestFollowOfOtherData(t *testing.T) {
 		if a := b.order(o); a.OK || !strings.Contains(a.Err, otherUUID) || b.md.Did("Follow") {
 			t.Errorf("%+v, did %s", a, b.md.Effects())
 		}
-		o.Token, o.UUID = tok(1, 10, 2), b.md.UUID
+		o.Token, o.Ack = tok(1, 10, 2), false
+		if a := b.order(o); a.OK || b.md.Did("Follow") {
+			t.Errorf("without acknowledgements: %+v, did %s", a, b.md.Effects())
+		}
+		o.Token, o.UUID, o.Ack = tok(1, 10, 3), b.md.UUID, true
 		b.mustOrder(o)
 	})
 }

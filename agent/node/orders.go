@@ -358,7 +358,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	if err := e.checkAckerData(o); err != nil {
+	if err := e.checkSameData(ctx, o); err != nil {
 		return err
 	}
 	if e.obs.MayBePrimary() {
@@ -382,18 +382,23 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	return e.tokens.SetRole(o.Token, lease.RoleReplica)
 }
 
-// checkAckerData refuses to let a server acknowledge if its server_uuid has changed, for example because an
-// operator emptied the data directory. Such a server lacks the transactions that it acknowledged earlier.
-func (e *executor) checkAckerData(o raftfsm.Order) error {
-	if !o.Ack || o.UUID == "" {
+// checkSameData refuses an order to replicate if the server_uuid has changed, for example because an operator emptied the
+// data directory. Such a server lacks the transactions that it acknowledged earlier, and the rows that are in no binary log.
+func (e *executor) checkSameData(ctx context.Context, o raftfsm.Order) error {
+	if o.UUID == "" {
 		return nil
 	}
 	uuid, err := e.md.Files.ServerUUIDOnDisk()
+	if !o.Ack && uuid != o.UUID { // the order names the running server, whose files may hold the identity for its next start
+		var st mysqlctl.Status
+		st, err = e.md.Monitor.Status(ctx)
+		uuid = st.ServerUUID
+	}
 	if err != nil {
 		return err
 	}
 	if uuid != "" && uuid != o.UUID {
-		return coded.Refused(coded.CodeFailed, "mysqld has server_uuid %s, but the order allows only server_uuid %s to acknowledge commits", uuid, o.UUID)
+		return coded.Refused(coded.CodeFailed, "mysqld has server_uuid %s, but the order is for server_uuid %s", uuid, o.UUID)
 	}
 	return nil
 }

@@ -842,8 +842,8 @@ func (t *task) follow() {
 			t.fail(coded.CodeFailed, "mysqld died")
 			return
 		}
-		if o.Ack && o.UUID != "" && o.UUID != m.uuid {
-			t.fail(coded.CodeFailed, "these data did not enter the ack set")
+		if o.UUID != "" && o.UUID != m.uuid {
+			t.fail(coded.CodeFailed, "the order is for other data")
 			return
 		}
 		if m.sourceOn {

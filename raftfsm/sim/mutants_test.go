@@ -51,6 +51,7 @@ var ruleMutants = []mutant{
 	{name: "a final position is not required", profile: "stopped", changes: []change{{"failover_catchup.go", "byAckers.Union(*d.s.Final)", "byAckers"}}},
 	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "s.Request, s.Final = nil, nil", "s.Request = nil"}}},
 	// Identities.
+	{name: "an order to replicate holds for other data", changes: []change{{"planner.go", "o.UUID = n.Report.ServerUUID", ""}}},
 	{name: "a cloned identity is admitted", profile: cloneProfile, changes: []change{sharedIdentities}},
 	{name: "MariaDB: a cloned identity is admitted", flavor: MariaDB, profile: cloneProfile, changes: []change{sharedIdentities}},
 	// R1, closed.
@@ -193,7 +194,8 @@ var ruleMutants = []mutant{
 	{name: "MariaDB: an acker is truncated", flavor: MariaDB, agents: "acker-truncates", profile: "restarts"},
 	{name: "MariaDB: KILL for KILL SOFT", flavor: MariaDB, agents: "hard-kill", profile: "general"},
 	{name: "MariaDB: a witness whose log begins after waiting commits acknowledges", flavor: MariaDB, profile: "log", changes: []change{
-		{"ackset.go", " || d.skipsWaitingCommits(p, m)", ""}}},
+		{"ackset.go", " || d.skipsWaitingCommits(p, m)", ""}, witnessAcknowledgesAtOnce}},
+	{name: "MariaDB: such a witness acknowledges after a promotion", flavor: MariaDB, changes: []change{witnessAcknowledgesAtOnce}},
 	{name: "MariaDB: k above 1", flavor: MariaDB, profile: "members", changes: []change{
 		{"state.go", "		return min(k, 1)\n", "		return k\n"},
 		{"machine.go", "if k > 1 && s.Flavor.OneAck {", "if false {"},
@@ -242,6 +244,9 @@ func onMariaDB(ms []mutant) (out []mutant) {
 
 // earlyTruncation truncates a dead primary's binary log as soon as another member is sealed.
 var earlyTruncation = change{"failover.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.send(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}
+
+// witnessAcknowledgesAtOnce orders every witness in the ack set to acknowledge, wherever its log begins.
+var witnessAcknowledgesAtOnce = change{"witness.go", "d.follows(n.Report, true) ||", "true ||"}
 
 // sharedIdentities lets a running server use the identity of another member.
 var sharedIdentities = change{"identity.go", "if owner == id {", "if true {"}
