@@ -47,6 +47,10 @@ func testUpgrade(t *testing.T, release string) {
 	e := loaded(t, st)
 	e.client = today
 	first := e.healthy()
+	checkRouters := func() {}
+	if release == lastRelease { // the earlier ones have no router
+		checkRouters = e.keepRouters()
+	}
 	calm := e.calm(2 * time.Second)
 	exchange := func(node, binary, what string) {
 		t.Helper()
@@ -88,7 +92,30 @@ func testUpgrade(t *testing.T, release string) {
 	}
 	calm.nothing()
 	e.eventually(40*time.Second, "what is new in force", func() (bool, string) { return e.inForce(), "" })
+	checkRouters()
 	e.check()
+}
+
+// keepRouters starts two routers of the current binary, with sessions that must get no error. The function that it
+// returns checks that the same processes move those sessions in a switchover, and follow a failover.
+func (e *e2e) keepRouters() (check func()) {
+	busy, idle := e.router(1), e.router(2)
+	stopWriters, session := busy.writers(2), e.sessionAt(idle.write, "SET @kept = 7")
+	return func() {
+		e.ha("switchover")
+		primary := e.healthy().Primary
+		stopWriters()
+		session.isOn(primary)
+		if kept := session.number("SELECT @kept"); kept != 7 {
+			e.Errorf("the moved session's variable is %d", kept)
+		}
+		at := time.Now()
+		e.kill(primary, sandbox.KillMysqld)
+		primary = e.takenOver(primary, at, routerTimeout).Server
+		for _, r := range []*testRouter{busy, idle} {
+			e.sessionAt(r.write, routedInsert).isOn(primary)
+		}
+	}
 }
 
 // inForce reports whether the cluster has activated features newer than the first release.
