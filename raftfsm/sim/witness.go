@@ -101,8 +101,11 @@ func (m *Mysqld) epochLength(floor gtid.Set, primary string) int {
 	return n
 }
 
-// startNewLog replaces the log with an empty one under a new UUID.
+// startNewLog replaces the log with an empty one under a new UUID. Like agentlog.Log.Reset, it disconnects the readers.
 func (m *Mysqld) startNewLog() {
+	for _, d := range slices.Clone(m.dumps) {
+		m.killDump(d.uuid)
+	}
 	m.witness.quarantined = append(m.witness.quarantined, m.truncate(0)...)
 	m.uuid = m.w.newUUID(m.node)
 	m.executed, m.received, m.purged = gtid.Set{}, gtid.Set{}, gtid.Set{}
