@@ -101,6 +101,7 @@ type Mysqld struct {
 	run          int // counts the starts
 	sro          bool
 	setting      func(ok bool) // a SET super_read_only that waits
+	sroBefore    bool          // the value before that SET
 	sourceOn     bool
 	k            int
 	waiters      []waiter
@@ -426,16 +427,18 @@ func (m *Mysqld) release() {
 func (m *Mysqld) setReadOnly(done func(ok bool)) {
 	if m.setting != nil {
 		m.setting(false)
+	} else {
+		m.sroBefore = m.sro
 	}
 	m.sro = true
 	m.setting = done
 	m.release()
 }
 
-// killSet kills the session of a pending SET.
+// killSet kills the session of a pending SET, which leaves the variable as it was before.
 func (m *Mysqld) killSet() {
 	if set := m.setting; set != nil {
-		m.sro, m.setting = false, nil
+		m.sro, m.setting = m.sro && m.sroBefore, nil
 		set(false)
 	}
 }
