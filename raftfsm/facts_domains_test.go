@@ -210,4 +210,12 @@ func TestWitnessLogAfterWaitingCommits(t *testing.T) {
 	if d.skipsWaitingCommits(primary, witness) {
 		t.Error("the witness is kept out although an acker has all that precedes its log")
 	}
+	p.m.State.Members[3].Witness, p.m.State.Members[3].KeepsLog = true, true
+	for _, c := range Decide(p.m.State, p.v).Commit {
+		p.apply(c)
+	}
+	p.v.Node("c").Report.Replica = nil
+	if d.skipsWaitingCommits(primary, witness) {
+		t.Error("the witness is kept out again after the death of that acker")
+	}
 }

@@ -58,7 +58,7 @@ func (d membershipPlanner) recordCheckpoints() bool {
 	var ps []Checkpoint
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if !d.running(n) || n.CheckpointAge < checkpointInterval {
+		if !d.running(n) || n.CheckpointAge < checkpointInterval && !d.coversNewLog(n) {
 			continue
 		}
 		if d.s.Rebuilding(m.ID) {

@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"slices"
+
 	"ha/internal/coded"
 )
 
@@ -33,6 +35,15 @@ func (d *facts) skipsWaitingCommits(p *NodeView, m Member) bool {
 	r := d.v.Node(m.ID).Report
 	return m.Witness && r != nil && d.s.Flavor.EarlyGTIDs && d.s.K > 0 && !d.s.Floor.Contains(r.Purged) &&
 		(p.Report == nil || !d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged))
+}
+
+// coversNewLog reports whether n is the primary and has committed all that precedes a witness's log, which its checkpoint
+// does not show yet. That must be recorded at once, because the reports prove it only while another acker lives.
+func (d *facts) coversNewLog(n *NodeView) bool {
+	return n.ID == d.s.Primary && d.s.Flavor.EarlyGTIDs && slices.ContainsFunc(d.s.Members, func(m Member) bool {
+		r := d.v.Node(m.ID).Report
+		return m.Witness && r != nil && !d.s.Checkpoint(n.ID).Contains(r.Purged) && d.committed(n).Contains(r.Purged)
+	})
 }
 
 // reconcileWitness makes a witness receive the primary's binary log. If the witness has stored transactions that
