@@ -21,6 +21,8 @@ const (
 	verifyTimeout = 300 * time.Millisecond
 )
 
+var errRewritten = errors.New("the log was truncated while it was being read")
+
 // Verified returns an error until every log file has been checked for damage once. Until then, Position may
 // include transactions that can no longer be read.
 func (l *Log) Verified(ctx context.Context) error {
@@ -66,7 +68,7 @@ func (l *Log) verify(ctx context.Context) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if l.rewrites != rewrites {
-		return errors.New("the log was truncated while it was being read")
+		return errRewritten
 	}
 	return l.failed(l.replaceDamaged(err))
 }

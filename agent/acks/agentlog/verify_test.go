@@ -85,7 +85,9 @@ func TestDamageChangesTheIdentity(t *testing.T) {
 	r.follow(a, true)
 	must(t, r.log.Verified(ctx))
 	edit(first, flip("needle"))()
-	must(t, r.log.verify(ctx))
+	if err := r.log.verify(ctx); !errors.Is(err, errRewritten) { // the receiver may find the damage first
+		must(t, err)
+	}
 	polltest.Eventually(t, 10*time.Second, "the new log stays away", func() bool {
 		_, failure := r.log.Connection()
 		return failure == errReplaced.Error()
