@@ -33,6 +33,7 @@ func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
 // opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
+	needsServer(t)
 	if release != lastRelease {
 		mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
 	}

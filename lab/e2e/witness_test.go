@@ -12,6 +12,7 @@ import (
 // newWitnessed is two servers with data and a witness that keeps the log.
 func newWitnessed(t *testing.T, base string) *e2e {
 	t.Helper()
+	needsServer(t)
 	st, err := stage.UpWith(t.Context(), "", sandbox.Options{Base: base, Nodes: 2, Witnesses: 1, KeepLog: true})
 	if err != nil {
 		t.Fatal(err)
