@@ -18,6 +18,7 @@ import (
 	"ha/lab/load"
 	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
@@ -42,7 +43,7 @@ type e2e struct {
 
 func newE2E(t *testing.T, base string) *e2e {
 	t.Helper()
-	needsServer(t)
+	mysqltest.Mysqld(t)
 	return loaded(t, up(t, "", base))
 }
 
@@ -401,12 +402,4 @@ func TestAckersGone(t *testing.T) {
 		t.Errorf("epoch %d, primary %s became epoch %d, primary %s, acks %d", st.Epoch, st.Primary, now.Epoch, now.Primary, now.Acks)
 	}
 	e.check()
-}
-
-// needsServer skips a test in the runs that start no servers.
-func needsServer(t *testing.T) {
-	t.Helper()
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
 }

@@ -69,9 +69,7 @@ func TestMakeFaultsPlaysThemAll(t *testing.T) {
 // newFaulty returns a sandbox whose agents crash at the step named in the returned file.
 func newFaulty(t *testing.T, base string) (*e2e, string) {
 	t.Helper()
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	mysqltest.Mysqld(t)
 	dir := t.TempDir()
 	if err := stage.Build(t.Context(), dir+"/", "ha", "ha/lab/faulty"); err != nil {
 		t.Fatal(err)

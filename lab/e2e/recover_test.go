@@ -17,6 +17,7 @@ import (
 	"ha/internal/coded"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 // A majority of hosts is lost under load, and a survivor recovers the cluster. Writes resume, and no
@@ -101,9 +102,7 @@ func TestRecover(t *testing.T) {
 // newWide is newE2E with more nodes.
 func newWide(t *testing.T, base string, nodes int) *e2e {
 	t.Helper()
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	mysqltest.Mysqld(t)
 	st, err := stage.Up(t.Context(), "", base)
 	if err != nil {
 		t.Fatal(err)

@@ -11,13 +11,14 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
 
 // Where mysqld acknowledges on slow disks, ha doctor recommends the agents. With acks_by=auto
 // they take over. Writers notice nothing of that, and lose nothing when the primary's host dies.
 func TestSlowDisk(t *testing.T) {
-	needsServer(t)
+	mysqltest.Mysqld(t)
 	binary := filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), binary, "-ldflags", "-X ha/mysqlctl.syncTakes=2ms", "ha"); err != nil {
 		t.Fatal(err)

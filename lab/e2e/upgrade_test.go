@@ -33,7 +33,7 @@ func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
 // opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
-	needsServer(t)
+	mysqltest.Mysqld(t)
 	if release != lastRelease {
 		mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
 	}
@@ -97,7 +97,7 @@ func testUpgrade(t *testing.T, release string) {
 	e.check()
 }
 
-// keepRouters starts two routers of the current binary, with sessions that must get no error. The function that it
+// keepRouters starts two routers of the installed release, with sessions that must get no error. The function that it
 // returns checks that the same processes move those sessions in a switchover, and follow a failover.
 func (e *e2e) keepRouters() (check func()) {
 	busy, idle := e.router(1), e.router(2)

@@ -53,9 +53,7 @@ type lanHost struct {
 
 func newLAN(t *testing.T, names ...string) *lan {
 	t.Helper()
-	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
-	}
+	mysqltest.Mysqld(t)
 	l := &lan{T: t, net: hoststest.NewNetwork(t), dir: t.TempDir(), hosts: make(map[string]*lanHost)}
 	l.ha = filepath.Join(l.dir, "ha")
 	l.must(stage.Build(t.Context(), l.ha, "ha"))

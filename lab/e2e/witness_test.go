@@ -7,12 +7,13 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/stage"
+	"ha/mysqlctl/mysqltest"
 )
 
 // newWitnessed is two servers with data and a witness that keeps the log.
 func newWitnessed(t *testing.T, base string) *e2e {
 	t.Helper()
-	needsServer(t)
+	mysqltest.Mysqld(t)
 	st, err := stage.UpWith(t.Context(), "", sandbox.Options{Base: base, Nodes: 2, Witnesses: 1, KeepLog: true})
 	if err != nil {
 		t.Fatal(err)
