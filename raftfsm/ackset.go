@@ -144,7 +144,7 @@ const connectTimeout = 30 * time.Second
 
 // goneAfter returns how long an acker may be detached. Leaving and entering the ack set each end its connection, so a
 // replica that is slow to connect, as to a primary at max_connections, would never acknowledge. It gets more time while
-// commits wait for nobody, because its place in the set then delays nothing.
+// commits are asynchronous, because its place in the set then delays nothing.
 func (d ackPlanner) goneAfter(n *NodeView) time.Duration {
 	if d.s.K == 0 && d.running(n) && d.follows(n.Report, true) {
 		return max(d.s.Policy.AckerGone, connectTimeout)

@@ -90,6 +90,14 @@ func (r *rig) follow() {
 	polltest.Eventually(r.t, 5*time.Second, "the replica follows", func() bool { return r.Follow(ctx, r.a.Source(), true) == nil })
 }
 
+// requireAgentAcks makes the primary's commits wait for the replica's agent.
+func (r *rig) requireAgentAcks(ctx context.Context) {
+	r.t.Helper()
+	r.follow()
+	must(r.t, r.a.Primary.ConfigureSource(ctx, 1))
+	r.eventuallyBy("agent")
+}
+
 // by returns who acknowledges for the replica: its mysqld, its agent, or both.
 func (r *rig) by() string {
 	st, err := r.b.Monitor.Status(r.t.Context())
@@ -147,9 +155,7 @@ func (r *rig) awaitLoad() {
 func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	end := r.load()
 	time.Sleep(time.Second)
@@ -185,9 +191,7 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 func TestDamagedRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	r.b.Exec("STOP REPLICA SQL_THREAD")
 	end := r.load()
 	time.Sleep(time.Second)
@@ -231,9 +235,7 @@ func TestSourceHasPurged(t *testing.T) {
 func TestResetAfterPromotion(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	must(t, r.a.Insert(ctx, "in the log"))
 	_, err := r.SealReplica(ctx)
 	must(t, err)
@@ -251,9 +253,7 @@ func TestResetAfterPromotion(t *testing.T) {
 func TestWhoAcknowledges(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	end := r.load()
 	r.wanted.Store(false)
 	r.eventuallyBy("mysqld")
@@ -284,9 +284,7 @@ func TestWhoAcknowledges(t *testing.T) {
 func TestHandoverIsTransparent(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	must(t, r.a.Insert(ctx, "first"))
 	late := 0
 	for turn := range 12 {

@@ -8,13 +8,11 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Only the agent has three transactions. mysqld applies those that it is not told to skip, and the files are kept.
+// Only the agent has three transactions. mysqld applies those that are not skipped, and the files are kept.
 func TestSkip(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
-	r.follow()
-	must(t, r.a.Primary.ConfigureSource(ctx, 1))
-	r.eventuallyBy("agent")
+	r.requireAgentAcks(ctx)
 	mysqltest.CaughtUp(t, r.a, r.b)
 	r.b.Exec("STOP REPLICA IO_THREAD")
 	must(t, r.a.Insert(ctx, "older"))
