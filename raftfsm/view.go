@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"sort"
+	"slices"
 	"time"
 )
 
@@ -136,6 +137,13 @@ type Decision struct {
 	Subject NodeID
 	// NeedsOperator is true if Subject has to be rebuilt and only an operator may start that.
 	NeedsOperator bool
+}
+
+// NeedsConfirmation reports whether a majority must confirm the coordinator's leadership after this decision, before its
+// orders are sent. Tokens do not protect a node that has missed a later epoch, and its mysqld may have received that
+// epoch's rows through another replica. OpPrepare would then apply abandoned rows on top of them.
+func (d Decision) NeedsConfirmation() bool {
+	return slices.ContainsFunc(d.Do, func(o Order) bool { return o.Op == OpPrepare })
 }
 
 // lastOrder returns the latest order of the kind op that was sent to the node, or nil.

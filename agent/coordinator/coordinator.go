@@ -173,7 +173,7 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 	for _, id := range d.Ask {
 		c.requestReport(ctx, &s, id)
 	}
-	if len(d.Do) > 0 && c.prove(ctx) {
+	if len(d.Do) > 0 && c.maySend(ctx, d) {
 		for _, o := range d.Do {
 			c.send(ctx, o)
 		}
@@ -327,7 +327,15 @@ func (c *Coordinator) setActivity(s raftfsm.State, why string, subject raftfsm.N
 	}
 }
 
-// prove reports whether this node is still the leader. It is called before sending orders.
+// maySend reports whether the orders of d may be sent.
+func (c *Coordinator) maySend(ctx context.Context, d raftfsm.Decision) bool {
+	if d.NeedsConfirmation() { // the clock of a paused virtual machine makes an old confirmation look recent
+		return c.verify(ctx, c.Raft.VerifyLeader) == nil
+	}
+	return c.prove(ctx)
+}
+
+// prove reports whether a majority has recently confirmed this node's leadership, or does so now.
 func (c *Coordinator) prove(ctx context.Context) bool {
 	c.mu.Lock()
 	at := c.proven

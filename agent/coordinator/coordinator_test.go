@@ -211,6 +211,23 @@ func TestCoordinatorProvesLeadershipBeforeOrders(t *testing.T) {
 	})
 }
 
+// A recent confirmation is enough for most orders, but not for one that makes a node apply its log.
+func TestPrepareNeedsANewConfirmation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, g := newTestCoordinator(t, nil, "a")
+		maySend := func(op raftfsm.Op) bool {
+			return c.maySend(t.Context(), raftfsm.Decision{Do: []raftfsm.Order{{To: "a", Op: op}}})
+		}
+		if !maySend(raftfsm.OpPrepare) {
+			t.Fatal("the leader may not prepare a candidate")
+		}
+		g.verify = errors.New("deposed")
+		if seal, prepare := maySend(raftfsm.OpSeal), maySend(raftfsm.OpPrepare); !seal || prepare {
+			t.Errorf("a leader that was just deposed may seal: %t, and prepare: %t; want true and false", seal, prepare)
+		}
+	})
+}
+
 // A new node can take a dead member's name, but not a live one's. It waits while the cluster still
 // depends on the dead member.
 func TestCoordinatorTakesOverNames(t *testing.T) {

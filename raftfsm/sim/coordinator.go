@@ -56,6 +56,9 @@ func (w *World) decide(c *coordinator) {
 	for _, id := range d.Ask {
 		w.ask(c, id)
 	}
+	if d.NeedsConfirmation() && !w.confirms(c) {
+		return
+	}
 	for _, o := range d.Do {
 		w.send(c, o)
 	}
@@ -64,6 +67,9 @@ func (w *World) decide(c *coordinator) {
 		w.Lead(d.Handover)
 	}
 }
+
+// confirms models Raft's VerifyLeader.
+func (w *World) confirms(c *coordinator) bool { return w.leader == c && w.majority(c.id) }
 
 func (w *World) commit(c *coordinator, cmds []raftfsm.Command) {
 	c.busy = false
@@ -214,7 +220,7 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 		}
 		c.tick(w).Reported(r)
 		w.kickOn(c, r)
-		if w.leader != c || !w.majority(c.id) { // VerifyLeader
+		if !w.confirms(c) {
 			return
 		}
 		g := raftfsm.GrantFor(&w.machine.State, r.Node)

@@ -81,6 +81,7 @@ var ruleMutants = []mutant{
 
 	// R2, candidate.
 	{name: "a candidate applies leftovers that it has passed over", changes: []change{{"failover_catchup.go", "order.Skip = d.", "_ = d."}}},
+	{name: "a deposed coordinator prepares a candidate", changes: []change{{"view.go", "o.Op == OpPrepare", "false"}}},
 	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "byAckers"}}},
 	{name: "floor ignored", profile: "double", changes: []change{
 		{"failover_catchup.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},
